@@ -1,7 +1,7 @@
 //! Counts and logs the writes that are refused here although Redis accepts them: those beyond a limit, and unknown commands.
 //!
 //! Many clients swallow such errors, so only the operator can notice them. The commands that have a counter are a closed list:
-//! a name that a client makes up never becomes a label. Keys and values are never logged.
+//! a name that a client makes up never becomes a label, and is never logged. Neither are keys and values.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use parking_lot::Mutex;
 
 use crate::command::{Kind, Table};
-use crate::limits::{LOGGED_NAME_BYTES_MAX, REFUSAL_LOG_INTERVAL_MS, REFUSAL_RECENT_MS};
+use crate::limits::{REFUSAL_LOG_INTERVAL_MS, REFUSAL_RECENT_MS};
 use crate::node::Node;
 use crate::options::Purpose;
 use crate::{Error, Reply};
@@ -32,6 +32,9 @@ const MISSING_READS: &str = "bgrewriteaof bgsave bitcount bitfield_ro bitpos com
     lpos memory module monitor pfcount psync replconf replicaof save sdiff sentinel shutdown sinter sintercard slaveof slowlog \
     sort_ro sunion sync waitaof xinfo xlen xpending xrange xread xrevrange zdiff zinter zintercard zlexcount zrandmember \
     zrangebylex zrevrangebylex zunion";
+
+/// Beginnings of the commands of the modules that Redis 8 includes.
+const MODULE_PREFIXES: &str = "bf. cf. cms. ft. json. tdigest. topk. ts.";
 
 /// Reason why a write was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,7 +66,7 @@ pub(crate) enum RefusedWrite {
         command: &'static str,
         error: Error,
     },
-    /// `name` is the client's word, as far as it is safe to log.
+    /// `name` is for the log: a listed command, the prefix of a module, or `?`.
     UnknownCommand {
         command: &'static str,
         name: String,
@@ -87,11 +90,19 @@ impl RefusedWrite {
             return None;
         }
 
-        // A client that is out of step sends its values in the place of a command.
-        let is_name = name.len() <= LOGGED_NAME_BYTES_MAX
-            && name.iter().all(|byte| byte.is_ascii_alphabetic() || b"._".contains(byte));
-        let logged = if is_name { String::from_utf8_lossy(name).to_ascii_uppercase() } else { "?".into() };
-        Some(Self::UnknownCommand { command: find(MISSING_WRITES).unwrap_or(OTHER), name: logged })
+        if let Some(command) = find(MISSING_WRITES) {
+            return Some(Self::UnknownCommand { command, name: command.to_ascii_uppercase() });
+        }
+
+        // Any other word can be a pasted password, or a value from a client that is out of step.
+        let is_prefix = |prefix: &&str| {
+            name.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix.as_bytes()))
+        };
+        let logged = match MODULE_PREFIXES.split(' ').find(is_prefix) {
+            Some(prefix) => format!("{}*", prefix.to_ascii_uppercase()),
+            None => "?".into(),
+        };
+        Some(Self::UnknownCommand { command: OTHER, name: logged })
     }
 
     /// Counts the refusal, and logs it unless its command was logged a short time ago. Ignores a command that only reads.
@@ -295,16 +306,13 @@ mod tests {
     }
 
     #[test]
-    fn only_names_are_logged() {
+    fn only_listed_names_are_logged() {
         let logged = |name: &str| match RefusedWrite::of_unknown(name.as_bytes()) {
             Some(RefusedWrite::UnknownCommand { name, .. }) => name,
             _ => panic!("{name} is no unknown write"),
         };
 
-        assert_eq!(logged("json.set"), "JSON.SET");
-        assert_eq!(logged(&"a".repeat(LOGGED_NAME_BYTES_MAX)).len(), LOGGED_NAME_BYTES_MAX);
-        assert_eq!(logged(&"a".repeat(LOGGED_NAME_BYTES_MAX + 1)), "?");
-        assert_eq!(logged("s3cret"), "?");
+        assert_eq!(["xAdd", "Json.secret", "secret", "json"].map(logged), ["XADD", "JSON.*", "?", "?"]);
     }
 
     #[test]
