@@ -164,8 +164,8 @@ pub const REFUSAL_LOG_INTERVAL_MS: u64 = 60_000;
 /// Time for which the status notes a refused write: long enough for an operator who looks after an alert.
 pub const REFUSAL_RECENT_MS: u64 = 3_600_000;
 
-/// Length of an unknown command's name in the log. The commands of Redis and its modules are shorter.
-pub const LOGGED_NAME_BYTES_MAX: usize = 32;
+/// Shortest time over which `INFO` measures the rate of replies. Over less, a single reply would count as a high rate.
+pub const RATE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// Interval between two quorum probes of a Sentinel's node: a third of the time for which one counts.
 pub const PROOF_INTERVAL: Duration = Duration::from_secs(1);

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use crate::command::Table;
 use crate::error::Severity;
-use crate::limits::{ERROR_CODE_CHARS_MAX, ERROR_CODES_MAX};
+use crate::limits::{ERROR_CODE_CHARS_MAX, ERROR_CODES_MAX, RATE_INTERVAL_MIN};
 use crate::refused_writes::RefusedWrites;
 use crate::reply::Reply;
 
@@ -83,23 +83,13 @@ pub(crate) struct CommandStats {
     pub(crate) micros: u64,
 }
 
-/// Number of replies in the present second of the monotonic clock, and in the one before.
-#[derive(Clone, Copy, Debug, Default)]
+/// The last measurement of the rate of replies. Only `INFO` takes one, so that a reply costs nothing for it.
+#[derive(Debug, Default)]
 struct Rate {
-    second: u64,
-    present: u64,
-    last: u64,
-}
-
-impl Rate {
-    fn at(self, now: Duration) -> Self {
-        let second = now.as_secs();
-        match second.saturating_sub(self.second) {
-            0 => self,
-            1 => Self { second, present: 0, last: self.present },
-            _ => Self { second, present: 0, last: 0 },
-        }
-    }
+    /// Monotonic time, and the number of all replies until then.
+    measured_at: Duration,
+    replies: u64,
+    per_second: u64,
 }
 
 #[derive(Debug)]
@@ -125,9 +115,6 @@ pub struct Metrics {
     pub connections_stalled: AtomicU64,
     /// Clients that wait in a blocking pop.
     pub(crate) clients_blocked: AtomicU64,
-    /// Keys that reads have found, and have not found.
-    pub(crate) keyspace_hits: AtomicU64,
-    pub(crate) keyspace_misses: AtomicU64,
     pub bytes_read: AtomicU64,
     pub bytes_written: AtomicU64,
     pub scripts_recognised: AtomicU64,
@@ -169,8 +156,6 @@ impl Metrics {
             connections_open: AtomicU64::default(),
             connections_stalled: AtomicU64::default(),
             clients_blocked: AtomicU64::default(),
-            keyspace_hits: AtomicU64::default(),
-            keyspace_misses: AtomicU64::default(),
             bytes_read: AtomicU64::default(),
             bytes_written: AtomicU64::default(),
             scripts_recognised: AtomicU64::default(),
@@ -219,9 +204,18 @@ impl Metrics {
         stats
     }
 
-    /// Returns the number of replies in the last whole second before a monotonic time.
+    /// Returns the average rate of replies between the last measurement and a monotonic time. Within [`RATE_INTERVAL_MIN`] it
+    /// repeats the last result.
     pub(crate) fn replies_per_second(&self, now: Duration) -> u64 {
-        self.rate.lock().at(now).last
+        let mut rate = self.rate.lock();
+        let elapsed = now.saturating_sub(rate.measured_at);
+        if elapsed >= RATE_INTERVAL_MIN {
+            let replies: u64 = observe::Outcome::ALL.map(|outcome| self.requests.count(outcome)).iter().sum();
+            let per_second =
+                (replies.saturating_sub(rate.replies) as f64 / elapsed.as_secs_f64()).round() as u64;
+            *rate = Rate { measured_at: now, replies, per_second };
+        }
+        rate.per_second
     }
 
     /// Records the duration of a request, between two monotonic times.
@@ -231,10 +225,6 @@ impl Metrics {
         if let Some(place) = place {
             self.command_micros[place].add(duration.as_micros() as u64);
         }
-
-        let mut rate = self.rate.lock();
-        *rate = rate.at(now);
-        rate.present += 1;
     }
 
     /// Counts a client as blocked until the result is dropped.
@@ -281,8 +271,6 @@ impl Metrics {
             &self.connections_accepted,
             &self.connections_rejected,
             &self.connections_stalled,
-            &self.keyspace_hits,
-            &self.keyspace_misses,
             &self.bytes_read,
             &self.bytes_written,
             &self.scripts_recognised,
@@ -333,12 +321,12 @@ mod tests {
     fn durations_and_rate_are_recorded() {
         let metrics = Metrics::new(COMMANDS);
         let (get, ms) = (COMMANDS.find(b"get"), Duration::from_millis);
-        for now in [5_000, 5_999, 6_000] {
+        for now in [100, 200, 300] {
             metrics.count(get, &Reply::Null);
             metrics.time(get, &Reply::Null, ms(now - 2), ms(now));
         }
 
         assert_eq!(metrics.command_stats()[0].micros, 6_000);
-        assert_eq!([6_999, 7_000, 8_000].map(|now| metrics.replies_per_second(ms(now))), [2, 1, 0]);
+        assert_eq!([1_500, 2_499, 2_500].map(|now| metrics.replies_per_second(ms(now))), [2, 2, 0]);
     }
 }

@@ -56,7 +56,6 @@ pub struct Environment {
 /// Resources that the process uses.
 #[derive(Clone, Copy, Debug)]
 pub struct ProcessUsage {
-    pub id: u32,
     pub resident_bytes: u64,
     pub resident_bytes_max: u64,
     pub machine_memory_bytes: u64,

@@ -13,11 +13,11 @@ use domain::Key;
 use crate::clients::{Client, Labels};
 use crate::codec::Protocol;
 use crate::codec::decode::Allowance;
-use crate::command::{Call, Kind, Spec};
+use crate::command::{Call, Spec};
 use crate::error::echo;
-use crate::metrics::{Count, Metrics};
+use crate::metrics::Count;
 use crate::node::Node;
-use crate::plan::{OnView, Plan};
+use crate::plan::Plan;
 use crate::pubsub::subscriptions::Subscriptions;
 use crate::refused_writes::{self, RefusedWrite};
 use crate::request::Arguments;
@@ -208,19 +208,8 @@ impl Session {
         self.handle(node, spec, arguments)
     }
 
-    fn handle(&mut self, node: &Node, spec: &Spec, mut arguments: Arguments) -> Result<Plan, Error> {
-        // `WATCH` names keys without reading their values.
-        let is_lookup = spec.kind == Kind::Read && !spec.is_never_queued;
-        let names: Vec<Bytes> =
-            if is_lookup { spec.keys.among(arguments.as_slice()).cloned().collect() } else { Vec::new() };
-
-        match (spec.handler)(&mut Call { name: spec.name, arguments, session: self, node })? {
-            Plan::Read(on_view) if !names.is_empty() => {
-                let keys = names.iter().map(|name| Key::new(self.database, &name[..])).collect();
-                Ok(Plan::Read(counting_hits(on_view, keys, node.metrics.clone())))
-            }
-            plan => Ok(plan),
-        }
+    fn handle(&mut self, node: &Node, spec: &Spec, arguments: Arguments) -> Result<Plan, Error> {
+        (spec.handler)(&mut Call { name: spec.name, arguments, session: self, node })
     }
 }
 
@@ -291,18 +280,6 @@ impl Session {
         };
         QueuedRequest { command: place, database, keys, plan }
     }
-}
-
-/// Makes a read count its keys as hits and misses.
-fn counting_hits(on_view: OnView, keys: Vec<Key>, metrics: Arc<Metrics>) -> OnView {
-    Box::new(move |view| {
-        if let Ok(view) = view {
-            let hits = keys.iter().filter(|key| view.exists(key)).count();
-            metrics.keyspace_hits.add(hits as u64);
-            metrics.keyspace_misses.add((keys.len() - hits) as u64);
-        }
-        on_view(view)
-    })
 }
 
 fn is_http(name: &[u8]) -> bool {

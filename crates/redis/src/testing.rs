@@ -38,8 +38,12 @@ pub(crate) const WALL_MS: i64 = 1_790_000_000_000;
 /// How far the wall clock of the serving node is ahead of the leader's.
 const FAST_MS: i64 = 2_345;
 
+thread_local! {
+    /// Number of times that the test on this thread has read [`PROCESS`].
+    pub(crate) static PROCESS_READS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
 const PROCESS: ProcessUsage = ProcessUsage {
-    id: 4711,
     resident_bytes: 1536,
     resident_bytes_max: 3 << 20,
     machine_memory_bytes: 8 << 30,
@@ -301,7 +305,10 @@ impl Bench {
             clock,
             monotonic: Arc::new(move || Duration::from_millis(monotonic.0.lock().now_ms)),
             sleep: Arc::new(|_| futures_util::future::ready(()).boxed()),
-            process: Arc::new(|| Some(PROCESS)),
+            process: Arc::new(|| {
+                PROCESS_READS.set(PROCESS_READS.get() + 1);
+                Some(PROCESS)
+            }),
         };
         let listening = model.clone();
         let flushing = model.clone();

@@ -54,7 +54,6 @@ pub(crate) fn process_usage() -> Option<redis::ProcessUsage> {
     let time = |field| Duration::try_from_secs_f64(stat_seconds(&stat, field)?).ok();
 
     Some(redis::ProcessUsage {
-        id: std::process::id(),
         resident_bytes: bytes(&status, "VmRSS:")?,
         resident_bytes_max: bytes(&status, "VmHWM:")?,
         machine_memory_bytes: bytes(&file("/proc/meminfo")?, "MemTotal:")?,

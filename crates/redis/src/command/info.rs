@@ -46,7 +46,7 @@ pub(crate) fn info(call: &mut Call<'_>) -> Result<Plan, Error> {
     let is_sentinel = call.node.options.purpose != Purpose::Keys;
     let sections = select(if is_sentinel { &SENTINEL_SECTIONS } else { &SECTIONS }, &wanted);
 
-    let known = Known::new(call);
+    let known = Known::new(call, &sections);
     if is_sentinel {
         // A Sentinel replies with plain text in both protocol versions.
         return Ok(Plan::Local(Reply::text(known.text(&sections, None))));
@@ -83,6 +83,7 @@ struct Known {
     run_id: String,
     uptime_s: i64,
     now_ms: i64,
+    /// Only if a section needs it: reading it takes system calls, and clients send `INFO` to check a connection.
     process: Option<ProcessUsage>,
     clients: usize,
     clients_max: usize,
@@ -95,9 +96,10 @@ struct Known {
 }
 
 impl Known {
-    fn new(call: &Call<'_>) -> Self {
+    fn new(call: &Call<'_>, sections: &[&str]) -> Self {
         let node = call.node;
         let now_ms = node.now_ms();
+        let needs_process = sections.contains(&"memory") || sections.contains(&"cpu");
         Self {
             group_status: node.group_status(),
             mode: node.options.purpose.mode(),
@@ -106,7 +108,7 @@ impl Known {
             run_id: node.options.run_id.clone(),
             uptime_s: now_ms.saturating_sub(node.started_ms).max(0) / 1000,
             now_ms,
-            process: (node.process)(),
+            process: if needs_process { (node.process)() } else { None },
             clients: node.clients.len(),
             clients_max: node.options.connections_max,
             metrics: node.metrics.clone(),
@@ -165,7 +167,7 @@ impl Known {
     }
 
     fn server(&self) -> String {
-        let mut fields = vec![
+        let fields = [
             ("redis_version", VERSION.into()),
             ("redis_git_sha1", "00000000".into()),
             ("redis_git_dirty", "0".into()),
@@ -180,8 +182,8 @@ impl Known {
             ("uptime_in_seconds", self.uptime_s.to_string()),
             ("uptime_in_days", (self.uptime_s / 86_400).to_string()),
             ("cluster_enabled", "0".into()),
+            ("process_id", std::process::id().to_string()),
         ];
-        fields.extend(self.process.map(|process| ("process_id", process.id.to_string())));
         lines("Server", &fields)
     }
 
@@ -196,8 +198,6 @@ impl Known {
             ("total_net_output_bytes", metrics.bytes_written.get().to_string()),
             ("rejected_connections", metrics.connections_rejected.get().to_string()),
             ("evicted_keys", "0".into()),
-            ("keyspace_hits", metrics.keyspace_hits.get().to_string()),
-            ("keyspace_misses", metrics.keyspace_misses.get().to_string()),
             ("pubsub_channels", channels.to_string()),
             ("pubsub_patterns", patterns.to_string()),
             ("pubsubshard_channels", shard_channels.to_string()),
@@ -344,7 +344,7 @@ mod tests {
 
     use super::*;
     use crate::options::Options;
-    use crate::testing::Bench;
+    use crate::testing::{Bench, PROCESS_READS};
 
     /// Returns the fields of a reply, none of which may come twice.
     fn fields(bench: &mut Bench, request: &str) -> BTreeMap<String, String> {
@@ -358,31 +358,37 @@ mod tests {
     #[test]
     fn keys_are_reported() {
         let mut bench = Bench::new(Options::default());
-        for request in
-            ["SET a 1 PX 100", "SET b 1 PX 1100", "SET c 1 PX 3100", "SET d 1", "MGET a b x", "WATCH a"]
-        {
+        for request in ["SET a 1 PX 100", "SET b 1 PX 1100", "SET c 1 PX 3100", "SET d 1"] {
             bench.say(request);
         }
         bench.model.advance(100);
 
         let info = fields(&mut bench, "INFO");
         assert_eq!(info["db0"], "keys=3,expires=2,avg_ttl=2000");
-        assert_eq!(
-            [&info["keyspace_hits"], &info["keyspace_misses"], &info["expired_keys"]],
-            ["2", "1", "1"]
-        );
+        assert_eq!(info["expired_keys"], "1");
         assert_eq!(info["used_memory_human"], "6B");
     }
 
     #[test]
     fn process_is_reported() {
         let info = fields(&mut Bench::new(Options::default()), "INFO");
-        assert_eq!(
-            [&info["process_id"], &info["used_cpu_user"], &info["used_cpu_sys"]],
-            ["4711", "1.500000", "0.250000"]
-        );
+        assert_eq!(info["process_id"], std::process::id().to_string());
+        assert_eq!([&info["used_cpu_user"], &info["used_cpu_sys"]], ["1.500000", "0.250000"]);
         assert_eq!([&info["used_memory_rss"], &info["used_memory_peak_human"]], ["1536", "3.00M"]);
         assert_eq!([1023, 1024, 1 << 40].map(human), ["1023B", "1.00K", "1.00T"]);
+    }
+
+    #[test]
+    fn process_is_read_on_demand() {
+        let mut bench = Bench::new(Options::default());
+        let mut reads_after = |request| {
+            bench.say(request);
+            PROCESS_READS.take()
+        };
+
+        let requests =
+            ["INFO server clients persistence stats replication", "INFO cpu", "INFO memory", "INFO"];
+        assert_eq!(requests.map(&mut reads_after), [0, 1, 1, 1]);
     }
 
     #[test]
