@@ -43,7 +43,7 @@ pub(crate) async fn examine_flush(
 ) -> Result<(), ServerError> {
     let address = &server.address;
     let next = if server.is_tenure() {
-        "set redis.allow_flush = false in each node's file"
+        "set redis.allow_flush = false in each config file"
     } else {
         "forbid it for the users that lock: ACL SETUSER NAME -flushall -flushdb"
     };

@@ -18,7 +18,7 @@ const STEP_KEYS: usize = 100;
 /// Steps in all databases together: enough for as many keys as Tenure can store.
 const STEPS_MAX: usize = domain::limits::KEYS_MAX / STEP_KEYS;
 
-/// Time after which no further step begins, for a distant or busy server.
+/// Time after which no further step or read begins, for a distant or busy server.
 const TIME_MAX: Duration = Duration::from_secs(20);
 
 /// Characters of a key that a warning shows.
@@ -102,7 +102,7 @@ impl Scan {
                 return Ok(steps);
             };
 
-            for (key, verdict) in size::judge(connection, &keys).await? {
+            for (key, verdict) in size::judge(connection, &keys, deadline).await? {
                 self.count(database, key, verdict);
             }
             if next == "0" {
@@ -124,6 +124,9 @@ impl Scan {
             }
             Verdict::Unknown(said) => {
                 self.gap.get_or_insert(Gap::Refused(said));
+            }
+            Verdict::Late => {
+                self.gap.get_or_insert(Gap::Bound);
             }
         }
     }
@@ -191,7 +194,10 @@ mod tests {
             let mut connection = Connection::open(&address, &Login::default()).await.ok().unwrap();
             let mut scan = Scan::default();
             scan.walk(&mut connection, &BTreeMap::from([(0, 5), (3, 1)]), deadline).await.unwrap();
-            assert!(matches!(scan.gap, Some(Gap::Bound)));
+
+            let mut remarks = Remarks::default();
+            scan.report(&address, &mut remarks);
+            assert!(remarks.unexamined[0].what.contains("the scan ends after"));
         };
         tokio::join!(server, doctor).0
     }

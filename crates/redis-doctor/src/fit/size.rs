@@ -1,9 +1,11 @@
 //! Judges the names, types and sizes of some keys by Tenure's limits.
 //!
-//! Redis has no command for the bytes in a collection. So a collection is read, but only if its length and its memory leave the
-//! verdict open: a large value is never read, and neither is a string. The memory of a list with `list-compress-depth` is that
-//! after compression, so such a list can be judged too small.
+//! Redis has no command for the bytes in a collection. So a key is judged by its memory, then by its length, and is read only if
+//! both leave the verdict open. The memory comes first, because before Redis 7.2 the length counts as a use for eviction. A
+//! string is never read. The memory of a list with `list-compress-depth` is that after compression, so such a list can be judged
+//! too small.
 
+use std::time::Instant;
 use std::{fmt, io};
 
 use domain::Kind;
@@ -17,15 +19,22 @@ const ELEMENTS_MAX: usize = VALUE_BYTES_MAX / ELEMENT_BYTES;
 /// Bytes by which an element can be longer than its memory: Redis packs integers, and a field and its value have 20 digits each.
 const PACKED_BYTES_MAX: usize = 40;
 
-/// Memory above which a collection is too large without being read. That leaves 480 bytes of overhead for each element of one
-/// that fits.
-const READ_BYTES_MAX: usize = 16 * VALUE_BYTES_MAX;
+/// Factor by which a collection can be larger in Tenure than in Redis, which packs an integer of 6 characters into 2 bytes.
+const EXPANSION_MAX: usize = (ELEMENT_BYTES + 6) / 2;
+
+/// Memory of the longest string that fits. `APPEND` doubles it, and the allocator rounds up.
+const STRING_MEMORY_MAX: usize = 3 * VALUE_BYTES_MAX;
+
+/// Memory that Redis can need for an element besides its bytes: a node of a skip list, and the slots of a table that has not shrunk.
+const ELEMENT_MEMORY_MAX: usize = 416;
 
 pub(super) enum Verdict {
     Fits,
     Misfit(Misfit),
     /// With the server's answer.
     Unknown(Value),
+    /// The deadline passed before the key was read.
+    Late,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -41,19 +50,27 @@ pub(super) enum Misfit {
 pub(super) async fn judge<'a>(
     connection: &mut Connection,
     keys: &[&'a [u8]],
+    deadline: Instant,
 ) -> io::Result<Vec<(&'a [u8], Verdict)>> {
     let mut judge = Judge { connection, verdicts: Vec::new() };
     let named = judge.by_name(keys);
     let typed = judge.by_type(named).await?;
-    let short = judge.by_length(typed).await?;
-    let borderline = judge.by_memory(short).await?;
-    judge.by_elements(borderline).await?;
+    let measured = judge.by_memory(typed).await?;
+    let borderline = judge.by_length(measured).await?;
+    judge.by_elements(borderline, deadline).await?;
     Ok(judge.verdicts)
 }
 
 struct Judge<'c, 'a> {
     connection: &'c mut Connection,
     verdicts: Vec<(&'a [u8], Verdict)>,
+}
+
+/// A key with its memory in Redis.
+struct Measured<'a> {
+    key: &'a [u8],
+    kind: Kind,
+    memory: usize,
 }
 
 /// A collection of at most [`ELEMENTS_MAX`] elements.
@@ -96,51 +113,56 @@ impl<'a> Judge<'_, 'a> {
         Ok(open)
     }
 
-    async fn by_length(&mut self, keys: Vec<(&'a [u8], Kind)>) -> io::Result<Vec<Collection<'a>>> {
-        let requests: Vec<_> = keys.iter().map(|(key, kind)| length_request(key, *kind)).collect();
+    async fn by_memory(&mut self, keys: Vec<(&'a [u8], Kind)>) -> io::Result<Vec<Measured<'a>>> {
+        // With fewer samples, one large element could go unnoticed. With all, a long collection would block the server.
+        let samples = ELEMENTS_MAX.to_string();
+        let requests: Vec<_> = keys
+            .iter()
+            .map(|(key, _)| request(&["MEMORY", "USAGE"], key, &["SAMPLES", samples.as_str()]))
+            .collect();
         let answers = self.connection.pipeline(&requests).await?;
 
         let mut open = Vec::new();
         for ((key, kind), said) in keys.into_iter().zip(answers) {
             match said.count() {
+                None if said == Value::Null => {}
                 None => self.verdicts.push((key, Verdict::Unknown(said))),
-                Some(bytes) if kind == Kind::String => self.verdicts.push((key, of_size(bytes))),
-                Some(elements) if elements <= ELEMENTS_MAX => open.push(Collection { key, kind, elements }),
-                Some(_) => self.verdicts.push((key, Verdict::Misfit(Misfit::LargeValue))),
+                Some(memory) => match of_memory(kind, memory) {
+                    Some(verdict) => self.verdicts.push((key, verdict)),
+                    None => open.push(Measured { key, kind, memory }),
+                },
             }
         }
         Ok(open)
     }
 
-    async fn by_memory(&mut self, collections: Vec<Collection<'a>>) -> io::Result<Vec<Collection<'a>>> {
-        // With samples, one large element could go unnoticed and then be read.
-        let usage =
-            |collection: &Collection<'a>| request(&["MEMORY", "USAGE"], collection.key, &["SAMPLES", "0"]);
-        let requests: Vec<_> = collections.iter().map(usage).collect();
+    async fn by_length(&mut self, keys: Vec<Measured<'a>>) -> io::Result<Vec<Collection<'a>>> {
+        let requests: Vec<_> =
+            keys.iter().map(|measured| length_request(measured.key, measured.kind)).collect();
         let answers = self.connection.pipeline(&requests).await?;
 
         let mut open = Vec::new();
-        for (collection, said) in collections.into_iter().zip(answers) {
-            let key = collection.key;
-            let uncounted = collection.elements * (ELEMENT_BYTES + PACKED_BYTES_MAX);
+        for (Measured { key, kind, memory }, said) in keys.into_iter().zip(answers) {
             match said.count() {
-                None if said == Value::Null => {}
                 None => self.verdicts.push((key, Verdict::Unknown(said))),
-                Some(memory) if memory > READ_BYTES_MAX => {
-                    self.verdicts.push((key, Verdict::Misfit(Misfit::LargeValue)))
-                }
-                Some(memory) if memory + uncounted <= VALUE_BYTES_MAX => {
-                    self.verdicts.push((key, Verdict::Fits))
-                }
-                Some(_) => open.push(collection),
+                Some(bytes) if kind == Kind::String => self.verdicts.push((key, of_size(bytes))),
+                Some(elements) => match of_length(memory, elements) {
+                    Some(verdict) => self.verdicts.push((key, verdict)),
+                    None => open.push(Collection { key, kind, elements }),
+                },
             }
         }
         Ok(open)
     }
 
     /// Reads one collection at a time, so that the server serves its other clients between them.
-    async fn by_elements(&mut self, collections: Vec<Collection<'a>>) -> io::Result<()> {
+    async fn by_elements(&mut self, collections: Vec<Collection<'a>>, deadline: Instant) -> io::Result<()> {
         for Collection { key, kind, elements } in collections {
+            if Instant::now() >= deadline {
+                self.verdicts.push((key, Verdict::Late));
+                continue;
+            }
+
             for said in self.connection.pipeline(&[content_request(key, kind)]).await? {
                 let verdict = match said {
                     Value::Array(parts) => {
@@ -154,6 +176,32 @@ impl<'a> Judge<'_, 'a> {
         }
         Ok(())
     }
+}
+
+/// Returns the verdict on a key that its memory decides, whatever its length.
+fn of_memory(kind: Kind, memory: usize) -> Option<Verdict> {
+    let (bytes_max, elements_max) = match kind {
+        Kind::String => (memory, 0),
+        _ => (memory.saturating_mul(EXPANSION_MAX), ELEMENTS_MAX),
+    };
+    of_bounds(bytes_max, memory, elements_max)
+}
+
+/// Returns the verdict on a collection that its memory and its length decide.
+fn of_length(memory: usize, elements: usize) -> Option<Verdict> {
+    if elements > ELEMENTS_MAX {
+        return Some(Verdict::Misfit(Misfit::LargeValue));
+    }
+    of_bounds(memory + elements * (ELEMENT_BYTES + PACKED_BYTES_MAX), memory, elements)
+}
+
+/// Returns the verdict if the value is certainly small enough, or has more memory than any value that fits.
+fn of_bounds(bytes_max: usize, memory: usize, elements_max: usize) -> Option<Verdict> {
+    if bytes_max <= VALUE_BYTES_MAX {
+        return Some(Verdict::Fits);
+    }
+    let memory_max = STRING_MEMORY_MAX + elements_max * ELEMENT_MEMORY_MAX;
+    (memory > memory_max).then_some(Verdict::Misfit(Misfit::LargeValue))
 }
 
 fn of_size(bytes: usize) -> Verdict {
@@ -181,10 +229,10 @@ fn content_request(key: &[u8], kind: Kind) -> Vec<&[u8]> {
     }
 }
 
-fn request<'a>(command: &[&'static str], key: &'a [u8], options: &[&'static str]) -> Vec<&'a [u8]> {
+fn request<'a>(command: &[&'static str], key: &'a [u8], options: &[&'a str]) -> Vec<&'a [u8]> {
     let mut words: Vec<&[u8]> = command.iter().map(|word| word.as_bytes()).collect();
     words.push(key);
-    words.extend(options.iter().map(|word| word.as_bytes()));
+    words.extend(options.iter().copied().map(str::as_bytes));
     words
 }
 
@@ -202,5 +250,46 @@ impl fmt::Display for Misfit {
                 )
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::resp::Login;
+
+    /// Returns the verdicts at a memory and at one byte more, as whether the key fits.
+    fn around(memory: usize, judge: impl Fn(usize) -> Option<Verdict>) -> [Option<bool>; 2] {
+        [memory, memory + 1].map(|memory| judge(memory).map(|verdict| matches!(verdict, Verdict::Fits)))
+    }
+
+    #[test]
+    fn memory_decides_beyond_its_bounds() {
+        let string = |memory| of_memory(Kind::String, memory);
+        assert_eq!(around(65_536, string), [Some(true), None]);
+        assert_eq!(around(196_608, string), [None, Some(false)]);
+
+        let set = |memory| of_memory(Kind::Set, memory);
+        assert_eq!(around(3_449, set), [Some(true), None]);
+        assert_eq!(around(1_048_576, set), [None, Some(false)]);
+
+        let ten_elements = |memory| of_length(memory, 10);
+        assert_eq!(around(64_816, ten_elements), [Some(true), None]);
+        assert_eq!(around(200_768, ten_elements), [None, Some(false)]);
+    }
+
+    #[tokio::test]
+    async fn nothing_is_read_after_deadline() {
+        // It never answers, so a read would fail.
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let mut connection = Connection::open(&address, &Login::default()).await.ok().unwrap();
+
+        let mut judge = Judge { connection: &mut connection, verdicts: Vec::new() };
+        let borderline = Collection { key: b"jobs", kind: Kind::List, elements: 1 };
+        judge.by_elements(vec![borderline], Instant::now()).await.unwrap();
+        assert!(matches!(judge.verdicts[..], [(_, Verdict::Late)]));
     }
 }

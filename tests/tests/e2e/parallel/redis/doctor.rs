@@ -122,7 +122,7 @@ fn doctor_reports_what_cannot_move() {
         redis.ask(&["SELECT", "16"]).await?;
         redis.ask(&["XADD", "bus", "*", "event", "1"]).await?;
         redis.ask(&["SET", "tenure:leader", "1"]).await?;
-        redis.ask(&["EVAL", "redis.call('rpush', 'jobs', string.rep('x', 2000000))", "0"]).await?;
+        redis.ask(&["EVAL", "redis.call('rpush', 'jobs', string.rep('x', 300000))", "0"]).await?;
         redis.ask(&["SLOWLOG", "LEN"]).await?;
 
         let report = examine(ports.base, &[]).await?;
@@ -137,11 +137,13 @@ fn doctor_reports_what_cannot_move() {
         for what in expected {
             ensure!(warned(&report, what), "{what}: {report:#}");
         }
-        ensure!(!warned(&report, "SLOWLOG") && left_open(&report, "the scan ends after"), "{report:#}");
+
+        // The small database is scanned first. The scan of the large one ends at its bound, or at a stall of the machine.
+        ensure!(!warned(&report, "SLOWLOG") && left_open(&report, "some keys"), "{report:#}");
         ensure!(report["endpoints"][0]["fit"]["fits"] == false, "{report:#}");
 
         let executed = redis.ask(&["INFO", "commandstats"]).await?;
-        for command in ["keys", "get", "lrange", "flushall", "flushdb"] {
+        for command in ["keys", "get", "strlen", "lrange", "flushall", "flushdb"] {
             ensure!(!executed.text()?.contains(&format!("cmdstat_{command}:")), "the doctor sent {command}");
         }
         Ok(())
