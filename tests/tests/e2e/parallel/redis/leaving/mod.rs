@@ -8,16 +8,13 @@ mod journal;
 mod operator;
 mod site;
 
-use anyhow::{Context, Result};
-use tests::manual::SHOWN_WITHIN;
+use anyhow::{Result, ensure};
+use tests::manual::{SHOWN_WITHIN, Step};
 use tests::{suite, wait};
 use tokio::time::sleep;
 
-use self::operator::{CLOSE_REDIS, Pace, follow};
+use self::operator::{BACK, CLOSE_REDIS, Pace, THERE, follow};
 use self::site::{Fencing, Site, TTL, Tools};
-
-const THERE: &str = "Move to Tenure";
-const BACK: &str = "Move back";
 
 async fn no_mishap(_: &mut Site, _: &str) -> Result<()> {
     Ok(())
@@ -53,7 +50,8 @@ fn move_holds_through_crashes() {
     let Some(tools) = Tools::find("move_crashes") else { return };
     suite::parallel("move_crashes", async {
         let mut site = Site::start(tools, Fencing::TenureTokens { offset: 0 }).await?;
-        operator::init(&site, Some(operator::floor(&site)?)).await?;
+        let floor = operator::first_floor(&mut site).await?;
+        operator::init(&site, Some(floor)).await?;
 
         for (title, unit, lost) in
             [(THERE, "bot@tenure", CLOSE_REDIS), (BACK, "bot@redis", "redis-cli -h redis EVAL")]
@@ -79,17 +77,55 @@ fn move_holds_without_pauses() {
     suite::parallel("move_hurried", async {
         let mut site = Site::start(tools, Fencing::Counter).await?;
         operator::init(&site, None).await?;
-        site.fencing = Fencing::TenureTokens { offset: operator::floor(&site)? };
+        site.fencing = Fencing::TenureTokens { offset: operator::first_floor(&mut site).await? };
 
         follow(&mut site, THERE, "bot@tenure", Pace::Hurried, no_mishap).await?;
 
-        // The operator repeats the opening, which must leave the new leader's lock alone.
-        let steps = operator::steps(THERE)?;
-        let open = steps.iter().find(|step| step.command.contains(" EVAL ")).context("no script")?;
-        operator::run(&mut site, open, 1).await?;
+        // The operator repeats the opening with a new `FLOOR`, which must leave the new leader's lock and the counter alone.
+        let counter = operator::counter(&mut site, "node1").await?;
+        operator::run(&mut site, &operator::opening(THERE)?, counter + 1).await?;
+        ensure!(
+            operator::counter(&mut site, "node1").await? == counter,
+            "the repetition changed the counter"
+        );
         sleep(TTL).await;
 
         follow(&mut site, BACK, "bot@redis", Pace::Hurried, no_mishap).await
+    });
+}
+
+/// The operator stops after step 2. Tenure has no counter yet, and a token far below those of Redis.
+#[test]
+fn half_done_move_is_undone() {
+    let Some(tools) = Tools::find("move_half_done") else { return };
+    suite::parallel("move_half_done", async {
+        let mut site = Site::start(tools, Fencing::Counter).await?;
+        operator::init(&site, None).await?;
+        let steps = operator::steps(THERE)?;
+
+        // The first command shows an operator that the bots use another database.
+        let elsewhere = steps[0].command.replace(" GET ", " -n 3 GET ");
+        let elsewhere = Step { host: "", command: &elsewhere, output: steps[0].output.clone() };
+        ensure!(operator::run(&mut site, &elsewhere, 0).await?.is_none(), "database 3 shows a leader");
+
+        for step in steps[1..].iter().take_while(|step| step.host != "active") {
+            ensure!(
+                operator::run(&mut site, step, 0).await?.is_some(),
+                "the output of `{}` differs",
+                step.command
+            );
+        }
+        follow(&mut site, BACK, "bot@redis", Pace::Hurried, no_mishap).await?;
+
+        // Neither opening lowers the counter, whatever `FLOOR` the operator has computed.
+        site.kill_bot("active", "bot@redis").await?;
+        site.kill_bot("standby", "bot@redis").await?;
+        for (title, host) in [(THERE, "node1"), (BACK, "redis")] {
+            operator::cli(&mut site, host, "MSET leader closed fence 10").await?;
+            operator::run(&mut site, &operator::opening(title)?, 9).await?;
+            ensure!(operator::counter(&mut site, host).await? >= 10, "{title} lowers the counter");
+        }
+        Ok(())
     });
 }
 

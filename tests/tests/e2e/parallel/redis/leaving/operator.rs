@@ -9,12 +9,19 @@ use tokio::process::Command;
 use tokio::time::sleep;
 
 use super::journal;
-use super::site::{Site, TTL};
+use super::site::{Fencing, Site, TTL};
 
 const PAGE: &str = include_str!("../../../../../../docs/leaving-redis.md");
 
+/// The titles of the two procedures.
+pub(super) const THERE: &str = "Move to Tenure";
+pub(super) const BACK: &str = "Move back";
+
 /// The command to which the page sends the operator back.
 pub(super) const CLOSE_REDIS: &str = "redis-cli -h redis SET leader closed";
+
+/// The command that the operator repeats until a bot leads.
+const FIND_LEADER: &str = "redis-cli -h redis GET leader";
 
 /// The distance between the greatest token and `FLOOR`.
 const MARGIN: u64 = 1_000_000;
@@ -39,9 +46,44 @@ pub(super) fn steps(title: &str) -> Result<Vec<Step<'static>>> {
     Ok(section.with_context(|| format!("the page has no section {title}"))?.1)
 }
 
-/// Returns the greatest token that the protected systems have seen, plus the margin.
-pub(super) fn floor(site: &Site) -> Result<u64> {
-    Ok(site.journal.terms()?.iter().map(|term| term.token).max().unwrap_or_default() + MARGIN)
+/// Returns the command of a section that opens an election.
+pub(super) fn opening(title: &str) -> Result<Step<'static>> {
+    steps(title)?.into_iter().find(|step| step.command.contains(" EVAL ")).context("no script")
+}
+
+/// Returns `FLOOR` before the move: the counter of Redis, plus the margin.
+pub(super) async fn first_floor(site: &mut Site) -> Result<u64> {
+    Ok(counter(site, "EACH").await? + MARGIN)
+}
+
+/// Returns the counter on a host, or 0 if it has none.
+pub(super) async fn counter(site: &mut Site, host: &str) -> Result<u64> {
+    Ok(greatest_number(&cli(site, host, "GET fence").await?).unwrap_or_default())
+}
+
+/// Sends a request that the page does not have.
+pub(super) async fn cli(site: &mut Site, host: &str, request: &str) -> Result<Vec<String>> {
+    let command = format!("redis-cli -h {host} {request}");
+    run(site, &Step { host: "", command: &command, output: vec!["…"] }, 0).await?.context("any output fits")
+}
+
+/// Returns the greatest token that the outputs of a command show.
+fn token_shown(site: &Site, command: &str, outputs: &[String]) -> Option<u64> {
+    let added = match site.fencing {
+        _ if command.ends_with("GET fence") => 0,
+        _ if !command.contains("LEASE.TOKEN") => return None,
+        Fencing::Counter => 0,
+        Fencing::TenureTokens { offset } => offset,
+    };
+    Some(greatest_number(outputs)? + added)
+}
+
+/// Reads outputs such as `"7"` and `(integer) 7`.
+fn greatest_number(outputs: &[String]) -> Option<u64> {
+    outputs
+        .iter()
+        .filter_map(|said| said.trim_matches(|letter: char| !letter.is_ascii_digit()).parse().ok())
+        .max()
 }
 
 /// Creates the cluster, with the page's command for Tenure's tokens if `tokens_above` is given.
@@ -72,20 +114,26 @@ pub(super) async fn follow(
     let terms_before = site.journal.terms()?.len();
     let deadline = Instant::now() + MOVE_WITHIN;
 
-    let mut floor_set = 0;
+    // The journal is only the judge's. For the way back, the operator knows nothing but the outputs of the page's commands.
+    let mut floor = if title == THERE { first_floor(site).await? } else { 0 };
     let mut place = 0;
     while let Some(step) = steps.get(place) {
         ensure!(Instant::now() < deadline, "{title}: still at `{}` after {MOVE_WITHIN:?}", step.command);
-        if step.command.contains("FLOOR") {
-            floor_set = floor(site)?;
-        }
-
-        if !run(site, step, floor_set).await.with_context(|| format!("{title}: {}", step.command))? {
-            ensure!(step.command.contains("EACH GET"), "{title}: the output of `{}` differs", step.command);
-            place = close;
+        let Some(outputs) =
+            run(site, step, floor).await.with_context(|| format!("{title}: {}", step.command))?
+        else {
+            match step.command {
+                FIND_LEADER => sleep(TTL).await,
+                command if command.contains("EACH GET") => place = close,
+                command => bail!("{title}: the output of `{command}` differs"),
+            }
             continue;
-        }
+        };
         place += 1;
+
+        if let Some(token) = token_shown(site, step.command, &outputs) {
+            floor = floor.max(token + MARGIN);
+        }
 
         mishap(site, step.command).await?;
         if pace == Pace::Slow && changes_election(step.command) {
@@ -102,14 +150,20 @@ pub(super) fn changes_election(command: &str) -> bool {
     ["systemctl ", " SET ", " EVAL "].iter().any(|word| command.contains(word))
 }
 
-/// Runs a command, and returns whether its output is that of the page.
-pub(super) async fn run(site: &mut Site, step: &Step<'_>, floor: u64) -> Result<bool> {
+/// Runs a command, and returns the output of each server. Returns `None` if one is not that of the page.
+pub(super) async fn run(site: &mut Site, step: &Step<'_>, floor: u64) -> Result<Option<Vec<String>>> {
     let command = step.command.replace("FLOOR", &floor.to_string());
     let expected = step.output.join("\n").replace("FLOOR", &floor.to_string());
+
+    let mut outputs = Vec::new();
     match Vec::from_iter(command.splitn(4, ' '))[..] {
         ["sleep", "10"] => sleep(TTL).await,
         ["systemctl", "enable", "--now", unit] => site.start_bot(step.host, unit).await?,
-        ["systemctl", "disable", "--now", unit] => site.kill_bot(step.host, unit).await?,
+        ["systemctl", "disable", "--now", units] => {
+            for unit in units.split(' ') {
+                site.kill_bot(step.host, unit).await?;
+            }
+        }
         ["redis-cli", "-h", host, request] => {
             let ports = match host {
                 "redis" => &site.redis_ports()[..1],
@@ -118,18 +172,17 @@ pub(super) async fn run(site: &mut Site, step: &Step<'_>, floor: u64) -> Result<
                 _ => bail!("an unknown host"),
             };
             for &port in ports {
-                if !ask(site, port, request, &expected).await? {
-                    return Ok(false);
-                }
+                let Some(said) = ask(site, port, request, &expected).await? else { return Ok(None) };
+                outputs.push(said);
             }
         }
         _ => bail!("an unknown program"),
     }
-    Ok(true)
+    Ok(Some(outputs))
 }
 
 /// Repeats a request while it fails, and `INFO` until it shows what is expected.
-async fn ask(site: &Site, port: u16, request: &str, expected: &str) -> Result<bool> {
+async fn ask(site: &Site, port: u16, request: &str, expected: &str) -> Result<Option<String>> {
     let line = format!("\"$0\" --no-raw -h 127.0.0.1 -p {port} {request}");
     let attempts = std::cell::Cell::new(0);
     let attempt = || async {
@@ -142,7 +195,7 @@ async fn ask(site: &Site, port: u16, request: &str, expected: &str) -> Result<bo
         let was_executed_before = attempts.get() > 1 && changes_election(&line) && said.trim() == "(nil)";
         let is_expected = was_executed_before || manual::is_like(&said, expected);
         ensure!(is_expected || !request.starts_with("INFO"), "{said}");
-        Ok(Some(is_expected))
+        Ok(Some(is_expected.then_some(said)))
     };
     wait::until(SHOWN_WITHIN, "an answer", attempt).await
 }
