@@ -394,6 +394,21 @@ impl Keyspace {
         if !key.fits() || value.bytes() > VALUE_BYTES_MAX {
             return Err(Refusal::TooLarge);
         }
+        if !self.has_room_for([&key]) && !self.entries.contains_key(&key) {
+            return Err(Refusal::Full);
+        }
+        self.store(change, key, value, expiry, what)
+    }
+
+    /// Writes a value that fits and has its place.
+    fn store(
+        &mut self,
+        change: Change,
+        key: Key,
+        value: Value,
+        expiry: Expiry,
+        what: KeyEvent,
+    ) -> Result<(), Refusal> {
         let Change { now, epoch, serial } = change;
         let entry = match self.entries.get(&key) {
             Some(entry) => {
@@ -402,7 +417,6 @@ impl Keyspace {
                 let (end, ttl_ms) = resolve_expiry(expiry, now, entry)?;
                 Entry { value, token, revision: serial, expires_at: end, ttl_ms }
             }
-            None if !self.has_room_for([&key]) => return Err(Refusal::Full),
             None => {
                 let token = Token::new(epoch, serial);
                 let fresh = Entry { value, token, revision: serial, expires_at: None, ttl_ms: None };

@@ -44,8 +44,12 @@ impl Keyspace {
             // The same holder takes over its lease: without the old entry, the write below creates a new token.
             let fenced = self.remove(change.serial, &key).expect("the lease was just read");
             assert!(fenced.token < Token::new(change.epoch, change.serial), "a token went back on {key:?}");
+
+            // The lease keeps its place, also in a store that is above its limit.
+            self.store(change, key.clone(), holder.into(), Expiry::InMs(ttl_ms), KeyEvent::Set)?;
+        } else {
+            self.write(change, key.clone(), holder.into(), Expiry::InMs(ttl_ms), KeyEvent::Set)?;
         }
-        self.write(change, key.clone(), holder.into(), Expiry::InMs(ttl_ms), KeyEvent::Set)?;
         Ok(Answer::Lease { granted: true, lease: self.lease(&key, change.now)? })
     }
 
