@@ -1,5 +1,5 @@
 //! Middleware for all calls of all services: enforces the client's deadline, the limit of streaming calls on a connection, and the
-//! size of trailers. It also decompresses requests.
+//! size of trailers.
 //!
 //! It wraps the services. After the deadline the client gets `DEADLINE_EXCEEDED`, and a write may have been executed. A streaming
 //! call beyond the limit is refused as `LIMIT`.
@@ -20,7 +20,7 @@ use tonic::codegen::http::{HeaderMap, Request, Response};
 use tonic::codegen::{Bytes, Service};
 
 use crate::connection::StreamingRoom;
-use crate::{gzip, trailers};
+use crate::trailers;
 
 /// Wraps the services in [`Bounds`].
 #[derive(Clone)]
@@ -74,7 +74,7 @@ where
             Ok(permit) => permit,
             Err(refused) => return Box::pin(async move { Ok(refused.into_http()) }),
         };
-        let answer = self.services.call(gzip::decompressed(request));
+        let answer = self.services.call(request);
         Box::pin(async move {
             let Ok(mut answer) = match deadline {
                 None => answer.await,
@@ -85,7 +85,6 @@ where
             };
 
             // A refusal has no body, so its trailers are the headers.
-            gzip::offer(answer.headers_mut());
             trailers::fit(answer.headers_mut());
             let Some(permit) = permit else { return Ok(answer) };
 

@@ -13,7 +13,6 @@ pub mod cluster;
 pub mod config;
 mod connection;
 mod faults;
-mod gzip;
 mod health;
 mod keys;
 pub mod lease;

@@ -13,6 +13,7 @@ use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
 use observe::Requests;
 use tokio::sync::watch;
+use tonic::codec::CompressionEncoding;
 use tonic::transport::Server;
 use tonic_health::pb::health_server::HealthServer;
 use tonic_health::server::HealthReporter;
@@ -38,6 +39,15 @@ use crate::services::Services;
 
 /// Pseudo-service of the standard health protocol. It is serving while this node believes that it leads.
 pub const LEADER_SERVICE: &str = "leader";
+
+/// Sets the options of a service. The generated servers share no trait for them.
+///
+/// The size limit also holds after decompression. Replies are never compressed: that would cost time on the path of an order.
+macro_rules! with_options {
+    ($server:expr) => {
+        $server.max_decoding_message_size(REQUEST_BYTES_MAX).accept_compressed(CompressionEncoding::Gzip)
+    };
+}
 
 /// Serves clients and operators until `stop` resolves. Answers all pending calls before it returns. Enforces no rights.
 pub async fn serve(
@@ -125,17 +135,17 @@ async fn serve_all(
         .layer(ObserveLayer(requests))
         .layer(bounds)
         .layer(LoginLayer(gate))
-        .add_service(HealthServer::new(health))
-        .add_service(reflection_v1)
-        .add_service(reflection_v1alpha)
-        .add_service(LeaseServiceServer::new(leases).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(OrderServiceServer::new(orders).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(ConfigServiceServer::new(config).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(AccountServiceServer::new(accounts).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(AccessServiceServer::new(access).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(ClusterServiceServer::new(cluster).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(BackupServiceServer::new(backups).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(VenueServiceServer::new(venues).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(with_options!(HealthServer::new(health)))
+        .add_service(with_options!(reflection_v1))
+        .add_service(with_options!(reflection_v1alpha))
+        .add_service(with_options!(LeaseServiceServer::new(leases)))
+        .add_service(with_options!(OrderServiceServer::new(orders)))
+        .add_service(with_options!(ConfigServiceServer::new(config)))
+        .add_service(with_options!(AccountServiceServer::new(accounts)))
+        .add_service(with_options!(AccessServiceServer::new(access)))
+        .add_service(with_options!(ClusterServiceServer::new(cluster)))
+        .add_service(with_options!(BackupServiceServer::new(backups)))
+        .add_service(with_options!(VenueServiceServer::new(venues)))
         .serve_with_incoming_shutdown(incoming.map(|socket| socket.map(Connection::new)), stop)
         .await;
     follow.abort();

@@ -4,7 +4,7 @@ use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::limits::STREAMING_CALLS_PER_CONNECTION_MAX;
+use api::limits::{REQUEST_BYTES_MAX, STREAMING_CALLS_PER_CONNECTION_MAX};
 use consensus::Replica;
 use consensus::environment::Accepted;
 use flate2::Compression;
@@ -264,11 +264,24 @@ async fn gzip_is_accepted_and_offered() {
     let path = "/tenure.v1.LeaseService/Get";
 
     // The encoded request: the name `desk`. Without a name the call would be refused.
-    let mut message = Vec::new();
-    GzEncoder::new(&b"\x0a\x04desk"[..], Compression::fast()).read_to_end(&mut message).unwrap();
+    let message = gzip(b"\x0a\x04desk");
     assert_eq!(code(&call(&served, path, ("grpc-encoding", "gzip"), true, &message).await), Code::Ok);
+
+    // Zeros are no valid message, so the first is refused only after its decompression.
+    for (bytes, expected) in
+        [(REQUEST_BYTES_MAX, Code::Internal), (REQUEST_BYTES_MAX + 1, Code::ResourceExhausted)]
+    {
+        let refused = call(&served, path, ("grpc-encoding", "gzip"), true, &gzip(&vec![0; bytes])).await;
+        assert_eq!(code(&refused), expected, "{refused:?}");
+    }
 
     let refused = call(&served, path, ("grpc-encoding", "deflate"), true, &message).await;
     assert_eq!(code(&refused), Code::Unimplemented);
     assert_eq!(refused["grpc-accept-encoding"], "gzip,identity");
+}
+
+fn gzip(content: &[u8]) -> Vec<u8> {
+    let mut compressed = Vec::new();
+    GzEncoder::new(content, Compression::fast()).read_to_end(&mut compressed).unwrap();
+    compressed
 }
