@@ -1,5 +1,5 @@
 //! Middleware for all calls of all services: enforces the client's deadline, the limit of streaming calls on a connection, and the
-//! size of trailers.
+//! size of trailers. It also paces compressed requests.
 //!
 //! It wraps the services. After the deadline the client gets `DEADLINE_EXCEEDED`, and a write may have been executed. A streaming
 //! call beyond the limit is refused as `LIMIT`.
@@ -20,7 +20,7 @@ use tonic::codegen::http::{HeaderMap, Request, Response};
 use tonic::codegen::{Bytes, Service};
 
 use crate::connection::StreamingRoom;
-use crate::trailers;
+use crate::{pacing, trailers};
 
 /// Wraps the services in [`Bounds`].
 #[derive(Clone)]
@@ -74,7 +74,7 @@ where
             Ok(permit) => permit,
             Err(refused) => return Box::pin(async move { Ok(refused.into_http()) }),
         };
-        let answer = self.services.call(request);
+        let answer = self.services.call(pacing::paced(request));
         Box::pin(async move {
             let Ok(mut answer) = match deadline {
                 None => answer.await,

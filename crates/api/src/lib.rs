@@ -19,6 +19,7 @@ pub mod lease;
 pub mod limits;
 mod observed;
 pub mod order;
+mod pacing;
 mod page;
 mod progress;
 pub mod refusal;

@@ -62,6 +62,10 @@ pub const REPORTED_FACTS_MAX: usize = 32;
 /// Maximum size of a request: a lease name, a holder, and room to grow.
 pub const REQUEST_BYTES_MAX: usize = 1024 * 1024;
 
+/// Bytes of a compressed request after which other tasks run. gzip expands them at most a thousandfold, to about one request of the
+/// greatest size.
+pub const COMPRESSED_PIECE_BYTES: usize = 1024;
+
 /// Maximum number of concurrent calls on a connection. The client queues further calls without an error.
 pub const STREAMS_PER_CONNECTION_MAX: u32 = 2048;
 
