@@ -48,7 +48,8 @@ pub(super) async fn wait<const N: usize>(
 
     let follow_all = async {
         for order in &mut orders {
-            follow(client, order, waiting.wait).await?;
+            let order_id = order.order_id;
+            follow(client, order, waiting.wait).await.map_err(|cause| not_followed(order_id, &cause))?;
         }
         Ok::<(), Failure>(())
     };
@@ -72,6 +73,12 @@ fn ensure_reached(order: &View, waiting: &Waiting) -> Result<()> {
     let message =
         format!("timeout: order {order_id} is committed, but {lacking} within {:?}", waiting.wait_timeout);
     Err(Failure::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, &next).into())
+}
+
+/// Returns the failure of a wait that has broken off. Its cause may say "not executed", after which a script would submit the order again.
+fn not_followed(order_id: u64, cause: &Failure) -> Failure {
+    let message = format!("order {order_id} is committed, but cannot be followed: {}", cause.message);
+    Failure::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, &format!("tenure order get {order_id}"))
 }
 
 /// Updates `order` after each change, until it has the awaited state.
@@ -106,7 +113,7 @@ async fn watch(
     Ok(changes)
 }
 
-/// Returns what has not happened yet, or `None` if the wait is over. Nothing waits for a held order: only another submission can
+/// Returns what has not happened yet, or `None` if the wait has ended. Nothing waits for a held order: only another submission can
 /// authorise it.
 fn lacking(order: &View, wait: Wait) -> Option<&'static str> {
     // A cancel can be pending for an order that the venue has not acknowledged.
@@ -127,9 +134,26 @@ fn has_flag(order: &View, name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::net::TcpListener;
+    use std::time::Duration;
+
+    use tenure_client::ConnectOptions;
     use wire::v1::{self, OrderStatus};
 
     use super::*;
+
+    #[tokio::test]
+    async fn broken_wait_is_unknown() {
+        let closed_port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let client = Client::new([closed_port.to_string()], ConnectOptions::default()).unwrap();
+        let mut order =
+            View::from(v1::Order { status: OrderStatus::Submitting.into(), ..Default::default() });
+        let waiting = Waiting { wait: Wait::Closed, wait_timeout: Duration::from_secs(60) };
+
+        let failure: Failure = wait(&client, [&mut order], &waiting).await.unwrap_err().downcast().unwrap();
+        assert_eq!(failure.reason, "OUTCOME_UNKNOWN");
+        assert!(failure.message.contains("cannot be followed"), "{}", failure.message);
+    }
 
     #[test]
     fn closed_needs_final_status_and_fills() {
