@@ -141,7 +141,9 @@ async fn confirm<T>(
         };
     }
 
-    let message =
-        format!("a node that did not answer may still execute the request; at another it was {refusal}");
+    let reason = refusal.reason().map(|reason| format!(" ({})", reason.name())).unwrap_or_default();
+    let message = format!(
+        "a node that did not answer may still execute the request; at another it was {refusal}{reason}"
+    );
     Err(Reason::OutcomeUnknown.status(message).into())
 }
