@@ -3,7 +3,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use tenure_client::{BootTime, Client, ConnectOptions, Error, LeaseGuard, LeaseOptions, order_key, v1};
+use tenure_client::{
+    BootTime, Client, ConnectOptions, Error, LeaseGuard, LeaseOptions, Reason, order_key, v1,
+};
 use tokio::time::sleep;
 
 use super::{Event, Task};
@@ -114,7 +116,14 @@ pub async fn buy(client: &Client, name: &str, token: u64) -> Result<u64, Error> 
 
     loop {
         match client.submit(order.clone()).await {
-            Ok(reply) if reply.waits_for.is_empty() => return Ok(reply.order.unwrap_or_default().order_id),
+            Ok(v1::SubmitResponse { order: Some(order), waits_for, .. }) if waits_for.is_empty() => {
+                return match order.status() {
+                    v1::OrderStatus::Denied => {
+                        Err(Reason::Unreconciled.status("the hold has expired").into())
+                    }
+                    _ => Ok(order.order_id),
+                };
+            }
             Err(error @ Error::Refused { .. }) => return Err(error),
             _ => sleep(RETRY_PAUSE).await,
         }

@@ -17,9 +17,12 @@ use tokio::time::timeout;
 
 const TUTORIAL: &str = include_str!("../../../../../docs/first-bot.md");
 
-/// The tutorial's settings, and those of the test: [`ORDERS`] orders in quick steps.
-const SETTINGS: &str = r#"Decimal("0.1"), Decimal("0.001"), 3"#;
-const QUICK_SETTINGS: &str = r#"Decimal("0.04"), Decimal("0.001"), 0.15"#;
+/// The tutorial's settings, and those of the test: [`ORDERS`] orders in quick steps. An order that a frozen bot has left held must
+/// expire before the audit.
+const SETTINGS: [(&str, &str); 2] = [
+    (r#"Decimal("0.1"), Decimal("0.001"), 3"#, r#"Decimal("0.04"), Decimal("0.001"), 0.3"#),
+    ("hold=3600", "hold=30"),
+];
 const ORDERS: usize = 40;
 
 /// Orders that must reach the exchange during each fault.
@@ -67,8 +70,13 @@ fn two_bots_place_exactly_their_orders() {
 fn source() -> Result<String> {
     let (_, rest) = TUTORIAL.split_once("```py\n").context("the tutorial has no program")?;
     let (program, _) = rest.split_once("```").context("the program has no end")?;
-    ensure!(program.contains(SETTINGS), "the tutorial's bot no longer has the settings {SETTINGS}");
-    Ok(program.replace(SETTINGS, QUICK_SETTINGS))
+
+    let mut program = program.to_owned();
+    for (setting, of_test) in SETTINGS {
+        ensure!(program.contains(setting), "the tutorial's bot no longer has {setting}");
+        program = program.replace(setting, of_test);
+    }
+    Ok(program)
 }
 
 /// Waits until some more orders have reached the exchange, or nearly all.

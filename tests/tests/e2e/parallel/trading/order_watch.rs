@@ -90,7 +90,7 @@ fn submit_waits_for_venue_outcome() {
         trader.attempt(&report).await?.expect(2, "ACCOUNT_MODE")?;
 
         let filled = trader
-            .submit(&format!("{MARKET} --wait closed --wait-timeout 60s"))
+            .submit(&format!("{MARKET} --wait closed --wait-timeout 30s"))
             .await?
             .expect(0, "")?
             .json()?;
