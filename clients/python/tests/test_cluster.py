@@ -19,7 +19,7 @@ from tenure.v1 import cluster_pb2
 
 REPOSITORY = Path(__file__).parents[3]
 TTL = 90
-PATIENCE = 90
+TIMEOUT = 90
 
 
 @pytest.fixture(scope="module")
@@ -77,7 +77,7 @@ def test_order_is_placed_once(desk, strategy):
     before = strategy.position("BTCUSDT")
     key = tenure.order_key()
     with desk.watch_orders(strategy="manual") as watch:
-        order = decided(strategy.buy, "BTCUSDT", "0.001", key=key, hold=PATIENCE).wait(PATIENCE)
+        order = decided(strategy.buy, "BTCUSDT", "0.001", key=key, hold=TIMEOUT).wait(TIMEOUT)
         assert order.status == "FILLED"
         assert next(change for change in watch if change.key == key and change.status == "FILLED").order_id == order.order_id
 
@@ -93,12 +93,12 @@ def test_order_is_placed_once(desk, strategy):
 
 @repeated_after_failover
 def test_resting_orders_are_canceled(desk, strategy):
-    order = decided(strategy.buy, "ETHUSDT", "0.01", price=2800, hold=PATIENCE)
+    order = decided(strategy.buy, "ETHUSDT", "0.01", price=2800, hold=TIMEOUT)
     with pytest.raises(TimeoutError):
         order.wait(0.1)
 
     replaced = decided(strategy.replace, order, "0.02", price=2790)
-    assert order.wait(PATIENCE).status == "CANCELED"
+    assert order.wait(TIMEOUT).status == "CANCELED"
     newest = strategy.open_orders("ETHUSDT")[0]
     assert (newest.order_id, newest.price) == (replaced.order_id, 2790)
 
@@ -111,7 +111,7 @@ def test_resting_orders_are_canceled(desk, strategy):
             decided(strategy.cancel, order)
         except tenure.Refused as refusal:
             assert refusal.reason == "ORDER_STATE"
-        assert order.wait(PATIENCE).filled_quantity == 0
+        assert order.wait(TIMEOUT).filled_quantity == 0
 
 
 def test_direct_order_is_reported(desk):
@@ -150,9 +150,9 @@ def test_operator_stops_and_resumes(desk, strategy):
 
 def test_exception_in_block_releases_lease(desk):
     with desk.watch_lease("crash") as watch:
-        assert watch.next(PATIENCE).holder is None
+        assert watch.next(TIMEOUT).holder is None
         with pytest.raises(KeyError), desk.lease("crash", TTL) as lease:
-            assert watch.next(PATIENCE).token == lease.token
+            assert watch.next(TIMEOUT).token == lease.token
             raise KeyError
         assert watch.next(TTL / 2).holder is None and not lease.is_valid
 
@@ -191,13 +191,13 @@ def test_canceled_read_loses_no_change(dev):
             await asyncio.sleep(0)
             reading.cancel()
 
-            order = await lease.strategy("manual", account="main", trader="ann").buy("ETHUSDT", "0.01", hold=PATIENCE)
+            order = await lease.strategy("manual", account="main", trader="ann").buy("ETHUSDT", "0.01", hold=TIMEOUT)
             closed = await order.wait()
             async for change in watch:
                 if change.order_id == order.order_id and change.status == closed.status:
                     watch.close()
 
-    asyncio.run(asyncio.wait_for(main(), PATIENCE))
+    asyncio.run(asyncio.wait_for(main(), TIMEOUT))
 
 
 def test_ctrl_c_releases_lease(dev, desk):

@@ -26,7 +26,7 @@ impl Client {
         let after_serial = match after {
             Some(after) => after,
             // Take a fixed start: a watch that breaks before its first change must not miss any when it is reopened. A node
-            // of 0.3.0 sends no progress message that would tell it.
+            // of 0.3.0 sends no progress message with that start.
             None => {
                 let request = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
                 self.list_orders(request).await?.header.unwrap_or_default().serial

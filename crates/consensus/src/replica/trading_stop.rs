@@ -43,7 +43,7 @@ impl Replica {
                 || request.map_or_else(own_command, |request| request.name(&shared, action.clone()));
             let outcome = propose_until_logged(&router, command).await;
 
-            // The client was told that the log will get the action, and can no longer learn that its id was taken.
+            // The answer promised that the log will get the action, and the client can no longer learn that its id was taken.
             if outcome.answer == Answer::Refused(Refusal::ReusedId) {
                 propose_until_logged(&router, own_command).await;
             }

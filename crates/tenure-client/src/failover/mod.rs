@@ -5,7 +5,7 @@
 //!
 //! | a late copy | module | a silent node |
 //! |---|---|---|
-//! | is harmless | [`hedged`], [`repeated`] | keeps its copy, and the next node gets one too |
+//! | at worst stops trading or fences its own sender | [`hedged`], [`repeated`] | keeps its copy, and the next node gets one too |
 //! | could undo a later change | [`in_turn`] | gets only a probe |
 
 mod hedged;
