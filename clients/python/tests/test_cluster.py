@@ -67,9 +67,9 @@ def repeated_after_failover(test):
     return repeating
 
 
-def python(dev, program):
+def python(dev, program, **options):
     environment = {**os.environ, "TENURE_ENDPOINTS": ",".join(dev.endpoints), "PYTHONPATH": str(Path(tenure.__file__).parents[1])}
-    return subprocess.Popen([sys.executable, "-u", "-c", textwrap.dedent(program)], env=environment, stdout=subprocess.PIPE, text=True)
+    return subprocess.Popen([sys.executable, "-u", "-c", textwrap.dedent(program)], env=environment, stdout=subprocess.PIPE, text=True, **options)
 
 
 @repeated_after_failover
@@ -212,6 +212,31 @@ def test_ctrl_c_releases_lease(dev, desk):
         assert bot.stdout.readline() == "holding\n"
         bot.send_signal(signal.SIGINT)
     assert bot.returncode == -signal.SIGINT and desk.get_lease("interrupted").holder is None
+
+
+@pytest.mark.parametrize("ending", ["lease.acquire()", "asyncio.run(cancel())", "asyncio.run(cancel()); asyncio.run(desk.close())"])
+def test_exit_leaves_no_grant(dev, desk, ending):
+    name = tenure.order_key()
+    program = f"""
+        import asyncio, time, tenure
+        lease = tenure.Client(timeout=25).lease("{name}", {TTL})
+        desk = tenure.aio.Client(timeout=25)
+
+        async def cancel():
+            task = asyncio.create_task(desk.lease("{name}", {TTL}).acquire())
+            await asyncio.sleep(0)
+            # The blocked loop cannot pass the answer to the task.
+            time.sleep(0.5)
+            task.cancel()
+
+        {ending}
+    """
+    with python(dev, program, stderr=subprocess.PIPE) as bot:
+        _, log = bot.communicate()
+
+    # A stall of the cluster can prevent the release, but not the warning.
+    assert bot.returncode == 0, log
+    assert desk.get_lease(name).holder is None or "may not be released" in log
 
 
 def test_fork_neither_holds_nor_releases(dev):

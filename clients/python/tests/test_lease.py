@@ -1,9 +1,9 @@
 """The validity of a lease, its renewals, and the wait for it. The renewals run in the test instead of a thread."""
 
 import pytest
-from fakes import LATENCY, SILENCE, cut_off, frozen, healthy
+from fakes import BROKEN, LATENCY, SILENCE, cut_off, down, frozen, healthy
 
-from tenure import Lease, LeaseHeld, LeaseLost, NotExecuted, Refused
+from tenure import Lease, LeaseHeld, LeaseLost, NotExecuted, OutcomeUnknown, Refused, _lease
 from tenure._lease import is_failure
 from tenure.v1 import lease_pb2
 
@@ -137,6 +137,88 @@ def test_grant_of_namesake_is_not_adopted(cluster):
     cluster.nodes = [healthy(lease_pb2.AcquireResponse(lease=lease_pb2.Lease(holder="bot", token=5)))] * 3
     with pytest.raises(LeaseHeld):
         cluster.run(new_lease(cluster, wait=0)._obtain_grant())
+
+
+@pytest.fixture
+def background(monkeypatch):
+    """The plans that a lease would run in threads."""
+    plans = []
+    monkeypatch.setattr(_lease, "run_in_thread", lambda plan, name: plans.append(plan))
+    return plans
+
+
+def interrupt_acquire(cluster, lease):
+    """Does what Ctrl-C and cancellation do while the first request is unanswered."""
+    cluster.nodes = [frozen] * 3
+    plan = lease._acquire()
+    next(plan)
+    plan.close()
+
+
+@pytest.mark.parametrize(("holder", "acquired", "released"), [("bot", True, [5]), ("bot", False, []), (None, False, [5])])
+def test_interrupted_acquire_releases_only_own_grant(cluster, background, holder, acquired, released):
+    lease = Lease(cluster.session, set(), "desk", 10, holder, None, 0, False)
+    interrupt_acquire(cluster, lease)
+
+    answer = lease_pb2.AcquireResponse(acquired=acquired, lease=lease_pb2.Lease(holder=lease.holder, token=5))
+    cluster.nodes = [healthy([answer, lease_pb2.ReleaseResponse()])] * 3
+    cluster.run(*background)
+
+    first, repeated = cluster.copies("LeaseService.Acquire")
+    assert first.request == repeated.request
+    assert [sent.request.token for sent in cluster.copies("LeaseService.Release")] == released
+    assert not lease.is_valid and not lease._held
+
+
+def test_withdrawn_grant_is_not_adopted(cluster, background):
+    lease = Lease(cluster.session, set(), "desk", 10, None, 0, 0, False)
+    interrupt_acquire(cluster, lease)
+    own = lease_pb2.AcquireResponse(lease=lease_pb2.Lease(holder=lease.holder, token=5))
+    cluster.nodes = [healthy(lambda name, request: SILENCE if name == "LeaseService.Release" else own)] * 3
+    cluster.run(*background)
+
+    with pytest.raises(LeaseHeld):
+        cluster.run(lease._acquire())
+
+
+def test_interrupted_take_over_is_not_repeated(cluster, background):
+    interrupt_acquire(cluster, Lease(cluster.session, set(), "desk", 10, "bot", None, 0, True))
+    assert not background
+
+
+@pytest.mark.parametrize("method", ["_acquire", "_release"])
+def test_next_call_waits_for_withdrawal(cluster, background, method):
+    lease = new_lease(cluster)
+    interrupt_acquire(cluster, lease)
+    [withdrawn] = next(getattr(lease, method)()).signals
+    assert len(cluster.sent) == 1 and not withdrawn.is_set
+
+    cluster.run(*background)
+    assert withdrawn.is_set
+
+
+@pytest.mark.parametrize(
+    ("node", "error", "withdrawals"),
+    [(healthy(BROKEN), OutcomeUnknown, 1), (down, NotExecuted, 0), (healthy(lease_pb2.AcquireResponse(lease=HELD)), LeaseHeld, 0)],
+)
+def test_only_unknown_acquire_is_withdrawn(cluster, background, node, error, withdrawals):
+    cluster.nodes = [node] * 3
+    with pytest.raises(error):
+        cluster.run(new_lease(cluster, wait=0)._acquire())
+    assert len(background) == withdrawals
+
+
+@pytest.mark.parametrize(("stall", "is_late"), [(0, False), (4, True), (20, True)])
+def test_warning_names_late_process(cluster, caplog, stall, is_late):
+    lease = granted(cluster)
+    cluster.nodes = [frozen] * 3
+    cluster.at(3, lambda: setattr(cluster, "now", 3 + stall))
+    cluster.run(lease._keep(0))
+    assert caplog.messages and all(("this process was" in message) == is_late for message in caplog.messages)
+
+
+def test_idle_renewal_thread_wakes_rarely(cluster):
+    assert next(granted(cluster)._keep(0)).next_sleep() == 1
 
 
 def test_missing_login_ends_wait(cluster):

@@ -5,25 +5,32 @@ Invariants:
 - A renewal with an unknown outcome counts neither as success nor as loss.
 - A lease that was seen as lost never becomes valid again. Each check reads the clock itself, under the lock that guards extensions.
 - Only the process that acquired a lease holds it. Its forks neither believe in it nor release it.
+- A grant is released only if it answers a request of this lease, or if no other process can have its holder's name.
 """
 
+import atexit
 import logging
 import math
 import os
 import socket
+import sys
 import threading
+import weakref
 from typing import Any
 
 from tenure import _clock, _failover
-from tenure._errors import Closed, Error, LeaseHeld, LeaseLost, NotExecuted, is_permanent
-from tenure._limits import ACQUIRE_PAUSE, DRIFT, HEDGE_AFTER, LEASE_CALL_TIMEOUT_MAX, STAND_BY_INTERVAL, TTL_MIN
-from tenure._plan import Plan, Signal, Wait, run
+from tenure._errors import Closed, Error, LeaseHeld, LeaseLost, NotExecuted, Refused, is_permanent
+from tenure._limits import ACQUIRE_PAUSE, DRIFT, EXIT_RELEASE_TIME, HEDGE_AFTER, LEASE_CALL_TIMEOUT_MAX, STAND_BY_INTERVAL, TTL_MIN
+from tenure._plan import Plan, Signal, Wait, run, run_in_thread
 from tenure._session import Session
 from tenure._values import LeaseState
 from tenure._watch import BaseWatch, LeaseCursor
 from tenure.v1 import lease_pb2
 
 _log = logging.getLogger("tenure")
+
+# The leases of all clients, for the exit of the process. The key is `id`: unlike a `WeakSet`, this can be copied while it changes.
+_all_leases: "weakref.WeakValueDictionary[int, BaseLease]" = weakref.WeakValueDictionary()
 
 
 class BaseLease:
@@ -52,6 +59,8 @@ class BaseLease:
         self._renew_after = ttl / 3
         self._call_timeout = min(self._renew_after, LEASE_CALL_TIMEOUT_MAX)
         self._hedge_after = min(ttl / 20, HEDGE_AFTER)
+        # Each wakeup competes for the GIL. Beside a busy thread, frequent ones of many leases would delay the renewals.
+        self._clock_check_interval = ttl / 10
 
         # A signal handler may check the lease while its thread has the lock.
         self._lock = threading.RLock()
@@ -60,6 +69,12 @@ class BaseLease:
         # Message and reason of the loss, which holds from `_valid_until` on.
         self._loss: tuple[str, str | None] = ("it has not been acquired", None)
         self._ended = Signal()
+
+        # The last request that may have been granted, and the end of its withdrawal if one was started.
+        self._open_request: lease_pb2.AcquireRequest | None = None
+        self._withdrawn: Signal | None = None
+        self._withdrawn_token: int | None = None
+        _all_leases[id(self)] = self
 
     @property
     def token(self) -> int:
@@ -93,15 +108,20 @@ class BaseLease:
     def _acquire(self) -> Plan[None]:
         """Waits for the lease as a standby, acquires it, and starts the thread that renews it. `with` calls this.
 
-        It retries through failures of nodes. After `wait` seconds it raises `LeaseHeld`, or the error of its last attempt. A lease
-        that is granted to an interrupted call expires after its TTL.
+        It retries through failures of nodes. After `wait` seconds it raises `LeaseHeld`, or the error of its last attempt. A grant
+        to a call that fails or is interrupted is released in the background; with `take_over` it expires instead.
         """
         if self._token is not None:
             raise RuntimeError(f"lease {self.name} was acquired before; get a new one from `Client.lease`")
 
-        sent = yield from self._obtain_grant()
-        self._held.add(self)
-        threading.Thread(target=run, args=[self._keep(sent)], name=f"tenure-lease-{self.name}", daemon=True).start()
+        yield from self._wait_withdrawn()
+        try:
+            sent = yield from self._obtain_grant()
+            self._held.add(self)
+            run_in_thread(self._keep(sent), f"tenure-lease-{self.name}")
+        except BaseException:
+            self._abandon_request()
+            raise
 
     def _release(self, *, failed: bool = False) -> Plan[None]:
         """Stops the renewals and frees the lease, so that a standby need not wait. The end of `with` calls this.
@@ -109,12 +129,16 @@ class BaseLease:
         It never raises an `Error`: a lease that cannot be released expires. `failed` reports that the program has failed. A short
         grant then does not restart `cancel_after_lease_loss_ms`, so a bot that keeps crashing does not keep its orders alive.
         """
+        yield from self._wait_withdrawn()
         if self._session.leases.is_inherited or self not in self._held:
             return
+
         self._held.discard(self)
         self._lose(LeaseLost("it was released"))
+        yield from self._release_grant(self.token, failed)
 
-        request = lease_pb2.ReleaseRequest(name=self.name, holder=self.holder, token=self.token, failed=failed)
+    def _release_grant(self, token: int, failed: bool) -> Plan[None]:
+        request = lease_pb2.ReleaseRequest(name=self.name, holder=self.holder, token=token, failed=failed)
         # After its TTL the lease is free anyway.
         timeout = min(self._session.timeout, self._ttl_ms / 1000)
         try:
@@ -122,7 +146,53 @@ class BaseLease:
         except LeaseLost:
             pass
         except (Error, Closed) as error:
-            _log.warning("lease %s may not be released, and then expires: %s", self.name, error)
+            self._warn_unreleased(error)
+
+    def _warn_unreleased(self, cause: object) -> None:
+        _log.warning("lease %s may not be released, and then expires: %s", self.name, cause)
+
+    def _abandon_request(self) -> None:
+        """Starts the withdrawal of a request that may have been granted. An interrupted plan cannot wait for it."""
+        request = self._open_request
+        self._open_request = None
+        if self._token is not None:
+            self._lose(LeaseLost("its acquisition was interrupted"))
+
+        # A repeated take-over could fence another process with the same holder.
+        if request is None or request.take_over or self._session.leases.is_inherited or sys.is_finalizing():
+            return
+
+        withdrawn = Signal()
+        self._withdrawn = withdrawn
+        self._held.add(self)
+        try:
+            run_in_thread(self._withdraw(request, withdrawn), f"tenure-lease-{self.name}")
+        except RuntimeError as error:
+            self._warn_unreleased(error)
+            self._held.discard(self)
+            withdrawn.set()
+
+    def _withdraw(self, request: lease_pb2.AcquireRequest, withdrawn: Signal) -> Plan[None]:
+        """Repeats a request under its id, and releases its grant. A copy that reaches the log later is then a duplicate."""
+        try:
+            response: lease_pb2.AcquireResponse = yield from self._call("LeaseService.Acquire", request)
+            if response.acquired or self._is_own(response.lease):
+                self._withdrawn_token = response.lease.token
+                # No program has run under the grant, so it must not restart `cancel_after_lease_loss_ms`.
+                yield from self._release_grant(response.lease.token, failed=True)
+        except (Error, Closed) as error:
+            self._warn_unreleased(error)
+        finally:
+            self._held.discard(self)
+            withdrawn.set()
+
+    def _wait_withdrawn(self) -> Plan[None]:
+        if self._withdrawn and not self._session.leases.is_inherited:
+            yield Wait(math.inf, [self._withdrawn])
+
+    def _is_own(self, lease: lease_pb2.Lease) -> bool:
+        """Returns whether an earlier request got this grant. A withdrawn grant does not count: its release may still be executed."""
+        return self._is_holder_unique and lease.holder == self.holder and lease.token != self._withdrawn_token
 
     def _wait_lost(self, timeout: float | None = None) -> Plan[bool]:
         """Waits until the lease is lost or released, and returns True. Returns False after `timeout` seconds."""
@@ -153,10 +223,17 @@ class BaseLease:
     def _request_grant(self) -> Plan[float]:
         sent = _clock.now()
         request = lease_pb2.AcquireRequest(name=self.name, holder=self.holder, ttl_ms=self._ttl_ms, take_over=self._take_over)
-        response: lease_pb2.AcquireResponse = yield from self._call("LeaseService.Acquire", request)
+        earlier_request = self._open_request
+        self._open_request = request
+        try:
+            response: lease_pb2.AcquireResponse = yield from self._call("LeaseService.Acquire", request)
+        except (NotExecuted, Refused, Closed):
+            self._open_request = earlier_request
+            raise
 
         if not response.acquired or not response.lease.HasField("token"):
-            if not self._is_holder_unique or response.lease.holder != self.holder:
+            if not self._is_own(response.lease):
+                self._open_request = None
                 raise LeaseHeld(f"lease {self.name} is held by {response.lease.holder}", response.lease.holder)
 
             # An earlier attempt got the grant, but not its answer. A renewal shows until when it is valid.
@@ -201,13 +278,18 @@ class BaseLease:
     def _keep(self, granted: float) -> Plan[None]:
         """Renews the lease until it is lost or released."""
         renew_at = granted + self._renew_after
+        # The longest delay of this thread since the last renewal.
+        delay = 0.0
         while True:
-            yield Wait(min(renew_at, self._valid_until), [self._ended])
+            due = max(_clock.now(), min(renew_at, self._valid_until))
+            yield Wait(due, [self._ended], self._clock_check_interval)
 
             sent = _clock.now()
+            delay = max(delay, sent - due)
+            own_fault = f"; this process was {delay:.1f} s late: it was stopped, or lacks CPU time or the GIL" if delay > self._hedge_after else ""
             if not self.is_valid:
                 if not self._ended.is_set:
-                    _log.warning("lease %s is lost: no renewal succeeded in time", self.name)
+                    _log.warning("lease %s is lost: no renewal succeeded in time%s", self.name, own_fault)
                 return
 
             try:
@@ -218,11 +300,12 @@ class BaseLease:
                 self._lose(loss)
             except Error as error:
                 if not self._ended.is_set:
-                    _log.warning("lease %s was not renewed; retrying: %s", self.name, error)
+                    _log.warning("lease %s was not renewed; retrying: %s%s", self.name, error, own_fault)
                 renew_at = sent + self._hedge_after
             else:
                 self._extend(sent)
                 renew_at = sent + self._renew_after
+                delay = 0
 
     def _renew(self, token: int) -> Plan[Any]:
         return self._call("LeaseService.Renew", lease_pb2.RenewRequest(name=self.name, holder=self.holder, token=token, ttl_ms=self._ttl_ms))
@@ -241,6 +324,26 @@ class BaseLease:
 
     def _call(self, name: str, request: Any) -> Plan[Any]:
         return _failover.call(self._session.leases, name, request, self._call_timeout, self._hedge_after)
+
+
+@atexit.register
+def _release_at_exit() -> None:
+    """Releases the leases of clients that were not closed. Python calls this after the last thread that is no daemon has ended."""
+    deadline = _clock.now() + EXIT_RELEASE_TIME
+    for reference in _all_leases.valuerefs():
+        lease = reference()
+        if lease is None or lease not in lease._held or lease._session.leases.is_inherited:
+            continue
+        if _clock.now() >= deadline:
+            lease._warn_unreleased("the process exits")
+            continue
+
+        try:
+            # The exit code is not known here, and a bot that keeps crashing must not keep its orders alive.
+            run(lease._release(failed=True))
+        except RuntimeError as error:
+            # Some versions of Python start no thread at exit, and grpcio needs one.
+            lease._warn_unreleased(error)
 
 
 def is_failure(error: BaseException | None) -> bool:

@@ -42,6 +42,9 @@ STAND_BY_INTERVAL = 2.0
 # Pause after a failed attempt to acquire a lease.
 ACQUIRE_PAUSE = 0.5
 
+# The exit of a process starts no further release after this time, so that an outage does not delay it once for each lease.
+EXIT_RELEASE_TIME = 5.0
+
 # Time for which an order waits for the reconciliation that follows a failover.
 FAILOVER_HOLD = 5.0
 

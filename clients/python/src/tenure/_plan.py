@@ -9,6 +9,7 @@ import contextlib
 import functools
 import inspect
 import queue
+import threading
 import typing
 from collections.abc import Callable, Coroutine, Generator, Sequence
 from typing import Any, NamedTuple, ParamSpec, TypeAlias, TypeVar
@@ -40,6 +41,7 @@ class Wait(NamedTuple):
 
     until: float
     signals: Sequence[Signal] = ()
+    clock_check_interval: float = CLOCK_CHECK_INTERVAL
 
     def subscribe(self, wake: Callable[[], object]) -> None:
         for signal in self.signals:
@@ -54,7 +56,7 @@ class Wait(NamedTuple):
         for signal in self.signals:
             if signal.is_set:
                 return 0
-        return max(0, min(self.until - _clock.now(), CLOCK_CHECK_INTERVAL))
+        return max(0, min(self.until - _clock.now(), self.clock_check_interval))
 
 
 Plan: TypeAlias = Generator[Wait, None, T]
@@ -78,6 +80,11 @@ def run(plan: Plan[T]) -> T:
         return typing.cast(T, end.value)
     finally:
         plan.close()
+
+
+def run_in_thread(plan: Plan[None], name: str) -> None:
+    """Runs a plan in the background. It does not delay the exit of the process."""
+    threading.Thread(target=run, args=[plan], name=name, daemon=True).start()
 
 
 async def run_async(plan: Plan[T]) -> T:
