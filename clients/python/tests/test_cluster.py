@@ -114,6 +114,12 @@ def test_resting_orders_are_canceled(desk, strategy):
         assert order.wait(TIMEOUT).filled_quantity == 0
 
 
+def test_misspelled_names_are_refused(desk, strategy):
+    for call in [lambda: strategy.open_orders("btcusdt"), lambda: desk.orders(account="mian"), lambda: desk.watch_orders(strategy="manuel")]:
+        with pytest.raises(tenure.Refused, match="UNKNOWN_NAME"):
+            decided(call)
+
+
 def test_direct_order_is_reported(desk):
     with desk.lease("desk", TTL) as lease:
         strategy = desk.strategy("mm", account="sim", trader="ann", lease="desk", token=lease.token)

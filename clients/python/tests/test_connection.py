@@ -110,6 +110,7 @@ def test_variables_name_node_and_token(node, monkeypatch, tmp_path):
     [
         {"endpoints": []},
         {"endpoints": ["http://node:7101"]},
+        {"endpoints": ["node:65536"]},
         {"token": "secret\nsecret"},
         {"tls": tenure.Tls("missing.crt")},
         {"tls": tenure.Tls("")},
@@ -126,7 +127,7 @@ def test_bad_setting_fails_at_once(options):
 def test_closed_client_refuses_calls(node):
     client = tenure.Client([node.endpoint])
     client.close()
-    with pytest.raises(RuntimeError, match="closed"):
+    with pytest.raises(tenure.Closed):
         client.status()
 
 

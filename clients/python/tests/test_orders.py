@@ -1,5 +1,7 @@
 """The requests that a strategy builds, and when it sends them again."""
 
+import copy
+import pickle
 from decimal import Decimal
 
 import pytest
@@ -7,7 +9,7 @@ from fakes import denied, down, frozen, healthy
 
 from tenure import LeaseLost, Order, OutcomeUnknown, Refused, Strategy
 from tenure._values import amount_text
-from tenure.v1 import common_pb2, order_pb2
+from tenure.v1 import account_pb2, common_pb2, order_pb2
 
 AUTHORIZED = order_pb2.SubmitResponse(order=order_pb2.Order(order_id=9, status=order_pb2.ORDER_STATUS_SUBMITTING))
 
@@ -16,12 +18,16 @@ def held(reason):
     return order_pb2.SubmitResponse(waits_for=[order_pb2.Denial(reason=reason)])
 
 
+def new_strategy(cluster):
+    return Strategy(cluster.session, "desk", 5, "mm", "main", "ann", None)
+
+
 def buy(cluster, quantity="0.001", **terms):
-    return cluster.run(Strategy(cluster.session, "desk", 5, "mm", "main", "ann", None)._buy("BTCUSDT", quantity, **terms))
+    return cluster.run(new_strategy(cluster)._buy("BTCUSDT", quantity, **terms))
 
 
 @pytest.mark.parametrize(
-    ("amount", "text"), [(100, "100"), ("1.50", "1.5"), (Decimal("1E-8"), "0.00000001"), (Decimal("1E+2"), "100"), ("1e39", "1" + "0" * 39)]
+    ("amount", "text"), [(100, "100"), ("1.50", "1.5"), (Decimal("1E-8"), "0.00000001"), (Decimal("1E+2"), "100"), ("9" * 40, "9" * 40)]
 )
 def test_amount_has_no_exponent(amount, text):
     assert amount_text("price", amount) == text
@@ -37,7 +43,11 @@ def test_amount_has_no_exponent(amount, text):
         ({"prize": 60000}, TypeError),
         ({"price": ""}, ValueError),
         ({"price": "NaN"}, ValueError),
-        ({"price": "1e40"}, ValueError),
+        ({"price": Decimal("1e40")}, ValueError),
+        *[({"quantity": text}, ValueError) for text in ("0_001", "1e3", " 1", "1\n", "\u0661", ".")],
+        ({"price": None}, TypeError),
+        ({"price": 1, "stop_price": None}, TypeError),
+        ({"trailing_delta_bps": None}, TypeError),
         ({"type": "ICEBERG"}, ValueError),
         ({"hold": -1}, ValueError),
     ],
@@ -113,8 +123,7 @@ def test_replace_waits_for_acknowledgement(cluster):
     replaced = order_pb2.ReplaceResponse(order=order_pb2.Order(order_id=10))
     cluster.nodes = [healthy([denied("ORDER_STATE"), order_pb2.GetOrderResponse(order=AUTHORIZED.order), opened, replaced])] * 3
 
-    strategy = Strategy(cluster.session, "desk", 5, "mm", "main", "ann", None)
-    assert cluster.run(strategy._replace(Order(cluster.session, AUTHORIZED.order), "0.002", price=1)).order_id == 10
+    assert cluster.run(new_strategy(cluster)._replace(Order(cluster.session, AUTHORIZED.order), "0.002", price=1)).order_id == 10
 
     first, second = (sent.request for sent in cluster.copies("OrderService.Replace"))
     assert first.order == second.order and first.request_id != second.request_id
@@ -136,3 +145,56 @@ def test_wait_times_out_in_outage(cluster):
     with pytest.raises(TimeoutError, match="SUBMITTING"):
         cluster.run(Order(cluster.session, AUTHORIZED.order)._wait(30))
     assert 30 <= cluster.now < 31
+
+
+def test_given_type_allows_no_price(cluster):
+    cluster.nodes = [healthy(AUTHORIZED)] * 3
+    assert buy(cluster, type="MARKET", price=None, stop_price=None, key=None).order_id == 9
+
+
+def test_replace_takes_id(cluster):
+    old = order_pb2.GetOrderResponse(order=order_pb2.Order(order_id=9, symbol="ETHUSDT", side=order_pb2.SIDE_SELL))
+    cluster.nodes = [healthy([old, order_pb2.ReplaceResponse()])] * 3
+    cluster.run(new_strategy(cluster)._replace(9, "0.002", price=1))
+
+    request = cluster.sent[-1].request
+    assert (request.order_id, request.order.symbol, request.order.side) == (9, "ETHUSDT", order_pb2.SIDE_SELL)
+
+
+def test_replace_implies_no_market_order(cluster):
+    with pytest.raises(TypeError, match='type="MARKET"'):
+        cluster.run(new_strategy(cluster)._replace(Order(cluster.session, AUTHORIZED.order), "0.002"))
+
+
+def test_empty_list_checks_names_once(cluster):
+    nothing = order_pb2.ListOrdersResponse()
+    cluster.nodes = [healthy([nothing, Refused("no such symbol", "UNKNOWN_NAME"), nothing, account_pb2.PositionsResponse(), nothing])] * 3
+    with pytest.raises(Refused, match="UNKNOWN_NAME"):
+        cluster.run(new_strategy(cluster)._open_orders("BTCUSDT"))
+
+    for _ in range(2):
+        assert cluster.run(new_strategy(cluster)._open_orders("BTCUSDT")) == []
+    assert len(cluster.copies("AccountService.Positions")) == 2
+
+
+def test_list_needs_no_right_to_positions(cluster):
+    cluster.nodes = [healthy([order_pb2.ListOrdersResponse(), Refused("no right", "ACCESS_DENIED")])] * 3
+    assert cluster.run(new_strategy(cluster)._open_orders()) == []
+
+
+def test_later_details_make_no_new_fill(cluster):
+    def fills(**fields):
+        return Order(cluster.session, order_pb2.Order(fills=[{"trade_id": "1", "quantity": "2", "price": "3", **fields}])).fills
+
+    assert len({*fills(), *fills(time_ms=5, maker=True, commission="1", commission_asset="BTC")}) == 1
+    assert len({*fills(), *fills(trade_id="2"), *fills(bust=True)}) == 3
+
+
+def test_pickled_order_has_no_client(cluster):
+    order = Order(cluster.session, AUTHORIZED.order, True)
+    assert all(copied == order and copied._session is cluster.session for copied in (copy.copy(order), copy.deepcopy(order)))
+
+    unpickled = pickle.loads(pickle.dumps(order))
+    assert unpickled == order and unpickled.existing
+    with pytest.raises(RuntimeError, match="get_order"):
+        unpickled.wait()

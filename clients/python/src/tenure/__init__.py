@@ -11,7 +11,7 @@ Durations are in seconds. Warnings go to the logger `tenure`.
 from tenure import aio
 from tenure._blocking import Client, Lease, Order, Strategy, Watch
 from tenure._clock import now
-from tenure._errors import Denial, Error, LeaseHeld, LeaseLost, NotExecuted, OutcomeUnknown, Refused
+from tenure._errors import Closed, Denial, Error, LeaseHeld, LeaseLost, NotExecuted, OutcomeUnknown, Refused
 from tenure._order import Terms, order_key
 from tenure._settings import Tls
 from tenure._values import Amount, Balance, Fill, LeaseState, Mode, OrderStatus, OrderType, Position, Side, TimeInForce
@@ -20,6 +20,7 @@ __all__ = [
     "Amount",
     "Balance",
     "Client",
+    "Closed",
     "Denial",
     "Error",
     "Fill",

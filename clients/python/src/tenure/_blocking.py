@@ -130,6 +130,7 @@ class Client(BaseClient[Order]):
         """Watches the changes of orders from now on, or after a sequence number such as `Watch.resume_after`.
 
         No change appears twice. An order that changes twice quickly may appear only in its newer state, which has all its fills.
+        A closed order appears again when details of its fills arrive. A name that the desk does not have raises `Refused`.
         """
         return Watch(self._session.watches, run(self._order_cursor(account, strategy, after)), self._session.calls.first)
 

@@ -9,6 +9,7 @@ from typing import Any, Generic
 from google.protobuf.message import Message
 
 from tenure import _methods, _settings
+from tenure._arguments import require_seconds, require_type
 from tenure._lease import BaseLease
 from tenure._limits import CALL_TIMEOUT, CALL_TIMEOUT_MAX
 from tenure._order import OrderT, list_orders, newer_fields
@@ -35,6 +36,7 @@ class BaseClient(Generic[OrderT]):
             tls: Default: TENURE_TLS_AUTHORITY, TENURE_TLS_CERTIFICATE and TENURE_TLS_KEY. Without them, plain TCP.
             timeout: Seconds for which a call is retried at the nodes. At most 25.
         """
+        require_seconds("timeout", timeout)
         if not 0 < timeout <= CALL_TIMEOUT_MAX:
             raise ValueError(f"timeout is {timeout} s; it must be positive and at most {CALL_TIMEOUT_MAX:g} s, because request ids expire")
 
@@ -66,6 +68,7 @@ class BaseClient(Generic[OrderT]):
 
     def _get_order(self, order_id: int) -> Plan[OrderT]:
         """Returns an order that was ever recorded. Raises `Refused` with the reason UNKNOWN_ORDER if there is none."""
+        require_type("order_id", order_id, int, "an int (`Strategy.get_order` takes a key)")
         response: order_pb2.GetOrderResponse = yield from self._session.call("OrderService.Get", order_pb2.GetOrderRequest(order_id=order_id))
         return self._order(response.order)
 
@@ -79,7 +82,13 @@ class BaseClient(Generic[OrderT]):
         unresolved: bool = False,
         limit: int | None = 100,
     ) -> Plan[list[OrderT]]:
-        """Returns the newest orders that match every filter, or with `limit=None` all. `unresolved` ones need attention."""
+        """Returns the newest orders that match every filter, or with `limit=None` all. `unresolved` ones need attention.
+
+        If none matches and the desk does not have one of the names, it raises `Refused` with the reason UNKNOWN_NAME.
+        """
+        if isinstance(statuses, str):
+            raise TypeError(f"statuses must be a list such as [{statuses!r}], not the str {statuses!r}")
+
         numbers = [STATUSES.number(status) for status in statuses]
         request = order_pb2.ListOrdersRequest(account=account, strategy=strategy, symbol=symbol, statuses=numbers, unresolved=unresolved)
         messages = yield from list_orders(self._session, request, limit)
@@ -176,6 +185,8 @@ class BaseClient(Generic[OrderT]):
         return (yield from self._session.call(method, copy.deepcopy(request)))
 
     def _order_cursor(self, account: str, strategy: str, after: int | None) -> Plan[Cursor[OrderT]]:
+        yield from self._session.require_names(account, strategy, "")
+
         # The start must be fixed now: a watch that breaks before its first message must not miss a change.
         if after is None:
             page: order_pb2.ListOrdersResponse = yield from self._session.call("OrderService.List", order_pb2.ListOrdersRequest(limit=1))
@@ -193,7 +204,11 @@ class BaseClient(Generic[OrderT]):
 
 def _subject(scope: str) -> common_pb2.Subject:
     kind, _, name = scope.partition(":")
-    return common_pb2.Subject(scope=SCOPES.number(kind), name=name)
+    try:
+        number = SCOPES.number(kind)
+    except ValueError:
+        raise ValueError(f"scope {scope!r} is none of all, venue:NAME, account:NAME, strategy:NAME, trader:NAME, symbol:NAME") from None
+    return common_pb2.Subject(scope=number, name=name)
 
 
 def _audit(reason: str) -> cluster_pb2.Reason:

@@ -19,6 +19,7 @@ import weakref
 from typing import Any
 
 from tenure import _clock, _failover
+from tenure._arguments import require_seconds, require_text
 from tenure._errors import Closed, Error, LeaseHeld, LeaseLost, NotExecuted, Refused, is_permanent
 from tenure._limits import ACQUIRE_PAUSE, DRIFT, EXIT_RELEASE_TIME, HEDGE_AFTER, LEASE_CALL_TIMEOUT_MAX, STAND_BY_INTERVAL, TTL_MIN
 from tenure._plan import Plan, Signal, Wait, run, run_in_thread
@@ -37,6 +38,14 @@ class BaseLease:
     def __init__(
         self, session: Session, held: set["BaseLease"], name: str, ttl: float, holder: str | None, wait: float | None, margin: float, take_over: bool
     ) -> None:
+        require_text("name", name)
+        require_seconds("ttl", ttl)
+        require_seconds("margin", margin)
+        if holder is not None:
+            require_text("holder", holder)
+        if wait is not None:
+            require_seconds("wait", wait)
+
         if not TTL_MIN <= ttl < math.inf:
             raise ValueError(f"ttl is {ttl} s; it must be finite and at least {TTL_MIN:g} s")
         if not 0 <= margin <= ttl / 2:

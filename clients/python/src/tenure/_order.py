@@ -1,11 +1,13 @@
 """New orders, and the wait until an order is closed."""
 
+import copy
 import os
 import time
 from collections.abc import Callable
 from typing import Any, TypedDict, TypeVar
 
 from tenure import _clock
+from tenure._arguments import require_text, require_type
 from tenure._errors import Error, is_final
 from tenure._limits import HEDGE_AFTER, ORDER_READ_INTERVAL, PAGE_SIZE_MAX
 from tenure._plan import Plan
@@ -29,6 +31,9 @@ from tenure.v1 import order_pb2
 OrderT = TypeVar("OrderT", bound="BaseOrder")
 
 _AMOUNTS = {"quantity", "price", "stop_price", "quote_quantity"}
+_INTEGERS = {"trailing_delta_bps", "venue_strategy_id", "venue_strategy_type"}
+# The terms from which the type of an order follows.
+TYPE_TERMS = {"price", "stop_price", "trailing_delta_bps"}
 _ENUMS = {"type": ORDER_TYPES, "time_in_force": TIMES_IN_FORCE, "self_trade_prevention": SELF_TRADE_PREVENTIONS}
 
 
@@ -61,6 +66,9 @@ def new_order(side: Side, symbol: str, quantity: Amount | None, terms: Terms) ->
             raise TypeError(f"an order has no term {name}")
         if value is not None:
             fields[name] = _field_value(name, value)
+        elif name in TYPE_TERMS and terms.get("type") is None:
+            # A failed lookup of a price must not buy at the market.
+            raise TypeError(f"{name} is None, which would change the type of the order; pass a value, omit {name}, or pass `type`")
 
     if "quantity" not in fields and "quote_quantity" not in fields:
         raise TypeError("an order needs a quantity or a quote_quantity")
@@ -68,7 +76,16 @@ def new_order(side: Side, symbol: str, quantity: Amount | None, terms: Terms) ->
         fields["key"] = order_key()
     if "type" not in fields:
         fields["type"] = ORDER_TYPES.number(_implied_type(fields))
-    return order_pb2.NewOrder(side=SIDES.number(side), symbol=symbol, **fields)
+
+    try:
+        return order_pb2.NewOrder(side=SIDES.number(side), symbol=symbol, **fields)
+    except TypeError:
+        # The error of protobuf names no field. A check in advance would slow down every order.
+        require_text("symbol", symbol)
+        require_text("key", fields["key"])
+        for name in _INTEGERS & fields.keys():
+            require_type(name, fields[name], int, "an int")
+        raise
 
 
 def newer_fields(order: order_pb2.NewOrder) -> list[str]:
@@ -78,7 +95,7 @@ def newer_fields(order: order_pb2.NewOrder) -> list[str]:
 
 
 def list_orders(session: Session, request: order_pb2.ListOrdersRequest, limit: int | None) -> Plan[list[order_pb2.Order]]:
-    """Reads pages until there are `limit` orders, or no more."""
+    """Reads pages until there are `limit` orders, or no more. Refuses a misspelled filter that matches nothing."""
     orders: list[order_pb2.Order] = []
     while limit is None or len(orders) < limit:
         request.limit = PAGE_SIZE_MAX if limit is None else min(limit - len(orders), PAGE_SIZE_MAX)
@@ -88,6 +105,9 @@ def list_orders(session: Session, request: order_pb2.ListOrdersRequest, limit: i
         if not page.next_before:
             break
         request.before = page.next_before
+
+    if not orders:
+        yield from session.require_names(request.account, request.strategy, request.symbol)
     return orders
 
 
@@ -104,9 +124,24 @@ def _implied_type(fields: dict[str, Any]) -> OrderType:
 
 
 class BaseOrder(OrderValue):
-    def __init__(self, session: Session, message: order_pb2.Order, existing: bool = False) -> None:
+    def __init__(self, session: Session | None, message: order_pb2.Order, existing: bool = False) -> None:
         super().__init__(message, existing)
-        self._session = session
+        self._optional_session = session
+
+    @property
+    def _session(self) -> Session:
+        if self._optional_session is None:
+            raise RuntimeError(f"order {self.order_id} was pickled and has no client; read it again with `Client.get_order`")
+        return self._optional_session
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (None, self.message, self.existing)
+
+    def __copy__(self: OrderT) -> OrderT:
+        return type(self)(self._optional_session, self.message, self.existing)
+
+    def __deepcopy__(self: OrderT, memo: object) -> OrderT:
+        return type(self)(self._optional_session, copy.deepcopy(self.message), self.existing)
 
     def _wait(self: OrderT, timeout: float | None) -> Plan[OrderT]:
         order = yield from self._wait_until(_is_settled, timeout)

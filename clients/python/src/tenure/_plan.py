@@ -141,5 +141,7 @@ def _describe(method: Any, plan: Callable[..., object]) -> None:
     *_, result = typing.get_args(signature.return_annotation)
 
     method.__name__ = method.__qualname__ = plan.__name__.lstrip("_")
+    # Python puts this name into the error for wrong arguments.
+    plan.__qualname__ = method.__name__
     method.__doc__ = plan.__doc__
     method.__signature__ = signature.replace(return_annotation=result)

@@ -9,7 +9,7 @@ from tenure._limits import QUORUM_WAIT_MS
 from tenure._plan import Plan
 from tenure._transport import Nodes
 from tenure._watch import BaseWatch, Cursor, T
-from tenure.v1 import cluster_pb2
+from tenure.v1 import account_pb2, cluster_pb2
 
 # Feature level from which a cluster takes OCO lists and the options of an order.
 ORDER_OPTIONS_LEVEL = 6
@@ -24,12 +24,30 @@ class Session:
         self.watches = watches
         self.timeout = timeout
         self._seen_level = 0
+        self._known_names: set[tuple[str, str, str]] = set()
 
     def call(self, name: str, request: Any, timeout: float | None = None) -> Plan[Any]:
         return _failover.call(self.calls, name, request, timeout or self.timeout)
 
     def watch(self, cursor: Cursor[T]) -> BaseWatch[T]:
         return BaseWatch(self.watches, cursor, self.calls.first)
+
+    def require_names(self, account: str, strategy: str, symbol: str) -> Plan[None]:
+        """Refuses a filter with a name that the desk does not have. Each filter is checked once.
+
+        A bot would take the empty result of a misspelled filter for "no orders". The cluster checks only filters of positions.
+        """
+        names = (account, strategy, symbol)
+        if not any(names) or names in self._known_names:
+            return
+
+        try:
+            yield from self.call("AccountService.Positions", account_pb2.PositionsRequest(account=account, strategy=strategy, symbol=symbol))
+        except Refused as error:
+            # Orders must stay readable without the right to read positions.
+            if error.reason != "ACCESS_DENIED":
+                raise
+        self._known_names.add(names)
 
     def require_order_options(self, parts: Sequence[str]) -> Plan[None]:
         """Refuses these parts of an order unless the cluster has their feature level.

@@ -11,10 +11,13 @@ from pathlib import Path
 
 import grpc
 
+from tenure._arguments import require_type
+
 UNIX = "unix:"
 
 _DEV_ENDPOINTS = "127.0.0.1:7101,127.0.0.1:7201,127.0.0.1:7301"
-_ENDPOINT = re.compile(r"unix:.+|(\[[0-9A-Fa-f:.]+\]|[\w.-]+):\d{1,5}")
+_ENDPOINT = re.compile(r"unix:.+|(\[[0-9A-Fa-f:.]+\]|[\w.-]+):(?P<port>\d{1,5})")
+_PORT_MAX = 65535
 
 # Some editors begin a file with it.
 _BYTE_ORDER_MARK = "\ufeff"
@@ -36,11 +39,17 @@ def endpoints(given: str | Iterable[str] | None) -> list[str]:
     if isinstance(given, str):
         given = given.split(",")
 
-    addresses = list(dict.fromkeys(address.strip() for address in given))
+    require_type("endpoints", given, Iterable, "a str or a list of them")
+    listed = list(given)
+    for address in listed:
+        require_type("an endpoint", address, str, "a str such as 'node1:7101'")
+
+    addresses = list(dict.fromkeys(address.strip() for address in listed))
     if not addresses:
         raise ValueError("no endpoints: name at least one node")
     for address in addresses:
-        if not _ENDPOINT.fullmatch(address):
+        parts = _ENDPOINT.fullmatch(address)
+        if not parts or int(parts["port"] or 0) > _PORT_MAX:
             raise ValueError(f"endpoint {address!r} is neither HOST:PORT nor unix:PATH")
     return addresses
 
@@ -62,6 +71,8 @@ def metadata(token: str | None) -> tuple[tuple[str, str], ...] | None:
 
 def credentials(tls: Tls | None) -> grpc.ChannelCredentials | None:
     """Returns the credentials of TLS connections, or None for plain TCP."""
+    require_type("tls", tls, Tls | None, "a `tenure.Tls` or None")
+
     authority = tls.authority if tls else os.environ.get("TENURE_TLS_AUTHORITY")
     certificate = tls.certificate if tls else os.environ.get("TENURE_TLS_CERTIFICATE")
     key = tls.key if tls else os.environ.get("TENURE_TLS_KEY")

@@ -5,10 +5,11 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Generic, Literal, get_args
 
 from tenure import _clock
+from tenure._arguments import require_text, require_type
 from tenure._errors import Denial, Error, LeaseLost, OutcomeUnknown, Refused, refusal
 from tenure._lease import BaseLease
 from tenure._limits import FAILOVER_HOLD, HOLD_PAUSE_MAX, HOLD_PAUSE_MIN
-from tenure._order import OrderT, Terms, list_orders, new_order, newer_fields
+from tenure._order import TYPE_TERMS, OrderT, Terms, list_orders, new_order, newer_fields
 from tenure._plan import Plan, Wait
 from tenure._session import Session
 from tenure._values import CANCEL_OUTCOMES, STATUSES, UNKNOWN_CAUSES, Amount, Fill, OpenStatus, OrderValue, Position, Side, amount_text
@@ -57,7 +58,7 @@ class BaseStrategy(Generic[OrderT]):
         Args:
             hold: Seconds to wait while a kill switch, a mode, a circuit breaker or a reconciliation stops the order. At most 3600.
             key: The idempotency key. Default: a new `order_key()`. The same key returns the same order, with `existing` set.
-            price: Makes it a LIMIT order. Without a price it is a MARKET order.
+            price: Makes it a LIMIT order. Without a price it is a MARKET order. None raises `TypeError` unless `type` is given.
             stop_price, trailing_delta_bps: Make it a STOP_LOSS order, or with a price a STOP_LOSS_LIMIT order.
             type: Any other type, such as "LIMIT_MAKER".
             time_in_force: "GTC" (the default), "IOC" or "FOK".
@@ -94,12 +95,19 @@ class BaseStrategy(Generic[OrderT]):
         response: order_pb2.OcoResponse = yield from self._place("OrderService.SubmitOco", request, request.stop, hold)
         return self._order(response.stop, response.existing), self._order(response.target, response.existing)
 
-    def _replace(self, order: OrderValue, quantity: Amount, **terms: "Unpack[Terms]") -> Plan[OrderT]:
+    def _replace(self, order: OrderValue | int, quantity: Amount, **terms: "Unpack[Terms]") -> Plan[OrderT]:
         """Cancels an order, and places one of the same side and symbol with the terms of `buy`. Both happen or neither.
 
-        No term is taken from the old order: without a `price`, the new one is a MARKET order. It waits until the exchange has the
-        old order, and returns the new one.
+        `order` can be an id. No term is taken from the old order, so a MARKET order needs `type="MARKET"`. It waits until the
+        exchange has the old order, and returns the new one.
         """
+        if terms.get("type") is None and TYPE_TERMS.isdisjoint(terms):
+            raise TypeError('replace does not keep the old price; pass `price`, or type="MARKET"')
+
+        if not isinstance(order, OrderValue):
+            read: order_pb2.GetOrderResponse = yield from self._session.call("OrderService.Get", order_pb2.GetOrderRequest(order_id=_id_of(order)))
+            order = self._order(read.order)
+
         request = order_pb2.ReplaceRequest(order_id=order.order_id, order=new_order(order.side, order.symbol, quantity, terms))
         try:
             response: order_pb2.ReplaceResponse = yield from self._place("OrderService.Replace", request, request.order, 0)
@@ -179,6 +187,7 @@ class BaseStrategy(Generic[OrderT]):
 
     def _get_order(self, key: str) -> Plan[OrderT | None]:
         """Returns the strategy's order with this key, or None. After `OutcomeUnknown`, None does not prove that it never arrives."""
+        require_type("key", key, str, "a str (`Client.get_order` takes an id)")
         request = order_pb2.GetOrderRequest(key=order_pb2.StrategyKey(strategy=self.name, key=key))
         try:
             response: order_pb2.GetOrderResponse = yield from self._session.call("OrderService.Get", request)
@@ -189,7 +198,10 @@ class BaseStrategy(Generic[OrderT]):
         return self._order(response.order)
 
     def _open_orders(self, symbol: str = "") -> Plan[list[OrderT]]:
-        """Returns the orders that can still be filled, the newest first. Those of earlier holders and unknown ones are included."""
+        """Returns the orders that can still be filled, the newest first. Those of earlier holders and unknown ones are included.
+
+        A symbol, strategy or account that the desk does not have raises `Refused` with the reason UNKNOWN_NAME.
+        """
         statuses = [STATUSES.number(status) for status in get_args(OpenStatus)]
         request = order_pb2.ListOrdersRequest(account=self.account, strategy=self.name, symbol=symbol, statuses=statuses)
         messages = yield from list_orders(self._session, request, None)
@@ -197,6 +209,10 @@ class BaseStrategy(Generic[OrderT]):
 
     def _position(self, symbol: str) -> Plan[Position]:
         """Returns the strategy's position. It is zero in a symbol that the strategy has never traded."""
+        require_text("symbol", symbol)
+        if not symbol:
+            raise ValueError("symbol is empty; `Client.positions` returns the positions in all symbols")
+
         request = account_pb2.PositionsRequest(account=self.account, strategy=self.name, symbol=symbol)
         response: account_pb2.PositionsResponse = yield from self._session.call("AccountService.Positions", request)
 
@@ -287,4 +303,8 @@ def _refusal_of(messages: Iterable[order_pb2.Denial]) -> Error:
 
 
 def _id_of(order: OrderValue | int) -> int:
-    return order if isinstance(order, int) else order.order_id
+    if isinstance(order, OrderValue):
+        return order.order_id
+
+    require_type("order", order, int, "an Order or its id")
+    return order

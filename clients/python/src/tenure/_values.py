@@ -1,9 +1,10 @@
 """Orders, positions, balances and leases as values. Amounts are `Decimal`, and enums are their names in upper case."""
 
+import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timezone
-from decimal import Decimal, InvalidOperation
+from decimal import Decimal
 from typing import Any, Literal, TypeAlias, cast, get_args
 
 from tenure._limits import AMOUNT_DIGITS_MAX
@@ -18,6 +19,9 @@ Mode: TypeAlias = Literal["NORMAL", "REDUCE_ONLY", "CANCEL_ONLY", "HALTED"]
 OpenStatus: TypeAlias = Literal["SUBMITTING", "SUBMIT_UNKNOWN", "OPEN", "PARTIALLY_FILLED", "PENDING_CANCEL"]
 ClosedStatus: TypeAlias = Literal["DENIED", "FILLED", "CANCELED", "EXPIRED", "REJECTED", "NEVER_PLACED"]
 OrderStatus: TypeAlias = Literal["INTENT", OpenStatus, ClosedStatus]
+
+# `Decimal` accepts more: it reads "0_001" as 1.
+_PLAIN_DECIMAL = re.compile(r"-?([0-9]+(\.[0-9]*)?|\.[0-9]+)")
 
 
 class Names:
@@ -58,10 +62,10 @@ def amount_text(field: str, amount: Amount | None) -> str | None:
     if isinstance(amount, bool) or not isinstance(amount, Decimal | str | int):
         raise TypeError(f"{field} must be a Decimal, a str or an int, not the {type(amount).__name__} {amount!r}")
 
-    try:
-        number = Decimal(amount)
-    except InvalidOperation:
-        number = Decimal("NaN")
+    if isinstance(amount, str) and not _PLAIN_DECIMAL.fullmatch(amount):
+        raise ValueError(f"{field} {amount!r} is not plain decimal text such as '0.001'")
+
+    number = Decimal(amount)
     if not number.is_finite() or abs(number.adjusted()) >= AMOUNT_DIGITS_MAX:
         raise ValueError(f"{field} {amount!r} is not a decimal number of at most {AMOUNT_DIGITS_MAX} digits")
 
@@ -72,15 +76,18 @@ def amount_text(field: str, amount: Amount | None) -> str | None:
 
 @dataclass(frozen=True)
 class Fill:
-    """A trade of an order. `bust` means that the exchange has reversed the trade."""
+    """A trade of an order. `bust` means that the exchange has reversed the trade.
+
+    Two fills of one trade are equal, and a `set` keeps one. Commission, `maker` and `time` can come later, so they are not compared.
+    """
 
     trade_id: str
     quantity: Decimal
     price: Decimal
-    commission: Decimal | None = None
-    commission_asset: str | None = None
-    maker: bool | None = None
-    time: datetime | None = None
+    commission: Decimal | None = field(default=None, compare=False)
+    commission_asset: str | None = field(default=None, compare=False)
+    maker: bool | None = field(default=None, compare=False)
+    time: datetime | None = field(default=None, compare=False)
     bust: bool = False
 
     @classmethod

@@ -10,7 +10,7 @@ be placed: pass your own `key` if you need to find it. A client belongs to no ev
 """
 
 from types import TracebackType
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from tenure._client import BaseClient
 from tenure._errors import Closed
@@ -24,6 +24,18 @@ from tenure._watch import BaseWatch
 __all__ = ["Client", "Lease", "Order", "Strategy", "Watch"]
 
 T = TypeVar("T")
+
+
+class _AsyncOnly:
+    """Explains a `with` that lacks its `async`. A type checker does not see the methods, and so reports it too."""
+
+    if not TYPE_CHECKING:
+
+        def __enter__(self):
+            raise TypeError(f"tenure.aio.{type(self).__name__} needs `async with`; for a plain `with`, use `tenure.Client`")
+
+        def __exit__(self, *exception):
+            pass
 
 
 class Order(BaseOrder):
@@ -51,7 +63,7 @@ class Strategy(BaseStrategy[Order]):
     position = awaitable(BaseStrategy[Order]._position)
 
 
-class Lease(BaseLease):
+class Lease(BaseLease, _AsyncOnly):
     """A lease that `async with` acquires and releases, also when its task is canceled. See `tenure.Lease`."""
 
     acquire = awaitable(BaseLease._acquire)
@@ -70,7 +82,7 @@ class Lease(BaseLease):
         await self.release(failed=is_failure(error))
 
 
-class Watch(BaseWatch[T]):
+class Watch(BaseWatch[T], _AsyncOnly):
     """An endless iterator over changes, for `async for`. A canceled read loses no change. One task at a time may read it."""
 
     async def next(self, timeout: float | None = None) -> T | None:
@@ -93,7 +105,7 @@ class Watch(BaseWatch[T]):
         self.close()
 
 
-class Client(BaseClient[Order]):
+class Client(BaseClient[Order], _AsyncOnly):
     """A client of one cluster. Tasks can share it. See `tenure.Client`."""
 
     _order_type = Order
