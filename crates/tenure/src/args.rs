@@ -230,7 +230,7 @@ pub struct Why {
 
 #[derive(Subcommand, Debug)]
 pub enum Redis {
-    /// Test which clients and lock libraries work with a server, and what in it would not fit into Tenure. Exit code: 0 all, 1 not all, 4 wrong password, 5 unreachable.
+    /// Test which clients and lock libraries work with a server, and what in it would not fit into Tenure. Exit code: 1 if one does not work, 4 wrong password, 5 unreachable.
     Doctor(Doctor),
 }
 
