@@ -69,14 +69,21 @@ fn broken_call_retries_at_next_node() {
             }
         });
         let acquire = ["lease", "acquire", "desk", "--holder", "alice", "--ttl", "1m"];
+        let drain = ["drain", "1", "--yes"];
+
         // The reason depends on what the client notices first: the closed stream or the closed connection.
-        let unknown = Cli::new(std::slice::from_ref(&broken)).run_json(&acquire).await?;
-        ensure!(unknown.code == 7, "{unknown:?}");
+        for command in [&acquire[..], &drain] {
+            let unknown = Cli::new(std::slice::from_ref(&broken)).run_json(command).await?;
+            ensure!(unknown.code == 7, "{unknown:?}");
+        }
+
         let both = Cli::new(&[broken, format!("127.0.0.1:{}", cluster.api(1))]);
         let lease = both.json(&acquire).await?;
         ensure!(lease["holder"] == "alice", "{lease}");
-        let unknown = both.run_json(&["drain", "1", "--yes"]).await?;
-        ensure!(unknown.code == 7, "{unknown:?}");
+
+        // A drain is never repeated. Here only its probe meets the broken connection.
+        let drained = both.json(&drain).await?;
+        ensure!(drained["done"] == "draining", "{drained}");
         accept.abort();
         Ok(())
     });
