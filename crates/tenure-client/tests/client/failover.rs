@@ -152,6 +152,18 @@ async fn silent_node_gets_no_resume() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn broken_resume_is_not_repeated() {
+    let (client, [mut first, second]) = cluster();
+    let released = release_kill_switch(&client);
+    first.answer_probe().await;
+    let _broken = first.expect("SetKillSwitch").await;
+    first.crash().await;
+
+    assert!(matches!(released.await.unwrap(), Err(Error::Unknown { .. })));
+    assert!(second.is_unasked());
+}
+
+#[tokio::test(start_paused = true)]
 async fn unanswered_mode_stays_at_one_node() {
     for mode in [v1::TradingMode::Normal, v1::TradingMode::ReduceOnly, v1::TradingMode::CancelOnly] {
         let (client, [mut first, second]) = cluster();
