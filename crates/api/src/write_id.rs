@@ -4,10 +4,9 @@
 //! must count: a retry can come later, at another node, from another address or over another protocol.
 
 use consensus::ClientRequest;
-use prost::Message;
 use tonic::{Request, Status};
-use wire::Method;
 use wire::fingerprint::{Identity, identify};
+use wire::{Message, Method};
 
 use crate::refusal::Reason;
 

@@ -43,6 +43,7 @@ pub use image::{StateDecoder, encode_state};
 pub use level::{required_level, required_level_of_command};
 pub use method::Method;
 pub use payload::{FORMAT_VERSION, Payload, PayloadKind, decode_payload, encode_payload, payload_kind};
+pub use prost::Message;
 pub use reason::{Reason, reason_of};
 pub use record::{decode_history_record, encode_history_record};
 pub use rows::{StoredRow, TABLES, encode_changes};

@@ -9,10 +9,9 @@ use domain::AccountId;
 use domain::access::Subject;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
-use prost::Message;
 use tokio::time::{sleep, timeout};
 use tonic::{Request, Status};
-use wire::v1;
+use wire::{Message, v1};
 
 use super::status_of;
 use crate::limits::LOGIN_CHECK_INTERVAL;
