@@ -47,6 +47,11 @@ may have been executed, so repeat it under the same request_id.
 
 Each write takes a `request_id`: 16 bytes, a UUIDv7. Repeated under the same id within 30 s of its first sending, the write is
 executed once. Draw a new id for each write. Without an id, a repeated write is executed again.
+
+A repeat must have the same method and the same fields. Its node, its protocol and its metadata can differ, and an empty message
+equals an absent one. Any other write under that id is refused with INVALID and not executed, which says nothing about the first
+one. Below feature level 6 a node refuses it only if the first outcome shows another kind of write, holder or order. A request
+that never reaches the log, such as a dry run or a malformed one, does not use its id.
 """
 
 import abc
