@@ -16,13 +16,14 @@ const PACKAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../clients/python");
 /// Maximum time of one program, on a machine that stalls.
 const ENDS_WITHIN: Duration = Duration::from_secs(300);
 
-/// The first example of the manual, which also prints where the package is.
+/// The first example of the manual, which also prints where the package is. It buys again if a failover has kept its order back.
 const EXAMPLE: &str = r#"
 import sys, tenure
 with tenure.Client(sys.argv[1:]) as desk, desk.lease("manual", ttl=60) as lease:
     strategy = lease.strategy("manual", account="main", trader="ann")
-    order = strategy.buy("BTCUSDT", "0.001", hold=60).wait()
-    print(order.is_closed, order.quantity, tenure.__file__)
+    while (order := strategy.buy("BTCUSDT", "0.001", hold=60).wait()).status in ("NEVER_PLACED", "DENIED"):
+        pass
+    print(order.status, order.quantity, tenure.__file__)
 "#;
 
 #[test]
@@ -48,7 +49,7 @@ fn installed_package_places_order() {
         let mut example = Command::new(&python);
         example.current_dir(installed).args(["-c", EXAMPLE]).args(cluster.endpoints());
         let printed = output(&mut example).await?;
-        ensure!(printed.starts_with("True 0.001 "), "{printed}");
+        ensure!(printed.starts_with("FILLED 0.001 "), "{printed}");
         ensure!(printed.contains(&*installed.to_string_lossy()), "{printed}");
 
         for file in ["tenure/py.typed", "tenure/v1/order_pb2.pyi"] {
