@@ -16,13 +16,13 @@ pub async fn remind<'a>(mut client: &'a Client, sockets: Option<&'a Client>) -> 
         client = sockets;
         listed = list_users(client).await;
     }
-    if let Some((address, _)) = client.channels().next()
-        && listed.is_ok_and(|listed| listed.enforced)
-    {
+    if listed.is_ok_and(|listed| listed.enforced) {
+        // A majority makes the cluster ready, so any one node may still be starting.
+        let endpoints: Vec<&str> = client.channels().map(|(address, _)| address.as_str()).collect();
         say(
             "rights are enforced: these commands need the access token of a user in TENURE_TOKEN. To issue one:",
         );
-        say(&format!("  tenure token issue NAME --endpoints {address}"));
+        say(&format!("  tenure token issue NAME --endpoints {}", endpoints.join(",")));
     }
     client
 }
