@@ -12,6 +12,7 @@ use cli_common::output::Format;
 use experiment::ExperimentCommand;
 use lease_exec::Guard;
 use redis_doctor::Doctor;
+use setup::SetupCommand;
 
 use crate::access::audits::AuditCommand;
 use crate::access::cert::CertCommand;
@@ -64,6 +65,9 @@ pub struct Args {
 pub enum Command {
     /// Start a three-node cluster on this machine, for trying things out.
     Dev(Dev),
+    /// Set up a production cluster: write a folder for each machine, and install it there.
+    #[command(subcommand)]
+    Setup(SetupCommand),
     /// Run one node in the foreground, or check its configuration file.
     Node(Node),
     /// Create the cluster from the nodes at the endpoints. Run it once, with all nodes up.

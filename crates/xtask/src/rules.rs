@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 36] = [
+const OURS: [(&str, &[&str]); 37] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -78,9 +78,11 @@ const OURS: [(&str, &[&str]); 36] = [
             "wire",
         ],
     ),
+    ("setup", &["access", "cli-common", "store", "tenure-client", "tenure-node", "text", "tls", "wire"]),
     (
         "tenure",
         &[
+            "setup",
             "cli-common",
             "experiment",
             "lease-exec",
@@ -137,7 +139,10 @@ const THEIRS: [(&str, &[&str]); 13] = [
     ("mlua", &["lua"]),
     ("axum", &["tenure-http", "venue-sim"]),
     ("rcgen", &["tls"]),
-    ("clap", &["tenure", "cli-common", "experiment", "lease-exec", "redis-doctor", "bench", "xtask"]),
+    (
+        "clap",
+        &["tenure", "cli-common", "experiment", "lease-exec", "redis-doctor", "setup", "bench", "xtask"],
+    ),
     ("opentelemetry", &["observe", "tenure-node"]),
     ("tracing-subscriber", &["tenure-node", "simulation"]),
     ("prost", &["tenure-proto", "wire", "consensus", "tenure-node", "bench"]),
@@ -169,6 +174,7 @@ const THEIRS: [(&str, &[&str]); 13] = [
             "lease-exec",
             "local-cluster",
             "redis-doctor",
+            "setup",
             "tenure-node",
             "tests",
             "bench",

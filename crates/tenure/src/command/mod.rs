@@ -44,6 +44,7 @@ pub fn run(args: Args, names: &Names) -> Result<()> {
         Command::Cert(command) if !matches!(command, CertCommand::Reload) => {
             return cert::run(command, args.output);
         }
+        Command::Setup(command) => return setup::run(command, args.output),
         Command::Role(command) => return role::run(command, args.output),
         Command::Recover { config, why } => return recover::run(config, why.clone(), args.output),
         _ => {}
@@ -119,6 +120,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         | Command::Completion { .. }
         | Command::Recover { .. }
         | Command::Role(_)
+        | Command::Setup(_)
         | Command::LeaseGuard(_) => unreachable!("handled before"),
     }
 }

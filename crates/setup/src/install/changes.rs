@@ -1,0 +1,190 @@
+//! The difference between an installation and its machine. Finding it changes nothing, so every refusal leaves the machine as it was.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+
+use super::record::{Record, hash};
+use super::units::{Activity, UnitState, Verb};
+use super::{Directory, File, Installation, Machine};
+use crate::disk::{self, Owner};
+use crate::manifest::Manifest;
+use crate::refusal;
+
+/// The directory of the units that an installation writes itself.
+const UNITS: &str = "/etc/systemd/system";
+
+pub(crate) struct Changes<'a> {
+    /// Directories that are missing, or have another owner.
+    pub directories: Vec<&'a Directory>,
+    /// Files that are missing, or have another text, owner or mode.
+    pub files: Vec<&'a File>,
+    /// Files of the last installation that this one lacks.
+    pub obsolete: Vec<PathBuf>,
+    /// Files among these two that the last installation did not leave so.
+    pub edited: Vec<PathBuf>,
+    /// Whether systemd must read its unit files again.
+    pub has_new_units: bool,
+    pub commands: Vec<(Verb, &'a str)>,
+    /// Units that have begun to start, but do not run yet.
+    pub starting: Vec<&'a str>,
+    pub old_record: Option<Record>,
+    pub new_record: Record,
+}
+
+impl<'a> Changes<'a> {
+    pub(crate) fn find(
+        installation: &'a Installation,
+        manifest: &Manifest,
+        machine: &Machine,
+    ) -> Result<Self> {
+        let hashes =
+            installation.files.iter().map(|file| (file.path.clone(), BTreeSet::from([hash(&file.text)])));
+        let mut changes = Self {
+            directories: Vec::new(),
+            files: Vec::new(),
+            obsolete: Vec::new(),
+            edited: Vec::new(),
+            has_new_units: false,
+            commands: Vec::new(),
+            starting: Vec::new(),
+            old_record: Record::read(manifest, machine)?,
+            new_record: Record {
+                cluster: manifest.cluster.clone(),
+                id: manifest.id.clone(),
+                name: manifest.name.clone(),
+                is_unfinished: false,
+                files: hashes.collect(),
+                outdated: BTreeMap::new(),
+            },
+        };
+
+        for directory in &installation.directories {
+            if needs_change(directory, machine)? {
+                changes.directories.push(directory);
+            }
+        }
+        changes.compare_files(installation, machine)?;
+        changes.compare_units(installation, machine)?;
+        Ok(changes)
+    }
+
+    /// Whether the machine is as the installation wants it.
+    pub(crate) fn is_empty(&self) -> bool {
+        // A restart that has happened since is no change of this run.
+        let is_recorded = self.old_record.as_ref().is_some_and(|old| old.files == self.new_record.files);
+        is_recorded && !self.has_new_files() && self.directories.is_empty() && self.commands.is_empty()
+    }
+
+    /// Returns the files that are written or removed.
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.files.iter().map(|file| &file.path).chain(&self.obsolete).map(PathBuf::as_path)
+    }
+
+    fn has_new_files(&self) -> bool {
+        self.paths().next().is_some() || self.old_record.as_ref().is_some_and(|old| old.is_unfinished)
+    }
+
+    fn compare_files(&mut self, installation: &'a Installation, machine: &Machine) -> Result<()> {
+        let installed = self.old_record.as_ref().map(|old| old.files.clone()).unwrap_or_default();
+        let is_ours =
+            |path: &Path, text: &str| installed.get(path).is_some_and(|hashes| hashes.contains(&hash(text)));
+
+        for file in &installation.files {
+            let place = machine.path(&file.path);
+            match disk::read(&place)? {
+                Some(text)
+                    if text == file.text && has_access(&place, file.mode, machine.settable(file.owner)) =>
+                {
+                    continue;
+                }
+                Some(text) if text != file.text && !is_ours(&file.path, &text) => {
+                    self.edited.push(file.path.clone())
+                }
+                _ => {}
+            }
+            self.files.push(file);
+        }
+
+        for path in installed.keys().filter(|path| !self.new_record.files.contains_key(*path)) {
+            let Some(text) = disk::read(&machine.path(path))? else { continue };
+            if !is_ours(path, &text) {
+                self.edited.push(path.clone());
+            }
+            self.obsolete.push(path.clone());
+        }
+        Ok(())
+    }
+
+    fn compare_units(&mut self, installation: &'a Installation, machine: &Machine) -> Result<()> {
+        let Some(systemd) = &machine.systemd else { return Ok(()) };
+        let has_new_files = self.has_new_files();
+        let old = self.old_record.clone().unwrap_or_default();
+        let has_unit_files =
+            old.files.keys().chain(self.new_record.files.keys()).any(|path| path.starts_with(UNITS));
+        self.has_new_units =
+            (old.is_unfinished && has_unit_files) || self.paths().any(|path| path.starts_with(UNITS));
+
+        for unit in &installation.units {
+            let name = unit.name.as_str();
+            let state = UnitState::read(systemd.as_ref(), name)?;
+            check_loaded(name, &state, installation)?;
+            self.commands.extend(state.verbs(unit, has_new_files).into_iter().map(|verb| (verb, name)));
+            if state.activity == Activity::Starting {
+                self.starting.push(name);
+            }
+
+            let was_outdated =
+                state.activity != Activity::Stopped && old.outdated.get(name) == Some(&state.invocation);
+            if was_outdated || (has_new_files && state.misses_new_files(unit)) {
+                self.new_record.outdated.insert(name.to_owned(), state.invocation);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn check_loaded(unit: &str, state: &UnitState, installation: &Installation) -> Result<()> {
+    let is_written = installation.files.iter().any(|file| file.path == Path::new(UNITS).join(unit));
+    match state.load.as_str() {
+        "masked" => {
+            let message = format!("the unit {unit} is masked; nothing was changed");
+            Err(refusal("UNIT_MASKED", message, &format!("systemctl unmask {unit}")))
+        }
+        "not-found" if !is_written => Err(super::no_package(&format!("the unit {unit}"))),
+        _ => Ok(()),
+    }
+}
+
+/// Whether a directory must be created or given to its owner. Refuses to take one that has another user's files.
+fn needs_change(directory: &Directory, machine: &Machine) -> Result<bool> {
+    let place = machine.path(&directory.path);
+    let Ok(found) = place.metadata() else { return Ok(true) };
+    if machine.settable(directory.owner).is_none_or(|owner| owner.uid == found.uid()) {
+        return Ok(false);
+    }
+
+    // A new file system has `lost+found`.
+    let mut entries = place.read_dir().with_context(|| format!("{} cannot be read", place.display()))?;
+    if entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found")) {
+        return Ok(true);
+    }
+    let Owner { uid, gid } = directory.owner;
+    let message = format!(
+        "{} has files, and belongs to user {}, not {uid}; nothing was changed",
+        place.display(),
+        found.uid()
+    );
+    let next =
+        format!("use a new directory, or give it away: chown -R {uid}:{gid} {}", crate::shell::path(&place));
+    Err(refusal("DIRECTORY_IN_USE", message, &next))
+}
+
+fn has_access(path: &Path, mode: u32, owner: Option<Owner>) -> bool {
+    path.metadata().is_ok_and(|found| {
+        let is_owned = owner.is_none_or(|owner| owner == Owner { uid: found.uid(), gid: found.gid() });
+        is_owned && found.mode() & 0o7777 == mode
+    })
+}

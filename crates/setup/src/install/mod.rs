@@ -1,0 +1,231 @@
+//! `tenure setup install`: makes this machine equal to a sub-folder of the set-up folder.
+//!
+//! It checks everything before it changes anything, and rolls back if a service does not start. It never restarts a running node or
+//! bot, and never overwrites a hand edit unless it is told to. In reading order:
+//! * `source`, `machine`: the folder, and where it goes;
+//! * `node`: the checks and the [`Installation`] of each kind of folder;
+//! * `changes`, `record`, `units`: the difference to the machine; `apply`: the changes and their rollback.
+
+mod apply;
+mod changes;
+mod installation;
+mod machine;
+mod node;
+mod record;
+mod source;
+mod units;
+
+use std::fmt;
+use std::path::{Component, Path, PathBuf};
+
+use anyhow::Result;
+use cli_common::output::Format;
+use serde::Serialize;
+
+use self::changes::Changes;
+pub use self::installation::{Directory, File, Installation, OnChange, Unit};
+pub use self::machine::Machine;
+use self::record::Record;
+pub use self::source::Source;
+pub use crate::disk::Owner;
+use crate::manifest::{Kind, Manifest};
+use crate::refusal;
+use crate::report::Report;
+
+/// The user of the package's units.
+const SERVICE_USER: &str = "tenure";
+
+/// Directories that the package's units cannot write, or that do not outlive them.
+const CLOSED_TO_SERVICES: [&str; 8] = ["/boot", "/etc", "/home", "/root", "/run", "/tmp", "/usr", "/var/tmp"];
+
+#[derive(clap::Args, Debug, Default)]
+pub struct Install {
+    /// Folder of a node or a bot, or the folder `operator` or `backup`.
+    pub folder: PathBuf,
+    /// Run all checks and show the changes, but make none.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Replace files that were edited on this machine. Each is kept as FILE.edited.
+    #[arg(long)]
+    pub overwrite: bool,
+    /// Start a node on data that this machine has already, as after a new operating system. Never use it on a copy.
+    #[arg(long)]
+    pub keep_data: bool,
+    /// Write the files below this directory instead of /, and start no service.
+    #[arg(long, value_name = "DIR")]
+    pub root: Option<PathBuf>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Installed {
+    pub kind: Kind,
+    pub name: String,
+    pub dry_run: bool,
+    /// Whether a running service still has old settings. It stays true until that service is restarted.
+    pub restart_needed: bool,
+    /// The commands that were run.
+    pub actions: Vec<String>,
+    #[serde(flatten)]
+    pub report: Report,
+}
+
+pub(crate) fn run(options: &Install, format: Format) -> Result<()> {
+    let machine = options.root.as_deref().map_or_else(Machine::this, Machine::below);
+    Ok(format.one(&install(options, &machine)?, ToString::to_string)?)
+}
+
+pub(crate) fn install(options: &Install, machine: &Machine) -> Result<Installed> {
+    let source = Source::open(&options.folder)?;
+    let manifest = &source.manifest;
+    refuse_other_cluster(manifest, machine)?;
+
+    let installation = match manifest.kind {
+        Kind::Node => node::installation(&source, machine, options)?,
+        Kind::Operator | Kind::Backup => {
+            anyhow::bail!("this version cannot install the folder of {}", manifest.name)
+        }
+        Kind::Bot => anyhow::bail!("this version cannot install the folder of a bot"),
+    };
+    let changes = Changes::find(&installation, manifest, machine)?;
+    if !options.overwrite {
+        refuse_edits(&changes, machine)?;
+    }
+
+    let mut installed = describe(manifest, &installation, &changes, machine, options.dry_run);
+    if !options.dry_run {
+        if !changes.is_empty() {
+            apply::apply(&changes, manifest, machine)?;
+        }
+        installed.report.notes.extend(source.protect());
+    }
+    Ok(installed)
+}
+
+fn refuse_other_cluster(manifest: &Manifest, machine: &Machine) -> Result<()> {
+    // Other users cannot read the record, and cannot replace what it describes.
+    let record = if machine.is_privileged { Record::read(manifest, machine)? } else { None };
+    let Some(record) = record.filter(|record| record.id != manifest.id) else { return Ok(()) };
+
+    let which =
+        if record.cluster == manifest.cluster { "another cluster of the name" } else { "the cluster" };
+    let message = format!(
+        "this machine has the folder {} of {which} {}; this folder belongs to {} ({}); nothing was changed",
+        record.name, record.cluster, manifest.cluster, manifest.id
+    );
+    let way_out = match manifest.kind {
+        Kind::Node => node::how_to_clear(Path::new(crate::node_file::DATA)),
+        _ => format!(
+            "To give the old one up, remove {}, and pass --overwrite",
+            Record::path(manifest).display()
+        ),
+    };
+    Err(refusal("OTHER_CLUSTER", message, &format!("use the folder of that cluster. {way_out}")))
+}
+
+fn refuse_edits(changes: &Changes<'_>, machine: &Machine) -> Result<()> {
+    if changes.edited.is_empty() {
+        return Ok(());
+    }
+    let files: Vec<String> =
+        changes.edited.iter().map(|path| machine.path(path).display().to_string()).collect();
+    let message = format!(
+        "edited on this machine, and different in the folder: {}; nothing was changed",
+        files.join(", ")
+    );
+    Err(refusal(
+        "EDITED",
+        message,
+        "make the same edit in the set-up folder and copy it again, or pass --overwrite",
+    ))
+}
+
+fn describe(
+    manifest: &Manifest,
+    installation: &Installation,
+    changes: &Changes<'_>,
+    machine: &Machine,
+    dry_run: bool,
+) -> Installed {
+    let shown = |path: &Path| machine.path(path).display().to_string();
+    let mut notes = installation.notes.clone();
+    notes.extend(
+        changes
+            .edited
+            .iter()
+            .map(|path| format!("the hand edit is kept as {}", shown(&apply::kept_name(path)))),
+    );
+    notes.extend(
+        changes.starting.iter().map(|unit| format!("{unit} is still starting: see journalctl --unit {unit}")),
+    );
+
+    let mut next = Vec::new();
+    for unit in changes.new_record.outdated.keys() {
+        notes.push(format!("{unit} needs a restart, and was not restarted; restart one machine at a time"));
+        if manifest.kind == Kind::Node {
+            next.push(format!(
+                "tenure --context {} check quorum   # on the operator's machine: it must pass first",
+                manifest.cluster
+            ));
+        }
+        next.push(format!("systemctl restart {unit}"));
+    }
+    next.extend(installation.next.iter().cloned());
+
+    let reload = changes.has_new_units.then(|| "systemctl daemon-reload".to_owned());
+    let commands = changes.commands.iter().map(|(verb, unit)| format!("systemctl {} {unit}", verb.name()));
+    let files = changes.paths().map(shown).collect();
+    Installed {
+        kind: manifest.kind,
+        name: manifest.name.clone(),
+        dry_run,
+        restart_needed: !changes.new_record.outdated.is_empty(),
+        actions: reload.into_iter().chain(commands).collect(),
+        report: Report {
+            cluster: manifest.cluster.clone(),
+            changed: !changes.is_empty(),
+            files,
+            notes,
+            next,
+        },
+    }
+}
+
+impl fmt::Display for Installed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.dry_run {
+            writeln!(f, "dry run: a real run would do the following")?;
+        }
+        for file in &self.report.files {
+            writeln!(f, "file  {}", text::printable(file))?;
+        }
+        for action in &self.actions {
+            writeln!(f, "run   {action}")?;
+        }
+        self.report.fmt(f)
+    }
+}
+
+/// Returns the user of the package's units.
+fn service_user(machine: &Machine) -> Result<Owner> {
+    machine.user(SERVICE_USER)?.ok_or_else(|| no_package(&format!("the user {SERVICE_USER}")))
+}
+
+fn no_package(missing: &str) -> anyhow::Error {
+    let message = format!("{missing} does not exist, so the package is not installed; nothing was changed");
+    refusal("NO_PACKAGE", message, &format!("apt install ./tenure_{}_*.deb", env!("CARGO_PKG_VERSION")))
+}
+
+/// Checks that a unit can write a directory, and that its path needs no quoting in a unit's file. An error continues a sentence.
+fn check_service_directory(text: &str) -> Result<(), String> {
+    let path = Path::new(text);
+    if !path.is_absolute() || path.components().any(|part| part == Component::ParentDir) {
+        return Err("must be an absolute path without \"..\"".into());
+    }
+    if !text.chars().all(|letter| letter.is_ascii_alphanumeric() || "/._-".contains(letter)) {
+        return Err("must have only letters, digits and \"/._-\"".into());
+    }
+    match CLOSED_TO_SERVICES.iter().find(|closed| path.starts_with(closed)) {
+        Some(closed) => Err(format!("is in {closed}, where the service cannot keep files")),
+        None => Ok(()),
+    }
+}

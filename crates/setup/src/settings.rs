@@ -1,0 +1,39 @@
+//! `setup.toml`: the identity of a set-up folder, and the arguments of `create`. A repeated `create` is compared with it.
+//!
+//! It is the first file of a folder. The nodes' config files can be edited later, so addresses in use are read from those.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+pub const FILE: &str = "setup.toml";
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    pub cluster: String,
+    /// See [`Manifest::id`](crate::manifest::Manifest::id).
+    pub id: String,
+    pub data: String,
+    pub profile: String,
+    pub round_trip: Option<String>,
+    /// The port of each listener, by its name.
+    pub ports: BTreeMap<String, u16>,
+    pub nodes: Vec<NodeSettings>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeSettings {
+    pub name: String,
+    pub id: u64,
+    /// The host to which clients and other nodes connect.
+    pub host: String,
+    /// The host on which the node listens, if it differs.
+    pub listen: Option<String>,
+}
+
+impl Settings {
+    pub fn to_text(&self) -> String {
+        let fields = toml::to_string(self).expect("settings have only strings and small numbers");
+        format!("# Written by `tenure setup`. Do not edit it: edit the nodes' node.toml instead.\n{fields}")
+    }
+}
