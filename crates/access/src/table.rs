@@ -57,7 +57,11 @@ pub fn permission(method: Method) -> Permission {
         | Method::OrderReport => Trade,
         Method::OrderResolve => Operate,
 
-        Method::AccountPositions | Method::AccountBalances | Method::AccountReport => Read,
+        Method::AccountPositions
+        | Method::AccountBalances
+        | Method::AccountReport
+        | Method::AccountOverview
+        | Method::AccountSeries => Read,
         Method::AccountAdjustPosition | Method::AccountAcceptFinding => Operate,
 
         Method::ConfigShow | Method::ConfigSwitches => Read,

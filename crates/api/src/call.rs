@@ -5,7 +5,7 @@
 
 use consensus::{Reading, Replica};
 use domain::trading::command::{TradingAction, TradingAnswer};
-use domain::{Action, Answer, LogTime, Outcome, Serial, State};
+use domain::{Action, Answer, LogTime, NodeId, Outcome, Serial, State};
 use tokio::time::timeout;
 use tonic::Status;
 use wire::v1;
@@ -55,6 +55,12 @@ pub(crate) fn local_header(replica: &Replica) -> v1::ReplyHeader {
         serial: replica.local().serial().0,
         repeated: false,
     }
+}
+
+/// Converts a time of a node's wall clock to the leader's, by which outages, stops and samples are recorded.
+pub(crate) fn leader_wall_ms(state: &State, node: NodeId, wall_ms: i64) -> i64 {
+    let ahead_ms = state.uptime().and_then(|uptime| uptime.ahead_ms.get(&node).copied());
+    wall_ms.saturating_sub(ahead_ms.unwrap_or(0))
 }
 
 pub(crate) fn cluster_id(replica: &Replica) -> String {

@@ -126,3 +126,12 @@ pub(crate) const AVAILABILITY_QUORUM_WAIT: Duration = Duration::from_secs(2);
 /// Maximum number of problems with one code in a status, and of warnings of one kind about a desk file. A further line counts the
 /// others: one change of a large desk can concern thousands of positions.
 pub const RISK_NOTES_PER_CODE_MAX: usize = 20;
+
+/// Maximum number of rows that the overview or a sample reads under one lock of the state.
+pub const ROWS_PER_LOCK_MAX: usize = 64;
+
+/// Maximum number of pairs of an account and a quote asset in a sample for charts. Beyond it the least used assets have no series.
+pub const SAMPLE_ROWS_MAX: usize = 512;
+
+/// Maximum number of quote assets in one reply with series. The most used ones come first.
+pub const SERIES_ASSETS_MAX: usize = 16;

@@ -10,7 +10,7 @@
 //! Modules in reading order: [`environment`] (clocks, connections, tasks), [`options`] and [`limits`], `replica` (the
 //! interface), `watch` and `journal` (reports of applied entries), `write`, `read`, `storage`, [`archive`] (closed orders in
 //! the history), `peer` (network), `leader` (log time and tenure), `failover`, `admin` (changes of the group), `health`,
-//! `standbys`, `offline`, `activity` (log lines and traces).
+//! `standbys`, `samples` (figures for charts), `offline`, `activity` (log lines and traces).
 
 mod activity;
 mod admin;
@@ -28,6 +28,7 @@ pub mod options;
 mod peer;
 mod read;
 mod replica;
+mod samples;
 mod shared;
 mod standbys;
 mod status;
@@ -55,6 +56,8 @@ pub use replica::Replica;
 pub use replica::backup::{ArchivedEntry, BackupError};
 pub use replica::peer_status::PeerStatus;
 pub use replica::start::Start;
+pub use samples::latency::Latencies;
+pub use samples::{SampleRange, Samples};
 pub use shared::{StatusSource, SubscriberCounter};
 pub use standbys::Standbys;
 pub use status::{Role, Status};

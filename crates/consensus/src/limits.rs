@@ -289,6 +289,19 @@ pub const STANDBYS_MAX: usize = 4096;
 /// Length of the name under which a standby is listed. A longer holder is cut.
 pub const STANDBY_NAME_BYTES_MAX: usize = 256;
 
+/// Pause between two attempts to fill the gaps in a node's samples from the other members, and the wait for each of them.
+pub const SAMPLE_FETCH_INTERVAL: Duration = Duration::from_secs(15);
+pub const SAMPLE_FETCH_WAIT: Duration = Duration::from_secs(5);
+
+/// Maximum size of the samples in one answer to another member. The rest follows with its next attempt.
+pub const SAMPLE_FETCH_BYTES_MAX: usize = 1024 * 1024;
+
+/// Maximum size of the file in which a node keeps its samples for charts. Beyond it the finest steps are left out.
+pub const SAMPLE_FILE_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// Maximum number of unanswered orders whose latency a node measures. Beyond it the oldest is not counted.
+pub const TIMED_ORDERS_MAX: usize = 16_384;
+
 /// How long there may be entries to apply without progress, while the process runs and installs no snapshot. After
 /// that, apply is stuck and the node ends itself.
 pub const APPLY_STUCK_TIMEOUT: Duration = Duration::from_secs(10);

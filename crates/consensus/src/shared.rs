@@ -28,6 +28,7 @@ use crate::metrics::Metrics;
 use crate::offline::address_overrides::AddressOverrides;
 use crate::options::Options;
 use crate::peer::{Channels, Refusals};
+use crate::samples::Samples;
 use crate::standbys::Standbys;
 use crate::types::{Contact, StoredMembership, is_majority};
 use crate::write::trading_stop::TradingStops;
@@ -107,6 +108,7 @@ pub(crate) struct Shared {
     pub(crate) outcomes: Outcomes,
     pub(crate) commit_time: CommitTime,
     pub(crate) standbys: Standbys,
+    pub(crate) samples: Samples,
     /// Log time at which the next key expires or the next held order must be denied.
     pub(crate) next_end: watch::Sender<Option<LogTime>>,
     /// The latest checkpoint applied here, and the digest of the state just before it.
@@ -178,6 +180,7 @@ impl Shared {
             outcomes: Outcomes::default(),
             commit_time: CommitTime::default(),
             standbys: Standbys::default(),
+            samples: Samples::default(),
             next_end: watch::Sender::default(),
             checkpoint: watch::Sender::default(),
             channels: Channels::new(environment.connect.clone()),

@@ -33,6 +33,22 @@
 
 /**
  * @typedef {{
+ *   account: string,
+ *   figures: Array<Figures>,
+ *   limits: Array<LimitUse>,
+ * }} AccountOverview
+ */
+
+/**
+ * @typedef {{
+ *   asset: string,
+ *   exposure: Array<string | null>,
+ *   profit: Array<string | null>,
+ * }} AssetSeries
+ */
+
+/**
+ * @typedef {{
  *   action: string,
  *   actor: string,
  *   at: string | null,
@@ -180,6 +196,19 @@
 
 /**
  * @typedef {{
+ *   asset: string,
+ *   exposure: string | null,
+ *   fees: Record<string, string>,
+ *   outdated: boolean,
+ *   positions: number,
+ *   profit_today: string | null,
+ *   profit_total: string | null,
+ *   unpriced: number,
+ * }} Figures
+ */
+
+/**
+ * @typedef {{
  *   at: string | null,
  *   bust: boolean,
  *   commission: string | null,
@@ -250,6 +279,14 @@
 
 /**
  * @typedef {{
+ *   median_ms: Array<number | null>,
+ *   orders: Array<number | null>,
+ *   p99_ms: Array<number | null>,
+ * }} LatencySeries
+ */
+
+/**
+ * @typedef {{
  *   active_ms: number,
  *   applied_ms: number,
  *   at: string | null,
@@ -284,6 +321,17 @@
  *   share: number,
  *   used: string,
  * }} LimitUsage
+ */
+
+/**
+ * @typedef {{
+ *   allowed: string,
+ *   asset: string | null,
+ *   limit: string,
+ *   share: number,
+ *   symbol: string | null,
+ *   used: string,
+ * }} LimitUse
  */
 
 /**
@@ -452,6 +500,17 @@
 
 /**
  * @typedef {{
+ *   accounts: Array<AccountOverview>,
+ *   day: string,
+ *   day_began_at: string | null,
+ *   revision: string,
+ *   strategies: Array<StrategyOverview>,
+ *   totals: Array<Figures>,
+ * }} Overview
+ */
+
+/**
+ * @typedef {{
  *   account: string,
  *   by_hand: string,
  *   cost: string | null,
@@ -499,6 +558,17 @@
  */
 
 /**
+ * @typedef {{
+ *   assets: Array<AssetSeries>,
+ *   day_starts: Array<number>,
+ *   from: string | null,
+ *   latency: LatencySeries,
+ *   range: string,
+ *   step_ms: number,
+ * }} Series
+ */
+
+/**
  * @typedef {"BUY" | "SELL"} Side
  */
 
@@ -519,6 +589,17 @@
  *   symbol_limits?: Record<string, Limits>,
  *   symbols?: Array<string>,
  * }} Strategy
+ */
+
+/**
+ * @typedef {{
+ *   accounts: Array<string>,
+ *   figures: Array<Figures>,
+ *   lease: Lease | null,
+ *   limits: Array<LimitUse>,
+ *   standbys_min: number,
+ *   strategy: string,
+ * }} StrategyOverview
  */
 
 /**

@@ -1,10 +1,11 @@
-//! `/api/v1/positions`, `balances`, `transfers`, `findings` and `reconciliation`. Bodies have the format of `tenure position`,
-//! `balance` and `reconcile … -o json`.
+//! `/api/v1/positions`, `balances`, `transfers`, `findings`, `reconciliation`, `overview` and `series`. Bodies have the
+//! format of `tenure position`, `balance` and `reconcile … -o json`.
 
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use serde::Deserialize;
 use tenure_json::account::{Accepted, Adjust, Balance, Finding, Position, Report, Source, Transfer};
+use tenure_json::overview::{Overview, Series};
 use tenure_json::request::ChangeReason;
 use tonic::{Code, Request};
 use utoipa::IntoParams;
@@ -28,6 +29,29 @@ pub(crate) struct PositionFilter {
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct AccountFilter {
     account: String,
+}
+
+#[derive(Default, Deserialize, IntoParams)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct SeriesFilter {
+    /// `15m`, `4h` or `24h`. Default: the shortest that has all samples.
+    #[param(example = "24h")]
+    range: String,
+    /// Default: the sum of all accounts in the caller's scope.
+    account: String,
+}
+
+pub(crate) async fn overview(State(accounts): State<Accounts>) -> Result<Reply<Overview>, Refusal> {
+    let shown = accounts.overview(Request::new(v1::OverviewRequest {})).await?.into_inner();
+    Ok(Reply::new(shown.header.clone(), shown.into()))
+}
+
+pub(crate) async fn series(
+    State(accounts): State<Accounts>,
+    Parameters(SeriesFilter { range, account }): Parameters<SeriesFilter>,
+) -> Result<Reply<Series>, Refusal> {
+    let shown = accounts.series(Request::new(v1::SeriesRequest { range, account })).await?.into_inner();
+    Ok(Reply::new(shown.header.clone(), shown.into()))
 }
 
 pub(crate) async fn positions(

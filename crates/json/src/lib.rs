@@ -2,7 +2,7 @@
 //! to its gRPC message, and derives its part of the OpenAPI document.
 //!
 //! In reading order:
-//! * leases and orders: [`lease`], [`order`], [`order_request`], [`account`];
+//! * leases and orders: [`lease`], [`order`], [`order_request`], [`account`], [`overview`];
 //! * the desk: [`desk`] (the file), [`config`], [`switch`], [`venue`], [`trading`];
 //! * the cluster: [`diagnosis`](mod@crate::diagnosis), [`node`], [`status`], [`leadership`], [`member`], [`upgrade`], [`availability`], [`backup`];
 //! * access: [`user`], [`token`], [`enforcement`], [`audit`];
@@ -29,6 +29,7 @@ pub mod member;
 pub mod node;
 pub mod order;
 pub mod order_request;
+pub mod overview;
 mod record;
 pub mod request;
 pub mod status;

@@ -25,6 +25,7 @@ mod outbound;
 mod outbox;
 pub mod preflight;
 mod relay;
+mod samples;
 pub mod security;
 mod self_checks;
 mod servers;
@@ -103,6 +104,7 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     let self_checks = SelfChecks::watch(file.to_owned(), &config, &security, &replica);
     let servers =
         Servers::start(&config, replica.clone(), listeners, passwords, limits, &security, &self_checks)?;
+    samples::start(&replica, &config.node.data)?;
     systemd::ready(&replica);
 
     tokio::select! {

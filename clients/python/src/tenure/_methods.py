@@ -45,7 +45,7 @@ _LOCAL_READS = (
 _LINEARIZABLE_READS = (
     _of("Lease", "Get List")
     | _of("Order", "Get List Check")
-    | _of("Account", "Positions Balances Report")
+    | _of("Account", "Positions Balances Report Overview Series")
     | _of("Config", "Show Switches Audits")
     | _of("Cluster", "Members History")
     | _of("Access", "ListUsers ListTokens")

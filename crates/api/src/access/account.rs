@@ -54,9 +54,24 @@ guarded! {
         self.retain_own(&mut shown.get_mut().accounts, |it| &it.account);
         Ok(shown)
     }
+
+    async fn overview(&self, request: Request<v1::OverviewRequest>) -> Result<Response<v1::OverviewResponse>, Status> {
+        self.service.overview(self.with_sight(request)).await
+    }
+
+    async fn series(&self, request: Request<v1::SeriesRequest>) -> Result<Response<v1::SeriesResponse>, Status> {
+        self.account(&request.get_ref().account)?;
+        self.service.series(self.with_sight(request)).await
+    }
 }
 
 impl<S> Guarded<S> {
+    /// Passes the caller's scope to a service that sums accounts: foreign ones cannot be taken out of a sum afterwards.
+    fn with_sight<T>(&self, mut request: Request<T>) -> Request<T> {
+        request.extensions_mut().insert(self.gate.sight(&Caller::current()));
+        request
+    }
+
     /// Removes the rows of foreign accounts.
     fn retain_own<T>(&self, rows: &mut Vec<T>, account: impl Fn(&T) -> &String) {
         let sight = self.gate.sight(&Caller::current());

@@ -1,7 +1,9 @@
-//! `tenure.v1.AccountService`: positions, balances, findings and the reconciliation report.
+//! `tenure.v1.AccountService`: positions, balances, findings, the reconciliation report, and the trader's overview.
 //!
-//! `position`, `balance` and `report` build the answers. A change needs a reason, and is recorded in the audit history.
+//! `position`, `balance`, `report`, `overview` and `series` build the answers. The overview reads `figures` and `limit_use`, and
+//! `sampler` records the figures for the series. A change needs a reason, and is recorded in the audit history.
 
+use access::Sight;
 use consensus::Replica;
 use domain::trading::SwitchResult;
 use domain::trading::command::{TradingAction, TradingAnswer};
@@ -17,8 +19,15 @@ use crate::refusal::{Reason, from_read};
 use crate::write_id::WriteId;
 
 pub(crate) mod balance;
+mod figures;
+mod limit_use;
+mod overview;
 mod position;
 mod report;
+mod sampler;
+mod series;
+
+pub use sampler::Sampler;
 
 #[derive(Clone)]
 pub struct Accounts {
@@ -70,6 +79,11 @@ fn followed<'a>(state: &'a State, wanted: Option<&AccountId>) -> Result<Vec<&'a 
             .status(format!("account {id} is direct and not watched: set watch = true in the desk file"))),
         None => Err(unknown("account", id)),
     }
+}
+
+/// Returns the caller's scope, which the check of its rights has added to the request.
+fn sight_of<T>(request: &Request<T>) -> Sight {
+    request.extensions().get().cloned().unwrap_or(Sight::Nothing)
 }
 
 fn unknown(kind: &str, name: &dyn std::fmt::Display) -> Status {
@@ -157,5 +171,19 @@ impl AccountService for Accounts {
         let reports = |state: &State, term| Ok(report::of(state, term, &followed(state, account.as_ref())?));
         let (header, accounts) = self.read(reports).await?;
         Ok(Response::new(v1::ReconciliationResponse { header, accounts }))
+    }
+
+    async fn overview(
+        &self,
+        request: Request<v1::OverviewRequest>,
+    ) -> Result<Response<v1::OverviewResponse>, Status> {
+        self.overview_in(&sight_of(&request)).await.map(Response::new)
+    }
+
+    async fn series(
+        &self,
+        request: Request<v1::SeriesRequest>,
+    ) -> Result<Response<v1::SeriesResponse>, Status> {
+        self.series_in(request.get_ref(), &sight_of(&request)).await.map(Response::new)
     }
 }

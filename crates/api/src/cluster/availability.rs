@@ -9,7 +9,7 @@ use tonic::Status;
 use wire::v1;
 
 use super::{Cluster, job, trading_availability};
-use crate::call::local_header;
+use crate::call::{leader_wall_ms, local_header};
 use crate::limits::{AVAILABILITY_PERIOD_MS, AVAILABILITY_QUORUM_WAIT};
 use crate::refusal::Reason;
 
@@ -24,9 +24,7 @@ impl Cluster {
         let quorum = matches!(timeout(AVAILABILITY_QUORUM_WAIT, self.replica.read()).await, Ok(Ok(_)));
         let header = Some(local_header(&self.replica));
         let state = self.replica.local();
-        // The records have the times of the leader's clock.
-        let ahead_ms = state.uptime().and_then(|uptime| uptime.ahead_ms.get(&self.replica.node()).copied());
-        let now_ms = (self.wall_ms)().saturating_sub(ahead_ms.unwrap_or(0));
+        let now_ms = leader_wall_ms(&state, self.replica.node(), (self.wall_ms)());
         let to_ms = request.to_unix_ms.unwrap_or(now_ms).min(now_ms);
         let from_ms = request.from_unix_ms.unwrap_or(to_ms.saturating_sub(AVAILABILITY_PERIOD_MS)).max(0);
         if from_ms >= to_ms {

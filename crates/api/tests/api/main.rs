@@ -11,6 +11,7 @@ mod keys;
 mod many_fills;
 mod order_options;
 mod orders;
+mod overview;
 mod refusals;
 mod reports;
 mod request_ids;

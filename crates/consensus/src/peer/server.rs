@@ -22,7 +22,7 @@ use super::snapshot::receive;
 use crate::admin::Admin;
 use crate::environment::Remote;
 use crate::failover::detector::Detector;
-use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, SUBMISSIONS_WAITING_MAX};
+use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, SAMPLE_FETCH_BYTES_MAX, SUBMISSIONS_WAITING_MAX};
 use crate::read::reads::Reads;
 use crate::read::rounds;
 use crate::shared::Shared;
@@ -324,6 +324,15 @@ impl PeerService for Peer {
         self.shared.check(&remote(&request), request.get_ref().route.as_ref())?;
         self.shared.standbys.merge(request.into_inner().standbys);
         Ok(Response::new(peer::ShareStandbysResponse {}))
+    }
+
+    async fn fetch_samples(
+        &self,
+        request: Request<peer::FetchSamplesRequest>,
+    ) -> Result<Response<peer::SampledSteps>, Status> {
+        self.shared.check(&remote(&request), request.get_ref().route.as_ref())?;
+        let wanted = request.get_ref().steps.iter().map(|step| (step.step_ms, step.number)).collect();
+        Ok(Response::new(self.shared.samples.select(wanted, SAMPLE_FETCH_BYTES_MAX)))
     }
 
     async fn fetch_history(

@@ -40,7 +40,7 @@ use crate::watch::{RoleWatch, Watch};
 use crate::write::request_id::{ClientRequest, RequestIds};
 use crate::write::router::Router;
 use crate::write::sequencer::Sequencer;
-use crate::{Archive, ProposeError, ReadError, Standbys};
+use crate::{Archive, ProposeError, ReadError, Samples, Standbys};
 
 /// A node of the group. Cheap to clone; may be used from any runtime.
 #[derive(Clone)]
@@ -211,6 +211,10 @@ impl Replica {
 
     pub fn standbys(&self) -> &Standbys {
         &self.shared.standbys
+    }
+
+    pub fn samples(&self) -> &Samples {
+        &self.shared.samples
     }
 
     pub fn metrics(&self) -> Arc<Metrics> {

@@ -21,6 +21,7 @@ use crate::peer::Network;
 use crate::peer::gossip;
 use crate::read::reads::Reads;
 use crate::read::rounds::Rounds;
+use crate::samples::gaps;
 use crate::shared::{Origin, Shared};
 use crate::storage::housekeeping::keep_house;
 use crate::storage::log_store::LogStore;
@@ -125,6 +126,7 @@ impl Replica {
         task("reach", Box::pin(reach::watch_reach(shared.clone(), reads.clone())));
         task("disk space", Box::pin(disk_space::record(shared.clone(), sequencer.clone())));
         task("standbys", Box::pin(gossip::share_standbys(shared.clone())));
+        task("samples", Box::pin(gaps::fill_gaps(shared.clone())));
         task("voters", Box::pin(voters::watch_voters(shared.clone(), raft.clone())));
         task("ticks", Box::pin(ticks::tick(shared.clone(), sequencer.clone())));
         task("wall clock", Box::pin(wall_clock::record(shared.clone(), sequencer.clone())));

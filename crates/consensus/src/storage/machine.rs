@@ -150,6 +150,7 @@ impl Machine {
         let mut activities = Vec::new();
         let mut state = self.shared.state.write();
         let ended_before = state.keys_ended();
+        let serial_before = state.serial();
         for (offset, command) in (0..).zip(commands) {
             if command.action == Action::Checkpoint {
                 checkpoint = Some((id.index, state.digest()));
@@ -178,6 +179,7 @@ impl Machine {
         self.unwritten = state.take_unwritten_history();
         self.sealed.archive().note(&self.unwritten);
         self.events = state.take_events();
+        self.shared.samples.timer.lock().observe(&state, serial_before, *id.leader_id);
         drop(state);
         for (trace, activity) in activities {
             activity::report(&self.shared, trace, &activity);

@@ -18,6 +18,7 @@ mod pacing;
 mod recovery;
 mod request_ids;
 mod restoring;
+mod samples;
 mod snapshots;
 mod space;
 mod storage;

@@ -15,7 +15,7 @@ const HEAD: &str = "\
 ";
 
 /// The schemas of the answers that the console reads. The schemas of their fields are added.
-const ANSWERS: [&str; 12] = [
+const ANSWERS: [&str; 14] = [
     "AuditRecord",
     "Availability",
     "Balance",
@@ -27,7 +27,9 @@ const ANSWERS: [&str; 12] = [
     "Lease",
     "Login",
     "Order",
+    "Overview",
     "Position",
+    "Series",
 ];
 
 /// Schemas that have another name in the console.

@@ -21,6 +21,7 @@ mod positions;
 mod reconcile;
 mod risk;
 mod routes;
+mod series;
 mod switches;
 mod trades;
 mod venue_check;

@@ -1,0 +1,214 @@
+//! Profit and exposure of accounts and strategies, by quote asset. Amounts in different assets must never be added.
+//!
+//! The state is locked for a few positions at a time, and other tasks run in between, so that a large desk does not hold up the
+//! log.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use access::Sight;
+use consensus::Replica;
+use domain::limits::MARKET_PRICE_AGE_MS_MAX;
+use domain::trading::counters::NotionalKey;
+use domain::trading::venue::Instrument;
+use domain::trading::{Day, Owner, PositionKey, Total, Trading};
+use domain::{Asset, State, level};
+use tokio::task::yield_now;
+use wire::v1;
+
+use crate::limits::ROWS_PER_LOCK_MAX;
+
+/// Figures of the symbols with one quote asset. `proto/tenure/v1/overview.proto` describes them.
+#[derive(Clone, Default)]
+pub(super) struct Figures {
+    pub(super) profit_today: Total,
+    profit_total: Total,
+    pub(super) exposure: Total,
+    positions: u32,
+    unpriced: u32,
+    is_outdated: bool,
+    fees: BTreeMap<Asset, Total>,
+}
+
+pub(super) type ByAsset = BTreeMap<Asset, Figures>;
+
+/// Figures of all accounts and strategies that have traded.
+#[derive(Default)]
+pub(super) struct DeskFigures {
+    pub(super) day: Day,
+    by_owner: BTreeMap<Owner, ByAsset>,
+}
+
+/// Returns the positions in sight that were ever traded or have open orders, sorted.
+pub(super) async fn position_keys(replica: &Replica, sight: &Sight) -> Vec<PositionKey> {
+    let with_orders: Vec<_> = replica.local().exposures().positions().cloned().collect();
+
+    let mut keys = BTreeSet::from_iter(with_orders);
+    keys.extend(keys_of(replica, |trading| &trading.profits.sums).await);
+    keys.extend(keys_of(replica, |trading| &trading.counters.positions).await);
+    keys.into_iter().filter(|key| sight.has_account(&key.account)).collect()
+}
+
+/// Returns the keys of a table of the state.
+async fn keys_of<K: Ord + Clone, V>(replica: &Replica, table: fn(&Trading) -> &BTreeMap<K, V>) -> Vec<K> {
+    let mut keys: Vec<K> = Vec::new();
+    loop {
+        let after = keys.last().cloned().map_or(Bound::Unbounded, Bound::Excluded);
+        let known = keys.len();
+        {
+            let state = replica.local();
+            let rest = table(state.trading()).range((after, Bound::Unbounded));
+            keys.extend(rest.take(ROWS_PER_LOCK_MAX).map(|(key, _)| key.clone()));
+        }
+
+        if keys.len() - known < ROWS_PER_LOCK_MAX {
+            return keys;
+        }
+        yield_now().await;
+    }
+}
+
+/// Shows each item to `visit` together with the locked state.
+pub(super) async fn visit_all<T>(replica: &Replica, items: &[T], mut visit: impl FnMut(&State, &T)) {
+    for part in items.chunks(ROWS_PER_LOCK_MAX) {
+        {
+            let state = replica.local();
+            part.iter().for_each(|item| visit(&state, item));
+        }
+        yield_now().await;
+    }
+}
+
+impl DeskFigures {
+    /// Reads the figures of sorted positions. Below the feature level that counts profits there are none.
+    pub(super) async fn read(replica: &Replica, keys: &[PositionKey]) -> Self {
+        let mut figures = Self::default();
+        if replica.local().level() < level::POSITIONS {
+            return figures;
+        }
+
+        let is_same_symbol =
+            |one: &PositionKey, next: &PositionKey| one.account == next.account && one.symbol == next.symbol;
+        let symbols = Vec::from_iter(keys.chunk_by(is_same_symbol));
+        visit_all(replica, &symbols, |state, holders| figures.add_symbol(state, holders)).await;
+
+        // One lock covers the day and its profits, so that they belong together at midnight too.
+        let mut day_keys = keys_of(replica, |trading| &trading.profits.today).await;
+        day_keys.retain(|key| key.limit.symbol.is_none());
+        figures.add_today(replica.local().trading(), day_keys);
+        figures
+    }
+
+    /// Removes and returns the figures of an owner.
+    pub(super) fn take(&mut self, owner: &Owner) -> ByAsset {
+        self.by_owner.remove(owner).unwrap_or_default()
+    }
+
+    /// Adds the positions in one symbol of one account: together to the account, and each to its strategy.
+    fn add_symbol(&mut self, state: &State, holders: &[PositionKey]) {
+        let PositionKey { account, symbol, .. } = &holders[0];
+        let Some(instrument) = state.trading().configuration.instrument_of(account, symbol) else { return };
+
+        self.of(Owner::Account(account.clone()), &instrument.quote).add_position(state, holders, instrument);
+        for key in holders {
+            if let Some(strategy) = key.holder.strategy() {
+                let figures = self.of(Owner::Strategy(strategy.clone()), &instrument.quote);
+                figures.add_position(state, std::slice::from_ref(key), instrument);
+            }
+        }
+    }
+
+    fn add_today(&mut self, trading: &Trading, keys: Vec<NotionalKey>) {
+        self.day = trading.counters.day;
+        for key in keys {
+            let Some(profit) = trading.profits.today.get(&key) else { continue };
+            self.of(key.limit.owner, &key.quote).profit_today = profit.now;
+        }
+    }
+
+    fn of(&mut self, owner: Owner, quote: &Asset) -> &mut Figures {
+        self.by_owner.entry(owner).or_default().entry(quote.clone()).or_default()
+    }
+}
+
+impl Figures {
+    /// Returns whether every open position is valued at a recent market price.
+    pub(super) fn is_current(&self) -> bool {
+        self.unpriced == 0 && !self.is_outdated
+    }
+
+    /// Adds the holders in one symbol of one account as one position, in which long and short offset each other.
+    fn add_position(&mut self, state: &State, holders: &[PositionKey], instrument: &Instrument) {
+        let trading = state.trading();
+        let mut quantity = Total::ZERO;
+        let mut value = Total::ZERO;
+        let mut lacks_price = false;
+
+        for key in holders {
+            let held = trading.quantity(key);
+            quantity = quantity.plus(held);
+
+            let sums = trading.profits.sums.get(key);
+            sums.iter().for_each(|sums| self.add_fees(&sums.fees));
+            let Some(sums) = sums.filter(|sums| sums.price.is_positive()) else {
+                lacks_price |= !held.is_zero();
+                continue;
+            };
+
+            let profit = sums.profit(trading.counters.position(key), instrument);
+            self.profit_total = self.profit_total.plus(profit);
+            value = value.plus(held.times(sums.price).times(instrument.contract_size));
+        }
+
+        self.exposure = self.exposure.plus(value.max(value.negated()));
+        self.positions += u32::from(lacks_price || !quantity.is_zero());
+        self.unpriced += u32::from(lacks_price);
+
+        // The leader keeps no price current for a closed position, of which only the fees in its base asset remain.
+        let is_open = holders.iter().any(|key| !trading.counters.position(key).is_zero());
+        self.is_outdated |= is_open && !has_current_price(state, &holders[0]);
+    }
+
+    /// Adds the figures of another account in the same asset.
+    pub(super) fn add(&mut self, other: &Self) {
+        let Self { profit_today, profit_total, exposure, positions, unpriced, is_outdated, fees } = other;
+        self.profit_today = self.profit_today.plus(*profit_today);
+        self.profit_total = self.profit_total.plus(*profit_total);
+        self.exposure = self.exposure.plus(*exposure);
+        self.positions += positions;
+        self.unpriced += unpriced;
+        self.is_outdated |= is_outdated;
+        self.add_fees(fees);
+    }
+
+    fn add_fees(&mut self, fees: &BTreeMap<Asset, Total>) {
+        for (asset, fee) in fees {
+            let sum = self.fees.entry(asset.clone()).or_default();
+            *sum = sum.plus(*fee);
+        }
+    }
+}
+
+fn has_current_price(state: &State, key: &PositionKey) -> bool {
+    let price = state.trading().account_price(&key.account, &key.symbol, state.wall_ms().unwrap_or_default());
+    price.and_then(|price| price.age_ms).is_some_and(|age_ms| age_ms <= MARKET_PRICE_AGE_MS_MAX)
+}
+
+pub(super) fn to_wire(by_asset: ByAsset) -> Vec<v1::Figures> {
+    let row = |(asset, figures): (Asset, Figures)| {
+        let Figures { profit_today, profit_total, exposure, positions, unpriced, is_outdated, fees } =
+            figures;
+        let known = |amount: Total| (unpriced == 0).then(|| amount.to_string());
+        v1::Figures {
+            asset: asset.to_string(),
+            profit_today: known(profit_today),
+            profit_total: known(profit_total),
+            exposure: known(exposure),
+            positions,
+            unpriced,
+            outdated: is_outdated,
+            fees: fees.iter().map(|(asset, fee)| (asset.to_string(), fee.to_string())).collect(),
+        }
+    };
+    by_asset.into_iter().map(row).collect()
+}

@@ -1,0 +1,117 @@
+//! The most used limit of each kind, for each account and strategy. The pre-trade check computes the use.
+
+use std::collections::BTreeMap;
+
+use consensus::Replica;
+use domain::orders::reason::{Limit, LimitScope};
+use domain::trading::check::Usage;
+use domain::trading::venue::Instrument;
+use domain::trading::{Configuration, Owner, PositionKey, Total};
+use domain::{AccountId, State, Symbol};
+use wire::v1;
+
+use super::figures::visit_all;
+
+#[derive(Default)]
+pub(super) struct LimitUses(BTreeMap<Owner, BTreeMap<Limit, v1::LimitUse>>);
+
+/// An owner in one symbol. The account decides the venue, and so the symbol's assets.
+struct Place<'a> {
+    owner: Owner,
+    account: &'a AccountId,
+    symbol: &'a Symbol,
+}
+
+impl LimitUses {
+    pub(super) async fn read(replica: &Replica, configuration: &Configuration, keys: &[PositionKey]) -> Self {
+        // Among equal shares the first counts, so traded symbols come before the others.
+        let mut places = traded_places(keys);
+        places.extend(configured_places(configuration));
+
+        let mut uses = Self::default();
+        visit_all(replica, &places, |state, place| uses.add(state, place)).await;
+        uses
+    }
+
+    /// Removes and returns the limits of an owner, the greatest share first.
+    pub(super) fn take(&mut self, owner: &Owner) -> Vec<v1::LimitUse> {
+        let mut uses = Vec::from_iter(self.0.remove(owner).unwrap_or_default().into_values());
+        uses.sort_by(|one, other| other.share.total_cmp(&one.share));
+        uses
+    }
+
+    fn add(&mut self, state: &State, Place { owner, account, symbol }: &Place<'_>) {
+        let Some(instrument) = state.trading().configuration.instrument_of(account, symbol) else { return };
+
+        for usage in state.desk().usage(owner, symbol, instrument) {
+            let greatest = self.0.entry(owner.clone()).or_default();
+            if greatest.get(&usage.limit).is_none_or(|known| share(usage) > known.share) {
+                greatest.insert(usage.limit, to_wire(usage, symbol, instrument));
+            }
+        }
+    }
+}
+
+fn traded_places(keys: &[PositionKey]) -> Vec<Place<'_>> {
+    let mut places = Vec::new();
+    for PositionKey { account, symbol, holder } in keys {
+        places.push(Place { owner: Owner::Account(account.clone()), account, symbol });
+        if let Some(strategy) = holder.strategy() {
+            places.push(Place { owner: Owner::Strategy(strategy.clone()), account, symbol });
+        }
+    }
+    places
+}
+
+/// Returns a place for each table of limits, so that a limit is shown before the first order.
+fn configured_places(configuration: &Configuration) -> Vec<Place<'_>> {
+    let first_symbol = |account: &AccountId| {
+        configuration.venue(&configuration.account(account)?.venue)?.symbols.keys().next()
+    };
+
+    let mut places = Vec::new();
+    for account in configuration.accounts() {
+        for symbol in account.symbol_limits.keys().chain(first_symbol(&account.id)) {
+            places.push(Place { owner: Owner::Account(account.id.clone()), account: &account.id, symbol });
+        }
+    }
+
+    for strategy in configuration.strategies() {
+        let any_symbol = strategy.symbols.first().or_else(|| first_symbol(strategy.accounts.first()?));
+        for symbol in strategy.symbol_limits.keys().chain(any_symbol) {
+            let has_symbol = |account: &&AccountId| configuration.instrument_of(account, symbol).is_some();
+            if let Some(account) = strategy.accounts.iter().find(has_symbol) {
+                places.push(Place { owner: Owner::Strategy(strategy.id.clone()), account, symbol });
+            }
+        }
+    }
+    places
+}
+
+fn to_wire(usage: Usage, symbol: &Symbol, instrument: &Instrument) -> v1::LimitUse {
+    let asset = match usage.limit {
+        Limit::Position | Limit::Quantity => Some(&instrument.base),
+        Limit::DailyLoss | Limit::DailyNotional | Limit::Notional | Limit::PriceCollar => {
+            Some(&instrument.quote)
+        }
+        Limit::OpenOrders => None,
+    };
+
+    // Each symbol has a position of its own, even under a limit for all of them.
+    let is_of_symbol = usage.limit == Limit::Position
+        || matches!(usage.scope, LimitScope::AccountSymbol | LimitScope::StrategySymbol);
+
+    v1::LimitUse {
+        limit: usage.limit.to_string(),
+        symbol: is_of_symbol.then(|| symbol.to_string()),
+        asset: asset.map(ToString::to_string),
+        used: usage.used.to_string(),
+        allowed: usage.allowed.to_string(),
+        share: share(usage),
+    }
+}
+
+fn share(Usage { used, allowed, .. }: Usage) -> f64 {
+    let float = |amount: Total| amount.to_string().parse::<f64>().unwrap_or_default();
+    if allowed.is_positive() { float(used) / float(allowed.into()) } else { 1.0 }
+}
