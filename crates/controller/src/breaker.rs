@@ -10,6 +10,7 @@
 //!
 //! The exchange's wallet has rate limits of its own. Its pause holds back only reads of the wallet, and is not logged.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use consensus::{ProposeError, Replica};
@@ -75,8 +76,9 @@ impl Controller {
 
         // A refused key blocks only its account. A log without blocks has only the breaker, which stops all accounts, so there it
         // counts once every key is refused.
-        let is_refused = |account| self.0.accounts[account].faults.lock().key.is_some();
-        let has_no_key_left = feature_level < level::BLOCKS && exchange.accounts.iter().all(is_refused);
+        let is_refused = |handle: &Arc<AccountHandle>| handle.faults.lock().key.is_some();
+        let has_no_key_left =
+            feature_level < level::BLOCKS && self.accounts_at(exchange).iter().all(is_refused);
 
         let result = match signal {
             // The adapter has reported a pause already.

@@ -6,7 +6,7 @@
 //!
 //! A node that no longer leads must send no order. The next leader resolves the orders that have no answer by then.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -16,9 +16,11 @@ use domain::orders::order::TermAndTime;
 use domain::trading::account::AccountMode;
 use domain::trading::command::TradingAction;
 use domain::{AccountId, Audit, VenueId, level};
-use futures_util::future::{join_all, join3, join4};
+use futures_util::future::join3;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use observe::Distribution;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use venue::Exchange;
 
@@ -76,12 +78,15 @@ pub type Observer = Arc<dyn Fn(Step) + Send + Sync>;
 #[derive(Clone)]
 pub struct Controller(pub(crate) Arc<Inner>);
 
+type Handles = BTreeMap<AccountId, Arc<AccountHandle>>;
+
 pub(crate) struct Inner {
     pub(crate) replica: Replica,
     pub(crate) spawn: Arc<dyn Spawn>,
+    background: Arc<dyn Spawn>,
     pub(crate) observer: Observer,
-    pub(crate) accounts: BTreeMap<AccountId, Arc<AccountHandle>>,
-    pub(crate) exchanges: Vec<Arc<SharedExchange>>,
+    /// Accounts are only added: an order in flight must keep its adapter until its outcome is recorded.
+    accounts: watch::Sender<Handles>,
     /// Orders whose submission waits for an answer.
     pub(crate) placing: InFlight,
     /// Orders whose cancel waits for an answer.
@@ -94,43 +99,79 @@ impl Controller {
     pub fn start(
         replica: Replica,
         spawn: Arc<dyn Spawn>,
-        background: &dyn Spawn,
+        background: Arc<dyn Spawn>,
         accounts: Accounts,
         observer: Observer,
     ) -> Self {
-        let authorized = replica.act(exchange_time(accounts.clone(), observer.clone()));
-
-        let exchanges = SharedExchange::all(&accounts, &replica);
-        let mut handles = BTreeMap::new();
-        for (id, Account { venue, exchange: adapter }) in accounts {
-            let handle = AccountHandle::new(id.clone(), exchanges[&venue].clone(), adapter);
-            handles.insert(id, Arc::new(handle));
-        }
-
+        let handles = watch::Sender::default();
+        let authorized = replica.act(exchange_time(handles.subscribe(), observer.clone()));
         let controller = Self(Arc::new(Inner {
             replica,
             spawn: spawn.clone(),
+            background: background.clone(),
             observer,
             accounts: handles,
-            exchanges: exchanges.values().cloned().collect(),
             placing: InFlight::default(),
             canceling: InFlight::default(),
         }));
 
         spawn.task("orders", Box::pin(controller.clone().send_all(authorized)));
-        for exchange in exchanges.into_values() {
-            background.task("market prices", Box::pin(controller.clone().follow_prices(exchange.clone())));
-            background.task("standby", Box::pin(controller.clone().stand_by(exchange.clone())));
-            spawn.task("exchange", Box::pin(controller.clone().watch_reachability(exchange.clone())));
-            spawn.task("circuit breaker", Box::pin(async move { exchange.breaker.run().await }));
-        }
+        controller.add_accounts(accounts);
         background.task("reconciliation", Box::pin(controller.clone().run()));
         controller
     }
 
-    /// Returns the exchanges for which this node has accounts.
-    pub(crate) fn exchanges(&self) -> &[Arc<SharedExchange>] {
-        &self.0.exchanges
+    /// Adds the accounts that this node does not have yet, and leaves the others as they are. A leader takes each new one over as
+    /// after an election. All accounts of a venue must share one connection to it.
+    pub fn add_accounts(&self, accounts: Accounts) {
+        let mut new_exchanges = Vec::new();
+        self.0.accounts.send_modify(|handles| {
+            for (id, Account { venue, exchange: adapter }) in accounts {
+                if handles.contains_key(&id) {
+                    continue;
+                }
+
+                let exchange = match handles.values().find(|handle| *handle.venue() == venue) {
+                    Some(neighbour) => neighbour.exchange.clone(),
+                    None => {
+                        let exchange = Arc::new(SharedExchange::new(&venue, &adapter, &self.0.replica));
+                        new_exchanges.push(exchange.clone());
+                        exchange
+                    }
+                };
+                exchange.put_under_breaker(&*adapter);
+                handles.insert(id.clone(), Arc::new(AccountHandle::new(id, exchange, adapter)));
+            }
+        });
+
+        let Inner { spawn, background, .. } = &*self.0;
+        for exchange in new_exchanges {
+            background.task("market prices", Box::pin(self.clone().follow_prices(exchange.clone())));
+            background.task("standby", Box::pin(self.clone().stand_by(exchange.clone())));
+            spawn.task("exchange", Box::pin(self.clone().watch_reachability(exchange.clone())));
+            spawn.task("circuit breaker", Box::pin(async move { exchange.breaker.run().await }));
+        }
+    }
+
+    pub(crate) fn account(&self, id: &AccountId) -> Option<Arc<AccountHandle>> {
+        self.0.accounts.borrow().get(id).cloned()
+    }
+
+    pub(crate) fn accounts(&self) -> Vec<Arc<AccountHandle>> {
+        self.0.accounts.borrow().values().cloned().collect()
+    }
+
+    /// Returns the accounts that share an exchange.
+    pub(crate) fn accounts_at(&self, exchange: &SharedExchange) -> Vec<Arc<AccountHandle>> {
+        let handles = self.0.accounts.borrow();
+        handles.values().filter(|handle| *handle.venue() == exchange.venue).cloned().collect()
+    }
+
+    /// Returns the exchanges for which this node has accounts, sorted by venue.
+    pub(crate) fn exchanges(&self) -> Vec<Arc<SharedExchange>> {
+        let handles = self.0.accounts.borrow();
+        let by_venue = BTreeMap::from_iter(handles.values().map(|handle| (handle.venue(), &handle.exchange)));
+        by_venue.into_values().cloned().collect()
     }
 
     /// Returns by how many milliseconds the clock of each exchange is ahead of this wall clock. Exchanges whose clock
@@ -147,7 +188,7 @@ impl Controller {
 
     /// Returns the times from the authorisation of an order to its answer, for each exchange.
     pub fn order_durations(&self) -> Vec<(VenueId, Distribution)> {
-        let exchanges = self.exchanges().iter();
+        let exchanges = self.exchanges().into_iter();
         exchanges.map(|exchange| (exchange.venue.clone(), exchange.order_durations.read())).collect()
     }
 
@@ -158,7 +199,7 @@ impl Controller {
         }
 
         let mut streams = Vec::new();
-        for handle in self.0.accounts.values() {
+        for handle in self.accounts() {
             if self.follows(&handle.account, handle.venue()) {
                 streams.push((handle.account.clone(), handle.has_events.load(Ordering::Relaxed)));
             }
@@ -177,32 +218,57 @@ impl Controller {
     async fn run(self) {
         loop {
             let term = self.wait_for_leadership().await;
-            tracing::info!(term, accounts = self.0.accounts.len(), "taking over the accounts");
+            tracing::info!(term, accounts = self.accounts().len(), "taking over the accounts");
 
-            // All queries wait for an answered probe in this term.
-            for exchange in self.exchanges() {
-                exchange.wake();
-            }
-
-            // The mass cancel is polled before the repeats, so that a new leader repeats no cancel while orders are untried.
-            let accounts = self.0.accounts.values().map(|handle| {
-                join3(self.reconcile(handle, term), self.cancel_in_mass(handle), self.repeat_cancels(handle))
-            });
-            let rules = self.exchanges().iter().map(|exchange| self.follow_rules(exchange, term));
             tokio::select! {
                 biased;
                 () = self.wait_until_deposed(term) => tracing::info!(term, "another node takes over the accounts"),
-                _ = join4(join_all(accounts), join_all(rules), self.block_accounts_without_key(term), self.log_stages()) => {}
+                _ = join3(self.lead_accounts(term), self.block_accounts_without_key(term), self.log_stages()) => {}
             }
 
             // Only a leader keeps these up to date.
-            for handle in self.0.accounts.values() {
+            for handle in self.accounts() {
                 handle.has_events.store(false, Ordering::Relaxed);
             }
             for exchange in self.exchanges() {
                 exchange.rules.send_modify(Rules::clear);
             }
         }
+    }
+
+    /// Does the leader's work for each account and its exchange, also for those that are added during the term. Never returns.
+    async fn lead_accounts(&self, term: u64) {
+        let mut added = self.0.accounts.subscribe();
+        let mut led_accounts = BTreeSet::new();
+        let mut led_venues = BTreeSet::new();
+        let mut work = FuturesUnordered::new();
+        loop {
+            for handle in self.accounts() {
+                if led_accounts.insert(handle.account.clone()) {
+                    work.push(self.lead_account(handle, term).boxed());
+                }
+            }
+
+            for exchange in self.exchanges() {
+                if led_venues.insert(exchange.venue.clone()) {
+                    // All queries wait for an answered probe in this term.
+                    exchange.wake();
+                    work.push(async move { self.follow_rules(&exchange, term).await }.boxed());
+                }
+            }
+
+            tokio::select! {
+                biased;
+                _ = added.changed() => {}
+                Some(()) = work.next() => {}
+            }
+        }
+    }
+
+    async fn lead_account(&self, handle: Arc<AccountHandle>, term: u64) {
+        // The mass cancel is polled before the repeats, so that a new leader repeats no cancel while orders are untried.
+        join3(self.reconcile(&handle, term), self.cancel_in_mass(&handle), self.repeat_cancels(&handle))
+            .await;
     }
 
     /// Keeps a block in the log for each gateway account that this node's config file does not have at its venue. Such an account
@@ -225,8 +291,7 @@ impl Controller {
         let block = Some(missing_key());
         let mut actions = Vec::new();
         for account in trading.configuration.accounts() {
-            let is_served =
-                self.0.accounts.get(&account.id).is_some_and(|handle| *handle.venue() == account.venue);
+            let is_served = self.account(&account.id).is_some_and(|handle| *handle.venue() == account.venue);
             let is_logged =
                 trading.reconciled.blocks.get(&account.id).is_some_and(|logged| logged.account == block);
             if account.mode == AccountMode::Gateway && !is_served && !is_logged {
@@ -328,9 +393,9 @@ impl Controller {
 }
 
 /// Returns the clock from which an order gets its timestamp: that of its account's exchange. Each reading is a [`Step::Proposed`].
-fn exchange_time(accounts: Accounts, observer: Observer) -> ExchangeTime {
+fn exchange_time(accounts: watch::Receiver<Handles>, observer: Observer) -> ExchangeTime {
     Arc::new(move |account: &AccountId| {
-        let now_ms = accounts.get(account)?.exchange.now_ms();
+        let now_ms = accounts.borrow().get(account)?.adapter.now_ms();
         observer(Step::Proposed);
         now_ms
     })

@@ -84,7 +84,7 @@ impl Keys {
     }
 
     fn fault_of(&self, account: &AccountId, is_follower: bool) -> Option<String> {
-        let handle = self.controller.0.accounts.get(account);
+        let handle = self.controller.account(account);
         match self.refused.lock().get(account) {
             Some(fault) if fault.is_of_new_key => Some(format!("its new key is not used: {}", fault.cause)),
             // While this node leads, the reconciliation of the account shows whether the key in use works.
@@ -107,8 +107,8 @@ impl Keys {
                 self.refused.lock().retain(|_, fault| !fault.is_of_new_key);
             }
 
-            for (account, handle) in &self.controller.0.accounts {
-                let check = checks.entry(account.clone()).or_default();
+            for handle in &self.controller.accounts() {
+                let check = checks.entry(handle.account.clone()).or_default();
                 // All nodes share an address, so a follower must leave the weight to a take-over.
                 let priority = if check.new_key.is_some() { Priority::Urgent } else { Priority::Background };
                 if self.is_due(handle, check).await

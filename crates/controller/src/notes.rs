@@ -109,15 +109,15 @@ impl Controller {
         let configuration = self.0.replica.local().trading().configuration.clone();
 
         let mut notes = Vec::new();
-        for handle in self.0.accounts.values() {
+        for handle in &self.accounts() {
             notes.extend(self.account_warnings(handle));
         }
-        for account in self.0.accounts.keys() {
-            notes.extend(self.abandoned_orders(account));
+        for handle in &self.accounts() {
+            notes.extend(self.abandoned_orders(&handle.account));
         }
         notes.extend(self.desk_warnings());
 
-        for exchange in &self.0.exchanges {
+        for exchange in &self.exchanges() {
             // The adapter is for spot markets. The gateway accounts of a futures venue already have a trading block.
             let Some(venue) =
                 configuration.venue(&exchange.venue).filter(|venue| !venue.kind.names_futures())
@@ -129,7 +129,7 @@ impl Controller {
             let Venue { id, kind, .. } = venue;
             let spot = VenueKind::BINANCE_SPOT;
             let is_known = kind.as_str().eq_ignore_ascii_case(spot);
-            if !is_known && exchange.accounts.iter().any(|account| self.sends_for(account, id)) {
+            if !is_known && self.sends_to(exchange) {
                 let what =
                     format!("venue {id} has the unknown kind {kind}: its orders are sent as to {spot}");
                 notes.push(NoteKind::UnknownVenueKind.note(what, "correct the kind in the desk file"));

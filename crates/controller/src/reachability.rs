@@ -76,7 +76,7 @@ impl Controller {
     /// Returns the reachability of each exchange that the desk trades at, and that this node has probed.
     pub fn reachability(&self) -> Vec<ReachabilityStatus> {
         let mut statuses = Vec::new();
-        for exchange in self.exchanges() {
+        for exchange in &self.exchanges() {
             if self.trades_at(&exchange.venue) && exchange.reachability.was_probed() {
                 statuses.push(self.reachability_status(exchange));
             }
@@ -110,14 +110,14 @@ impl Controller {
         loop {
             exchange.standby_probed.notified().await;
 
+            let accounts = self.accounts_at(&exchange);
             let mut connections = Vec::new();
-            for account in &exchange.accounts {
+            for handle in &accounts {
                 if connections.len() == STANDBY_ACCOUNTS_MAX {
                     break;
                 }
-                let adapter = &self.0.accounts[account].adapter;
-                if self.sends_for(account, &exchange.venue) && adapter.has_key() {
-                    connections.push(adapter.stand_by());
+                if self.sends_for(&handle.account, &exchange.venue) && handle.adapter.has_key() {
+                    connections.push(handle.adapter.stand_by());
                 }
             }
             join_all(connections).await;
@@ -198,7 +198,7 @@ impl Controller {
         exchange.reachability.record(&exchange.venue, term, answer);
 
         // The leader chooses a successor by this round trip. A node without a key could not trade, so it reports none.
-        let has_key = exchange.accounts.iter().any(|account| self.0.accounts[account].adapter.has_key());
+        let has_key = self.accounts_at(exchange).iter().any(|handle| handle.adapter.has_key());
         self.0.replica.set_exchange_reached(&exchange.venue, if has_key { round_trip } else { None });
 
         if is_answered
@@ -219,8 +219,8 @@ impl Controller {
         let were_held = !exchange.is_clock_measured(term);
         exchange.set_clock_measured(term);
         if were_held {
-            for account in &exchange.accounts {
-                self.0.accounts[account].wake();
+            for handle in self.accounts_at(exchange) {
+                handle.wake();
             }
         }
     }
@@ -241,8 +241,8 @@ impl Controller {
     }
 
     /// Returns whether the cluster sends orders to this exchange. Bots of direct accounts have connections of their own.
-    fn sends_to(&self, exchange: &SharedExchange) -> bool {
-        exchange.accounts.iter().any(|account| self.sends_for(account, &exchange.venue))
+    pub(crate) fn sends_to(&self, exchange: &SharedExchange) -> bool {
+        self.accounts_at(exchange).iter().any(|handle| self.sends_for(&handle.account, &exchange.venue))
     }
 
     /// Returns a node that reaches the exchange better than this leader, and the reason for the audit history.

@@ -81,7 +81,7 @@ impl Controller {
                 .local()
                 .find_reported(report)
                 .is_some_and(|order| order.venue.filled().is_positive());
-            if !had_fills && let Some(handle) = self.0.accounts.get(&report.account) {
+            if !had_fills && let Some(handle) = self.account(&report.account) {
                 handle.note_first_fill();
             }
         }

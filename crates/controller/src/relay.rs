@@ -4,6 +4,8 @@
 //!
 //! Only the leader relays, so that one rate limit covers all reads. A refused read was not sent.
 
+use std::sync::Arc;
+
 use domain::trading::account::AccountMode;
 use domain::{AccountId, StrategyId, VenueId};
 use futures_util::StreamExt;
@@ -70,9 +72,9 @@ impl Controller {
     }
 
     /// Returns the term in which this node leads, and the account. Fails unless it leads, and has this gateway account.
-    fn relaying(&self, account: &AccountId) -> Result<(u64, &AccountHandle), RelayError> {
+    fn relaying(&self, account: &AccountId) -> Result<(u64, Arc<AccountHandle>), RelayError> {
         let term = self.leader_term().ok_or(RelayError::NotLeader)?;
-        match self.0.accounts.get(account) {
+        match self.account(account) {
             Some(handle) if self.sends_for(account, handle.venue()) => Ok((term, handle)),
             _ => Err(RelayError::UnknownAccount),
         }

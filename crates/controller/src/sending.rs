@@ -108,7 +108,7 @@ impl Controller {
     /// Sends a new order or a new list, and records its outcome.
     async fn place(&self, term: u64, id: OrderId, _guard: InFlightGuard) {
         let Some(order) = self.cluster_order(id) else { return };
-        let Some(handle) = self.0.accounts.get(order.account()) else {
+        let Some(handle) = &self.account(order.account()) else {
             return self.record_placement(&order, not_sent_without_key()).await;
         };
         let Some(placement) = self.placement(&order) else { return };
@@ -203,7 +203,7 @@ impl Controller {
             return;
         };
         let name = order_ref(&self.0.replica.local(), &order);
-        let Some(handle) = self.0.accounts.get(order.account()) else { return };
+        let Some(handle) = &self.account(order.account()) else { return };
 
         // The bot of a direct account cancels its orders itself.
         if !self.cancels_for(handle) {
@@ -254,8 +254,7 @@ impl Controller {
         self.0.placing.answered(old_id).await;
 
         let (Some(old), Some(new)) = (self.order(old_id), self.cluster_order(new_id)) else { return };
-        let (Some(handle), Some(placement)) = (self.0.accounts.get(new.account()), self.placement(&new))
-        else {
+        let (Some(handle), Some(placement)) = (&self.account(new.account()), self.placement(&new)) else {
             return self.record_placement(&new, not_sent_without_key()).await;
         };
         let old_name = order_ref(&self.0.replica.local(), &old);

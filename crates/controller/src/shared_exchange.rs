@@ -3,20 +3,18 @@
 //! A *probe* is the query for the exchange's time, which measures the clock. A new leader must send no other query before a probe is
 //! answered. The same holds after a pause or an outage.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use consensus::Replica;
-use domain::{AccountId, StrategyId, VenueId};
+use domain::{StrategyId, VenueId};
 use observe::Histogram;
 use tokio::sync::{Notify, watch};
 use venue::{Breaker as _, Exchange, NotSentReason, Purpose, ReadKind};
 
 use crate::breaker::CircuitBreaker;
 use crate::budget::{Budget, Priority, Reservation};
-use crate::controller::{Account, Accounts};
 use crate::limits::COMPARISON_LOAD_PERCENT;
 use crate::reachability::Reachability;
 use crate::rules::Rules;
@@ -25,8 +23,6 @@ pub(crate) struct SharedExchange {
     pub(crate) venue: VenueId,
     /// The adapter of any one account: clock and pauses belong to the address.
     pub(crate) adapter: Arc<dyn Exchange>,
-    /// The accounts that this node has keys for.
-    pub(crate) accounts: BTreeSet<AccountId>,
     pub(crate) breaker: Arc<CircuitBreaker>,
     pub(crate) reachability: Reachability,
     /// Times from the authorisation of an order to the answer of the exchange.
@@ -43,23 +39,10 @@ pub(crate) struct SharedExchange {
 }
 
 impl SharedExchange {
-    /// Creates one for each venue of these accounts, and puts the adapter of each account under its circuit breaker.
-    pub(crate) fn all(accounts: &Accounts, replica: &Replica) -> BTreeMap<VenueId, Arc<Self>> {
-        let mut exchanges = BTreeMap::new();
-        for (id, Account { venue, exchange: adapter }) in accounts {
-            let exchange =
-                exchanges.entry(venue.clone()).or_insert_with(|| Self::new(venue, adapter, replica));
-            exchange.accounts.insert(id.clone());
-            adapter.set_breaker(Arc::<CircuitBreaker>::downgrade(&exchange.breaker));
-        }
-        exchanges.into_iter().map(|(venue, exchange)| (venue, Arc::new(exchange))).collect()
-    }
-
-    fn new(venue: &VenueId, adapter: &Arc<dyn Exchange>, replica: &Replica) -> Self {
+    pub(crate) fn new(venue: &VenueId, adapter: &Arc<dyn Exchange>, replica: &Replica) -> Self {
         Self {
             venue: venue.clone(),
             adapter: adapter.clone(),
-            accounts: BTreeSet::new(),
             breaker: Arc::new(CircuitBreaker::new(replica.clone(), venue.clone())),
             reachability: Reachability::default(),
             order_durations: Histogram::default(),
@@ -70,6 +53,11 @@ impl SharedExchange {
             wake: Notify::new(),
             standby_probed: Notify::new(),
         }
+    }
+
+    /// Makes the adapter of an account obey the circuit breaker of this exchange.
+    pub(crate) fn put_under_breaker(&self, adapter: &dyn Exchange) {
+        adapter.set_breaker(Arc::<CircuitBreaker>::downgrade(&self.breaker));
     }
 
     /// Starts a probe now, if one is due.
@@ -117,11 +105,11 @@ impl SharedExchange {
         self.budget.reserve_relayed(cost.into(), strategy, strategies, now_ms, self.adapter.weight_budget())
     }
 
-    /// Returns the shortest interval at which all accounts can repeat these queries, and still leave room for others.
-    pub(crate) fn shortest_interval(&self, reads: &[ReadKind<'_>]) -> Duration {
+    /// Returns the shortest interval at which this many accounts can repeat these queries, and still leave room for others.
+    pub(crate) fn shortest_interval(&self, reads: &[ReadKind<'_>], accounts: usize) -> Duration {
         let per_minute =
             u64::from(self.adapter.weight_budget().weight_per_minute) * COMPARISON_LOAD_PERCENT / 100;
-        Duration::from_millis(60_000 * self.cost(reads) * self.accounts.len() as u64 / per_minute.max(1))
+        Duration::from_millis(60_000 * self.cost(reads) * accounts as u64 / per_minute.max(1))
     }
 
     fn cost(&self, reads: &[ReadKind<'_>]) -> u64 {

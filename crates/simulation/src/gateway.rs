@@ -51,7 +51,7 @@ pub(crate) fn control(node: &Arc<Node>, replica: &Replica, spawn: Arc<dyn Spawn>
     Controller::start(
         replica.clone(),
         spawn.clone(),
-        &*spawn,
+        spawn.clone(),
         Accounts::from([(id, account)]),
         Arc::new(|_| ()),
     )

@@ -123,7 +123,8 @@ impl Reconciler<'_> {
         }
 
         // The comparisons of all accounts together must leave room in the rate limit.
-        interval.max(self.handle.exchange().shortest_interval(&QUERIES))
+        let exchange = self.handle.exchange();
+        interval.max(exchange.shortest_interval(&QUERIES, self.controller.accounts_at(exchange).len()))
     }
 
     /// Repeats a comparison until it succeeds. Returns its occasion, which is a gap if there was one by then.

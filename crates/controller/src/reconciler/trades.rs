@@ -29,12 +29,12 @@ impl Reconciler<'_> {
     pub(super) async fn read_symbols(&self) {
         let mut rounds = self.handle.rounds();
         let mut reads = FuturesUnordered::new();
-
-        // The accounts of an exchange share its rate limit, so together they sweep one symbol in each `SWEEP_PAUSE`.
-        let sweep_interval = SWEEP_PAUSE * self.handle.exchange().accounts.len() as u32;
         let mut swept_at = Instant::now();
 
         loop {
+            // The accounts of an exchange share its rate limit, so together they sweep one symbol in each `SWEEP_PAUSE`.
+            let sweep_interval =
+                SWEEP_PAUSE * self.controller.accounts_at(self.handle.exchange()).len() as u32;
             if swept_at.elapsed() >= sweep_interval {
                 swept_at = Instant::now();
                 // The turn comes from the exchange's clock, so that a new leader goes on where the last one was.

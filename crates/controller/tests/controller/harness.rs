@@ -152,7 +152,7 @@ impl Harness {
         let exchange = Arc::new(binance::Account::new(name("main"), key.clone(), transport.clone()));
         let accounts = Accounts::from([(name("main"), Account { venue: name("sim"), exchange })]);
         let (replica, spawn) = (self.cluster.replica(node).clone(), self.cluster.spawner(node));
-        let controller = Controller::start(replica, spawn.clone(), &*spawn, accounts, Arc::new(|_| ()));
+        let controller = Controller::start(replica, spawn.clone(), spawn, accounts, Arc::new(|_| ()));
         self.gateways.insert(node, Gateway { controller, transport, key });
     }
 

@@ -1,5 +1,6 @@
 //! Three nodes and a simulated exchange in one task, under paused time.
 
+mod added_accounts;
 mod answers;
 mod asset_names;
 mod balances;
