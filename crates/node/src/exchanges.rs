@@ -1,12 +1,15 @@
 //! Connections to exchanges, and the gateway accounts with their API keys, as the node's file configures them. The controller
 //! sends orders through them.
 //!
-//! The connections are opened when the node starts, and the keys are read again at each SIGHUP. If a key cannot be read, the node
-//! logs an error and runs on: it does more than trade. A failed connection attempt is returned to the adapter in `venue`.
+//! The file is read at the start and at each SIGHUP. A reload adds venues and accounts, and finds new keys. It must never change or
+//! remove what an account uses: the outcome of an order in flight can only be learned at the exchange that it went to.
+//!
+//! If a key cannot be read, the node logs an error and runs on: it does more than trade.
 
-use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context, Error, Result};
 use controller::{Account, Accounts, NewKey};
@@ -23,28 +26,54 @@ use venue::{Breaker, Connect, Endpoint, Endpoints, Socket};
 use crate::config::{Config, exchange};
 use crate::outbound::{dial, machine_roots, tls_client};
 
-/// The accounts in the node's file.
-pub struct Exchanges(BTreeMap<AccountId, OpenAccount>);
+/// The venues and accounts that this node uses.
+#[derive(Default)]
+pub struct Exchanges(Mutex<Opened>);
 
+#[derive(Clone, Default)]
+struct Opened {
+    venues: BTreeMap<VenueId, OpenVenue>,
+    accounts: BTreeMap<AccountId, OpenAccount>,
+    /// The edits that the last reload has left for a restart.
+    pending_edits: Vec<String>,
+}
+
+#[derive(Clone)]
+struct OpenVenue {
+    settings: exchange::Venue,
+    transport: Arc<Transport>,
+}
+
+#[derive(Clone)]
 struct OpenAccount {
     venue: VenueId,
+    settings: exchange::Account,
     transport: Arc<Transport>,
     key: KeySlot,
 }
 
 impl Exchanges {
     pub fn open(config: &Config) -> Result<Self> {
-        let mut transports = BTreeMap::new();
-        for (id, venue) in &config.venues {
-            transports.insert(id, transport(venue, venue.endpoints().map_err(Error::msg)?)?);
+        Self::of(&config.venues, &config.accounts)
+    }
+
+    /// Opens these tables of a config file.
+    pub fn of(venues: &exchange::Venues, accounts: &exchange::Accounts) -> Result<Self> {
+        let mut opened = Opened::default();
+        opened.load(venues, accounts)?;
+        Ok(Self(Mutex::new(opened)))
+    }
+
+    /// Adds the new venues and accounts of `config`, and returns the keys that differ from those in use. After an error nothing has
+    /// changed. It reads files, without holding the lock; only one reload may run at a time.
+    pub(crate) fn reload(&self, config: &Config) -> Result<BTreeMap<AccountId, NewKey>> {
+        let mut opened = self.opened().clone();
+        let new_keys = opened.load(&config.venues, &config.accounts)?;
+        for edit in &opened.pending_edits {
+            tracing::warn!(edit, "the old settings stay in use until a restart");
         }
-        let mut accounts = BTreeMap::new();
-        for (id, account) in &config.accounts {
-            let transport = transports.get(&account.venue).context("the file was checked")?.clone();
-            let key = key_or_log(id, account).map(KeySlot::from).unwrap_or_default();
-            accounts.insert(id.parse()?, OpenAccount { venue: account.venue.parse()?, transport, key });
-        }
-        Ok(Self(accounts))
+        *self.opened() = opened;
+        Ok(new_keys)
     }
 
     pub fn accounts(&self) -> Accounts {
@@ -52,40 +81,143 @@ impl Exchanges {
             let adapter = binance::Account::new(id.clone(), open.key.clone(), open.transport.clone());
             (id.clone(), Account { venue: open.venue.clone(), exchange: Arc::new(adapter) })
         };
-        self.0.iter().map(account).collect()
+        self.opened().accounts.iter().map(account).collect()
+    }
+
+    pub(crate) fn venues(&self) -> Vec<VenueId> {
+        self.opened().venues.keys().cloned().collect()
+    }
+
+    pub(crate) fn venue_settings(&self, venue: &VenueId) -> Option<exchange::Venue> {
+        Some(self.opened().venues.get(venue)?.settings.clone())
+    }
+
+    pub(crate) fn account_settings(&self, account: &AccountId) -> Option<exchange::Account> {
+        Some(self.opened().accounts.get(account)?.settings.clone())
     }
 
     pub fn key_in_use(&self, venue: &VenueId, account: &AccountId) -> Option<KeySlot> {
-        self.0.get(account).filter(|open| open.venue == *venue).map(|open| open.key.clone())
+        self.opened().accounts.get(account).filter(|open| open.venue == *venue).map(|open| open.key.clone())
     }
 
     /// Returns each exchange at which this node has an account.
-    pub(crate) fn transports(&self) -> BTreeMap<&VenueId, &Transport> {
-        self.0.values().map(|open| (&open.venue, &*open.transport)).collect()
+    pub(crate) fn transports(&self) -> BTreeMap<VenueId, Arc<Transport>> {
+        self.opened().accounts.values().map(|open| (open.venue.clone(), open.transport.clone())).collect()
     }
 
     /// Returns the circuit breaker that the accounts of a venue obey.
     pub fn breaker(&self, venue: &VenueId) -> Option<Arc<dyn Breaker>> {
-        self.0.values().find(|open| open.venue == *venue)?.transport.breaker()
+        self.opened().venues.get(venue)?.transport.breaker()
     }
 
-    /// Reads the keys that `config` names, and returns those that differ from the ones in use.
-    pub fn new_keys(&self, config: &Config) -> BTreeMap<AccountId, NewKey> {
-        let new_key = |(name, account): (&String, &exchange::Account)| {
-            let id: AccountId = name.parse().ok()?;
-            let Some(open) = self.0.get(&id).filter(|open| open.venue.as_str() == account.venue) else {
-                tracing::warn!(
-                    account = name,
-                    "a new account, or another venue for an account, needs a restart"
-                );
-                return None;
-            };
-            let key = key_or_log(name, account).filter(|key| !open.key.holds(key))?;
-            let exchange = Arc::new(binance::Account::new(id.clone(), key.clone(), open.transport.clone()));
-            let slot = open.key.clone();
-            Some((id, NewKey { exchange, adopt: Box::new(move || slot.set(key)) }))
-        };
-        config.accounts.iter().filter_map(new_key).collect()
+    /// Returns the edits that the last reload has left for a restart.
+    pub(crate) fn pending_edits(&self) -> Vec<String> {
+        self.opened().pending_edits.clone()
+    }
+
+    fn opened(&self) -> MutexGuard<'_, Opened> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Opened {
+    /// Takes from these tables what is safe while orders are in flight. Returns the keys that differ from those in use.
+    fn load(
+        &mut self,
+        venues: &exchange::Venues,
+        accounts: &exchange::Accounts,
+    ) -> Result<BTreeMap<AccountId, NewKey>> {
+        self.load_venues(venues)?;
+
+        let mut new_keys = BTreeMap::new();
+        for (name, settings) in accounts {
+            let id: AccountId = name.parse()?;
+            match self.accounts.get_mut(&id) {
+                Some(open) if open.settings.venue == settings.venue => {
+                    open.settings = settings.clone();
+                    new_keys.extend(open.new_key(&id).map(|key| (id, key)));
+                }
+                Some(_) => {}
+                None => self.add_account(id, settings, venues)?,
+            }
+        }
+
+        self.pending_edits.clear();
+        for (id, open) in &self.accounts {
+            let venue_in_use = &self.venues[&open.venue].settings;
+            let edit = edit_for_restart(id.as_str(), &open.settings, venue_in_use, venues, accounts);
+            self.pending_edits.extend(edit.filter(|edit| !self.pending_edits.contains(edit)));
+        }
+        Ok(new_keys)
+    }
+
+    /// Makes the venues equal to the file's, except those that an account uses.
+    fn load_venues(&mut self, venues: &exchange::Venues) -> Result<()> {
+        self.venues.retain(|id, _| self.accounts.values().any(|account| account.venue == *id));
+
+        for (name, settings) in venues {
+            if let Entry::Vacant(entry) = self.venues.entry(name.parse()?) {
+                let transport = transport(settings, settings.endpoints().map_err(Error::msg)?)?;
+                entry.insert(OpenVenue { settings: settings.clone(), transport });
+            }
+        }
+        Ok(())
+    }
+
+    fn add_account(
+        &mut self,
+        id: AccountId,
+        settings: &exchange::Account,
+        venues: &exchange::Venues,
+    ) -> Result<()> {
+        let venue: VenueId = settings.venue.parse()?;
+        let open = self.venues.get(&venue).context("the file was checked")?;
+
+        // The key is meant for the venue's new address, and must not be sent to the old one.
+        if venues.get(&settings.venue) != Some(&open.settings) {
+            return Ok(());
+        }
+
+        let key = key_or_log(id.as_str(), settings).map(KeySlot::from).unwrap_or_default();
+        let transport = open.transport.clone();
+        self.accounts.insert(id, OpenAccount { venue, settings: settings.clone(), transport, key });
+        Ok(())
+    }
+}
+
+impl OpenAccount {
+    /// Reads the key, and returns it if it differs from the one in use.
+    fn new_key(&self, id: &AccountId) -> Option<NewKey> {
+        let key = key_or_log(id.as_str(), &self.settings).filter(|key| !self.key.holds(key))?;
+        let exchange = Arc::new(binance::Account::new(id.clone(), key.clone(), self.transport.clone()));
+        let slot = self.key.clone();
+        Some(NewKey { exchange, adopt: Box::new(move || slot.set(key)) })
+    }
+}
+
+/// Returns the edits of venues and accounts that a node which runs with `old` cannot reload.
+pub fn needs_restart(old: &Config, new: &Config) -> Vec<String> {
+    let edit = |(name, account): (&String, &exchange::Account)| {
+        edit_for_restart(name, account, old.venues.get(&account.venue)?, &new.venues, &new.accounts)
+    };
+    BTreeSet::from_iter(old.accounts.iter().filter_map(edit)).into_iter().collect()
+}
+
+/// Returns the edit by which the tables of a file differ from an account in use and its venue. Another key is no such edit.
+fn edit_for_restart(
+    name: &str,
+    account: &exchange::Account,
+    venue: &exchange::Venue,
+    venues: &exchange::Venues,
+    accounts: &exchange::Accounts,
+) -> Option<String> {
+    match accounts.get(name) {
+        None => Some(format!("accounts.{name} was removed")),
+        Some(new) if new.venue != account.venue => Some(format!("accounts.{name}.venue was changed")),
+        Some(new) if venues.get(&new.venue) != Some(venue) => {
+            Some(format!("venues.{} was changed", new.venue))
+        }
+        Some(_) => None,
     }
 }
 
@@ -172,5 +304,60 @@ impl Proxy {
         let mut socket = dial(&self.endpoint).await?;
         tunnel(&mut socket, to, login.as_deref().map(str::trim)).await?;
         Ok(socket)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a file with these venues, each with its port, and these accounts, each with its venue.
+    fn file(venues: &[(&str, u16)], accounts: &[(&str, &str)]) -> Config {
+        let mut text = "[node]\nid = 1\ndata = 'x'\n".to_owned();
+        for (name, port) in venues {
+            text += &format!("[venues.{name}]\nurl = 'http://127.0.0.1:{port}'\n");
+        }
+        for (name, venue) in accounts {
+            text += &format!("[accounts.{name}]\nvenue = '{venue}'\n");
+            text += "api_key = { env = 'NO_SUCH_KEY' }\nsecret = { env = 'NO_SUCH_KEY' }\n";
+        }
+        Config::parse(&text).unwrap()
+    }
+
+    /// Returns each account with the address that it uses.
+    fn in_use(exchanges: &Exchanges) -> Vec<String> {
+        let accounts = exchanges.accounts();
+        accounts.iter().map(|(id, account)| format!("{id} {}", account.exchange.endpoint().port)).collect()
+    }
+
+    #[test]
+    fn reload_adds_and_keeps_connections() {
+        let old = file(&[("a", 1), ("idle", 2)], &[("one", "a")]);
+        let new = file(&[("a", 1), ("idle", 3)], &[("one", "a"), ("two", "a"), ("three", "idle")]);
+        let exchanges = Exchanges::open(&old).unwrap();
+        let (venue, transport) = exchanges.transports().pop_first().unwrap();
+
+        exchanges.reload(&new).unwrap();
+        assert_eq!(in_use(&exchanges), ["one 1", "three 3", "two 1"]);
+        assert!(Arc::ptr_eq(&transport, &exchanges.transports()[&venue]));
+        assert!(exchanges.pending_edits().is_empty() && needs_restart(&old, &new).is_empty());
+    }
+
+    #[test]
+    fn edits_of_used_settings_need_restart() {
+        let old = file(&[("a", 1), ("b", 2)], &[("one", "a")]);
+        let exchanges = Exchanges::open(&old).unwrap();
+        for (new, edit) in [
+            (file(&[("a", 9)], &[("one", "a"), ("two", "a")]), "venues.a was changed"),
+            (file(&[("a", 1), ("b", 2)], &[("one", "b")]), "accounts.one.venue was changed"),
+            (file(&[], &[]), "accounts.one was removed"),
+        ] {
+            exchanges.reload(&new).unwrap();
+            assert_eq!(in_use(&exchanges), ["one 1"]);
+            assert_eq!([exchanges.pending_edits(), needs_restart(&old, &new)], [[edit], [edit]]);
+        }
+
+        exchanges.reload(&old).unwrap();
+        assert!(exchanges.pending_edits().is_empty());
     }
 }

@@ -37,7 +37,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use tokio::runtime::Builder;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use self::config::{Config, ConfigError};
 pub use self::data::log_options;
@@ -86,6 +86,9 @@ pub fn run(file: &Path) -> Result<()> {
 /// Recovers the node, serves it until a signal arrives, and drains it. The main thread runs Raft, the peers and gRPC: to wake
 /// another thread costs more than a gRPC request.
 async fn serve(config: Config, file: &Path) -> Result<()> {
+    // Without a handler, a SIGHUP during the recovery would end the process.
+    let hangup = signal(SignalKind::hangup())?;
+
     core_files::forbid();
     let limits = ConnectionLimits::allowed()?;
     // Bind first: a port that is in use must be reported before the log is opened.
@@ -109,7 +112,7 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
 
     tokio::select! {
         stopped = host::wait_for_signal() => stopped?,
-        reloading = reload(file, &self_checks, &servers) => reloading?,
+        () = reload_on(hangup, file, &self_checks, &servers) => unreachable!("reloads never end"),
         () = systemd::report_role(&replica) => unreachable!("the report never ends"),
     }
     tracing::info!("draining");
@@ -118,26 +121,30 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Reloads the log filter, the certificates and the API keys on each SIGHUP. All other settings need a restart.
-async fn reload(file: &Path, self_checks: &SelfChecks, servers: &Servers) -> std::io::Result<()> {
-    let mut hangup = signal(SignalKind::hangup())?;
+/// Reloads the certificates and the config file at each SIGHUP. Never returns.
+async fn reload_on(mut hangup: Signal, file: &Path, self_checks: &SelfChecks, servers: &Servers) {
     while hangup.recv().await.is_some() {
+        // The self-checks also put a wrong file into `tenure status`.
         self_checks.check_now();
-        match Config::load(file) {
-            Ok(config) => {
-                logging::set(config.node.log.as_deref());
-                servers.reload_keys(&config);
-                tracing::info!(
-                    filter = config.node.log,
-                    "reloaded node.log; new certificates and API keys take effect if they are right; other settings need a restart"
-                );
-            }
-            Err(error) => {
-                tracing::error!(%error, "the configuration was not reloaded; the old log filter stays")
-            }
+        if let Err(error) = reload(file, servers).await {
+            tracing::error!(
+                error = format!("{error:#}"),
+                "the configuration was not reloaded; the old one stays"
+            );
         }
     }
     std::future::pending().await
+}
+
+async fn reload(file: &Path, servers: &Servers) -> Result<()> {
+    let config = Config::load(file)?;
+    servers.reload(&config).await?;
+    logging::set(config.node.log.as_deref());
+    tracing::info!(
+        filter = config.node.log,
+        "reloaded node.log; new venues, accounts, API keys and certificates take effect if they are right"
+    );
+    Ok(())
 }
 
 /// Turns an error that only a change of the file can fix into one after which the supervisor does not restart. An unknown host

@@ -16,6 +16,7 @@ use observe::Requests;
 use tls::Dialer;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::listeners::{Listeners, start_runtime};
@@ -89,7 +90,7 @@ impl Servers {
         let exchanges = Arc::new(Exchanges::open(config)?);
         let background = host::spawn(start_runtime("reconciliation")?);
         let controller =
-            Controller::start(replica.clone(), spawn, &*background, exchanges.accounts(), observer);
+            Controller::start(replica.clone(), spawn, background, exchanges.accounts(), observer);
         let api_keys = Keys::watch(controller.clone());
 
         let mut admissions = Vec::new();
@@ -120,7 +121,8 @@ impl Servers {
         let local = Arc::new(ThisNode {
             controller: controller.clone(),
             keys: api_keys.clone(),
-            inspector: Inspector::new(config, exchanges.clone(), Some(replica.clone())),
+            exchanges: exchanges.clone(),
+            inspector: Inspector::new(config.name(), exchanges.clone(), Some(replica.clone())),
             security: security.clone(),
             self_checks: self_checks.clone(),
             redis: redis.metrics(),
@@ -190,9 +192,15 @@ impl Servers {
         })
     }
 
-    /// Reads the API keys again. Each new one is used as soon as the exchange has confirmed it.
-    pub(crate) fn reload_keys(&self, config: &Config) {
-        self.api_keys.offer(self.exchanges.new_keys(config));
+    /// Applies the settings of a reloaded file that need no restart. A new API key is used as soon as the exchange has confirmed it.
+    pub(crate) async fn reload(&self, config: &Config) -> Result<()> {
+        // Reading keys and the machine's CAs must not delay Raft, which runs on this thread.
+        let (exchanges, reloaded) = (self.exchanges.clone(), config.clone());
+        let new_keys = spawn_blocking(move || exchanges.reload(&reloaded)).await??;
+
+        self.controller.add_accounts(self.exchanges.accounts());
+        self.api_keys.offer(new_keys);
+        Ok(())
     }
 
     /// Transfers leadership first, so that the new leader answers the pending requests. Then closes the listeners, each after its

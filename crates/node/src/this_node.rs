@@ -10,6 +10,7 @@ use redis::{RefusalCount, RefusalReason};
 use tls::CertificateInfo;
 use wire::v1;
 
+use crate::exchanges::Exchanges;
 use crate::host;
 use crate::inspector::Inspector;
 use crate::security::Security;
@@ -18,6 +19,7 @@ use crate::self_checks::SelfChecks;
 pub(crate) struct ThisNode {
     pub controller: Controller,
     pub keys: Keys,
+    pub exchanges: Arc<Exchanges>,
     pub inspector: Inspector,
     pub security: Security,
     pub self_checks: Arc<SelfChecks>,
@@ -26,14 +28,14 @@ pub(crate) struct ThisNode {
 
 impl LocalNode for ThisNode {
     fn facts(&self) -> LocalFacts {
+        let refused_writes = refused_writes_note(&self.redis.refused_writes.recent(host::wall_ms()));
+        let restart = restart_note(&self.exchanges.pending_edits());
         LocalFacts {
             exchange_clocks: self.controller.clock_differences(host::wall_ms()),
             key_faults: self.keys.faults(),
             ways: self.controller.reachability().into_iter().map(reachability_to_wire).collect(),
             notes: self.controller.notes().into_iter().map(note_to_wire).collect(),
-            node_notes: Vec::from_iter(refused_writes_note(
-                &self.redis.refused_writes.recent(host::wall_ms()),
-            )),
+            node_notes: refused_writes.into_iter().chain(restart).collect(),
             certificates: self.security.certificates().into_iter().map(to_wire).collect(),
             optional_tls: self.security.half_open().collect(),
             latent_faults: self.self_checks.list(),
@@ -81,6 +83,21 @@ fn refused_writes_note(recent: &[RefusalCount]) -> Option<v1::TradingNote> {
         code: "writes_refused".into(),
         what: format!("writes of Redis clients were refused in the last hour: {commands}"),
         next: "docs/redis.md#refused-writes".into(),
+        account: None,
+    })
+}
+
+/// Returns the note about the edits of the config file that a reload could not apply, if there are any.
+fn restart_note(edits: &[String]) -> Option<v1::TradingNote> {
+    if edits.is_empty() {
+        return None;
+    }
+
+    Some(v1::TradingNote {
+        is_warning: false,
+        code: "restart_needed".into(),
+        what: format!("the old settings stay in use until a restart: {}", edits.join(", ")),
+        next: "restart one node after the other, or undo the edit and send SIGHUP".into(),
         account: None,
     })
 }

@@ -3,8 +3,8 @@
 //!
 //! A real exchange needs `live = true`, so that nobody trades with real money by mistake.
 //!
-//! `config/mod.rs` checks these settings whenever it loads the file, and a node does not start with a wrong one. `exchanges.rs` reads
-//! the keys when the node starts, and at each SIGHUP.
+//! `config/mod.rs` checks these settings whenever it loads the file, and a node does not start with a wrong one. `exchanges.rs` uses
+//! them when the node starts, and at each SIGHUP.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -25,8 +25,14 @@ const EVENTS_URL: &str = "events_url";
 /// Environment variable in which systemd names the directory of a service's credentials.
 const CREDENTIALS_DIRECTORY: &str = "CREDENTIALS_DIRECTORY";
 
+/// The tables `[venues.NAME]` of a config file.
+pub type Venues = BTreeMap<String, Venue>;
+
+/// The tables `[accounts.NAME]` of a config file.
+pub type Accounts = BTreeMap<String, Account>;
+
 /// An exchange, listed under the venue name of the desk file.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Venue {
     /// `https://HOST`, or `http://127.0.0.1:PORT` for the simulated exchange.

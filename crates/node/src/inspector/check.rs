@@ -59,7 +59,7 @@ pub(super) async fn venue(
             Ok(message) => (FindingLevel::Ok, message, ""),
             Err(Fault { level, cause, remedy }) => (level, cause, remedy),
         };
-        let (node, check, subject) = (inspector.config.name(), check.into(), subject.into());
+        let (node, check, subject) = (inspector.node.clone(), check.into(), subject.into());
         VenueFinding { node, check, subject, level: level.into(), message, next: next.into() }
     };
     let mut check =
@@ -145,11 +145,11 @@ impl Check<'_> {
 
     fn missing_key(&self, id: &AccountId) -> Fault {
         let venue = self.visit.venue.as_str();
-        let settings = self.inspector.config.accounts.get(id.as_str()).filter(|it| it.venue == venue);
-        match settings.map(exchanges::key) {
+        let settings = self.inspector.exchanges.account_settings(id).filter(|account| account.venue == venue);
+        match settings.as_ref().map(exchanges::key) {
             None => critical(
                 format!("the node's file has no [accounts.{id}] at {venue}"),
-                "add it and restart the node",
+                "add it and send SIGHUP",
             ),
             Some(Err(error)) => critical(format!("the key cannot be read: {error}"), REPLACE_KEY),
             Some(Ok(_)) => {

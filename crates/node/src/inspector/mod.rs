@@ -41,7 +41,8 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct Inspector {
-    config: Arc<Config>,
+    /// Name of the node, for messages.
+    node: String,
     exchanges: Arc<Exchanges>,
     /// `None` outside a node.
     replica: Option<Replica>,
@@ -68,7 +69,7 @@ impl LocalVenues for Inspector {
     ) -> Result<Vec<v1::VenueFinding>, Status> {
         let venues = venue.map_or_else(|| self.venues(), |venue| [venue].into());
         if venues.is_empty() {
-            let node = self.config.name();
+            let node = &self.node;
             return Err(Reason::UnknownName.status(format!("the file of {node} has no table [venues.NAME]")));
         }
         self.inspect(async move |inspector| {
@@ -84,20 +85,20 @@ impl LocalVenues for Inspector {
 }
 
 impl Inspector {
-    pub fn new(config: &Config, exchanges: Arc<Exchanges>, replica: Option<Replica>) -> Self {
+    pub fn new(node: String, exchanges: Arc<Exchanges>, replica: Option<Replica>) -> Self {
         let sessions = Arc::new(Semaphore::new(session::SESSIONS_MAX));
-        Self { config: Arc::new(config.clone()), exchanges, replica, turn: Arc::default(), sessions }
+        Self { node, exchanges, replica, turn: Arc::default(), sessions }
     }
 
     /// Returns an inspector without a cluster. It knows no desk and no logged ban.
     pub fn of_file(file: &Path) -> anyhow::Result<Self> {
         let config = Config::load(file)?;
-        Ok(Self::new(&config, Arc::new(Exchanges::open(&config)?), None))
+        Ok(Self::new(config.name(), Arc::new(Exchanges::open(&config)?), None))
     }
 
     /// Returns the venues that the node's file has, or must have.
     fn venues(&self) -> BTreeSet<VenueId> {
-        let in_file = self.config.venues.keys().filter_map(|name| name.parse().ok());
+        let in_file = self.exchanges.venues().into_iter();
         in_file.chain(self.gateway_accounts().into_iter().map(|(_, venue)| venue)).collect()
     }
 

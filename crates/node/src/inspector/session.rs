@@ -1,6 +1,6 @@
 //! One call of `VenueService/Probe`: it proves that the venue is not live, then answers questions on a thread of its own.
 //!
-//! No signed request may leave before that proof. The proof rests on the settings with which this node was started.
+//! No signed request may leave before that proof. The proof rests on the settings that this node has in use.
 
 use std::time::Duration;
 
@@ -81,7 +81,7 @@ async fn serve(
 
     // The orders of the account go to the venue that the node's file names for it, whatever the desk or the caller says.
     let key = inspector.exchanges.key_in_use(&venue, &account).ok_or_else(|| {
-        let node = inspector.config.name();
+        let node = &inspector.node;
         Reason::UnknownName.status(format!("the config file of {node} has no account {account} at {venue}"))
     })?;
     let transport = visit.transport(visit.endpoints.clone())?;

@@ -35,9 +35,9 @@ struct Pauses {
 impl Visit {
     /// Fails if the node's file does not have the venue.
     pub(super) fn begin(inspector: &Inspector, venue: VenueId) -> Result<Self, Status> {
-        let Inspector { config, exchanges, replica, .. } = inspector;
-        let settings = config.venues.get(venue.as_str()).cloned().ok_or_else(|| {
-            Reason::UnknownName.status(format!("the file of {} has no table [venues.{venue}]", config.name()))
+        let Inspector { node, exchanges, replica, .. } = inspector;
+        let settings = exchanges.venue_settings(&venue).ok_or_else(|| {
+            Reason::UnknownName.status(format!("the file of {node} has no table [venues.{venue}]"))
         })?;
         let endpoints = settings.endpoints().map_err(Status::internal)?;
         let of_node = exchanges.breaker(&venue);
