@@ -135,3 +135,6 @@ pub const SAMPLE_ROWS_MAX: usize = 512;
 
 /// Maximum number of quote assets in one reply with series. The most used ones come first.
 pub const SERIES_ASSETS_MAX: usize = 16;
+
+/// Time from the start of a new strategy's first bot in which a missing standby is not notified: enough to install a second machine.
+pub(crate) const FIRST_STANDBY_GRACE_MS: u64 = 15 * 60 * 1_000;

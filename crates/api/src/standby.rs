@@ -1,12 +1,66 @@
 //! The standbys of leases in replies, and the problem of a strategy that has too few.
 
+use std::collections::BTreeMap;
+
 use consensus::Standbys;
 use diagnosis::Code;
-use domain::State;
 use domain::trading::strategy::Strategy;
+use domain::{LogTime, State, StrategyId};
 use wire::v1;
 
-use crate::limits::RISK_NOTES_PER_CODE_MAX;
+use crate::limits::{FIRST_STANDBY_GRACE_MS, RISK_NOTES_PER_CODE_MAX};
+
+/// Follows the strategies whose bots are still being installed. A standby that is missing there is no news for the operator.
+#[derive(Default)]
+pub struct NewStrategies(Option<BTreeMap<StrategyId, Stage>>);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    NeverStarted,
+    /// The first bot has started at this time.
+    Started(LogTime),
+    Installed,
+}
+
+impl NewStrategies {
+    /// Returns the texts of the problems `standbys_missing` that only an unfinished installation causes. Call it every few seconds.
+    pub fn quiet_problems(&mut self, state: &State, standbys: &Standbys) -> Vec<String> {
+        let mut stages = BTreeMap::new();
+        let mut quiet = Vec::new();
+        for strategy in state.trading().configuration.strategies() {
+            // A node that has just started knows no past, and must not hide a dead standby.
+            let stage = match &self.0 {
+                Some(known) => known.get(&strategy.id).copied().unwrap_or(Stage::NeverStarted),
+                None => Stage::Installed,
+            };
+
+            let note = note(state, standbys, strategy);
+            let is_held = matches!(state.lease(&strategy.lease.key(), state.now()), Ok(Some(_)));
+            let stage = stage.next(is_held, note.is_some(), strategy.standbys_min, state.now());
+            if stage != Stage::Installed {
+                quiet.extend(note.map(|note| note.what));
+            }
+            stages.insert(strategy.id.clone(), stage);
+        }
+        self.0 = Some(stages);
+        quiet
+    }
+}
+
+impl Stage {
+    fn next(self, is_held: bool, lacks_standbys: bool, standbys_min: u32, now: LogTime) -> Self {
+        // A first bot can wait for a moment before it holds the lease, so standbys count only beside a holder.
+        if standbys_min == 0 || (is_held && !lacks_standbys) {
+            return Self::Installed;
+        }
+
+        match self {
+            Self::NeverStarted if is_held => Self::Started(now),
+            Self::Started(since) if now >= since.plus_ms(FIRST_STANDBY_GRACE_MS) => Self::Installed,
+            stage => stage,
+        }
+    }
+}
 
 pub(crate) fn add_to(lease: &mut v1::Lease, standbys: &Standbys) {
     let holders = standbys.of(&lease.name, lease.holder.as_deref());
@@ -22,18 +76,38 @@ pub fn count(state: &State, standbys: &Standbys, strategy: &Strategy) -> usize {
 
 /// Returns a warning for each strategy with fewer standbys than its `standbys_min`.
 pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> {
-    let note = |strategy: &Strategy| {
-        let Strategy { id, lease, standbys_min, .. } = strategy;
-        let count = count(state, standbys, strategy);
-        (count < *standbys_min as usize).then(|| v1::TradingNote {
-            is_warning: true,
-            code: Code::StandbysMissing.as_str().into(),
-            what: format!("strategy {id} has {count} of {standbys_min} standbys for its lease {lease}"),
-            next: "start a standby with tenure lease exec, or lower standbys_min in the desk file".into(),
-            account: None,
-        })
-    };
-
     let demanding = state.trading().configuration.strategies().filter(|strategy| strategy.standbys_min > 0);
-    demanding.filter_map(note).take(RISK_NOTES_PER_CODE_MAX).collect()
+    demanding.filter_map(|strategy| note(state, standbys, strategy)).take(RISK_NOTES_PER_CODE_MAX).collect()
+}
+
+fn note(state: &State, standbys: &Standbys, strategy: &Strategy) -> Option<v1::TradingNote> {
+    let Strategy { id, lease, standbys_min, .. } = strategy;
+    let count = count(state, standbys, strategy);
+    (count < *standbys_min as usize).then(|| v1::TradingNote {
+        is_warning: true,
+        code: Code::StandbysMissing.as_str().into(),
+        what: format!("strategy {id} has {count} of {standbys_min} standbys for its lease {lease}"),
+        next: "start a standby with tenure lease exec, or lower standbys_min in the desk file".into(),
+        account: None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn installation_ends_with_standby_or_grace() {
+        let at = |ms| LogTime::default().plus_ms(ms);
+        let lacking = |stage: Stage, is_held, ms| stage.next(is_held, true, 1, at(ms));
+        assert_eq!(lacking(Stage::NeverStarted, false, 9 * FIRST_STANDBY_GRACE_MS), Stage::NeverStarted);
+        assert_eq!(Stage::NeverStarted.next(false, false, 1, at(0)), Stage::NeverStarted);
+
+        let started = lacking(Stage::NeverStarted, true, 0);
+        assert_eq!(lacking(started, true, FIRST_STANDBY_GRACE_MS - 1), started);
+        assert_eq!(lacking(started, false, FIRST_STANDBY_GRACE_MS), Stage::Installed);
+
+        assert_eq!(started.next(true, false, 1, at(1)), Stage::Installed);
+        assert_eq!(lacking(Stage::Installed, true, 2), Stage::Installed);
+    }
 }
