@@ -237,3 +237,13 @@ def test_limits_of_lease(cluster):
 def test_interruption_is_no_failure():
     assert is_failure(KeyError()) and is_failure(SystemExit(1))
     assert not any(map(is_failure, [None, KeyboardInterrupt(), SystemExit(0), SystemExit()]))
+
+
+def test_wait_for_own_lease_exec_fails(cluster, monkeypatch):
+    monkeypatch.setenv("TENURE_LEASE", "desk")
+    monkeypatch.setenv("TENURE_FENCING_TOKEN", "4")
+    cluster.nodes = [healthy(lease_pb2.AcquireResponse(lease=HELD))] * 3
+    with pytest.raises(RuntimeError, match="--own-lease"):
+        cluster.run(new_lease(cluster)._request_grant())
+    with pytest.raises(LeaseHeld):
+        cluster.run(new_lease(cluster, wait=0)._request_grant())

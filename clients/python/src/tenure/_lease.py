@@ -243,6 +243,7 @@ class BaseLease:
         if not response.acquired or not response.lease.HasField("token"):
             if not self._is_own(response.lease):
                 self._open_request = None
+                self._refuse_wait_for_parent(response.lease)
                 raise LeaseHeld(f"lease {self.name} is held by {response.lease.holder}", response.lease.holder)
 
             # An earlier attempt got the grant, but not its answer. A renewal shows until when it is valid.
@@ -256,6 +257,15 @@ class BaseLease:
         self._loss = ("no renewal succeeded in time", None)
         self._valid_until = sent + self._validity
         return sent
+
+    def _refuse_wait_for_parent(self, lease: lease_pb2.Lease) -> None:
+        """Raises `RuntimeError` instead of waiting for ever for the `tenure lease exec` that runs this process."""
+        inherited = (os.environ.get("TENURE_LEASE"), os.environ.get("TENURE_FENCING_TOKEN"))
+        if self._wait is None and inherited == (self.name, str(lease.token)):
+            raise RuntimeError(
+                f"`tenure lease exec` holds lease {self.name} for this process; use `Client.strategy`, "
+                "or run the bot without it (`tenure setup bot --own-lease`)"
+            )
 
     def _stand_by(self, deadline: float) -> Plan[None]:
         """Announces this holder as a standby until the lease is free, or until no node can say. It writes nothing to the log."""
