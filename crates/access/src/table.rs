@@ -84,7 +84,10 @@ pub fn permission(method: Method) -> Permission {
             Connect
         }
         Method::ClusterHistory | Method::ClusterAvailability | Method::ClusterUpgradeStatus => Read,
-        Method::ClusterTransferLeader | Method::ClusterDrain | Method::ClusterReloadCertificates => Operate,
+        Method::ClusterTransferLeader
+        | Method::ClusterDrain
+        | Method::ClusterReloadCertificates
+        | Method::ClusterTestNotifications => Operate,
         // A failover drill needs no more than a transfer.
         Method::ClusterRecordJob => Operate,
         Method::ClusterInit

@@ -61,6 +61,7 @@ fn blocked_lease(state: &State, lease: &LeaseName) -> Option<v1::TradingNote> {
     };
     Some(warning(
         Code::LeaseOfWrongType,
+        lease.as_str(),
         format!("the key {lease} in database 0 is a {kind}, so no bot can acquire the lease {lease}"),
         format!("give the Redis client that writes it another key, then send DEL {lease} with redis-cli"),
     ))
@@ -69,6 +70,7 @@ fn blocked_lease(state: &State, lease: &LeaseName) -> Option<v1::TradingNote> {
 fn misplaced_lease(lease: &LeaseName, database: u8) -> v1::TradingNote {
     warning(
         Code::LeaseInOtherDatabase,
+        lease.as_str(),
         format!(
             "a Redis client holds {lease} in database {database}, but the desk uses the lease {lease} in database 0: two bots can both believe that they hold it"
         ),
@@ -91,6 +93,7 @@ fn full_store(state: &State) -> Option<v1::TradingNote> {
     };
     Some(warning(
         Code::KeyStoreFull,
+        "",
         format!(
             "the key store has reached its limit of {KEYS_MAX} keys, {} of them in database {database}: new keys are refused, {desk_leases}",
             largest.keys
@@ -99,6 +102,7 @@ fn full_store(state: &State) -> Option<v1::TradingNote> {
     ))
 }
 
-fn warning(code: Code, what: String, next: String) -> v1::TradingNote {
-    v1::TradingNote { is_warning: true, code: code.as_str().into(), what, next, account: None }
+fn warning(code: Code, subject: &str, what: String, next: String) -> v1::TradingNote {
+    let subject = subject.to_owned();
+    v1::TradingNote { is_warning: true, code: code.as_str().into(), what, next, account: None, subject }
 }

@@ -89,6 +89,7 @@ fn note(state: &State, standbys: &Standbys, strategy: &Strategy) -> Option<v1::T
         what: format!("strategy {id} has {count} of {standbys_min} standbys for its lease {lease}"),
         next: "start a standby with tenure lease exec, or lower standbys_min in the desk file".into(),
         account: None,
+        subject: id.to_string(),
     })
 }
 

@@ -58,7 +58,7 @@ pub use replica::peer_status::PeerStatus;
 pub use replica::start::Start;
 pub use samples::latency::Latencies;
 pub use samples::{SampleRange, Samples};
-pub use shared::{StatusSource, SubscriberCounter};
+pub use shared::{IncidentSource, StatusSource, SubscriberCounter};
 pub use standbys::Standbys;
 pub use status::{Role, Status};
 pub use storage::backup_point::BackupPoint;

@@ -75,6 +75,12 @@ pub trait StatusSource: Send + Sync {
     fn status(&self, quorum_wait: Duration) -> BoxFuture<'_, v1::StatusResponse>;
 }
 
+/// The part of a node that sends notifications. This crate carries its bytes between members, and does not read them.
+pub trait IncidentSource: Send + Sync {
+    /// Takes the incidents that another member knows, and returns those of this node.
+    fn share(&self, incidents: Vec<u8>) -> BoxFuture<'_, Vec<u8>>;
+}
+
 pub(crate) struct Shared {
     pub(crate) node: NodeId,
     /// Random number of this start. Together with a counter it forms the ids of the commands that enter here.
@@ -130,6 +136,7 @@ pub(crate) struct Shared {
     pub(crate) counter: OnceLock<SubscriberCounter>,
     /// Weak, because the source holds the replica.
     pub(crate) status_source: OnceLock<Weak<dyn StatusSource>>,
+    pub(crate) incident_source: OnceLock<Weak<dyn IncidentSource>>,
     /// The last time that a cluster called this node as a member, while it belonged to none.
     pub(crate) claimed_at: Mutex<Option<Instant>>,
     pub(crate) refusals: Refusals,
@@ -194,6 +201,7 @@ impl Shared {
             moved: RwLock::new(moved),
             counter: OnceLock::new(),
             status_source: OnceLock::new(),
+            incident_source: OnceLock::new(),
             claimed_at: Mutex::default(),
             refusals: Refusals::default(),
             trading_stops: TradingStops::default(),

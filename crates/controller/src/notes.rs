@@ -25,6 +25,8 @@ pub struct Note {
     pub next: String,
     /// The account, if it is about one.
     pub account: Option<AccountId>,
+    /// The name that tells it from other notes of its kind. Can be empty.
+    pub subject: String,
 }
 
 /// The kind of a note. All kinds but one are warnings, which a diagnosis lists as problems.
@@ -95,7 +97,7 @@ impl NoteKind {
 
     /// Returns a note of this kind that names no account.
     pub(crate) fn note(self, what: String, next: impl Into<String>) -> Note {
-        Note { kind: self, what, next: next.into(), account: None }
+        Note { kind: self, what, next: next.into(), account: None, subject: String::new() }
     }
 }
 
@@ -147,6 +149,7 @@ impl Controller {
         let log_records_blocks = self.0.replica.local().level() >= level::BLOCKS;
         let warning = |kind: NoteKind, what| Note {
             account: Some(account.clone()),
+            subject: account.to_string(),
             ..kind.note(what, "tenure venue check")
         };
 
@@ -205,7 +208,7 @@ impl Controller {
                     key.limit, key.quote
                 );
                 let next = "wait for the next trading day, or raise the limit in the desk file";
-                notes.push(NoteKind::LossLimit.note(what, next));
+                notes.push(Note { subject: key.limit.to_string(), ..NoteKind::LossLimit.note(what, next) });
             }
         }
 

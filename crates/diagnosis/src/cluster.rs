@@ -11,7 +11,7 @@ use wire::v1::{self, Problem};
 
 use crate::limits::LAG_MAX;
 use crate::name;
-use crate::problem::{Code, caused_by};
+use crate::problem::{Code, about, caused_by};
 use crate::survey::{Survey, cluster_id, sender};
 use crate::view::{is_voter, leader};
 
@@ -211,7 +211,7 @@ fn node_problems(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
             Code::NodeLagging.warning(what, "check its log, its disk and its network"),
         ));
     }
-    problems
+    problems.into_iter().map(|problem| about(&name, problem)).collect()
 }
 
 /// Returns the problem of an unfinished upgrade, if there is one.
@@ -238,7 +238,7 @@ pub(crate) fn outsider(answer: &v1::StatusResponse, view: &v1::Diagnosis) -> Pro
     let v1::Member { id, name, api, .. } = sender(answer).cloned().unwrap_or_default();
     let fault = answer.node.as_ref().map_or("", |node| &node.fault);
 
-    if !fault.is_empty() {
+    let problem = if !fault.is_empty() {
         Code::NodeOutOfService.critical(
             format!("{name} at {api} is out of service: {fault}"),
             "stop it, and add a new member in its place: tenure member add",
@@ -260,7 +260,8 @@ pub(crate) fn outsider(answer: &v1::StatusResponse, view: &v1::Diagnosis) -> Pro
             format!("{name} at {api} has an empty data directory, and node {id} is not a member"),
             "run tenure member add, then start it with the new id as node.id",
         )
-    }
+    };
+    about(&name, problem)
 }
 
 /// Returns the voters and learners, without the nodes that were removed.

@@ -121,6 +121,9 @@ codes! {
         /// All databases together have 100,000 keys. New ones are refused, except the leases of the desk.
         /// * Next: Delete keys, and move caches to a Redis server.
         KeyStoreFull => "key_store_full",
+        /// A node cannot read the URL of a receiver of notifications, or has failed three times in a row to deliver to it.
+        /// * Next: `tenure notify test`. See docs/notifications.md#when-a-receiver-fails.
+        NotificationFailed => "notification_failed",
     }
 
     trading {
@@ -220,6 +223,7 @@ impl Code {
             since_unix_ms: None,
             next: next.into(),
             caused_by: None,
+            subject: String::new(),
         }
     }
 }
@@ -227,4 +231,9 @@ impl Code {
 /// Marks a problem as the consequence of another one. Tables then show only the cause, so that one outage is one row.
 pub(crate) fn caused_by(cause: Option<Code>, problem: Problem) -> Problem {
     Problem { caused_by: cause.map(|code| code.as_str().into()), ..problem }
+}
+
+/// Names the node, venue, account or scope that a problem concerns. Notifications recognise a problem by its code and this subject.
+pub(crate) fn about(subject: &str, problem: Problem) -> Problem {
+    Problem { subject: subject.into(), ..problem }
 }

@@ -4,7 +4,7 @@ use wire::v1::{self, Problem, Severity};
 
 use crate::limits::{CERTIFICATE_CRITICAL_DAYS, CERTIFICATE_WARNING_DAYS};
 use crate::name;
-use crate::problem::Code;
+use crate::problem::{Code, about};
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
@@ -43,7 +43,9 @@ fn expiring_certificate(node: &str, certificate: &v1::Certificate, now_ms: i64) 
         0 => format!("a certificate of {node} has ended or ends today: {subject}, {file}"),
         _ => format!("a certificate of {node} ends in {days} days: {subject}, {file}"),
     };
-    Some(Code::CertificateExpiring.problem(severity(days)?, what, "tenure cert issue; see docs/tls.md"))
+    let problem =
+        Code::CertificateExpiring.problem(severity(days)?, what, "tenure cert issue; see docs/tls.md");
+    Some(about(node, problem))
 }
 
 /// Returns the problem of a node that serves clients with and without TLS, as while a cluster is switched over.
@@ -54,5 +56,5 @@ fn optional_tls(node: &v1::DiagnosedNode) -> Option<Problem> {
     }
 
     let what = format!("{} also serves clients without TLS: {listeners}", name(node));
-    Some(Code::TlsOptional.warning(what, "set tls.mode = \"required\" in its file"))
+    Some(about(name(node), Code::TlsOptional.warning(what, "set tls.mode = \"required\" in its file")))
 }

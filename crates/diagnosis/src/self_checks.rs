@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use wire::v1::{self, LatentFaultKind, Problem};
 
 use crate::name;
-use crate::problem::Code;
+use crate::problem::{Code, about};
 use crate::survey::Survey;
 
 /// Returns the faults in an answer, without the failed connections that a stopped peer explains.
@@ -55,7 +55,7 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     let mut problems = Vec::new();
     for node in view.nodes.iter().filter(|node| !node.removed) {
         for fault in &node.latent_faults {
-            problems.push(problem(name(node), fault));
+            problems.push(about(name(node), problem(name(node), fault)));
         }
     }
     problems

@@ -12,7 +12,7 @@ use wire::v1::{self, BreakerState, Problem};
 
 use crate::limits::{EXCHANGE_CLOCK_DIFFERENCE_MAX_MS, SYMBOLS_NAMED_MAX};
 use crate::name;
-use crate::problem::{Code, caused_by};
+use crate::problem::{Code, about, caused_by};
 
 pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     let causes = Causes::of(view);
@@ -121,7 +121,7 @@ impl<'a> Causes<'a> {
 
 fn exchange_down(venue: &str, fault: &str) -> Problem {
     let next = "check the exchange's status and your connection to it; trading resumes by itself";
-    Code::ExchangeDown.warning(format!("no node reaches {venue}: {fault}"), next)
+    about(venue, Code::ExchangeDown.warning(format!("no node reaches {venue}: {fault}"), next))
 }
 
 /// Returns the problem of a full order store. All accounts share the store, so the first obstacle serves for all.
@@ -157,7 +157,7 @@ fn account_problems(state: &v1::GatewayAccount, causes: &Causes<'_>) -> Vec<Prob
         );
         problems.push(caused_by(causes.of_account(account), problem));
     }
-    problems
+    problems.into_iter().map(|problem| about(account, problem)).collect()
 }
 
 fn block_code(group: &v1::ClosedSymbols) -> Option<&str> {
@@ -185,13 +185,14 @@ fn balance_difference(finding: &v1::Finding) -> Problem {
         ),
         format!("check it at the exchange, then: tenure reconcile accept {id} --reason WHY"),
     );
-    Problem { since_unix_ms: Some(*since_ms), ..problem }
+    Problem { since_unix_ms: Some(*since_ms), subject: format!("{account} {asset}"), ..problem }
 }
 
 /// Converts a node's warning about trading, which brings its own code and texts.
 fn note_problem(note: &v1::TradingNote, causes: &Causes<'_>) -> Problem {
-    let v1::TradingNote { code, what, next, account, is_warning: _ } = note.clone();
-    let problem = Problem { code, severity: v1::Severity::Warning.into(), what, next, ..Problem::default() };
+    let v1::TradingNote { code, what, next, account, subject, is_warning: _ } = note.clone();
+    let problem =
+        Problem { code, severity: v1::Severity::Warning.into(), what, next, subject, ..Problem::default() };
 
     // A standby can announce itself only to a cluster that works.
     let is_of_quorum = problem.code == Code::StandbysMissing.as_str() && causes.view.leader.is_none();
@@ -211,7 +212,7 @@ fn open_breaker(breaker: &v1::StandingBreaker, causes: &Causes<'_>) -> Problem {
 
     // An unreachable exchange explains only this state: not a ban, for example, or an operator's order.
     let cause = if breaker.state() == BreakerState::Open { causes.exchange_down(venue) } else { None };
-    caused_by(cause, Code::BreakerOpen.warning(what, "tenure breaker list"))
+    caused_by(cause, about(venue, Code::BreakerOpen.warning(what, "tenure breaker list")))
 }
 
 /// Returns a reason in parentheses, to be appended to a message; nothing if there is no reason.
@@ -221,18 +222,20 @@ pub(crate) fn because(reason: &str) -> String {
 
 fn kill_switch(switch: &v1::Switch) -> Problem {
     let scope = scope_of(switch);
-    Code::KillSwitchEngaged.warning(
+    let problem = Code::KillSwitchEngaged.warning(
         format!("the kill switch of {scope} is engaged"),
         format!("tenure kill-switch release --scope {scope} --reason WHY"),
-    )
+    );
+    about(&scope, problem)
 }
 
 fn restricted_mode(switch: &v1::Switch) -> Problem {
     let scope = scope_of(switch);
-    Code::ModeRestricted.warning(
+    let problem = Code::ModeRestricted.warning(
         format!("the mode of {scope} is {}", Mode(switch.mode())),
         format!("tenure mode set normal --scope {scope} --reason WHY"),
-    )
+    );
+    about(&scope, problem)
 }
 
 /// Returns a problem for each exchange that a node cannot reach.
@@ -244,7 +247,7 @@ fn broken_routes(node: &v1::DiagnosedNode, causes: &Causes<'_>) -> Vec<Problem> 
         let what = format!("{} has no way to {}: {fault}", name(node), route.venue);
         let problem =
             Code::ExchangeUnreachable.warning(what, "see \"Ways to the exchange\" in docs/exchanges.md");
-        problems.push(caused_by(causes.exchange_down(&route.venue), problem));
+        problems.push(caused_by(causes.exchange_down(&route.venue), about(name(node), problem)));
     }
     problems
 }
@@ -256,8 +259,9 @@ fn skewed_clocks(node: &v1::DiagnosedNode) -> Vec<Problem> {
         let ms = ahead_ms.unsigned_abs();
         if ms > EXCHANGE_CLOCK_DIFFERENCE_MAX_MS {
             let what = format!("the clock of {} differs from that of {venue} by {ms} ms", name(node));
-            problems
-                .push(Code::ExchangeClockSkew.warning(what, "check the time service (NTP) of that machine"));
+            let problem =
+                Code::ExchangeClockSkew.warning(what, "check the time service (NTP) of that machine");
+            problems.push(about(name(node), problem));
         }
     }
     problems
@@ -268,6 +272,6 @@ fn unusable_keys(node: &v1::DiagnosedNode, causes: &Causes<'_>) -> impl Iterator
     node.key_faults.iter().map(|v1::KeyFault { account, fault }| {
         let what = format!("{} could not trade on account {account} if it led: {fault}", name(node));
         let problem = Code::ApiKeyUnusable.warning(what, "see \"API keys\" in docs/exchanges.md");
-        caused_by(causes.refused_key(account), problem)
+        caused_by(causes.refused_key(account), about(name(node), problem))
     })
 }

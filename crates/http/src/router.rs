@@ -219,6 +219,8 @@ pub(crate) fn table() -> Routes {
         .describe("Records a finished backup or drill")
         .route("/api/v1/certificates/reload", post(reload_certificates, node::reload_certificates))
         .describe("Loads this node's TLS certificates from their files at once")
+        .route("/api/v1/notifications/test", post(Method::ClusterTestNotifications, node::test_notifications))
+        .describe("Sends a test message from this node to its receivers of notifications")
         .route("/api/v1/backup", get(Method::BackupDescribeBackup, backup::show))
         .describe("Returns this node's position in the log, and the data that it has for a backup")
         .section("Status")

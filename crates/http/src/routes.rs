@@ -238,9 +238,12 @@ fn password_as_token(authorization: &str) -> Option<String> {
 /// Returns the deadline of a request, and whether the request can change something.
 fn deadline(verb: &str, row: Row) -> (Duration, bool) {
     match row {
-        Row::Method(Method::AccessVerifyAudits | Method::VenueCheck | Method::VenueSymbols) => {
-            (INSPECTION_DEADLINE, false)
-        }
+        Row::Method(
+            Method::AccessVerifyAudits
+            | Method::VenueCheck
+            | Method::VenueSymbols
+            | Method::ClusterTestNotifications,
+        ) => (INSPECTION_DEADLINE, false),
         _ => (REQUEST_DEADLINE, verb != "GET"),
     }
 }

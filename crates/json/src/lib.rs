@@ -4,7 +4,8 @@
 //! In reading order:
 //! * leases and orders: [`lease`], [`order`], [`order_request`], [`account`], [`overview`];
 //! * the desk: [`desk`] (the file), [`config`], [`switch`], [`venue`], [`trading`];
-//! * the cluster: [`diagnosis`](mod@crate::diagnosis), [`node`], [`status`], [`leadership`], [`member`], [`upgrade`], [`availability`], [`backup`];
+//! * the cluster: [`diagnosis`](mod@crate::diagnosis), [`node`], [`status`], [`leadership`], [`member`], [`upgrade`], [`availability`], [`backup`],
+//!   [`notification`];
 //! * access: [`user`], [`token`], [`enforcement`], [`audit`];
 //! * shared parts: [`request`], [`error`], `record` (conversions that copy fields), `convert` (single values),
 //!   `strict` (values of the desk file), `words` (schemas of closed lists).
@@ -27,6 +28,7 @@ pub mod leadership;
 pub mod lease;
 pub mod member;
 pub mod node;
+pub mod notification;
 pub mod order;
 pub mod order_request;
 pub mod overview;

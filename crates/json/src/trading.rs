@@ -110,7 +110,9 @@ impl From<v1::StandingBreaker> for OpenBreaker {
 }
 
 impl From<v1::TradingNote> for TradingNote {
-    fn from(v1::TradingNote { code, is_warning, what, next, account: _ }: v1::TradingNote) -> Self {
+    fn from(
+        v1::TradingNote { code, is_warning, what, next, account: _, subject: _ }: v1::TradingNote,
+    ) -> Self {
         Self { code, is_warning, what, next }
     }
 }

@@ -20,6 +20,7 @@ mod listeners;
 mod local_socket;
 pub mod logging;
 mod metrics;
+mod notifications;
 mod otlp;
 mod outbound;
 mod outbox;

@@ -20,6 +20,10 @@ pub fn check_start(config: &Config) -> Result<Vec<String>, String> {
     warnings.extend(
         otlp::check(config).err().map(|why| format!("nothing would be sent to the collector: {why}")),
     );
+    for (name, receiver) in &config.notify {
+        warnings
+            .extend(receiver.warning().map(|why| format!("nothing would be sent to notify.{name}: {why}")));
+    }
     let mut has_port_in_use = false;
     for listener in Listener::ALL {
         let Err(error) = listeners::bind(config, listener) else { continue };

@@ -30,6 +30,7 @@ use crate::host;
 use crate::incoming::Incoming;
 use crate::inspector::Inspector;
 use crate::metrics::{Metrics, OrderSteps, Problems, QuorumWatch, RespMetrics, process_usage};
+use crate::notifications::Notifications;
 use crate::otlp::Exporters;
 use crate::security::Security;
 use crate::self_checks::SelfChecks;
@@ -60,6 +61,7 @@ pub(crate) struct Servers {
     exchanges: Arc<Exchanges>,
     api_keys: Keys,
     exporters: Exporters,
+    notifications: Arc<Notifications>,
     redis: redis::Server<Replica>,
     sentinel: redis::Server<Replica>,
     /// The ends of the servers for clients.
@@ -118,7 +120,9 @@ impl Servers {
         let (sentinel, sentinel_served) = serve_redis(master, sentinel_clients, &replica, runtime);
 
         let wall_ms: api::cluster::WallClock = Arc::new(host::wall_ms);
+        let notifications = Notifications::open(config, &replica)?;
         let local = Arc::new(ThisNode {
+            notifications: notifications.clone(),
             controller: controller.clone(),
             keys: api_keys.clone(),
             exchanges: exchanges.clone(),
@@ -127,6 +131,7 @@ impl Servers {
             self_checks: self_checks.clone(),
             redis: redis.metrics(),
         });
+        notifications.start(api::cluster::Cluster::new(replica.clone(), wall_ms.clone(), local.clone()));
         let grpc = Arc::new(Requests::default());
         let api = tokio::spawn(api::serve_guarded(
             gate.clone(),
@@ -162,6 +167,7 @@ impl Servers {
             http: Arc::default(),
             steps,
             quorum: QuorumWatch::start(replica.clone(), until(stopped.clone())),
+            notifier: notifications.notifier.clone(),
             problems: Problems::new(cluster, listeners.http_runtime.clone()),
         });
         let exporters = Exporters::start(config, &replica, metrics.clone())?;
@@ -183,6 +189,7 @@ impl Servers {
             exchanges,
             api_keys,
             exporters,
+            notifications,
             redis,
             sentinel,
             clients_served: vec![ended(api), ended(local_api), ended(http), redis_served, sentinel_served],
@@ -194,6 +201,8 @@ impl Servers {
 
     /// Applies the settings of a reloaded file that need no restart. A new API key is used as soon as the exchange has confirmed it.
     pub(crate) async fn reload(&self, config: &Config) -> Result<()> {
+        self.notifications.reload(config);
+
         // Reading keys and the machine's CAs must not delay Raft, which runs on this thread.
         let (exchanges, reloaded) = (self.exchanges.clone(), config.clone());
         let new_keys = spawn_blocking(move || exchanges.reload(&reloaded)).await??;
@@ -207,7 +216,7 @@ impl Servers {
     /// last answer, then Raft.
     pub(crate) async fn drain(self) {
         let stopping = async {
-            self.replica.drain().await;
+            tokio::join!(self.replica.drain(), self.notifications.stop());
             let _ = self.stop_clients.send(true);
             let clients = async {
                 tokio::join!(self.redis.drain(), self.sentinel.drain());

@@ -5,6 +5,7 @@ use std::time::UNIX_EPOCH;
 
 use api::cluster::{LocalFacts, LocalNode};
 use api::venue::{LeaderRelay, LocalVenues};
+use consensus::environment::BoxFuture;
 use controller::{Controller, Keys, Note, ReachabilityStatus};
 use redis::{RefusalCount, RefusalReason};
 use tls::CertificateInfo;
@@ -13,6 +14,7 @@ use wire::v1;
 use crate::exchanges::Exchanges;
 use crate::host;
 use crate::inspector::Inspector;
+use crate::notifications::Notifications;
 use crate::security::Security;
 use crate::self_checks::SelfChecks;
 
@@ -20,6 +22,7 @@ pub(crate) struct ThisNode {
     pub controller: Controller,
     pub keys: Keys,
     pub exchanges: Arc<Exchanges>,
+    pub notifications: Arc<Notifications>,
     pub inspector: Inspector,
     pub security: Security,
     pub self_checks: Arc<SelfChecks>,
@@ -35,7 +38,11 @@ impl LocalNode for ThisNode {
             key_faults: self.keys.faults(),
             ways: self.controller.reachability().into_iter().map(reachability_to_wire).collect(),
             notes: self.controller.notes().into_iter().map(note_to_wire).collect(),
-            node_notes: refused_writes.into_iter().chain(restart).collect(),
+            node_notes: refused_writes
+                .into_iter()
+                .chain(restart)
+                .chain(self.notifications.notifier.notes())
+                .collect(),
             certificates: self.security.certificates().into_iter().map(to_wire).collect(),
             optional_tls: self.security.half_open().collect(),
             latent_faults: self.self_checks.list(),
@@ -56,11 +63,15 @@ impl LocalNode for ThisNode {
         }
         self.self_checks.reload_certificates()
     }
+
+    fn test_notifications(&self, receiver: String) -> BoxFuture<'_, Vec<v1::NotificationTest>> {
+        Box::pin(self.notifications.test(receiver))
+    }
 }
 
-fn note_to_wire(Note { kind, what, next, account }: Note) -> v1::TradingNote {
+fn note_to_wire(Note { kind, what, next, account, subject }: Note) -> v1::TradingNote {
     let account = account.map(|account| account.to_string());
-    v1::TradingNote { is_warning: kind.is_warning(), code: kind.code().into(), what, next, account }
+    v1::TradingNote { is_warning: kind.is_warning(), code: kind.code().into(), what, next, account, subject }
 }
 
 /// Returns the note about the commands that were refused lately, if there are any. They are a closed list, so it is short.
@@ -84,6 +95,7 @@ fn refused_writes_note(recent: &[RefusalCount]) -> Option<v1::TradingNote> {
         what: format!("writes of Redis clients were refused in the last hour: {commands}"),
         next: "docs/redis.md#refused-writes".into(),
         account: None,
+        subject: String::new(),
     })
 }
 
@@ -99,6 +111,7 @@ fn restart_note(edits: &[String]) -> Option<v1::TradingNote> {
         what: format!("the old settings stay in use until a restart: {}", edits.join(", ")),
         next: "restart one node after the other, or undo the edit and send SIGHUP".into(),
         account: None,
+        subject: String::new(),
     })
 }
 

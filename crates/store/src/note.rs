@@ -17,6 +17,8 @@ pub enum Note {
     Withdrawn,
     /// New addresses of members that are not in the log yet, one a line.
     Moved,
+    /// Incidents, and which of their notifications were delivered, as JSON. A node starts without it if it cannot be read.
+    Incidents,
 }
 
 impl Note {
@@ -25,6 +27,7 @@ impl Note {
             Self::Replaced => "REPLACED",
             Self::Withdrawn => "WITHDRAWN",
             Self::Moved => "MOVED",
+            Self::Incidents => "INCIDENTS",
         }
     }
 

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 37] = [
+const OURS: [(&str, &[&str]); 38] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -29,6 +29,8 @@ const OURS: [(&str, &[&str]); 37] = [
     ("controller", &["domain", "observe", "consensus", "venue", "planted"]),
     // A client of the cluster. It takes only the connections for market data from `venue`.
     ("exchange-port", &["tenure-client", "venue"]),
+    // It takes only the connections from `venue`.
+    ("tenure-notify", &["diagnosis", "domain", "text", "venue", "wire"]),
     // Pure mechanism: it knows no other crate.
     ("lua", &[]),
     ("tls", &["text"]),
@@ -55,6 +57,7 @@ const OURS: [(&str, &[&str]); 37] = [
             "redis",
             "api",
             "tenure-http",
+            "tenure-notify",
             "text",
             "tls",
         ],

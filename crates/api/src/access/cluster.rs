@@ -17,6 +17,7 @@ guarded! {
         history(HistoryRequest) -> HistoryResponse = |_, _| Ok(());
         upgrade_status(UpgradeStatusRequest) -> UpgradeStatusResponse = |_, _| Ok(());
         reload_certificates(ReloadCertificatesRequest) -> ReloadCertificatesResponse = |_, _| Ok(());
+        test_notifications(TestNotificationsRequest) -> TestNotificationsResponse = |_, _| Ok(());
         add_member(AddMemberRequest, signs reason) -> AddMemberResponse = |_, _| Ok(());
         promote_member(PromoteMemberRequest, signs reason) -> PromoteMemberResponse = |_, _| Ok(());
         remove_member(RemoveMemberRequest, signs reason) -> RemoveMemberResponse = |_, _| Ok(());

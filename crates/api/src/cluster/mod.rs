@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Sight;
+use consensus::environment::BoxFuture;
 use consensus::{AdminError, Build, Change, Contact, Member, Replica};
 use domain::{AccountId, Answer, Audit, Cause, NodeId, Tenure, Token, VenueId};
 use tokio::sync::{Mutex, mpsc};
@@ -69,6 +70,11 @@ pub trait LocalNode: Send + Sync {
     /// Loads the certificates from their files. After an error the old ones stay in use.
     fn reload_certificates(&self) -> Result<(), String> {
         Err("this node uses no TLS".into())
+    }
+
+    /// Sends a test message to the receiver of notifications with this name, or to all if the name is empty.
+    fn test_notifications(&self, _receiver: String) -> BoxFuture<'_, Vec<v1::NotificationTest>> {
+        Box::pin(async { Vec::new() })
     }
 }
 
@@ -266,6 +272,14 @@ impl ClusterService for Cluster {
             next: upgrade.next().unwrap_or_default().into(),
             members: upgrade.members.into_iter().map(build_to_wire).collect(),
         }))
+    }
+
+    async fn test_notifications(
+        &self,
+        request: Request<v1::TestNotificationsRequest>,
+    ) -> Result<Response<v1::TestNotificationsResponse>, Status> {
+        let tests = self.local.test_notifications(request.into_inner().receiver).await;
+        Ok(Response::new(v1::TestNotificationsResponse { header: Some(local_header(&self.replica)), tests }))
     }
 
     async fn reload_certificates(

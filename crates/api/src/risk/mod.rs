@@ -95,7 +95,29 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
     };
 
     let is_warning = RiskCode::PROBLEMS.contains(&code);
-    v1::TradingNote { is_warning, what, next, code: code.as_str().into(), account: None }
+    v1::TradingNote {
+        is_warning,
+        what,
+        next,
+        code: code.as_str().into(),
+        account: None,
+        subject: subject(problem),
+    }
+}
+
+/// Returns the name that tells a problem from others with its code.
+fn subject(problem: &RiskProblem) -> String {
+    match problem {
+        RiskProblem::ExitRefused { position, .. }
+        | RiskProblem::PriceIgnored { position, .. }
+        | RiskProblem::StopCanceled { position, .. }
+        | RiskProblem::Unassigned { position, .. } => named(position),
+        RiskProblem::CoinsMissing { account, asset, .. }
+        | RiskProblem::FeesLeftOut { account, asset, .. } => {
+            format!("{account} {asset}")
+        }
+        RiskProblem::Stranded(_) | RiskProblem::DayAhead { .. } => String::new(),
+    }
 }
 
 /// Returns the warnings about a new configuration: limits that would trap a trader, positions that it would strand, and losses

@@ -335,6 +335,28 @@ impl PeerService for Peer {
         Ok(Response::new(self.shared.samples.select(wanted, SAMPLE_FETCH_BYTES_MAX)))
     }
 
+    async fn share_incidents(
+        &self,
+        request: Request<peer::ShareIncidentsRequest>,
+    ) -> Result<Response<peer::ShareIncidentsResponse>, Status> {
+        let remote = remote(&request);
+        let peer::ShareIncidentsRequest { route, incidents } = request.into_inner();
+        let route = route.ok_or_else(|| convert::missing("route"))?;
+        self.shared.check_sender(&remote, &route)?;
+
+        // A member that is out of service still sends notifications. A removed node must learn nothing about trading.
+        let is_of_cluster = self.shared.cluster_id.get().is_some_and(|id| route.cluster_id == id[..]);
+        if !is_of_cluster || self.shared.peer_address(NodeId(route.from)).is_none() {
+            return Err(Status::failed_precondition("the sender is no member of this cluster"));
+        }
+
+        let incidents = match self.shared.incident_source.get().and_then(Weak::upgrade) {
+            Some(source) => source.share(incidents.into()).await,
+            None => Vec::new(),
+        };
+        Ok(Response::new(peer::ShareIncidentsResponse { incidents: incidents.into() }))
+    }
+
     async fn fetch_history(
         &self,
         request: Request<peer::FetchHistoryRequest>,

@@ -1,4 +1,4 @@
-//! Asks the other members for their status, over the peer port: a node has no login at their ports for clients.
+//! Asks the other members for their status and their incidents, over the peer port: a node has no login at their ports for clients.
 //!
 //! A member that does not answer in time is left out.
 
@@ -15,7 +15,7 @@ use super::Replica;
 use crate::Build;
 use crate::limits::STATUS_WAIT;
 use crate::peer::ConnectionPurpose;
-use crate::shared::StatusSource;
+use crate::shared::{IncidentSource, StatusSource};
 use crate::types::Member;
 
 /// The answer from the peer address of a member.
@@ -37,6 +37,27 @@ impl Replica {
         let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
         let ask = |member| timeout(quorum_wait + STATUS_WAIT, self.status_at(member, quorum_wait));
         join_all(others.map(ask)).await.into_iter().flatten().flatten().collect()
+    }
+
+    /// Sets the receiver of other members' incidents, for as long as the caller keeps it. The first call wins.
+    pub fn answer_incidents(&self, source: &Arc<dyn IncidentSource>) {
+        let _ = self.shared.incident_source.set(Arc::downgrade(source));
+    }
+
+    /// Sends this node's incidents to all other members at once, and returns the answers that arrive within `wait`.
+    pub async fn share_incidents(&self, incidents: &[u8], wait: Duration) -> Vec<Vec<u8>> {
+        let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
+        let ask = |member| timeout(wait, self.incidents_at(member, incidents.to_vec()));
+        join_all(others.map(ask)).await.into_iter().flatten().flatten().collect()
+    }
+
+    async fn incidents_at(&self, member: Member, incidents: Vec<u8>) -> Option<Vec<u8>> {
+        let mut client =
+            self.shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands).ok()?;
+        let route = Some(self.shared.route(member.id.0));
+        let request = peer::ShareIncidentsRequest { route, incidents: incidents.into() };
+        let answer = client.share_incidents(request).await.ok()?;
+        Some(answer.into_inner().incidents.into())
     }
 
     async fn status_at(&self, member: Member, quorum_wait: Duration) -> Option<PeerStatus> {

@@ -1,10 +1,12 @@
-//! `/api/v1/node`, `events` and `certificates`: the whole view of the node that answers, its changes, and its TLS certificates.
+//! `/api/v1/node`, `events`, `certificates` and `notifications`: the whole view of the node that answers, its changes, its TLS
+//! certificates, and the test of its receivers.
 //!
 //! Nothing is forwarded to the leader, and all of them work without a quorum.
 
 use axum::extract::State;
 use futures_util::TryStreamExt;
 use tenure_json::node::{Certificate, NodeView};
+use tenure_json::notification::{NotificationTest, TestNotifications};
 use tenure_json::request::Empty;
 use tonic::Request;
 use wire::v1;
@@ -40,4 +42,13 @@ pub(crate) async fn reload_certificates(
     let next = "check [tls] in the node's file, and the files that it names";
     let reloaded = reloaded.map_err(|refused| Refusal::from(refused).with_next(next))?.into_inner();
     Ok(List::new(reloaded.header, reloaded.certificates))
+}
+
+pub(crate) async fn test_notifications(
+    State(cluster): State<Cluster>,
+    OptionalBody(body): OptionalBody<TestNotifications>,
+) -> Result<List<NotificationTest>, Refusal> {
+    let request = v1::TestNotificationsRequest { receiver: body.receiver.unwrap_or_default() };
+    let tested = cluster.test_notifications(Request::new(request)).await?.into_inner();
+    Ok(List::new(tested.header, tested.tests))
 }

@@ -109,6 +109,11 @@ impl Config {
                 }
             }
         }
+        for (name, receiver) in &self.notify {
+            if let Secret::File(path) = &receiver.url {
+                files.push((format!("notify.{name}.url"), path.clone()));
+            }
+        }
         files
     }
 

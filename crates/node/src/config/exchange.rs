@@ -87,7 +87,9 @@ pub(super) fn without_secret(file: &str, error: &toml::de::Error) -> String {
              or with env or credential",
             line + 1
         ),
-        None => error.to_string(),
+        None => {
+            line.and_then(|line| super::notify::hidden_error(file, line)).unwrap_or_else(|| error.to_string())
+        }
     }
 }
 
@@ -130,16 +132,7 @@ impl Venue {
 
     /// Returns the address of the proxy. The error does not repeat the setting, which may contain a password.
     pub fn proxy(&self) -> Result<Option<Endpoint>, String> {
-        match self.proxy.as_deref().map(str::parse::<Endpoint>) {
-            None if self.proxy_login.is_some() => {
-                Err("proxy_login is set without a proxy; set proxy or remove it".into())
-            }
-            None => Ok(None),
-            Some(Ok(proxy)) if !proxy.is_encrypted => Ok(Some(proxy)),
-            Some(_) => {
-                Err("proxy must be http://HOST:PORT; a user and password belong in proxy_login".into())
-            }
-        }
+        parse_proxy(self.proxy.as_deref(), self.proxy_login.as_ref())
     }
 
     fn endpoint(&self, setting: &str, url: &str) -> Result<Endpoint, String> {
@@ -166,6 +159,16 @@ impl Venue {
             )),
             _ => Ok(endpoint),
         }
+    }
+}
+
+/// Parses the setting `proxy` of a venue or a receiver.
+pub(super) fn parse_proxy(proxy: Option<&str>, login: Option<&Secret>) -> Result<Option<Endpoint>, String> {
+    match proxy.map(str::parse::<Endpoint>) {
+        None if login.is_some() => Err("proxy_login is set without a proxy; set proxy or remove it".into()),
+        None => Ok(None),
+        Some(Ok(proxy)) if !proxy.is_encrypted => Ok(Some(proxy)),
+        Some(_) => Err("proxy must be http://HOST:PORT; a user and password belong in proxy_login".into()),
     }
 }
 

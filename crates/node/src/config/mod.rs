@@ -19,6 +19,7 @@ mod access;
 mod addresses;
 mod endpoints;
 pub mod exchange;
+pub mod notify;
 mod telemetry;
 mod tls;
 mod units;
@@ -74,6 +75,10 @@ pub struct Config {
     /// docs/exchanges.md#api-keys.
     #[serde(default)]
     pub accounts: BTreeMap<String, exchange::Account>,
+    /// A receiver of notifications, under a name of letters, digits and `.-_`. The same on every node, and at most 16. SIGHUP applies
+    /// a change. See docs/notifications.md.
+    #[serde(default)]
+    pub notify: BTreeMap<String, notify::Receiver>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -84,6 +89,8 @@ pub struct Node {
     pub id: u64,
     /// Name shown to people. Default: `node` and the id.
     pub name: Option<String>,
+    /// Name of the cluster in notifications. SIGHUP applies a change. Default: the beginning of the cluster's id.
+    pub cluster: Option<String>,
     /// Data directory of this node alone: log, snapshots and identity. Its disk must keep what it has synced.
     pub data: PathBuf,
     /// Allows listeners beyond loopback without TLS and passwords. Set it only on a network that nobody else uses.
@@ -352,6 +359,7 @@ impl Config {
             return Err(format!("node.data = {:?} is a file; it must be a directory", self.node.data));
         }
         exchange::check(&self.venues, &self.accounts)?;
+        notify::check(&self.notify)?;
         self.tls.check()?;
         self.telemetry.check()?;
         self.check_addresses()

@@ -74,6 +74,22 @@ const NODE: &[Instrument] = &[
          scrape started, so the first has none. See docs/problems.md.",
         |seen| labelled("code", seen.sources.problems.counts()),
     ),
+    counter(
+        "tenure_notifications_delivered_total",
+        "Messages and heartbeats of this node that this receiver accepted.",
+        |seen| {
+            let health = seen.sources.notifier.health();
+            labelled("receiver", health.into_iter().map(|(name, health)| (name, health.delivered)))
+        },
+    ),
+    counter(
+        "tenure_notifications_failed_total",
+        "Failed attempts of this node to deliver to this receiver.",
+        |seen| {
+            let health = seen.sources.notifier.health();
+            labelled("receiver", health.into_iter().map(|(name, health)| (name, health.failed)))
+        },
+    ),
     gauge(
         "tenure_quorum_age_seconds",
         "Time since this node last proved a quorum, normally under 2 s. `+Inf` from a restart until the \

@@ -56,6 +56,7 @@ pub(crate) struct Metrics {
     pub steps: Arc<OrderSteps>,
     pub quorum: Arc<QuorumWatch>,
     pub problems: Arc<Problems>,
+    pub notifier: Arc<notify::Notifier>,
 }
 
 /// Number of orders that reached each step on their way to an exchange.

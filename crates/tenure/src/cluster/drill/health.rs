@@ -60,6 +60,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::TooFewVoters
         | Code::OrderStoreFull
         | Code::StandbysMissing
+        | Code::NotificationFailed
         // It comes with one of the next for each node.
         | Code::ExchangeDown
         | Code::VenueKindUnknown => Effect::Harmless,

@@ -1,0 +1,227 @@
+//! The [`Notifier`] of one node: it diagnoses the cluster, shares its ledger with the other nodes, saves it, and runs a courier for
+//! each receiver.
+//!
+//! These run side by side, and none waits for another: a hanging disk is still reported, and a hanging receiver holds up only itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+use venue::Connect;
+use wire::v1;
+
+use crate::courier::{Courier, Health};
+use crate::ledger::Ledger;
+use crate::limits::{ROUND_GAP_MAX, ROUND_INTERVAL, STOP_TIMEOUT};
+use crate::target::{Kind, Target};
+use crate::tracker::Tracker;
+
+/// The node around a notifier.
+pub trait Host: Send + Sync {
+    fn diagnose(&self) -> BoxFuture<'_, v1::Diagnosis>;
+
+    /// Passes the gossip to [`Notifier::answer`] of each other member, and returns the answers that arrive within
+    /// [`SHARE_TIMEOUT`](crate::limits::SHARE_TIMEOUT).
+    fn share(&self, gossip: Gossip) -> BoxFuture<'_, Vec<Gossip>>;
+
+    /// Stores the ledger for the next start.
+    fn save(&self, ledger: Ledger) -> BoxFuture<'_, ()>;
+
+    /// Returns the milliseconds since 1970.
+    fn wall_ms(&self) -> i64;
+}
+
+/// The message between two nodes. Nodes of different versions read it, so a new field needs a default.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Gossip {
+    ledger: Ledger,
+    /// The receivers for which the sender has or wants the turn.
+    pub(crate) turns: BTreeSet<String>,
+}
+
+/// The part of a node's config file that concerns notifications.
+#[derive(Clone, Default)]
+pub struct Settings {
+    pub cluster: Option<String>,
+    pub receivers: BTreeMap<String, Receiver>,
+}
+
+#[derive(Clone)]
+pub struct Receiver {
+    pub kind: Kind,
+    /// The address, or the reason why it cannot be read.
+    pub target: Result<Target, String>,
+    pub network: Arc<dyn Connect>,
+    /// Time between two calls, if it is a heartbeat.
+    pub interval: Duration,
+}
+
+pub struct Notifier {
+    pub(crate) node: u64,
+    pub(crate) name: String,
+    pub(crate) host: Arc<dyn Host>,
+    pub(crate) settings: watch::Sender<Settings>,
+    pub(crate) state: Mutex<State>,
+    /// Signals that the ledger may have changed.
+    pub(crate) changed: watch::Sender<()>,
+    /// Held during a test, so that the trigger and the resolve of two do not interleave.
+    pub(crate) testing: tokio::sync::Mutex<()>,
+    began: Instant,
+}
+
+pub(crate) struct State {
+    pub tracker: Tracker,
+    pub turns: BTreeSet<String>,
+    pub health: BTreeMap<String, Health>,
+    pub is_stopping: bool,
+}
+
+impl Notifier {
+    /// Returns a notifier without receivers. `ledger` is the one that was saved last.
+    pub fn new(node: u64, name: String, ledger: Ledger, host: Arc<dyn Host>) -> Self {
+        let tracker = Tracker::new(node, ledger);
+        Self {
+            node,
+            name,
+            host,
+            settings: watch::Sender::default(),
+            state: Mutex::new(State {
+                tracker,
+                turns: BTreeSet::new(),
+                health: BTreeMap::new(),
+                is_stopping: false,
+            }),
+            changed: watch::Sender::default(),
+            testing: tokio::sync::Mutex::default(),
+            began: Instant::now(),
+        }
+    }
+
+    /// Replaces the settings. A receiver that has failed is tried again at once.
+    pub fn configure(&self, settings: Settings) {
+        self.settings.send_replace(settings);
+    }
+
+    /// Runs for ever. Without receivers it does nothing.
+    pub async fn run(&self) {
+        tokio::join!(self.watch_cluster(), self.save_changes(), self.run_couriers());
+    }
+
+    /// Takes the gossip of another node, and returns that of this one. A node without receivers takes no part.
+    pub fn answer(&self, gossip: Gossip) -> Option<Gossip> {
+        if self.message_receivers().is_empty() {
+            return None;
+        }
+        self.merge(gossip.ledger);
+        Some(self.gossip())
+    }
+
+    /// Announces a planned stop to the other nodes, and begins no further delivery.
+    pub async fn stop(&self) {
+        if self.message_receivers().is_empty() {
+            return;
+        }
+
+        {
+            let mut state = self.state.lock();
+            state.is_stopping = true;
+            state.tracker.leave();
+        }
+        let _ = timeout(STOP_TIMEOUT, self.share()).await;
+    }
+
+    /// Exchanges ledgers with the other nodes. Returns the receivers for which one of them has the turn.
+    pub(crate) async fn share(&self) -> BTreeSet<String> {
+        let mut turns = BTreeSet::new();
+        for answer in self.host.share(self.gossip()).await {
+            turns.extend(answer.turns);
+            self.merge(answer.ledger);
+        }
+        turns
+    }
+
+    fn gossip(&self) -> Gossip {
+        let state = self.state.lock();
+        Gossip { ledger: state.tracker.ledger.clone(), turns: state.turns.clone() }
+    }
+
+    fn merge(&self, ledger: Ledger) {
+        let mut state = self.state.lock();
+        state.tracker.merge(ledger, self.began.elapsed());
+        self.changed.send_replace(());
+    }
+
+    /// Returns the names of the receivers that get messages.
+    fn message_receivers(&self) -> Vec<String> {
+        let settings = self.settings.borrow();
+        let receivers = settings.receivers.iter().filter(|(_, receiver)| receiver.kind != Kind::Heartbeat);
+        receivers.map(|(name, _)| name.clone()).collect()
+    }
+
+    async fn watch_cluster(&self) {
+        let mut reloaded = self.settings.subscribe();
+        loop {
+            if self.message_receivers().is_empty() {
+                let _ = reloaded.changed().await;
+            } else {
+                self.round().await;
+                sleep(ROUND_INTERVAL).await;
+            }
+        }
+    }
+
+    async fn round(&self) {
+        // The ledgers are exchanged last, so that this node knows the incidents that another has just begun.
+        let began = Instant::now();
+        let view = self.host.diagnose().await;
+        self.share().await;
+
+        // A process that was frozen in between has an old diagnosis.
+        let receivers = self.message_receivers();
+        let mut state = self.state.lock();
+        if began.elapsed() <= ROUND_GAP_MAX && !state.is_stopping {
+            state.tracker.observe(&view, self.began.elapsed(), &receivers);
+            self.changed.send_replace(());
+        }
+    }
+
+    async fn save_changes(&self) {
+        let mut changed = self.changed.subscribe();
+        let durable = || self.state.lock().tracker.ledger.durable();
+
+        let mut saved = durable();
+        while changed.changed().await.is_ok() {
+            let ledger = durable();
+            if ledger != saved {
+                saved = ledger.clone();
+                self.host.save(ledger).await;
+            }
+        }
+    }
+
+    /// Keeps one courier running for each receiver of the settings.
+    async fn run_couriers(&self) {
+        let mut reloaded = self.settings.subscribe();
+        let mut names = BTreeSet::new();
+        let mut couriers = FuturesUnordered::new();
+        loop {
+            for name in reloaded.borrow_and_update().receivers.keys() {
+                if names.insert(name.clone()) {
+                    couriers.push(Courier { notifier: self, name: name.clone() }.run());
+                }
+            }
+
+            tokio::select! {
+                _ = reloaded.changed() => {}
+                Some(removed) = couriers.next() => drop(names.remove(&removed)),
+            }
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! The facts in the messages of an incident: its [`Start`] and its [`End`], as one node has seen them.
+//!
+//! They are fixed when the incident begins or ends, so any node can deliver them later. All texts are single lines of limited length.
+
+use serde::{Deserialize, Serialize};
+use wire::v1::{self, TradingState};
+
+use crate::limits::{PROBLEMS_LISTED_MAX, TEXT_BYTES_MAX};
+
+/// If two nodes report the same incident, the lesser report wins.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Start {
+    /// Place among all messages: see `Ledger::next_order`.
+    pub order: u64,
+    /// Name of the node that has seen it.
+    pub node: String,
+    pub cluster_id: String,
+    pub since_ms: i64,
+    pub problems: Problems,
+    pub trading: Trading,
+    /// The subjects have had several incidents lately, so the end is sent late.
+    pub is_flapping: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct End {
+    pub order: u64,
+    pub node: String,
+    pub at_ms: i64,
+    pub trading: Trading,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Problems {
+    pub first: Problem,
+    pub others: Vec<Problem>,
+    /// Number of the problems beyond [`PROBLEMS_LISTED_MAX`].
+    pub unlisted: usize,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Problem {
+    pub code: String,
+    pub is_critical: bool,
+    pub what: String,
+    pub next: String,
+}
+
+/// The state of the account that is worst off, with its cause.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Trading {
+    Unhindered,
+    Limited(String),
+    Stopped(String),
+}
+
+impl Problems {
+    /// Puts critical problems first, and consequences last. Returns `None` for no problems.
+    pub(crate) fn of(mut problems: Vec<&v1::Problem>) -> Option<Self> {
+        problems.sort_by_key(|problem| {
+            (problem.severity() != v1::Severity::Critical, problem.caused_by.is_some())
+        });
+
+        let mut listed = problems.iter().take(PROBLEMS_LISTED_MAX).map(|problem| Problem {
+            code: one_line(&problem.code),
+            is_critical: problem.severity() == v1::Severity::Critical,
+            what: one_line(&problem.what),
+            next: one_line(&problem.next),
+        });
+        let unlisted = problems.len().saturating_sub(PROBLEMS_LISTED_MAX);
+        Some(Self { first: listed.next()?, others: listed.collect(), unlisted })
+    }
+}
+
+impl Trading {
+    pub(crate) fn of(view: &v1::Diagnosis) -> Self {
+        // This holds for a cluster without accounts, too: its bots lose their leases.
+        if view.leader.is_none() {
+            return Self::Stopped(
+                "on all accounts, unless the other nodes have a quorum without this one".into(),
+            );
+        }
+
+        let describe = |state: TradingState| {
+            let verdicts = Vec::from_iter(view.verdicts.iter().filter(|verdict| verdict.state() == state));
+            let first = verdicts.first()?;
+            let cause = first.obstacles.first().map_or("", |obstacle| &obstacle.what);
+            Some(one_line(&match verdicts.len() - 1 {
+                0 => format!("on account {}: {cause}", first.account),
+                others => format!("on account {} and {others} more: {cause}", first.account),
+            }))
+        };
+        let stopped = describe(TradingState::Stopped).map(Self::Stopped);
+        stopped.or_else(|| describe(TradingState::Limited).map(Self::Limited)).unwrap_or(Self::Unhindered)
+    }
+
+    /// Returns the word of the verdicts.
+    pub(crate) fn as_str(&self) -> &'static str {
+        match self {
+            Self::Unhindered => "trading",
+            Self::Limited(_) => "limited",
+            Self::Stopped(_) => "stopped",
+        }
+    }
+}
+
+/// Escapes line breaks, so that a user's text cannot pose as a line of the message, and cuts it at [`TEXT_BYTES_MAX`].
+pub(crate) fn one_line(text: &str) -> String {
+    cut(&text::printable(text), TEXT_BYTES_MAX, char::len_utf8)
+}
+
+/// Returns the text, or its beginning and an ellipsis, so that the sizes of its characters add up to at most `limit`.
+pub(crate) fn cut(text: &str, limit: usize, size: fn(char) -> usize) -> String {
+    if text.chars().map(size).sum::<usize>() <= limit {
+        return text.to_owned();
+    }
+
+    let mut used = size('…');
+    let kept = text.chars().take_while(|character| {
+        used += size(*character);
+        used <= limit
+    });
+    kept.chain(['…']).collect()
+}

@@ -1,0 +1,302 @@
+//! The [`Tracker`]: turns a node's diagnoses into the starts and ends of incidents in its ledger. It does no I/O and reads no clock.
+//!
+//! No node is in charge. Any node begins an incident when a symptom has lasted for its delay, and any node ends it when no node has
+//! seen the symptom for some time. A node judges only what it can see: without a quorum it judges nothing but the quorum.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use wire::v1;
+
+use crate::ledger::{Incident, IncidentId, Ledger, Subject};
+use crate::limits::{
+    END_DELAY, FLAPPING_END_DELAY, FLAPPING_REPEATS, FLAPPING_WINDOW, MINOR_DELAY, OUTAGE_DELAY,
+    PLANNED_STOP_DELAY, ROUND_GAP_MAX,
+};
+use crate::report::{End, Problems, Start, Trading, one_line};
+use crate::topic::{self, NODE, QUORUM, Symptoms, is_aftermath};
+
+pub(crate) struct Tracker {
+    node: u64,
+    pub ledger: Ledger,
+    /// The symptoms without an incident, by topic and subject.
+    pending: BTreeMap<(String, String), Pending>,
+    /// The subjects of open incidents.
+    silences: BTreeMap<(IncidentId, String), Silence>,
+    observed_at: Option<Duration>,
+    /// Time since which this node has seen a quorum in every round.
+    quorum_since: Option<Duration>,
+}
+
+struct Pending {
+    /// Share of its delay for which the symptom has lasted. It falls while the symptom is away, so a node that crashes again and again
+    /// is reported if it is down most of the time.
+    progress: f64,
+    /// The delay of its topic, by which the progress falls.
+    delay: Duration,
+    since_ms: i64,
+}
+
+/// The time for which the sightings of a subject have not grown.
+#[derive(Clone, Copy, Default)]
+struct Silence {
+    sightings: u64,
+    length: Duration,
+}
+
+/// One diagnosis, as this node judges it.
+struct Round<'a> {
+    view: &'a v1::Diagnosis,
+    symptoms: Symptoms<'a>,
+    node_name: String,
+    /// Time since the last round.
+    step: Duration,
+}
+
+impl Tracker {
+    pub(crate) fn new(node: u64, ledger: Ledger) -> Self {
+        let (pending, silences) = Default::default();
+        Self { node, ledger, pending, silences, observed_at: None, quorum_since: None }
+    }
+
+    /// Takes a diagnosis at a monotonic time. `receivers` are the names of those that get messages.
+    pub(crate) fn observe(&mut self, view: &v1::Diagnosis, now: Duration, receivers: &[String]) {
+        // A node before `init`, or after its removal, has no cluster to report on.
+        let me = node_where(view, |member| member.id == self.node).filter(|node| !node.removed);
+        let Some(me) = me.filter(|_| !view.cluster_id.is_empty()) else { return };
+        self.ledger.set_leaving(self.node, me.status.as_ref().is_some_and(|status| status.draining));
+
+        let gap = self.observed_at.replace(now).map_or(Duration::ZERO, |last| now - last);
+        let node_name = me.member.as_ref().map(|member| one_line(&member.name)).unwrap_or_default();
+        let round = Round { view, symptoms: topic::symptoms(view), node_name, step: gap.min(ROUND_GAP_MAX) };
+
+        let steady_since = self.quorum_since.filter(|_| gap <= ROUND_GAP_MAX);
+        self.quorum_since = round.has_quorum().then(|| steady_since.unwrap_or(now));
+
+        self.weigh_symptoms(&round);
+        self.end_incidents(&round);
+        self.begin_incidents(&round);
+
+        for incident in self.ledger.incidents.iter_mut().filter(|incident| incident.end.is_none()) {
+            for receiver in receivers {
+                incident.deliveries.entry(receiver.clone()).or_default();
+            }
+        }
+    }
+
+    /// Takes the ledger of another node.
+    pub(crate) fn merge(&mut self, mut other: Ledger, now: Duration) {
+        // A node that was cut off from peers and receivers returns with the news of a lost quorum. If this node had one all the time,
+        // that is a false alarm.
+        let is_watching = self.observed_at.is_some_and(|last| now - last <= ROUND_GAP_MAX);
+        if is_watching && self.quorum_since.is_some_and(|since| now - since >= OUTAGE_DELAY) {
+            for incident in &mut other.incidents {
+                incident.is_refuted |= incident.id.topic == QUORUM && self.ledger.get(&incident.id).is_none();
+            }
+        }
+        self.ledger.merge(other);
+    }
+
+    /// Records that this node stops on purpose, if it belongs to a cluster.
+    pub(crate) fn leave(&mut self) {
+        if self.observed_at.is_some() {
+            self.ledger.set_leaving(self.node, true);
+        }
+    }
+
+    /// Advances the symptoms that have no incident, and lets those fade that are away.
+    fn weigh_symptoms(&mut self, round: &Round<'_>) {
+        let ledger = &self.ledger;
+        let is_covered = |topic: &str, subject: &str| ledger.open().any(|open| open.covers(topic, subject));
+
+        self.pending.retain(|(topic, subject), pending| {
+            if round.can_judge(topic, subject) && round.delay_of(topic, subject).is_none() {
+                pending.progress -= share(round.step, pending.delay);
+            }
+            pending.progress >= 0.0 && !is_covered(topic, subject)
+        });
+
+        for (&topic, subjects) in &round.symptoms {
+            for &subject in subjects.keys().filter(|subject| !is_covered(topic, subject)) {
+                let Some(delay) = round.delay_of(topic, subject) else { continue };
+                let extended = delay.max(grace(ledger, round, topic, subject));
+
+                // The time before the first sighting does not count, unless the topic has no delay at all.
+                let since_ms = round.view.at_unix_ms;
+                self.pending
+                    .entry((topic.to_owned(), subject.to_owned()))
+                    .and_modify(|pending| pending.progress += share(round.step, extended))
+                    .or_insert(Pending { progress: share(Duration::ZERO, extended), delay, since_ms });
+            }
+        }
+    }
+
+    fn end_incidents(&mut self, round: &Round<'_>) {
+        let order = self.ledger.next_order();
+        let known = std::mem::take(&mut self.silences);
+
+        for incident in self.ledger.incidents.iter_mut().filter(|incident| incident.end.is_none()) {
+            let topic = incident.id.topic.as_str();
+
+            // An incident lasts through its aftermath, so that its end means that all is well.
+            let is_recovering = self.pending.keys().any(|(other, subject)| {
+                is_aftermath(other, topic) && round.delay_of(other, subject).is_some()
+            });
+            let end_delay = match () {
+                () if incident.start.is_flapping => FLAPPING_END_DELAY,
+                () if is_recovering => MINOR_DELAY,
+                () => END_DELAY,
+            };
+
+            let mut last_silence = Duration::ZERO;
+            for (name, subject) in incident.subjects.iter_mut().filter(|(_, subject)| !subject.is_over) {
+                let key = (incident.id.clone(), name.clone());
+                let silence = round.listen(topic, name, subject, known.get(&key).copied());
+                subject.is_over = silence.length >= end_delay;
+                last_silence = silence.length;
+                self.silences.insert(key, silence);
+            }
+
+            if incident.subjects.values().all(|subject| subject.is_over) {
+                // After an aftermath all is well only now.
+                let silence =
+                    if incident.start.is_flapping { last_silence } else { last_silence.min(END_DELAY) };
+                let at_ms = round.view.at_unix_ms - silence.as_millis() as i64;
+                incident.end = Some(End {
+                    order,
+                    node: round.node_name.clone(),
+                    at_ms,
+                    trading: Trading::of(round.view),
+                });
+            }
+        }
+        self.ledger.forget_oldest();
+    }
+
+    /// Begins an incident for each topic with a symptom that has lasted. It takes all pending subjects of the topic: bots that die
+    /// with one machine are one message.
+    fn begin_incidents(&mut self, round: &Round<'_>) {
+        for (&topic, symptoms) in &round.symptoms {
+            let mut subjects = BTreeMap::new();
+            for (&subject, symptom) in symptoms {
+                let pending = self.pending.get(&(topic.to_owned(), subject.to_owned()));
+                if let Some(pending) = pending.filter(|_| round.delay_of(topic, subject).is_some()) {
+                    subjects.insert(subject, (pending, symptom));
+                }
+            }
+            if subjects.values().all(|(pending, _)| pending.progress < 1.0) {
+                continue;
+            }
+
+            let problems =
+                Vec::from_iter(subjects.values().flat_map(|(_, symptom)| symptom.problems.clone()));
+            let seen_ms = subjects.values().map(|(pending, _)| pending.since_ms);
+            let since_ms = seen_ms.chain(problems.iter().filter_map(|problem| problem.since_unix_ms)).min();
+            let Some(problems) = Problems::of([problems, round.context_of(topic)].concat()) else { continue };
+
+            let start = Start {
+                order: self.ledger.next_order(),
+                node: round.node_name.clone(),
+                cluster_id: round.view.cluster_id.clone(),
+                since_ms: since_ms.unwrap_or(round.view.at_unix_ms),
+                problems,
+                trading: Trading::of(round.view),
+                is_flapping: subjects.keys().any(|subject| self.is_flapping(topic, subject, round)),
+            };
+            let incident = Incident {
+                id: self.ledger.next_id(topic),
+                start,
+                end: None,
+                subjects: subjects.keys().map(|&subject| (subject.to_owned(), Subject::default())).collect(),
+                is_refuted: false,
+                deliveries: BTreeMap::new(),
+            };
+            self.pending.retain(|(topic, subject), _| !incident.covers(topic, subject));
+            self.ledger.incidents.push(incident);
+        }
+    }
+
+    fn is_flapping(&self, topic: &str, subject: &str, round: &Round<'_>) -> bool {
+        let window_ms = FLAPPING_WINDOW.as_millis() as i64;
+        let repeats = self.ledger.incidents.iter().filter(|incident| {
+            let is_recent =
+                incident.end.as_ref().is_some_and(|end| round.view.at_unix_ms - end.at_ms < window_ms);
+            is_recent && incident.id.topic == topic && incident.subjects.contains_key(subject)
+        });
+        repeats.count() >= FLAPPING_REPEATS
+    }
+}
+
+impl Round<'_> {
+    fn has_quorum(&self) -> bool {
+        !self.symptoms.contains_key(QUORUM)
+    }
+
+    /// Whether this diagnosis shows if a symptom is there.
+    fn can_judge(&self, topic: &str, subject: &str) -> bool {
+        if topic == QUORUM {
+            return true;
+        }
+
+        // Without a quorum this node's state can be old. Without the leader's answer its warnings are missing.
+        let leader = node_where(self.view, |member| Some(member.id) == self.view.leader);
+        if !self.has_quorum() || leader.is_none_or(is_silent) {
+            return false;
+        }
+
+        // A node that is down keeps its full disk, although it no longer reports it.
+        topic == NODE || !node_where(self.view, |member| member.name == subject).is_some_and(is_silent)
+    }
+
+    /// Returns the delay of a symptom if it is there, and can begin an incident.
+    fn delay_of(&self, topic: &str, subject: &str) -> Option<Duration> {
+        let symptom = self.symptoms.get(topic)?.get(subject)?;
+        symptom.delay.filter(|_| self.can_judge(topic, subject))
+    }
+
+    /// Counts a sighting of an incident's subject if there is one, and returns the silence since the last.
+    fn listen(&self, topic: &str, name: &str, subject: &mut Subject, before: Option<Silence>) -> Silence {
+        let can_judge = self.can_judge(topic, name);
+        let is_seen = self.symptoms.get(topic).is_some_and(|subjects| subjects.contains_key(name));
+        if can_judge && is_seen {
+            subject.sightings += 1;
+        }
+
+        let unchanged = before.filter(|before| can_judge && before.sightings == subject.sightings);
+        let length = unchanged.map_or(Duration::ZERO, |before| before.length + self.step);
+        Silence { sightings: subject.sightings, length }
+    }
+
+    /// Returns the problems of other topics that a message should list: for a lost quorum, the nodes that are missing.
+    fn context_of(&self, topic: &str) -> Vec<&v1::Problem> {
+        let of_nodes = self.symptoms.get(NODE).filter(|_| topic == QUORUM);
+        of_nodes.into_iter().flat_map(BTreeMap::values).flat_map(|symptom| symptom.problems.clone()).collect()
+    }
+}
+
+/// Returns the time for which a symptom is to be expected, because of planned work or another incident.
+fn grace(ledger: &Ledger, round: &Round<'_>, topic: &str, subject: &str) -> Duration {
+    // A learner was added a moment ago, and its machine may not be installed yet.
+    let member =
+        node_where(round.view, |member| member.name == subject).and_then(|node| node.member.as_ref());
+    if topic == NODE && member.is_some_and(|member| !member.voter || ledger.is_leaving(member.id)) {
+        return PLANNED_STOP_DELAY;
+    }
+
+    let mut causes = ledger.open().map(|open| open.id.topic.as_str()).chain(round.symptoms.keys().copied());
+    if causes.any(|cause| is_aftermath(topic, cause)) { MINOR_DELAY } else { Duration::ZERO }
+}
+
+/// Returns the share of a delay that has passed. No delay has always passed.
+fn share(time: Duration, delay: Duration) -> f64 {
+    if delay.is_zero() { 1.0 } else { time.div_duration_f64(delay) }
+}
+
+fn node_where(view: &v1::Diagnosis, test: impl Fn(&v1::Member) -> bool) -> Option<&v1::DiagnosedNode> {
+    view.nodes.iter().find(|node| node.member.as_ref().is_some_and(&test))
+}
+
+/// Every node that answers reports its version.
+fn is_silent(node: &v1::DiagnosedNode) -> bool {
+    node.version.is_none()
+}
