@@ -25,6 +25,7 @@ use crate::cluster::check::Check;
 use crate::cluster::drill::DrillCommand;
 use crate::cluster::lease::Lease;
 use crate::cluster::members::{Leader, Member};
+use crate::cluster::notify::NotifyCommand;
 use crate::cluster::report::ReportCommand;
 use crate::cluster::upgrade::UpgradeCommand;
 use crate::dev::Dev;
@@ -168,6 +169,9 @@ pub enum Command {
     /// Show where accounts differ from their exchange, resolve orders, and accept findings.
     #[command(subcommand)]
     Reconcile(ReconcileCommand),
+    /// Test the receivers of notifications.
+    #[command(subcommand)]
+    Notify(NotifyCommand),
     /// Create an authority, issue certificates for nodes and users, and show when they end.
     #[command(subcommand)]
     Cert(CertCommand),

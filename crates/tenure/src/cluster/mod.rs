@@ -1,7 +1,7 @@
 //! The commands that set up, watch, maintain and repair a cluster, and those for its leases.
 //!
 //! * set up: [`node_check`], [`members`];
-//! * watch: [`status`], [`check`], [`history`], [`report`];
+//! * watch: [`status`], [`check`], [`history`], [`report`], [`notify`];
 //! * maintain: [`upgrade`], [`backup`], [`drill`], [`bench`](mod@bench);
 //! * repair: [`recover`], [`stopped`];
 //! * leases: [`lease`].
@@ -14,6 +14,7 @@ pub mod history;
 pub mod lease;
 pub mod members;
 pub mod node_check;
+pub mod notify;
 pub mod recover;
 pub mod report;
 pub mod status;

@@ -17,7 +17,8 @@ use crate::access::cert::{self, CertCommand};
 use crate::access::{audits, role, token, user};
 use crate::args::{Args, Command, Node, NodeCommand, Redis, Why};
 use crate::cluster::{
-    backup, bench, check, drill, history, lease, members, node_check, recover, report, status, upgrade,
+    backup, bench, check, drill, history, lease, members, node_check, notify, recover, report, status,
+    upgrade,
 };
 use crate::slips::Names;
 use crate::trading::desk::{self, Config, DeskCommand};
@@ -87,6 +88,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         Command::Drain { node, undo, why } => members::drain(client, node, undo, why, format).await,
         Command::Drill(command) => drill::run(client, command, format).await,
         Command::Status => status::run(client, format).await,
+        Command::Notify(command) => notify::run(client, command, format).await,
         Command::Backup(command) => backup::run(client, command, format).await,
         Command::Upgrade(command) => upgrade::run(client, command, format).await,
         Command::History { since } => history::run(client, since, format).await,
