@@ -2,7 +2,7 @@
 //!
 //! Read [`suite`] first: it decides when a test runs and what it may assume. The other modules by purpose:
 //! - processes: [`desk`] (nodes and an exchange that trade), [`cluster`] (`tenure dev`), [`node`], [`exchange`], [`redis_server`],
-//!   [`monitoring`], [`process`] (signals), [`ports`];
+//!   [`monitoring`], [`webhook`], [`process`] (signals), [`ports`];
 //! - clients: [`cli`], [`resp`], [`grpc`], [`http`], and [`authority`] for their certificates; [`drivers`] (Tenure's own clients);
 //! - load: [`load`] with the checks of [`ledger`], [`idle_clients`] (idle clients), [`differential`] (comparison with
 //!   redis-server);
@@ -59,3 +59,4 @@ pub mod trades;
 pub mod trading;
 pub mod wait;
 pub mod wall_time;
+pub mod webhook;

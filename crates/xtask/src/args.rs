@@ -142,6 +142,12 @@ pub(crate) enum Task {
         #[arg(long, default_value_t = 20, value_parser = value_parser!(u64).range(ALERTS_MINUTES_MIN..=MINUTES_MAX))]
         minutes: u64,
     },
+    /// Run real nodes beside webhooks: each fault must give one message at its start and one at its end, and planned work none (70 minutes)
+    Notifications {
+        /// Duration of the planned work
+        #[arg(long, default_value_t = 60, value_parser = value_parser!(u64).range(0..=MINUTES_MAX))]
+        minutes: u64,
+    },
     /// Measure a build in the profile `dist`, or the program in TENURE_BIN, on this machine
     #[command(subcommand)]
     Bench(Bench),

@@ -1,6 +1,6 @@
 //! Long tests that run only on request, because they take long, need root or write into the repository: `cargo xtask
-//! soak …`, `differential`, `power`, `orders`, `gateway`, `mistakes`, `faults`, `alerts`, `upgrade`, `installed`, `clients`,
-//! `fixture N` and `replies VERSION`. Each but `installed` runs end-to-end tests, and passes its parameters as
+//! soak …`, `differential`, `power`, `orders`, `gateway`, `mistakes`, `faults`, `alerts`, `notifications`, `upgrade`, `installed`,
+//! `clients`, `fixture N` and `replies VERSION`. Each but `installed` runs end-to-end tests, and passes its parameters as
 //! environment variables.
 
 use std::path::{Path, PathBuf};
@@ -100,6 +100,14 @@ pub(crate) fn alerts(minutes: u64) -> Result<bool> {
     let program = Profile::Ci.program()?;
     Ok(run_on(&program, "alerts::faults::each_fault_delivers_its_alert", environment.clone())?
         && run_on(&program, "alerts::quiet::normal_trading_delivers_no_alert", environment)?)
+}
+
+/// Makes faults that must each give one notification and its end, and then does planned work, which must give none.
+pub(crate) fn notifications(minutes: u64) -> Result<bool> {
+    let environment = vec![("TENURE_NOTIFICATIONS_MINUTES", minutes.to_string().into())];
+    let program = Profile::Ci.program()?;
+    Ok(run_on(&program, "notifications::each_fault_is_one_incident", environment.clone())?
+        && run_on(&program, "notifications::planned_work_sends_nothing", environment)?)
 }
 
 /// Upgrades nodes of the last release to this build one by one under load, and back, and finishes the upgrade. Builds

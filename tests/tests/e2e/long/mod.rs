@@ -1,5 +1,5 @@
 //! Tests that run only for `cargo xtask clients`, `differential`, `soak`, `power`, `orders`, `gateway`, `upgrade`,
-//! `alerts`, `faults`, `fixture`, `replies` or `bench goals`.
+//! `alerts`, `notifications`, `faults`, `fixture`, `replies` or `bench goals`.
 
 mod alerts;
 mod clients;
@@ -11,6 +11,7 @@ mod fixture_gateway;
 mod fixture_users;
 mod gateway;
 mod holders;
+mod notifications;
 mod orders;
 mod power;
 mod quiet;

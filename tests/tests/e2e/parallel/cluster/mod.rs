@@ -9,6 +9,7 @@ pub(crate) mod faults;
 mod leadership;
 mod members;
 mod mistakes;
+mod notifications;
 mod operations;
 mod recovery;
 mod report;
