@@ -3,10 +3,7 @@
 //! Paragraphs and cells are plain text, and are escaped here: no text of a user can become markup. The HTML has no script, and
 //! loads nothing.
 
-const STYLE: &str = "body{font:15px/1.5 system-ui,sans-serif;color:#1f2328;background:#fff;max-width:60rem;margin:2rem auto;padding:0 1rem}\
-h2{margin-top:2rem}table{border-collapse:collapse;width:100%;margin:1rem 0}\
-th,td{text-align:left;vertical-align:top;padding:.3rem .6rem;border-bottom:1px solid #d0d7de;overflow-wrap:anywhere}\
-th,.short{white-space:nowrap}figure{margin:1.5rem 0}figcaption{color:#59636e}svg{width:100%;height:auto}";
+const STYLE: &str = include_str!("report.css");
 
 /// A cell of at most this many bytes, such as a time, is not wrapped in HTML.
 const SHORT_CELL_BYTES_MAX: usize = 24;
@@ -21,16 +18,24 @@ enum Block {
     Text(String),
     Table {
         head: Vec<&'static str>,
-        rows: Vec<Vec<String>>,
+        rows: Vec<Row>,
     },
+    /// Only in HTML: a paragraph that stands out, with the count of missed objectives.
+    Alert(String),
     /// Only in HTML. The tables have the same facts.
     Plot(Plot),
+}
+
+struct Row {
+    cells: Vec<String>,
+    /// The column with the result of an objective, and whether that is met.
+    verdict: Option<(usize, bool)>,
 }
 
 /// A figure. Neither part contains text of a user.
 pub(super) struct Plot {
     pub(super) caption: &'static str,
-    pub(super) svg: String,
+    pub(super) html: String,
 }
 
 impl Document {
@@ -52,12 +57,30 @@ impl Document {
         head: [&'static str; N],
         rows: impl IntoIterator<Item = [String; N]>,
     ) {
-        let rows: Vec<Vec<String>> = rows.into_iter().map(Vec::from).collect();
+        self.judged_table(head, 0, rows.into_iter().map(|cells| (None, cells)));
+    }
+
+    /// Adds a table whose rows have met an objective, missed it, or are not judged. HTML marks that in one column.
+    pub(super) fn judged_table<const N: usize>(
+        &mut self,
+        head: [&'static str; N],
+        column: usize,
+        rows: impl IntoIterator<Item = (Option<bool>, [String; N])>,
+    ) {
+        let row = |(met, cells): (Option<bool>, [String; N])| Row {
+            cells: cells.into(),
+            verdict: met.map(|met| (column, met)),
+        };
+        let rows = Vec::from_iter(rows.into_iter().map(row));
         self.blocks.push(if rows.is_empty() {
             Block::Text("None.".into())
         } else {
             Block::Table { head: head.into(), rows }
         });
+    }
+
+    pub(super) fn alert(&mut self, text: String) {
+        self.blocks.push(Block::Alert(text));
     }
 
     pub(super) fn plot(&mut self, plot: Option<Plot>) {
@@ -73,11 +96,11 @@ impl Document {
                 Block::Table { head, rows } => {
                     out += &format!("\n| {} |\n|{}\n", head.join(" | "), "---|".repeat(head.len()));
                     for row in rows {
-                        let cells: Vec<String> = row.iter().map(|cell| markdown(cell)).collect();
+                        let cells: Vec<String> = row.cells.iter().map(|cell| markdown(cell)).collect();
                         out += &format!("| {} |\n", cells.join(" | "));
                     }
                 }
-                Block::Plot(_) => {}
+                Block::Alert(_) | Block::Plot(_) => {}
             }
         }
         out
@@ -95,18 +118,10 @@ impl Document {
             match block {
                 Block::Heading(heading) => out += &format!("<h2>{heading}</h2>\n"),
                 Block::Text(text) => out += &format!("<p>{}</p>\n", html(text)),
-                Block::Table { head, rows } => {
-                    out += &format!("<table>\n<tr><th>{}</th></tr>\n", head.join("</th><th>"));
-                    for row in rows {
-                        out += &format!(
-                            "<tr>{}</tr>\n",
-                            row.iter().map(|cell| html_cell(cell)).collect::<String>()
-                        );
-                    }
-                    out += "</table>\n";
-                }
-                Block::Plot(Plot { caption, svg }) => {
-                    out += &format!("<figure>\n{svg}\n<figcaption>{caption}</figcaption>\n</figure>\n");
+                Block::Table { head, rows } => out += &html_table(head, rows),
+                Block::Alert(text) => out += &format!("<p class=\"missed\"><b>{}</b></p>\n", html(text)),
+                Block::Plot(Plot { caption, html }) => {
+                    out += &format!("<figure>\n<figcaption>{caption}</figcaption>\n{html}\n</figure>\n");
                 }
             }
         }
@@ -114,9 +129,30 @@ impl Document {
     }
 }
 
-fn html_cell(text: &str) -> String {
+fn html_table(head: &[&str], rows: &[Row]) -> String {
+    // On a phone the style sheet puts the name of its column before each cell.
+    let names = String::from_iter((1..).zip(head).map(|(number, name)| format!("--{number}:'{name}';")));
+    let mut out =
+        format!("<table style=\"{names}\">\n<thead><tr><th>{}</th></tr></thead>\n", head.join("</th><th>"));
+
+    for Row { cells, verdict } in rows {
+        out += match verdict {
+            Some((_, true)) => "<tr class=\"met\">",
+            Some((_, false)) => "<tr class=\"missed\">",
+            None => "<tr>",
+        };
+        for (column, text) in cells.iter().enumerate() {
+            out += &html_cell(text, verdict.is_some_and(|(judged, _)| judged == column));
+        }
+        out += "</tr>\n";
+    }
+    out + "</table>\n"
+}
+
+fn html_cell(text: &str, is_verdict: bool) -> String {
     let class = if text.len() <= SHORT_CELL_BYTES_MAX { " class=\"short\"" } else { "" };
-    format!("<td{class}>{}</td>", html(text))
+    let content = if is_verdict { format!("<b>{}</b>", html(text)) } else { html(text) };
+    format!("<td{class}>{content}</td>")
 }
 
 /// Escapes text between tags.

@@ -105,7 +105,7 @@ impl Incident {
         document.heading("Impact");
         sections::availability(&mut document, &self.impact);
         document.plot(plot::states(&records.leases));
-        sections::outages(&mut document, &self.impact);
+        sections::outages(&mut document, &self.impact, &records.leases);
         sections::trading(&mut document, &self.impact);
         sections::breakers(&mut document, &self.impact);
         sections::findings(&mut document, &self.impact);

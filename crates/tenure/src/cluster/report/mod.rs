@@ -4,8 +4,9 @@
 //! says so. The exit code does not depend on the objectives.
 //!
 //! In reading order: `records` (read from the nodes), `trading` (recovery of accounts, breaker openings), `objectives`, the reports
-//! `reliability` and `incident`, and their output: `sections`, `document`, `plot`.
+//! `reliability` and `incident`, and their output: `sections`, `document`, `plot`, `axis`.
 
+mod axis;
 mod document;
 mod incident;
 mod objectives;

@@ -12,7 +12,7 @@ use super::records::Records;
 use super::reliability::Outage;
 
 /// Share of the time in which a gateway account must be open.
-const ACCOUNTS_OPEN_MIN: f64 = 0.999;
+pub(super) const ACCOUNTS_OPEN_MIN: f64 = 0.999;
 
 /// Longest time from a failure until trading goes on.
 pub(super) const RECOVERY_MS_MAX: u64 = 30_000;
@@ -105,19 +105,17 @@ fn closures_by_outages(records: &Records, outages: &[Outage]) -> Verdict {
 
 fn failover_time(records: &Records, outages: &[Outage]) -> Verdict {
     let failures = || outages.iter().filter(|outage| !outage.planned);
-    // An account that is still closed has taken at least the time until the end of the period.
-    let least_ms =
-        |outage: &Outage| outage.recovered_ms.unwrap_or(records.leases.to_unix_ms.abs_diff(outage.at_ms));
+    let to_ms = records.leases.to_unix_ms;
     // An outage can still go on, or lie partly outside the period.
     let is_whole =
         !records.cuts_outage() && records.leases.unknown.iter().all(|gap| gap.cause != "unconfirmed");
-    let Some(longest_ms) = failures().map(least_ms).max() else {
+    let Some(longest_ms) = failures().map(|outage| outage.least_recovery_ms(to_ms)).max() else {
         return (
             records.leases.availability.filter(|_| is_whole).map(|_| true),
             "no failure is recorded".into(),
         );
     };
-    let late = failures().filter(|outage| least_ms(outage) > RECOVERY_MS_MAX).count();
+    let late = failures().filter(|outage| outage.is_late(to_ms)).count();
     let is_complete =
         is_whole && records.audits.is_some() && failures().all(|outage| outage.recovered_ms.is_some());
     let (count, longest) = (failures().count(), duration(longest_ms));

@@ -7,7 +7,7 @@ use tenure_json::availability::AccountAvailability;
 use wire::v1;
 
 use super::document::{Document, duration};
-use super::objectives::{self, Objective};
+use super::objectives::{self, Objective, RECOVERY_MS_MAX};
 use super::records::Records;
 use super::trading::{self, BreakerOpening, RECONCILED, Recovery};
 use super::{plot, sections};
@@ -167,7 +167,7 @@ impl Reliability {
         document.plot(plot::error_budget(&records.leases));
         sections::trading(&mut document, self);
         document.heading("Outages");
-        sections::outages(&mut document, self);
+        sections::outages(&mut document, self, &records.leases);
         sections::time_to_recover(&mut document, self);
         sections::unknown_time(&mut document, self);
         sections::breakers(&mut document, self);
@@ -178,6 +178,16 @@ impl Reliability {
 }
 
 impl Outage {
+    /// Returns the time until trading went on. An account that is still closed has taken at least until the end of the period.
+    pub(super) fn least_recovery_ms(&self, to_ms: i64) -> u64 {
+        self.recovered_ms.unwrap_or(to_ms.abs_diff(self.at_ms))
+    }
+
+    /// Returns whether it is a failure that has missed the objective for failovers.
+    pub(super) fn is_late(&self, to_ms: i64) -> bool {
+        !self.planned && self.least_recovery_ms(to_ms) > RECOVERY_MS_MAX
+    }
+
     fn new(records: &Records, outage: &v1::Outage) -> Self {
         let trading = trading::recoveries(records, outage);
         Self {

@@ -2,8 +2,10 @@
 
 use domain::trading::StopCause;
 use tenure_json::availability::{AccountAvailability, TradingStop};
+use wire::v1;
 
 use super::document::{Document, duration, percent};
+use super::objectives::ACCOUNTS_OPEN_MIN;
 use super::plot;
 use super::reliability::{Durations, Outage, Reliability};
 
@@ -37,12 +39,17 @@ pub(super) fn introduction(document: &mut Document, report: &Reliability) {
 }
 
 pub(super) fn objectives(document: &mut Document, report: &Reliability) {
+    let missed = report.objectives.iter().filter(|objective| objective.met == Some(false)).count();
+    if missed > 0 {
+        document.alert(format!("{missed} of {} objectives missed", report.objectives.len()));
+    }
+
     document.heading("Objectives");
     let rows = report.objectives.iter().map(|objective| {
         let verdict = objective.met.map_or("not judged", |met| if met { "met" } else { "MISSED" });
-        [objective.objective.into(), verdict.into(), objective.measured.clone()]
+        (objective.met, [objective.objective.into(), verdict.into(), objective.measured.clone()])
     });
-    document.table(["objective", "verdict", "measured"], rows);
+    document.judged_table(["objective", "verdict", "measured"], 1, rows);
 }
 
 pub(super) fn availability(document: &mut Document, report: &Reliability) {
@@ -55,15 +62,17 @@ pub(super) fn trading(document: &mut Document, report: &Reliability) {
     document.heading("Availability of trading");
     let row = |account: &AccountAvailability| {
         let share = account.availability.map_or_else(|| "unknown".into(), percent);
-        [
+        let cells = [
             account.account.clone(),
             share,
             duration(account.downtime_ms),
             duration(account.exchange_downtime_ms),
-        ]
+        ];
+        (account.availability.map(|share| share >= ACCOUNTS_OPEN_MIN), cells)
     };
-    document.table(
+    document.judged_table(
         ["account", "availability", "down", "of that by the exchange"],
+        1,
         report.trading.iter().map(row),
     );
 
@@ -97,7 +106,9 @@ pub(super) fn scope(account: &str, symbol: Option<&str>) -> String {
     symbol.map_or_else(|| format!("account {account}"), |symbol| format!("{symbol} on account {account}"))
 }
 
-pub(super) fn outages(document: &mut Document, report: &Reliability) {
+pub(super) fn outages(document: &mut Document, report: &Reliability, leases: &v1::AvailabilityResponse) {
+    document.plot(plot::recoveries(leases, &report.outages));
+
     let row = |outage: &Outage| {
         let accounts = outage.trading.iter().map(|recovery| {
             format!(
@@ -107,10 +118,12 @@ pub(super) fn outages(document: &mut Document, report: &Reliability) {
             )
         });
         let cause = format!("{}: {}", outage.cause, explanation(&outage.cause));
-        [outage.at.clone(), duration(outage.duration_ms), cause, accounts.collect::<Vec<_>>().join(", ")]
+        let cells =
+            [outage.at.clone(), duration(outage.duration_ms), cause, accounts.collect::<Vec<_>>().join(", ")];
+        (outage.is_late(leases.to_unix_ms).then_some(false), cells)
     };
-    document.table(["start", "leases down", "cause", "trading again after"], report.outages.iter().map(row));
-    document.plot(plot::recoveries(&report.outages));
+    let head = ["start", "leases down", "cause", "trading again after"];
+    document.judged_table(head, 0, report.outages.iter().map(row));
 }
 
 pub(super) fn time_to_recover(document: &mut Document, report: &Reliability) {
@@ -168,12 +181,13 @@ pub(super) fn drills(document: &mut Document, report: &Reliability) {
     document.heading("Drills");
     let Some(drills) = &report.drills else { return document.text(WITHOUT_AUDITS.into()) };
     let rows = drills.iter().map(|drill| {
-        [
+        let cells = [
             drill.at.clone(),
             drill.drill.clone(),
             if drill.passed { "passed" } else { "FAILED" }.into(),
             drill.summary.clone(),
-        ]
+        ];
+        (Some(drill.passed), cells)
     });
-    document.table(["at", "drill", "result", "summary"], rows);
+    document.judged_table(["at", "drill", "result", "summary"], 2, rows);
 }

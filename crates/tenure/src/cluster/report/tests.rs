@@ -158,6 +158,22 @@ fn draft_escapes_text_and_names_nobody() {
 }
 
 #[test]
+fn html_marks_missed_objectives() {
+    let html = |duration_ms| {
+        let records =
+            Records { accounts: Vec::new(), ..day(&[(1_000, duration_ms, "quorum", 1)], Vec::new()) };
+        Reliability::new(&records).document(&records).html()
+    };
+    let marks =
+        |html: &str| (html.matches("class=\"missed\"").count(), html.matches("<path class=\"late\"").count());
+
+    assert_eq!(marks(&html(700)), (0, 0));
+    assert_eq!(marks(&html(30_000)), (2, 0), "the alert, and the availability of leases");
+    assert_eq!(marks(&html(30_001)), (4, 1), "also the time of the failover, and its outage");
+    assert!(html(30_001).contains("<b>2 of 6 objectives missed</b>"));
+}
+
+#[test]
 fn timeline_is_limited() {
     for (count, omitted) in [(TIMELINE_AUDITS_MAX, 0), (TIMELINE_AUDITS_MAX + 1, 1)] {
         let incident = Incident::new(&day(&[], vec![audit(1, 1, "drain", "2"); count]));
