@@ -231,7 +231,8 @@ impl Instrument {
         }
     }
 
-    pub(crate) fn from_wire(listed: v1::Instrument) -> (String, Self) {
+    /// Returns the name of a symbol and its rules.
+    pub fn from_wire(listed: v1::Instrument) -> (String, Self) {
         let order_types = listed.order_types().filter_map(OrderType::from_wire).collect();
         let instrument = Self {
             base: listed.base,

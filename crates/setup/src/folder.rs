@@ -190,9 +190,13 @@ impl Folder {
 
     /// Returns a client with the login of the first admin. It ignores flags, variables and contexts. Needs a Tokio runtime.
     pub fn client(&self) -> Result<Client> {
+        self.client_with(&self.require(Path::new(OPERATOR).join(ADMIN_TOKEN))?)
+    }
+
+    /// Returns such a client with another access token.
+    pub fn client_with(&self, token: &str) -> Result<Client> {
         let authority = self.require(Path::new(AUTHORITY).join(AUTHORITY_CERTIFICATE))?;
-        let token = self.require(Path::new(OPERATOR).join(ADMIN_TOKEN))?;
-        let options = ConnectOptions::default().with_token(&token)?.with_tls(authority.as_bytes(), None)?;
+        let options = ConnectOptions::default().with_token(token)?.with_tls(authority.as_bytes(), None)?;
         Ok(Client::new(self.endpoints()?, options)?)
     }
 

@@ -81,7 +81,23 @@ const OURS: [(&str, &[&str]); 38] = [
             "wire",
         ],
     ),
-    ("setup", &["access", "cli-common", "store", "tenure-client", "tenure-node", "text", "tls", "wire"]),
+    (
+        "setup",
+        &[
+            "access",
+            "api",
+            "cli-common",
+            "domain",
+            "store",
+            "tenure-client",
+            "tenure-json",
+            "tenure-node",
+            "text",
+            "tls",
+            "venue",
+            "wire",
+        ],
+    ),
     (
         "tenure",
         &[

@@ -84,7 +84,7 @@ pub(crate) fn install(options: &Install, machine: &Machine) -> Result<Installed>
         Kind::Operator | Kind::Backup => {
             anyhow::bail!("this version cannot install the folder of {}", manifest.name)
         }
-        Kind::Bot => anyhow::bail!("this version cannot install the folder of a bot"),
+        Kind::Bot => crate::bot::installation(&source, machine)?,
     };
     let changes = Changes::find(&installation, manifest, machine)?;
     if !options.overwrite {

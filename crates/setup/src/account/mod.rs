@@ -1,0 +1,252 @@
+//! `tenure setup account`: adds an account at an exchange to the desk file, and its API key to the folder of each node.
+//!
+//! It asks no cluster. It checks everything before its first write, and never prints a key. In reading order:
+//! * `exchange`: the venue and its symbols; `key_file`: the key as the user has saved it;
+//! * `node_files`: the tables and key files of the nodes.
+
+mod exchange;
+mod key_file;
+mod node_files;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::{self, Format};
+use domain::Symbol;
+use serde::Serialize;
+use toml_edit::DocumentMut;
+
+use self::exchange::{Exchange, Known};
+use self::key_file::Key;
+use crate::desk_file::{self, DeskFile};
+use crate::disk::{self, PRIVATE_DIRECTORY, PRIVATE_FILE};
+use crate::folder::Folder;
+use crate::report::Report;
+use crate::{block_on, names, refusal, shell};
+
+/// Directory of the key files on a node that was installed by hand.
+const MANUAL_DIRECTORY: &str = "/etc/tenure/";
+
+#[derive(clap::Args, Debug)]
+pub struct Account {
+    /// The set-up folder.
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// Name of the account in the desk.
+    name: String,
+    /// The exchange.
+    #[arg(long, ignore_case = true, required_unless_present = "url")]
+    exchange: Option<Known>,
+    /// Another address of the exchange, such as http://127.0.0.1:7900 for the simulated one.
+    #[arg(long)]
+    url: Option<String>,
+    /// Name of the exchange in the desk. Default: the value of --exchange, else `exchange`.
+    #[arg(long)]
+    venue: Option<String>,
+    /// File with the API key and its secret or Ed25519 private key, or `-` for standard input. Required for a new account.
+    #[arg(long, value_name = "FILE")]
+    key_file: Option<PathBuf>,
+    /// Symbols to add, separated by commas, such as BTCUSDT,ETHUSDT. Required for a new exchange.
+    #[arg(long, value_delimiter = ',')]
+    symbols: Vec<String>,
+    /// Replace the key that the account has. The new one must belong to the same account at the exchange.
+    #[arg(long, requires = "key_file")]
+    replace_key: bool,
+    /// For a cluster without a set-up folder: write the desk file and the key files to DIR, and print the lines for the nodes.
+    #[arg(long)]
+    desk_only: bool,
+}
+
+/// All that the command writes, after its checks.
+struct Plan {
+    desk: DeskFile,
+    /// `None` if no node takes its key from the folder.
+    key: Option<Key>,
+    notes: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Added<'a> {
+    account: &'a str,
+    venue: &'a str,
+    live: bool,
+    /// With `--desk-only`: the tables for each node's config file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node_lines: Option<String>,
+    #[serde(flatten)]
+    report: Report,
+}
+
+pub(crate) fn run(options: &Account, format: Format) -> Result<()> {
+    names::check("the account's name", &options.name)?;
+    let exchange = Exchange::of(options.exchange, options.url.as_deref(), options.venue.as_deref())?;
+    names::check("the venue's name", &exchange.name)?;
+
+    let (report, node_lines) = if options.desk_only {
+        let lines = node_files::venue_table(&exchange)
+            + &node_files::account_table(&options.name, &exchange.name, MANUAL_DIRECTORY);
+        (add_without_folder(options, &exchange)?, Some(lines))
+    } else {
+        (add_to_folder(options, &exchange)?, None)
+    };
+
+    let (account, live) = (&options.name, exchange.settings.live);
+    let added = Added { account, venue: &exchange.name, live, node_lines, report };
+    format.one(&added, |added| {
+        format!("{}{}", added.report, added.node_lines.as_deref().unwrap_or_default())
+    })?;
+    if live {
+        output::warn(format_args!(
+            "LIVE: the account {account} trades REAL MONEY at {}",
+            exchange.settings.url
+        ));
+    }
+    Ok(())
+}
+
+fn add_to_folder(options: &Account, exchange: &Exchange) -> Result<Report> {
+    let folder = Folder::open(&options.directory).map_err(mention_desk_only)?;
+    let mut documents: Vec<(String, DocumentMut)> = Vec::new();
+    let mut key_holders = Vec::new();
+    for node in folder.node_names() {
+        let document = node_files::extended(&folder, &node, &options.name, exchange)?;
+        if node_files::takes_key_from_folder(&document, &options.name) {
+            key_holders.push(node.clone());
+        }
+        documents.push((node, document));
+    }
+    let key_directories = Vec::from_iter(key_holders.iter().map(|node| folder.path(node)));
+    let Plan { desk, key, notes } = plan(options, exchange, &key_directories)?;
+
+    // A file comes after the files that it names, so that an interrupted run leaves a folder that can be installed.
+    for node in &key_holders {
+        for (file, text) in key.iter().flat_map(|key| node_files::key_files(&options.name, key)) {
+            folder.write(Path::new(node).join(file), &text)?;
+        }
+    }
+    let mut next = Vec::new();
+    for (node, document) in &documents {
+        folder.write_node_file(node, document)?;
+        next.extend(folder.install_commands(node)?);
+    }
+    folder.write(desk_file::NAME, desk.text())?;
+
+    next.push(format!("tenure --context {} {}", folder.cluster(), apply_command(options)));
+    Ok(folder.report(notes, next))
+}
+
+fn add_without_folder(options: &Account, exchange: &Exchange) -> Result<Report> {
+    let directory = &options.directory;
+    let Plan { desk, key, mut notes } = plan(options, exchange, std::slice::from_ref(directory))?;
+
+    let mut files = Vec::new();
+    let key_files = key.iter().flat_map(|key| node_files::key_files(&options.name, key));
+    for (file, text) in key_files.chain([(desk_file::NAME.to_owned(), desk.text().to_owned())]) {
+        let path = directory.join(file);
+        if disk::read(&path)?.as_ref() != Some(&text) {
+            disk::create_directories(path.parent().unwrap_or(directory), PRIVATE_DIRECTORY, None)?;
+            disk::write(&path, &text, PRIVATE_FILE, None)?;
+            files.push(path.display().to_string());
+        }
+    }
+
+    notes.push(format!(
+        "on each node, copy {} to {MANUAL_DIRECTORY}, let the group tenure read it, and add the tables below to node.toml",
+        directory.join(node_files::KEYS).display()
+    ));
+    let next =
+        vec!["systemctl reload tenure   # on each node".into(), format!("tenure {}", apply_command(options))];
+    Ok(Report { cluster: directory.display().to_string(), changed: !files.is_empty(), files, notes, next })
+}
+
+/// Checks the key and the desk file, and asks the exchange for what is new. `key_holders` are the directories that get the key.
+fn plan(options: &Account, exchange: &Exchange, key_holders: &[PathBuf]) -> Result<Plan> {
+    let (name, venue) = (&options.name, &exchange.name);
+    let path = options.directory.join(desk_file::NAME);
+    let mut desk = DeskFile::open(path.display().to_string(), disk::read(&path)?)?;
+    if let Some(account) = desk.account(name).filter(|account| account.venue != *venue) {
+        return Err(node_files::other_venue(name, &account.venue, &path));
+    }
+
+    let given = options.key_file.as_deref().map(read_key).transpose()?;
+    let chosen = node_files::choose_key(name, given, options.replace_key, key_holders)?;
+    let new_symbols = new_symbols(&options.symbols, &desk, venue)?;
+
+    let mut notes = Vec::new();
+    let listed = block_on(exchange.symbols(new_symbols))?;
+    let mut symbols = Vec::new();
+    for symbol in listed {
+        let rules = symbol.instrument.unwrap_or_default();
+        if !symbol.trading {
+            notes.push(format!("{venue} takes no orders for {} now", rules.symbol));
+        }
+        symbols.push(rules);
+    }
+    desk.add_symbols(venue, &symbols)?;
+    if desk.account(name).is_none() {
+        desk.add_account(name, venue)?;
+    }
+    notes.push(format!("read the limits of the account {name} in {}: they begin small", path.display()));
+
+    // A key is often restricted to the addresses of the nodes, so a refusal here proves nothing.
+    if let Some(chosen) = chosen.as_ref().filter(|chosen| chosen.is_new)
+        && let Some(error) = block_on(exchange.try_key(name, &chosen.key))?
+    {
+        notes.push(format!(
+            "the key does not work from this machine ({error}). That is expected if it is restricted to the nodes' addresses; \
+             `tenure venue check` tries it there"
+        ));
+    }
+    Ok(Plan { desk, key: chosen.map(|chosen| chosen.key), notes })
+}
+
+fn read_key(file: &Path) -> Result<Key, Failure> {
+    key_file::read(file).map_err(|error| {
+        // A name that is no file may be the key itself.
+        let name = if file.exists() { file.display().to_string() } else { "--key-file".to_owned() };
+        let next = "pass a file with the API key on its first line, and the secret or private key below it";
+        Failure::new(Exit::Usage, "INVALID", format!("{name}: {error}"), next)
+    })
+}
+
+/// Returns the symbols that the desk file lacks. `btc/usdt` stands for BTCUSDT.
+fn new_symbols(given: &[String], desk: &DeskFile, venue: &str) -> Result<BTreeSet<Symbol>, Failure> {
+    let known = desk.symbols(venue);
+    let mut symbols = BTreeSet::new();
+    for text in given.iter().flat_map(|text| text.split_whitespace()) {
+        let name = text.replace('/', "").to_ascii_uppercase();
+        if !known.iter().any(|symbol| symbol.symbol == name) {
+            symbols.insert(
+                name.parse().map_err(|error| Failure::usage(format!("--symbols {text:?}: {error}")))?,
+            );
+        }
+    }
+
+    if known.is_empty() && symbols.is_empty() {
+        return Err(Failure::usage(format!(
+            "the venue {venue} has no symbol yet; pass --symbols BTCUSDT,ETHUSDT"
+        )));
+    }
+    Ok(symbols)
+}
+
+fn apply_command(options: &Account) -> String {
+    let file = shell::path(&options.directory.join(desk_file::NAME));
+    format!("desk apply {file} --reason 'account {}'", options.name)
+}
+
+fn mention_desk_only(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref::<Failure>() {
+        Some(failure) if failure.exit == Exit::NotFound => {
+            let next = format!("{}, or --desk-only for a cluster without one", failure.next);
+            Failure { next, ..failure.clone() }.into()
+        }
+        _ => error,
+    }
+}
+
+fn conflict(message: String, next: &str) -> anyhow::Error {
+    refusal("CONFLICT", format!("{message}; nothing was changed"), next)
+}

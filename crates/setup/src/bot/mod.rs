@@ -1,0 +1,159 @@
+//! `tenure setup bot`: gives a bot its strategy, its user and its token in the running cluster, and writes the folder for its machines.
+//!
+//! User, strategy and lease have the bot's name. It checks everything before its first change, and a repeated run completes an
+//! interrupted one. In reading order:
+//! * `strategy`: the change of the desk; `login`: the user and the token;
+//! * `unit`: the systemd unit; `install`: the bot's files on a machine.
+
+mod install;
+mod login;
+mod strategy;
+mod unit;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Result;
+use cli_common::failure::Failure;
+use cli_common::output::Format;
+use serde::{Deserialize, Serialize};
+use tenure_client::TTL_MIN;
+
+pub(crate) use self::install::installation;
+use self::login::Login;
+use self::strategy::Strategy;
+use crate::folder::{BOTS, Folder};
+use crate::manifest::Kind;
+use crate::{block_on, names, refusal, shell};
+
+/// The file in a bot's folder with its [`Settings`].
+const SETTINGS: &str = "bot.toml";
+const TOKEN: &str = "token";
+
+#[derive(clap::Args, Debug)]
+pub struct Bot {
+    /// The set-up folder. Its cluster must run, and have the account.
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// Name of the bot, and of its user, strategy and lease.
+    name: String,
+    /// Account on which it trades.
+    #[arg(long)]
+    account: String,
+    /// Person responsible for its orders. Default: the name of the bot.
+    #[arg(long)]
+    trader: Option<String>,
+    /// Time to live of the lease. The standby takes over this long after the death of the active machine.
+    #[arg(long, value_parser = humantime::parse_duration, default_value = "10s")]
+    ttl: Duration,
+    /// The bot acquires the lease itself, as with `Client.lease` in Python: run it without `lease exec`.
+    #[arg(long, conflicts_with_all = ["ttl", "exchange_port"])]
+    own_lease: bool,
+    /// Serve the API of Binance Spot to the bot at 127.0.0.1:PORT. 0 takes a free port.
+    #[arg(long, value_name = "PORT")]
+    exchange_port: Option<u16>,
+    /// Also set the variables that this bot needs.
+    #[arg(long, requires = "exchange_port", value_parser = ["freqtrade", "nautilus"], ignore_case = true)]
+    preset: Option<String>,
+    /// Program to run, with its arguments. Paths are those on the bot's machines.
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    command: Vec<String>,
+}
+
+/// The facts that `install` checks on a bot's machine.
+#[derive(Serialize, Deserialize)]
+struct Settings {
+    command: Vec<String>,
+}
+
+pub(crate) fn run(bot: &Bot, format: Format) -> Result<()> {
+    bot.check()?;
+    let folder = Folder::open(&bot.directory)?;
+    let directory = Path::new(BOTS).join(&bot.name);
+
+    let mut notes = block_on(async {
+        let client = folder.client()?;
+        let strategy = Strategy::check(&folder, &client, bot).await?;
+        let login = Login::check(&folder, &client, bot).await?;
+
+        let mut changes = Vec::from_iter(strategy.apply().await?);
+        changes.extend(login.create(&directory).await?);
+        Ok(changes)
+    })?;
+    let has_changed_cluster = !notes.is_empty();
+
+    folder.write(directory.join(SETTINGS), &toml::to_string(&Settings { command: bot.command.clone() })?)?;
+    folder.write(
+        directory.join(unit::name(&bot.name)),
+        &unit::text(&bot.name, bot.trader(), &bot.command_line()),
+    )?;
+    folder.seal(&directory, Kind::Bot, &bot.name)?;
+
+    notes.push(format!(
+        "install it on two machines: the first holds the lease {} and trades, and the second is the standby",
+        bot.name
+    ));
+    let next = vec![
+        format!("scp -r {} root@MACHINE:", shell::path(&folder.path(&directory))),
+        format!("ssh root@MACHINE tenure setup install {}", bot.name),
+        format!("tenure --context {} lease get {}", folder.cluster(), bot.name),
+    ];
+    let mut report = folder.report(notes, next);
+    report.changed |= has_changed_cluster;
+    report.print(format)
+}
+
+impl Bot {
+    fn check(&self) -> Result<(), Failure> {
+        names::check("the bot's name", &self.name)?;
+        names::check("--trader", self.trader())?;
+        if self.ttl < TTL_MIN {
+            return Err(Failure::usage(format!(
+                "--ttl must be at least {}",
+                humantime::format_duration(TTL_MIN)
+            )));
+        }
+
+        // The unit has a working directory of its own, and no shell.
+        let program = &self.command[0];
+        let is_on_path = names::check("", program).is_ok();
+        if program.contains('=') || !(program.starts_with('/') || is_on_path) {
+            return Err(Failure::usage(
+                "COMMAND must begin with the absolute path of a program on the bot's machines, or its name"
+                    .into(),
+            ));
+        }
+        Ok(())
+    }
+
+    fn trader(&self) -> &str {
+        self.trader.as_ref().unwrap_or(&self.name)
+    }
+
+    /// Returns the command that the unit runs.
+    fn command_line(&self) -> Vec<String> {
+        let Self { name, account, .. } = self;
+
+        // systemd reads its own prefixes in the first word, and refuses some characters there.
+        let mut launcher = "/usr/bin/env".to_owned();
+        if !self.own_lease {
+            launcher = format!("/usr/bin/tenure lease exec {name} --ttl {}ms", self.ttl.as_millis());
+        }
+        if let Some(port) = self.exchange_port {
+            launcher += &format!(" --exchange-port {port} --strategy {name} --account {account}");
+        }
+        if let Some(preset) = &self.preset {
+            launcher += &format!(" --preset {preset}");
+        }
+        launcher.split(' ').chain(["--"]).map(str::to_owned).chain(self.command.clone()).collect()
+    }
+
+    /// Returns the reason of its changes, for the audit history.
+    fn reason(&self) -> Option<wire::v1::Reason> {
+        Some(cli_common::audit::audit_reason(format!("setup bot {}", self.name)))
+    }
+}
+
+fn conflict(message: String, next: &str) -> anyhow::Error {
+    refusal("CONFLICT", format!("{message}; nothing was changed"), next)
+}

@@ -1,0 +1,114 @@
+//! Adds a bot's strategy to the desk file and to the cluster's desk.
+//!
+//! It applies that strategy alone. Other edits of the file stay unapplied, and other changes of the cluster's desk stay in force.
+
+use anyhow::Result;
+use cli_common::failure::{Exit, Failure};
+use cli_common::requests::show_desk;
+use tenure_client::{Client, request_id};
+use wire::v1;
+
+use super::{Bot, conflict};
+use crate::desk_file::{self, DeskFile};
+use crate::folder::Folder;
+use crate::shell;
+
+pub(super) struct Strategy<'a> {
+    folder: &'a Folder,
+    client: &'a Client,
+    bot: &'a Bot,
+    /// The extended file and the change of the desk; `None` if the cluster has the strategy.
+    change: Option<(DeskFile, v1::ApplyRequest)>,
+}
+
+impl<'a> Strategy<'a> {
+    /// Finds the change, and lets the cluster check it.
+    pub(super) async fn check(folder: &'a Folder, client: &'a Client, bot: &'a Bot) -> Result<Self> {
+        let path = folder.path(desk_file::NAME);
+        let mut file = DeskFile::open(path.display().to_string(), folder.read(desk_file::NAME)?)?;
+        if file.account(&bot.account).is_none() {
+            let next = format!("tenure setup account {} {} …", shell::path(folder.directory()), bot.account);
+            return Err(not_found(format!("{} has no account {}", path.display(), bot.account), &next));
+        }
+
+        let context = format!("tenure --context {}", folder.cluster());
+        let shown = show_desk(client).await.map_err(|failure| Failure {
+            next: format!("{context} status   # the cluster must be installed and initialised"),
+            ..failure
+        })?;
+        let mut desk = shown.configuration.unwrap_or_default();
+        if !desk.accounts.iter().any(|account| account.id == bot.account) {
+            let next = format!("{context} desk apply {} --reason WHY", shell::path(&path));
+            return Err(not_found(format!("the cluster's desk has no account {} yet", bot.account), &next));
+        }
+
+        for strategy in desk.strategies.iter().chain(file.strategies()) {
+            check_beside(strategy, bot)?;
+        }
+        if desk.strategies.iter().any(|strategy| strategy.id == bot.name) {
+            return Ok(Self { folder, client, bot, change: None });
+        }
+
+        if file.strategy(&bot.name).is_none() {
+            file.add_bot(&bot.name, &bot.account)?;
+        }
+        desk.strategies.extend(file.strategy(&bot.name).cloned());
+        let request = v1::ApplyRequest {
+            configuration: Some(desk),
+            dry_run: true,
+            reason: bot.reason(),
+            request_id: request_id(),
+            expected: Some(shown.revision),
+        };
+        let tried = client.call_any(async |node| Client::config(node).apply(request.clone()).await).await;
+        tried.map_err(Failure::from)?;
+        Ok(Self { folder, client, bot, change: Some((file, request)) })
+    }
+
+    /// Makes the change, and returns its description.
+    pub(super) async fn apply(self) -> Result<Option<String>> {
+        let Some((mut file, request)) = self.change else { return Ok(None) };
+
+        // The file comes first: without the strategy, applying it would remove the bot.
+        self.folder.write(desk_file::NAME, file.text())?;
+
+        let request = v1::ApplyRequest { dry_run: false, request_id: request_id(), ..request };
+        let applied = self.client.call(async |node| Client::config(node).apply(request.clone()).await).await;
+        let revision = applied.map_err(super::login::repeatable)?.revision;
+
+        file.follow(request.expected(), &revision);
+        self.folder.write(desk_file::NAME, file.text())?;
+        Ok(Some(format!("the desk has the new strategy {}", self.bot.name)))
+    }
+}
+
+/// Refuses a bot that does not fit a strategy of its name, or that could acquire the lease of another one, or the reverse.
+fn check_beside(strategy: &v1::Strategy, bot: &Bot) -> Result<()> {
+    let v1::Strategy { id, lease, accounts, .. } = strategy;
+    if *id == bot.name {
+        if *lease == bot.name && accounts.contains(&bot.account) {
+            return Ok(());
+        }
+        let message = format!(
+            "the strategy {id} exists, with the lease {lease} and the accounts {}",
+            accounts.join(", ")
+        );
+        return Err(conflict(message, "give the bot another name, or change that strategy in the desk file"));
+    }
+
+    if lease.starts_with(&bot.name) || bot.name.starts_with(lease) {
+        let message = format!(
+            "the permission for a lease covers all that begin with its name, so {} overlaps the lease {lease} of the strategy {id}",
+            bot.name
+        );
+        return Err(conflict(
+            message,
+            "choose names of which none begins with another, such as grid-btc and grid-eth",
+        ));
+    }
+    Ok(())
+}
+
+fn not_found(message: String, next: &str) -> anyhow::Error {
+    Failure::new(Exit::NotFound, "UNKNOWN_NAME", format!("{message}; nothing was changed"), next).into()
+}

@@ -1,0 +1,117 @@
+//! The systemd unit of a bot. The bot runs as a user of its own, so that it cannot read the keys of a node on the same machine.
+//!
+//! systemd must pass each argument of the command unchanged.
+
+/// Returns the name of a bot's unit.
+pub(super) fn name(bot: &str) -> String {
+    format!("tenure-bot-{bot}.service")
+}
+
+/// Returns the directory of a bot's files on its machine.
+pub(super) fn directory(bot: &str) -> String {
+    format!("/etc/tenure/bots/{bot}")
+}
+
+/// Returns the unit that runs `command`, whose first word is the program.
+pub(super) fn text(bot: &str, trader: &str, command: &[String]) -> String {
+    let (unit, directory) = (name(bot), directory(bot));
+    let command = Vec::from_iter(command.iter().map(|argument| quote(argument))).join(" ");
+    format!(
+        "# The bot {bot}, active on one machine at a time. `tenure setup bot` writes this file.
+# Settings of your own belong into a drop-in: `systemctl edit {unit}`.
+[Unit]
+Description=Tenure bot {bot}
+Documentation=file:/usr/share/doc/tenure/docs/lease-exec.md
+After=network-online.target time-sync.target
+Wants=network-online.target
+StartLimitIntervalSec=0
+
+[Service]
+Type=exec
+ExecStart={command}
+# After a lost lease the machine waits for it again.
+Restart=always
+RestartSec=2
+# Only the main process gets SIGTERM, so that the bot does not get it twice.
+KillMode=mixed
+TimeoutStopSec=60
+
+EnvironmentFile={directory}/bot.env
+LoadCredential=token:{directory}/token
+LoadCredential=authority.crt:{directory}/authority.crt
+Environment=TENURE_TOKEN_FILE=/run/credentials/{unit}/token
+Environment=TENURE_TLS_AUTHORITY=/run/credentials/{unit}/authority.crt
+Environment=TENURE_TRADER={trader}
+Environment=PYTHONUNBUFFERED=1
+
+# The bot reads what every user may read, and writes only its directory and a private /tmp. For more, set ReadWritePaths=.
+DynamicUser=yes
+StateDirectory=tenure-bot-{bot}
+StateDirectoryMode=0700
+WorkingDirectory=/var/lib/tenure-bot-{bot}
+Environment=HOME=/var/lib/tenure-bot-{bot}
+# A core file would contain the token.
+LimitCORE=1
+UMask=0077
+# MemoryDenyWriteExecute is left out: it breaks Java, Node.js and Numba.
+ProtectClock=yes
+ProtectKernelTunables=yes
+ProtectKernelModules=yes
+ProtectKernelLogs=yes
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectProc=invisible
+PrivateDevices=yes
+RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK
+RestrictNamespaces=yes
+RestrictRealtime=yes
+LockPersonality=yes
+CapabilityBoundingSet=
+SystemCallArchitectures=native
+SystemCallFilter=@system-service
+SystemCallErrorNumber=EPERM
+
+[Install]
+WantedBy=multi-user.target
+"
+    )
+}
+
+/// Quotes an argument of `ExecStart=`, by "Quoting" in systemd.syntax(7) and "Command lines" in systemd.service(5).
+fn quote(argument: &str) -> String {
+    let is_plain = |char: char| char.is_ascii_alphanumeric() || "/._-=:,+".contains(char);
+    if !argument.is_empty() && argument.chars().all(is_plain) {
+        return argument.to_owned();
+    }
+
+    let mut quoted = String::from('"');
+    for char in argument.chars() {
+        match char {
+            // systemd expands specifiers and variables also within quotes.
+            '%' | '$' => quoted.extend([char, char]),
+            '"' | '\\' => quoted.extend(['\\', char]),
+            char if char.is_ascii_control() => quoted += &format!("\\x{:02x}", u32::from(char)),
+            char => quoted.push(char),
+        }
+    }
+    quoted + "\""
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn special_characters_are_quoted() {
+        for (argument, quoted) in [
+            ("--config=/etc/a.toml", "--config=/etc/a.toml"),
+            ("", r#""""#),
+            (";", r#"";""#),
+            ("5% of $HOME", r#""5%% of $$HOME""#),
+            (r#"say "it's" \"#, r#""say \"it's\" \\""#),
+            ("a\nUser=root", r#""a\x0aUser=root""#),
+        ] {
+            assert_eq!(quote(argument), quoted);
+        }
+    }
+}

@@ -1,0 +1,270 @@
+//! The desk file of a set-up folder: adds accounts, symbols and strategies to its text, and keeps all that the user has written.
+//!
+//! The file names the revision of the cluster's desk that it was last applied as. `tenure desk apply` keeps that line current, and
+//! refuses the file if the desk was changed in another way since.
+
+use anyhow::Result;
+use cli_common::failure::{Exit, Failure};
+use domain::Decimal;
+use domain::trading::Configuration;
+use tenure_json::desk::{Desk, Instrument};
+use toml_edit::{DocumentMut, Key};
+use wire::v1;
+
+/// Name of the file in the folder.
+pub(crate) const NAME: &str = "desk.toml";
+
+/// Beginning of the line with the tracked revision.
+pub const TRACKS: &str = "# tracks revision ";
+
+/// Beginning of the line with the revision in the output of `tenure desk show`.
+const SHOWN: &str = "# revision ";
+
+/// The tables that make a new file valid until it has an account.
+const EMPTY_TABLES: &str = "[venues]\n[accounts]\n[strategies]\n";
+
+/// The strategy for orders by hand and for drills.
+pub(crate) const MANUAL: &str = "manual";
+
+/// The first limits of a symbol, as multiples of the exchange's smallest notional. That scales them to any quote asset.
+const LIMIT_FACTORS: [(&str, &str, &str); 3] = [
+    ("notional_max", "20", "in one order"),
+    ("daily_notional_max", "200", "traded in a day"),
+    ("daily_loss_max", "10", "lost in a day; then only exits pass"),
+];
+
+/// Largest order of a symbol without a smallest notional, as a multiple of its smallest quantity.
+const QUANTITY_FACTOR: &str = "100";
+
+pub(crate) struct DeskFile {
+    /// The path, for messages.
+    path: String,
+    text: String,
+    desk: v1::Configuration,
+}
+
+/// Returns the revision that the text of a desk file tracks, with the number of its line.
+pub fn tracked_revision(text: &str) -> Option<(&str, usize)> {
+    let mut lines = text.lines().zip(1..);
+    lines.find_map(|(line, number)| {
+        Some((line.trim().strip_prefix(TRACKS)?.split_whitespace().next()?, number))
+    })
+}
+
+impl DeskFile {
+    /// Parses the text of the file, or begins a new one. The output of `tenure desk show` becomes a file that tracks its revision.
+    pub(crate) fn open(path: String, text: Option<String>) -> Result<Self> {
+        let text = match text {
+            Some(text) if text.starts_with(SHOWN) => text.replacen(SHOWN, TRACKS, 1),
+            Some(text) => text,
+            None => format!(
+                "# Who may trade, where, and within which limits. `tenure desk schema` explains every key.\n\
+                 # After an edit, run `tenure desk apply` on this file. It keeps the next line current.\n\
+                 {TRACKS}{}\n\n\
+                 day_offset_minutes = 0  # the daily limits begin anew at midnight UTC\n\n\
+                 {EMPTY_TABLES}",
+                Configuration::default().revision()
+            ),
+        };
+        let desk = parse(&text).map_err(|error| wrong(format!("{path}: {error}")))?;
+        Ok(Self { path, text, desk })
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        &self.text
+    }
+
+    pub(crate) fn account(&self, name: &str) -> Option<&v1::Account> {
+        self.desk.accounts.iter().find(|account| account.id == name)
+    }
+
+    pub(crate) fn strategy(&self, name: &str) -> Option<&v1::Strategy> {
+        self.desk.strategies.iter().find(|strategy| strategy.id == name)
+    }
+
+    pub(crate) fn strategies(&self) -> &[v1::Strategy] {
+        &self.desk.strategies
+    }
+
+    pub(crate) fn symbols(&self, venue: &str) -> &[v1::Instrument] {
+        let venue = self.desk.venues.iter().find(|candidate| candidate.id == venue);
+        venue.map_or(&[], |venue| &venue.symbols)
+    }
+
+    /// Adds new symbols to a venue. Each account of the venue can trade them, so each gets limits for them.
+    pub(crate) fn add_symbols(&mut self, venue: &str, symbols: &[v1::Instrument]) -> Result<()> {
+        let mut tables = String::new();
+        if !self.desk.venues.iter().any(|candidate| candidate.id == venue) {
+            tables +=
+                &format!("\n[venues.{}]\nkind = \"{}\"\n", Key::new(venue), domain::VenueKind::BINANCE_SPOT);
+        }
+
+        for symbol in symbols {
+            let (name, rules) =
+                Instrument::from_wire(v1::Instrument { contract_size: None, ..symbol.clone() });
+            tables += &format!(
+                "\n# The exchange's rules.\n[venues.{}.symbols.{}]\n",
+                Key::new(venue),
+                Key::new(name)
+            );
+            tables += &toml::to_string(&rules)?;
+            for account in self.desk.accounts.iter().filter(|account| account.venue == venue) {
+                tables += &symbol_limits(&account.id, symbol)?;
+            }
+        }
+        self.append(&tables)
+    }
+
+    /// Adds a gateway account with limits for every symbol of its venue, and lets the strategy `manual` trade on it.
+    pub(crate) fn add_account(&mut self, name: &str, venue: &str) -> Result<()> {
+        let key = Key::new(name);
+        let mut tables = format!(
+            "\n[accounts.{key}]\n\
+             venue = \"{venue}\"\n\
+             mode = \"gateway\"        # the cluster sends the orders, so no bot needs the API key\n\n\
+             [accounts.{key}.limits]\n\
+             price_collar_bps = 500  # a price is at most 5 % from the market's\n\
+             open_orders_max = 20\n\
+             message_rate = {{ count = 50, per_ms = 10000 }}\n\
+             long_only = true        # a strategy sells only what it has bought\n\
+             limit_exits = false     # an order that reduces a position passes the limits on size\n"
+        );
+        for symbol in self.symbols(venue) {
+            tables += &symbol_limits(name, symbol)?;
+        }
+        self.append(&tables)?;
+
+        if self.strategy(MANUAL).is_none() {
+            self.append(&format!("\n# For orders by hand, and for drills.\n{}", strategy(MANUAL, name)))?;
+            return self.replace(self.text.replacen(&format!("\n\n{EMPTY_TABLES}"), "\n", 1));
+        }
+
+        let mut document: DocumentMut = self.text.parse()?;
+        let accounts =
+            document["strategies"][MANUAL].get_mut("accounts").and_then(|item| item.as_array_mut());
+        if let Some(accounts) = accounts
+            && !accounts.iter().any(|account| account.as_str() == Some(name))
+        {
+            accounts.push(name);
+        }
+        self.replace(document.to_string())
+    }
+
+    /// Adds the strategy of a bot, whose lease has the same name.
+    pub(crate) fn add_bot(&mut self, name: &str, account: &str) -> Result<()> {
+        let standby = "standbys_min = 1                    # a missing standby is a problem\n";
+        self.append(&format!("\n{}{standby}", strategy(name, account)))
+    }
+
+    /// Follows a change of the cluster's desk that this file has too. A file that was outdated before stays so.
+    pub(crate) fn follow(&mut self, before: &str, after: &str) {
+        self.text = self.text.replacen(&format!("{TRACKS}{before}"), &format!("{TRACKS}{after}"), 1);
+    }
+
+    fn append(&mut self, tables: &str) -> Result<()> {
+        if tables.is_empty() {
+            return Ok(());
+        }
+        self.replace(format!("{}\n{tables}", self.text.trim_end()))
+    }
+
+    fn replace(&mut self, text: String) -> Result<()> {
+        self.desk = parse(&text).map_err(|error| {
+            wrong(format!("{} cannot be extended; write its inline tables as [tables]: {error}", self.path))
+        })?;
+        self.text = text;
+        Ok(())
+    }
+}
+
+fn strategy(name: &str, account: &str) -> String {
+    let key = Key::new(name);
+    format!(
+        "[strategies.{key}]\n\
+         accounts = [\"{account}\"]\n\
+         lease = \"{name}\"\n\
+         cancel_after_lease_loss_ms = 60000  # after a minute without a holder of the lease, its orders are canceled\n\
+         keep_stops = true                   # except the stops that protect its positions\n"
+    )
+}
+
+/// Returns the table with the first limits of an account in a symbol.
+fn symbol_limits(account: &str, symbol: &v1::Instrument) -> Result<String> {
+    let times = |amount: &str, factor: &str| -> Result<Decimal> {
+        let product = amount.parse::<Decimal>()?.times(factor.parse()?);
+        product.ok_or_else(|| anyhow::anyhow!("the smallest order of {} is too large", symbol.symbol))
+    };
+
+    let mut table =
+        format!("\n[accounts.{}.symbol_limits.{}]\n", Key::new(account), Key::new(&symbol.symbol));
+    let mut add = |key: &str, amount: Decimal, asset: &str, meaning: &str| {
+        table += &format!("{:<30}  # {asset} {meaning}\n", format!("{key} = \"{amount}\""));
+    };
+    if symbol.notional_min.parse().is_ok_and(Decimal::is_positive) {
+        for (key, factor, meaning) in LIMIT_FACTORS {
+            add(key, times(&symbol.notional_min, factor)?, &symbol.quote, meaning);
+        }
+    } else {
+        add("quantity_max", times(&symbol.quantity_min, QUANTITY_FACTOR)?, &symbol.base, "in one order");
+    }
+    Ok(table + "limit_exits = false\n")
+}
+
+fn parse(text: &str) -> Result<v1::Configuration, String> {
+    let desk: Desk = toml::from_str(text).map_err(|error| error.to_string().trim_end().to_owned())?;
+    Ok(desk.into())
+}
+
+fn wrong(message: String) -> Failure {
+    Failure::new(Exit::Usage, "INVALID", message, "tenure desk schema")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn symbol(name: &str, notional_min: &str) -> v1::Instrument {
+        let (symbol, notional_min, quantity_min) = (name.into(), notional_min.into(), "0.5".into());
+        v1::Instrument { symbol, notional_min, quantity_min, ..Default::default() }
+    }
+
+    fn with_account() -> DeskFile {
+        let mut file = DeskFile::open(NAME.into(), None).unwrap();
+        file.add_symbols("x", &[symbol("BTCUSDT", "5")]).unwrap();
+        file.add_account("main", "x").unwrap();
+        file
+    }
+
+    #[test]
+    fn every_account_limits_every_symbol() {
+        let edited = with_account().text.replace("\"100\"", "\"250\"") + "# mine";
+        let mut file = DeskFile::open(NAME.into(), Some(edited)).unwrap();
+        file.add_symbols("x", &[symbol("ETHBTC", "0.0001"), symbol("币安USDT", "0")]).unwrap();
+        file.add_account("second", "x").unwrap();
+
+        let desk: toml::Table = toml::from_str(file.text()).unwrap();
+        let limit = |account: &str, symbol: &str, key: &str| {
+            desk["accounts"][account]["symbol_limits"][symbol][key].as_str().unwrap()
+        };
+        assert_eq!(
+            ["main", "second"].map(|account| limit(account, "BTCUSDT", "notional_max")),
+            ["250", "100"]
+        );
+        for account in ["main", "second"] {
+            assert_eq!(limit(account, "ETHBTC", "notional_max"), "0.0020");
+            assert_eq!(limit(account, "币安USDT", "quantity_max"), "50");
+        }
+        assert_eq!(file.strategy(MANUAL).unwrap().accounts, ["main", "second"]);
+        assert!(file.text().contains("# mine\n") && !file.text().contains("[venues]"));
+    }
+
+    #[test]
+    fn outdated_file_follows_no_revision() {
+        let shown = "# revision 07\nday_offset_minutes = 0\n[venues]\n[accounts]\n[strategies]\n";
+        let mut file = DeskFile::open(NAME.into(), Some(shown.into())).unwrap();
+        file.follow("08", "09");
+        assert_eq!(tracked_revision(file.text()), Some(("07", 1)));
+        file.follow("07", "08");
+        assert_eq!(tracked_revision(file.text()), Some(("08", 1)));
+    }
+}
