@@ -14,6 +14,7 @@ use cli_common::output::{self, Format, Table};
 use cli_common::requests::show_desk;
 use local_cluster::{EXAMPLE, example};
 use serde::Serialize;
+use setup::desk_file::TRACKS;
 use tenure_client::{Client, request_id};
 use tenure_json::config::{Applied, Shown};
 use tenure_json::desk::Desk;
@@ -61,7 +62,7 @@ pub struct Apply {
     #[arg(long)]
     dry_run: bool,
     /// Apply only if this is still the current revision, as `desk show` prints it. Default: the revision that `desk show` wrote
-    /// into the file; without one, the revision at the start of the command.
+    /// into the file, or that a file of `tenure setup` tracks; without one, the revision at the start of the command.
     #[arg(long, value_name = "REVISION")]
     expected: Option<String>,
     /// Reason for the change, kept in the audit history.
@@ -110,8 +111,9 @@ async fn set_day(client: &Client, reason: String, format: Format) -> Result<()> 
 /// Applies a file to the desk. A dry run comes first, to show the changes and ask about removals. The change itself is applied
 /// only if the revision is still the one that the dry run compared with.
 async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> {
-    let Apply { file, dry_run, expected, reason, yes } = arguments;
-    let file = DeskFile::read(&file)?;
+    let Apply { file: path, dry_run, expected, reason, yes } = arguments;
+    let file = DeskFile::read(&path)?;
+    let is_revision_given = expected.is_some();
     let of_file = file.revision().filter(|_| expected.is_none());
     let expected = match expected.or_else(|| of_file.map(|(revision, _)| revision.to_string())) {
         Some(expected) => expected,
@@ -129,6 +131,12 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
         _ => failure,
     };
     let tried = send(client, &file, &request).await.map_err(outdated)?;
+    if !is_revision_given
+        && let Some(conflict) = file.untracked_changes(request.expected(), &tried.changes)
+        && !is_example(client, request.expected.clone()).await
+    {
+        return Err(conflict.into());
+    }
     file.warnings()
         .into_iter()
         .chain(tried.warnings.iter().map(|warning| file.located(warning)))
@@ -151,6 +159,12 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
     });
     request.dry_run = false;
     let response = send(client, &file, &request).await.map_err(outdated)?;
+    if let Err(error) = file.track(&path, &response.revision) {
+        let (path, revision) = (path.display(), &response.revision);
+        output::warn(format_args!(
+            "{path} cannot be updated ({error}); write {revision} into its line \"{TRACKS}…\""
+        ));
+    }
     print(format, &Applied::new(response, false))
 }
 

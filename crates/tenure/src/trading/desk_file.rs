@@ -3,11 +3,13 @@
 //! A file with errors ends the command with exit code 2, and nothing is applied.
 
 use std::io;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use api::Reason;
 use cli_common::failure::{Exit, Failure};
 use domain::trading::Revision;
+use setup::desk_file::{TRACKS, tracked_revision};
 use tenure_json::config::Shown;
 use tenure_json::desk::Desk;
 use toml::de::{DeTable, DeValue};
@@ -57,6 +59,41 @@ impl DeskFile {
             self.name
         );
         Failure::new(Exit::Conflict, Reason::StaleRevision.name(), message, "tenure desk show")
+    }
+
+    /// Returns the error for a file that tracks another revision than the `current` one, and would make these changes.
+    pub fn untracked_changes(&self, current: &str, changes: &[String]) -> Option<Failure> {
+        let (tracked, line) = tracked_revision(&self.text)?;
+        if tracked == current || changes.is_empty() {
+            return None;
+        }
+
+        let message = format!(
+            "{}:{line}: revision conflict: the desk has changes that were not made with this file; nothing was applied. The \
+             file would make these changes:\n{}",
+            self.name,
+            changes.join("\n")
+        );
+        let next = format!(
+            "copy what must stay from `tenure desk show` into the file, and apply it with --expected {current}"
+        );
+        Some(Failure::new(Exit::Conflict, Reason::StaleRevision.name(), message, &next))
+    }
+
+    /// Writes the revision that was applied into a file that tracks it. Nothing else in the file changes, whatever was edited since.
+    pub fn track(&self, file: &Path, applied: &str) -> io::Result<()> {
+        let Some((tracked, _)) = tracked_revision(&self.text).filter(|(tracked, _)| *tracked != applied)
+        else {
+            return Ok(());
+        };
+        if file == Path::new("-") || !file.is_file() || tracked.len() != applied.len() {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
+
+        let text = std::fs::read_to_string(file)?;
+        let line_at = text.find(&format!("{TRACKS}{tracked}")).ok_or(io::ErrorKind::NotFound)?;
+        let opened = std::fs::File::options().write(true).open(file)?;
+        opened.write_all_at(applied.as_bytes(), (line_at + TRACKS.len()) as u64)
     }
 
     /// Returns warnings about settings that are valid but probably typing errors.
