@@ -20,11 +20,13 @@ mod addresses;
 mod endpoints;
 pub mod exchange;
 pub mod notify;
+mod paths;
 mod telemetry;
 mod tls;
 mod units;
 
 use addresses::default_sentinel_address;
+pub use paths::RelativeTo;
 pub use telemetry::Telemetry;
 pub use tls::{ClientCertificates, Tls};
 pub use units::{Size, Span};
@@ -43,7 +45,7 @@ pub struct Config {
     /// several interfaces.
     #[serde(default)]
     pub advertise: Addresses,
-    /// Access to health checks, metrics and the console. See docs/access.md#health-checks-and-metrics.
+    /// The first admins, and access to health checks, metrics and the console. See docs/access.md.
     #[serde(default)]
     pub access: endpoints::Access,
     /// The Redis listener. See docs/redis.md.
@@ -93,6 +95,9 @@ pub struct Node {
     pub cluster: Option<String>,
     /// Data directory of this node alone: log, snapshots and identity. Its disk must keep what it has synced.
     pub data: PathBuf,
+    /// Start of the relative paths in this file.
+    #[serde(default)]
+    pub relative_to: RelativeTo,
     /// Allows listeners beyond loopback without TLS and passwords. Set it only on a network that nobody else uses.
     #[serde(default)]
     pub insecure: bool,
@@ -281,7 +286,17 @@ impl Config {
     pub fn load_unresolved(file: &Path) -> Result<Self, ConfigError> {
         let unreadable = |source| ConfigError::Unreadable { file: file.to_owned(), source };
         let text = text::file::read(file).map_err(unreadable)?;
-        Self::parse_unresolved(&text).map_err(|why| ConfigError::Wrong { file: file.to_owned(), why })
+        let wrong = |why| ConfigError::Wrong { file: file.to_owned(), why };
+        let mut config = Self::parse_unresolved(&text).map_err(wrong)?;
+
+        config.resolve_paths(file).map_err(unreadable)?;
+        if config.node.data.is_file() {
+            return Err(wrong(format!(
+                "node.data = {:?} is a file; it must be a directory",
+                config.node.data
+            )));
+        }
+        Ok(config)
     }
 
     #[cfg(test)]
@@ -354,9 +369,6 @@ impl Config {
                 "node.data = {:?}: \"~\" is not expanded; write the whole path",
                 self.node.data
             ));
-        }
-        if self.node.data.is_file() {
-            return Err(format!("node.data = {:?} is a file; it must be a directory", self.node.data));
         }
         exchange::check(&self.venues, &self.accounts)?;
         notify::check(&self.notify)?;

@@ -113,6 +113,16 @@ impl Tls {
         self.key.as_deref().map(|key| ("tls.key", key)).into_iter().chain(peers)
     }
 
+    /// Returns every path of this section.
+    pub(super) fn paths(&mut self) -> Vec<&mut PathBuf> {
+        let own = [&mut self.certificate, &mut self.key, &mut self.authority];
+        let mut paths = Vec::from_iter(own.into_iter().flatten());
+        if let Some(PeerFiles { certificate, key, authority }) = &mut self.peers {
+            paths.extend([certificate, key, authority]);
+        }
+        paths
+    }
+
     pub(super) fn check(&self) -> Result<(), String> {
         let files = [("certificate", &self.certificate), ("key", &self.key), ("authority", &self.authority)];
         let missing = files.iter().find(|(_, file)| file.is_none());
