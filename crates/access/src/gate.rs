@@ -12,7 +12,9 @@ use std::sync::Arc;
 use consensus::environment::Identity;
 use consensus::{Environment, Replica};
 use domain::access::{Subject, allows};
-use domain::{Access, AccountId, Action, Audit, Denial, Permission, Rights, Role, TokenHash, UserName};
+use domain::{
+    Access, AccountId, Action, Audit, Denial, Permission, Rights, Role, Serial, TokenHash, UserName,
+};
 use tokio::sync::watch;
 
 use crate::limits::DENIED_NAME_BYTES_MAX;
@@ -160,6 +162,12 @@ impl Gate {
     /// Whether there are any users. Without them every request passes, and none is counted.
     pub fn has_users(&self) -> bool {
         !self.0.access.borrow().users.is_empty()
+    }
+
+    /// Whether this node has first admins and does not know the users of its cluster yet. No command has added its users then.
+    pub fn is_provisional(&self) -> bool {
+        let access = self.0.access.borrow();
+        access.enforced && access.users.values().all(|user| user.added == Serial(0))
     }
 
     /// Returns a watch that wakes when users, rights or tokens have changed on this node.
@@ -384,7 +392,7 @@ impl Sight {
 
 #[cfg(test)]
 mod tests {
-    use domain::{AccessToken, LeasePrefix, Role, Serial, User};
+    use domain::{AccessToken, LeasePrefix, Role, User};
     use parking_lot::Mutex;
 
     use super::*;

@@ -33,3 +33,6 @@ pub const DENIAL_RECORDS_MAX: usize = 20;
 
 /// Maximum length of a lease's name in the record of a denial. Keys of Redis clients can be longer than a text of the history.
 pub const DENIED_NAME_BYTES_MAX: usize = 256;
+
+/// Maximum number of first admins in a config file. They only begin a cluster: any of them can add more.
+pub const FIRST_ADMINS_MAX: usize = 8;

@@ -15,6 +15,19 @@ pub fn hash_of(token: &str) -> TokenHash {
     TokenHash(Sha256::digest(token.as_bytes()).into())
 }
 
+/// Returns the hash of a token as `access.first_admins` has it, and as `sha256sum` prints it.
+pub fn hex_hash_of(token: &str) -> String {
+    hash_of(token).0.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Returns the hash that 64 hexadecimal digits stand for.
+pub fn parse_hex_hash(text: &str) -> Option<TokenHash> {
+    let digits: Vec<u32> = text.chars().map(|digit| digit.to_digit(16)).collect::<Option<_>>()?;
+    let (pairs, []) = digits.as_chunks() else { return None };
+    let bytes: Vec<u8> = pairs.iter().map(|[high, low]| (high * 16 + low) as u8).collect();
+    bytes.try_into().ok().map(TokenHash)
+}
+
 /// Returns the token in the value of an `authorization` header, or `None` for another scheme.
 pub fn in_header(value: &str) -> Option<&str> {
     let (scheme, token) = value.split_once(' ')?;

@@ -10,7 +10,7 @@
 //! Modules in reading order: [`environment`] (clocks, connections, tasks), [`options`] and [`limits`], `replica` (the
 //! interface), `watch` and `journal` (reports of applied entries), `write`, `read`, `storage`, [`archive`] (closed orders in
 //! the history), `peer` (network), `leader` (log time and tenure), `failover`, `admin` (changes of the group), `health`,
-//! `standbys`, `samples` (figures for charts), `offline`, `activity` (log lines and traces).
+//! `first_admins`, `standbys`, `samples` (figures for charts), `offline`, `activity` (log lines and traces).
 
 mod activity;
 mod admin;
@@ -18,6 +18,7 @@ pub mod archive;
 pub mod environment;
 mod error;
 mod failover;
+mod first_admins;
 mod health;
 mod journal;
 mod leader;
@@ -44,6 +45,7 @@ pub use admin::upgrade::{Build, Upgrade};
 pub use archive::{Archive, ArchiveError, AuditPage, AuditQuery, AuditRecord, ChainCheck};
 pub use environment::Environment;
 pub use error::{AdminError, Error, ProposeError, ReadError};
+pub use first_admins::FirstAdmins;
 pub use health::watchdog::abort_on_panic;
 pub use health::withdrawal::Fault;
 pub use journal::EventBatch;

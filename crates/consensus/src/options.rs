@@ -8,8 +8,8 @@ use std::time::Duration;
 use domain::FeatureLevel;
 use openraft::{Config, SnapshotPolicy};
 
-use crate::Error;
 use crate::limits::{REPLICATION_ENTRIES_MAX, SNAPSHOT_INSTALL_TIMEOUT};
+use crate::{Error, FirstAdmins};
 
 /// Settings of a node in its Raft group.
 #[derive(Clone, Debug)]
@@ -26,6 +26,8 @@ pub struct Options {
     pub newest_level: FeatureLevel,
     /// Process id, shown in the status.
     pub pid: u32,
+    /// The admins of a cluster that this node founds. If there are any, the node is closed until it is a member.
+    pub first_admins: FirstAdmins,
 }
 
 /// Timeouts that detect a failed leader. A follower suspects it after six heartbeats of silence. Unless a majority agrees, the

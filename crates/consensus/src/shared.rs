@@ -4,7 +4,7 @@
 //! error, and it no longer leads.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -103,6 +103,8 @@ pub(crate) struct Shared {
     pub(crate) scripts_flushed: AtomicU64,
     /// Users and their rights, as applied here.
     pub(crate) access: watch::Sender<Arc<Access>>,
+    /// Whether this node has first admins, and no state that names it as a member yet. `access` is not that of the log then.
+    is_joining: AtomicBool,
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) as_leader: LeaderState,
     /// Milliseconds by which the majority of the voters' wall clocks was ahead of this node's when one last agreed; 0 if this node
@@ -178,7 +180,8 @@ impl Shared {
             installing: AtomicBool::default(),
             known: AtomicU64::new(0),
             scripts_flushed: AtomicU64::new(0),
-            access: watch::Sender::default(),
+            access: watch::Sender::new(Arc::new(options.first_admins.provisional_access())),
+            is_joining: AtomicBool::new(!options.first_admins.is_empty()),
             leadership: watch::Sender::default(),
             as_leader: LeaderState::new(&environment),
             majority_ahead_ms: AtomicI64::default(),
@@ -234,10 +237,21 @@ impl Shared {
 
     /// Publishes the users of a state to the edges, if they have changed.
     pub(crate) fn publish_access(&self, state: &State) {
+        // A new member goes through old states, which can be open or have tokens that are revoked by now. Nobody logs in until then.
+        if self.is_joining() && !state.members().known.contains(&self.node) {
+            self.access.send_replace(Arc::new(Access { enforced: true, ..Access::default() }));
+            return;
+        }
+
         let is_new = !Arc::ptr_eq(&self.access.borrow(), state.access());
         if is_new {
             self.access.send_replace(state.access().clone());
         }
+        self.is_joining.store(false, Ordering::Release);
+    }
+
+    fn is_joining(&self) -> bool {
+        self.is_joining.load(Ordering::Acquire)
     }
 
     pub(crate) fn crash(&self, reason: &str) {
@@ -249,8 +263,9 @@ impl Shared {
     }
 
     /// Returns whether a request would wait for a leader in vain: this node belongs to no cluster, or has reached none for 3 s.
+    /// A joining node counts too: a request that a token of its file has admitted must never reach a running cluster.
     pub(crate) fn is_cut_off(&self) -> bool {
-        self.cluster_id.get().is_none() || self.withdrawal.borrow().is_cut_off
+        self.cluster_id.get().is_none() || self.is_joining() || self.withdrawal.borrow().is_cut_off
     }
 
     /// Returns the time since this node's last successful quorum round; `None` before the first.

@@ -21,7 +21,14 @@ use crate::host;
 /// Recovers the replica. Call it on the runtime that Raft is to run on.
 pub(crate) async fn recover(config: &Config, dialer: Dialer) -> Result<Replica> {
     let started = async { anyhow::Ok(Replica::start(start(config, dialer)?).await?) };
-    started.await.map_err(|error| unwritable(config, error))
+    let replica = started.await.map_err(|error| unwritable(config, error))?;
+
+    if !config.access.first_admins.is_empty() && !replica.access().borrow().enforced {
+        tracing::warn!(
+            "rights are not enforced: access.first_admins counts only for a new cluster; see `tenure user enforce`"
+        );
+    }
+    Ok(replica)
 }
 
 fn start(config: &Config, dialer: Dialer) -> Result<Start> {
@@ -43,6 +50,7 @@ fn start(config: &Config, dialer: Dialer) -> Result<Start> {
         version: env!("CARGO_PKG_VERSION").into(),
         newest_level: domain::FeatureLevel::NEWEST,
         pid: std::process::id(),
+        first_admins: config.first_admins().map_err(anyhow::Error::msg)?,
     };
     Ok(Start {
         node: NodeId(config.node.id),

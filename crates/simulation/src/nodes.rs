@@ -281,6 +281,7 @@ impl Node {
                 snapshot_bytes: 1 << 20,
                 version: "simulation".into(),
                 newest_level: FeatureLevel::NEWEST,
+                first_admins: consensus::FirstAdmins::default(),
                 pid: 0,
             },
             environment: Environment {

@@ -117,6 +117,7 @@ pub async fn start(
         snapshot_entries: 10_000,
         snapshot_bytes: 64 * 1024 * 1024,
         newest_level,
+        first_admins: consensus::FirstAdmins::default(),
         version: "0.0.0-test".into(),
         pid: 4711,
     };

@@ -12,7 +12,7 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::codegen::http::{Request, Response};
-use wire::Method;
+use wire::{Method, Reason};
 
 use crate::connection::StreamingRoom;
 
@@ -65,12 +65,30 @@ where
             None => Ok(()),
         };
         if let Err(refused) = admitted {
-            let refused = status_of(&refused);
+            let refused = refusal(&self.gate, &request, method, &refused);
             return Box::pin(async move { Ok(refused.into_http()) });
         }
         let caller = Caller { admitted: method.map(access::permission), ..caller };
         Box::pin(caller.scope(self.services.call(request)))
     }
+}
+
+/// Returns the answer to a request that was not admitted.
+///
+/// Clients give up when a login is refused. So a node that replaces another one, and does not know the users yet, must send them on
+/// to the next node. Only its status reports the login as wrong: `init` and `backup restore` ask for that first.
+fn refusal(gate: &Gate, request: &Request<Body>, method: Option<Method>, refused: &Refused) -> Status {
+    let remote = request.extensions().get::<StreamingRoom>().map(StreamingRoom::remote);
+    let has_certificate = remote.is_some_and(|remote| remote.identity.is_some());
+    let has_credential = has_certificate || request.headers().contains_key("authorization");
+    if !has_credential || !gate.is_provisional() {
+        return status_of(refused);
+    }
+
+    let reason = if method == Some(Method::ClusterStatus) { Reason::LoginRequired } else { Reason::NoQuorum };
+    reason.status(
+        "this node has not joined a cluster yet, and the login is none of access.first_admins in its config file",
+    )
 }
 
 fn caller(gate: &Gate, request: &Request<Body>, name: &'static str) -> Caller {

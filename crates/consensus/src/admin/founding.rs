@@ -7,17 +7,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::Audit;
-use domain::{Action, Answer, Epoch, EpochShare, NodeId, Token};
-use store::Identity;
+use domain::{Action, Answer, Epoch, EpochShare, NodeId, State, Token};
+use store::{Identity, LogId};
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 use wire::peer;
 
 use super::Admin;
+use super::first_state::FirstState;
 use crate::AdminError;
 use crate::limits::{CLAIM_TIMEOUT, LEADER_WAIT};
 use crate::peer::ConnectionPurpose;
 use crate::types::{Contact, Member};
+
+/// Log position of a first state with first admins.
+const FIRST_POSITION: LogId = LogId { term: 1, index: 1 };
 
 impl Admin {
     /// Bootstraps the group, once: every founder is adopted, this node writes the first membership, and the feature
@@ -27,18 +32,50 @@ impl Admin {
         founders: &[Member],
         tokens_above: Option<Token>,
     ) -> Result<(), AdminError> {
+        if self.shared.options.first_admins.is_empty() {
+            return self.init_open(founders, tokens_above).await;
+        }
+
+        // A task of its own keeps the lock to the end, also if the operator interrupts the command and repeats it.
+        let (result, done) = oneshot::channel();
+        let admin = self.clone();
+        let founders = founders.to_vec();
+        self.shared.environment.task("init", async move {
+            let _founding = admin.founding.lock().await;
+            let _ = result.send(admin.init_closed(&founders, tokens_above).await);
+        });
+        done.await.unwrap_or(Err(AdminError::Unknown))
+    }
+
+    /// Founds the group from a first state that has the first admins and enforces rights.
+    async fn init_closed(&self, founders: &[Member], tokens_above: Option<Token>) -> Result<(), AdminError> {
+        self.check_new(self.has_log(), founders)?;
+
+        // The first states of two nodes would differ in their times, at the same log position.
+        if self.shared.node != NodeId(1) {
+            return Err(AdminError::Refused("with access.first_admins only node 1 can run init".into()));
+        }
+
+        let begin = tokens_above.map(|token| self.epoch_above(token)).transpose()?;
+        let cluster_id = self.founding_id(None)?;
+        self.adopt_founders(cluster_id, founders).await?;
+
+        let mut first = FirstState { state: State::default(), id: FIRST_POSITION };
+        let voters = founders.iter().map(|founder| founder.id).collect();
+        first.apply([Action::Members { voters, learners: Vec::new() }])?;
+
+        let level = self.level_of(founders).await;
+        let cause = self.audit_of_init(String::new(), "the cluster was founded");
+        self.admit_first_admins(&mut first, level, Some(&BTreeSet::new()), &cause)?;
+        first.apply(begin)?;
+
+        self.found_with(first, cluster_id, founders).await.map(drop)
+    }
+
+    /// Founds the group from an empty log.
+    async fn init_open(&self, founders: &[Member], tokens_above: Option<Token>) -> Result<(), AdminError> {
         let refuse = |why: String| Err(AdminError::Refused(why));
-        if self.raft.is_initialized().await.unwrap_or(true) {
-            return refuse("this node already belongs to a cluster; init is done only once".into());
-        }
-        if self.is_claimed() {
-            return refuse(format!(
-                "node {} has lost its data, and its cluster is still running; a second cluster would grant the same leases again. \
-                 Remove the member at the other nodes, and add it under a new id",
-                self.shared.node
-            ));
-        }
-        self.check_founders(founders)?;
+        self.check_new(self.raft.is_initialized().await.unwrap_or(true), founders)?;
         let begin = tokens_above.map(|token| self.epoch_above(token)).transpose()?;
         self.adopt_founders(self.founding_id(None)?, founders).await?;
         if let Some(begin) = &begin
@@ -59,6 +96,35 @@ impl Admin {
                  directories, and found it again"
             )),
         }
+    }
+
+    /// Refuses to found a second cluster.
+    fn check_new(&self, has_data: bool, founders: &[Member]) -> Result<(), AdminError> {
+        let refuse = |why: String| Err(AdminError::Refused(why));
+        if has_data {
+            return refuse(
+                "the cluster exists: this node already belongs to a cluster; init is done only once".into(),
+            );
+        }
+        if self.is_claimed() {
+            return refuse(format!(
+                "node {} has lost its data, and its cluster is still running; a second cluster would grant the same leases again. \
+                 Remove the member at the other nodes, and add it under a new id",
+                self.shared.node
+            ));
+        }
+        self.check_founders(founders)
+    }
+
+    /// Refuses to be a founder beside a node with other first admins.
+    pub(crate) fn check_first_admins(&self, theirs: &[u8], sender: u64) -> Result<(), Status> {
+        if theirs == self.shared.options.first_admins.encode() {
+            return Ok(());
+        }
+        Err(Status::failed_precondition(format!(
+            "access.first_admins in its config file differs from that of node {sender}; make it the same on all nodes, restart \
+             them, and repeat the command"
+        )))
     }
 
     /// Whether this node has no data, although a running cluster lists it as a member.
@@ -91,7 +157,9 @@ impl Admin {
         let route = |to: NodeId| peer::Route { cluster_id: cluster_id.to_vec().into(), from: me.0, to: to.0 };
         self.adopt(&route(me)).map_err(|status| AdminError::Refused(status.message().into()))?;
         for founder in founders.iter().filter(|founder| founder.id != me) {
-            let adopted = self.adopt_peer(&founder.peer, route(founder.id)).await;
+            let first_admins = Some(self.shared.options.first_admins.encode().into());
+            let request = peer::AdoptRequest { route: Some(route(founder.id)), first_admins };
+            let adopted = self.adopt_peer(&founder.peer, founder.id, request).await;
             adopted.map_err(|why| {
                 AdminError::Refused(format!("node {} at {}: {why}", founder.id, founder.peer))
             })?;
@@ -107,12 +175,14 @@ impl Admin {
                 "token {token} belongs to the last epoch: no greater token can be granted"
             )));
         }
+        let audit = self.audit_of_init(format!("tokens above {token}"), "a cluster was lost");
+        Ok(Action::BeginEpoch { after, share: EpochShare::ALL, audit: Box::new(audit) })
+    }
+
+    fn audit_of_init(&self, subject: String, reason: &str) -> Audit {
         let wall_ms = self.shared.environment.clock.wall_ms();
         let actor = format!("node {}", self.shared.node);
-        let subject = format!("tokens above {token}");
-        let reason = "a cluster was lost".into();
-        let audit = Audit { wall_ms, actor, action: "init".into(), subject, reason };
-        Ok(Action::BeginEpoch { after, share: EpochShare::ALL, audit: Box::new(audit) })
+        Audit { wall_ms, actor, action: "init".into(), subject, reason: reason.into() }
     }
 
     /// Returns the id of an interrupted founding, because the founders adopted so far already know it. Otherwise returns
@@ -131,10 +201,15 @@ impl Admin {
         (half() << 64 | half()).to_be_bytes()
     }
 
-    pub(super) async fn adopt_peer(&self, address: &str, route: peer::Route) -> Result<(), String> {
-        let client = self.shared.channels.client(NodeId(route.to), address, ConnectionPurpose::Commands);
+    pub(super) async fn adopt_peer(
+        &self,
+        address: &str,
+        node: NodeId,
+        request: peer::AdoptRequest,
+    ) -> Result<(), String> {
+        let client = self.shared.channels.client(node, address, ConnectionPurpose::Commands);
         let mut client = client.map_err(|error| error.to_string())?;
-        let adopted = timeout(LEADER_WAIT, client.adopt(peer::AdoptRequest { route: Some(route) })).await;
+        let adopted = timeout(LEADER_WAIT, client.adopt(request)).await;
         match adopted {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(status)) if status.code() == Code::Unavailable => {

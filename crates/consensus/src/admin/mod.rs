@@ -6,6 +6,7 @@
 //! Without a leader a change is tried for 3 s. After that, or if it is refused, the operator gets the reason. If the outcome is
 //! unknown, the operator must check it.
 
+mod first_state;
 mod founding;
 mod hand_over;
 mod moving;
@@ -77,6 +78,8 @@ pub(crate) struct Admin {
     pub(crate) router: Router,
     pub(crate) naming: RequestIds,
     pub(crate) disk: Arc<dyn Disk>,
+    /// Held while a first state is made and installed.
+    pub(crate) founding: Arc<tokio::sync::Mutex<()>>,
 }
 
 // Members.
@@ -107,7 +110,8 @@ impl Admin {
             learners.filter_map(|id| Some((id, membership.get_node(&id)?.peer.clone()))).collect()
         };
         for (id, address) in waiting {
-            if let Err(why) = self.adopt_peer(&address, self.shared.route(id)).await {
+            let request = peer::AdoptRequest { route: Some(self.shared.route(id)), first_admins: None };
+            if let Err(why) = self.adopt_peer(&address, NodeId(id), request).await {
                 tracing::info!(learner = id, why, "the new member cannot join yet");
             }
         }

@@ -1,8 +1,7 @@
 //! Restores a backup: founds a group whose first state is that of the backup.
 //!
-//! The state becomes a snapshot, one entry after the restored point, whose membership is the new group. This node installs it as
-//! if a leader had sent it, and is then elected by the other founders, which are empty and receive the snapshot from it. The
-//! members in the backup are ignored.
+//! The first state stands one entry after the restored point, and `first_state.rs` installs it. The members in the backup are
+//! ignored.
 //!
 //! All that protects against the lost cluster is in the snapshot itself, so no moment exists at which the group works without it:
 //! * a new epoch: every new fencing token is greater than every old one, and holders of old ones are fenced;
@@ -10,34 +9,24 @@
 //! * the kill switch of all is engaged, until a person has looked;
 //! * serials begin above all that the lost cluster may have used, so no order id stands for two orders.
 //!
-//! Before the snapshot is installed, an error or a crash leaves a node without data, and the operator can repeat the command.
-//! After that, the node founds the group by itself.
+//! On nodes with first admins the state also enforces rights, and gets those of their tokens that its history has never had.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use domain::trading::Subject;
 use domain::trading::command::TradingAction;
 use domain::{
-    Action, Answer, Audit, Checkpoint, Command, Digest, Epoch, EpochShare, Image, Members, NodeId, Position,
-    Serial, Stamp, State,
+    Action, Audit, Checkpoint, Digest, Epoch, EpochShare, Image, Members, NodeId, Role, Serial, State,
+    UserName,
 };
-use openraft::Membership;
-use openraft::async_runtime::watch::WatchReceiver;
-use store::{BlockFile, BlockWriter, Disk, LogId};
-use tokio::time::timeout;
+use store::LogId;
 
 use super::Admin;
-use crate::AdminError;
-use crate::limits::RESTORE_ELECTION_WAIT;
-use crate::storage::machine::{digest_of, encode_meta};
+use super::first_state::FirstState;
+use crate::storage::machine::digest_of;
 use crate::storage::sealed::HistoryFiles;
-use crate::types::{Contact, Member, SnapshotMeta, StoredMembership, Vote, raft_id};
-
-/// The snapshot until Raft has copied it to its own files. A start removes files with this ending.
-const TEMPORARY: &str = "snap/restored.tmp";
-
-/// A node that never exists. The installed snapshot needs a leader that has sent it, and no founder may believe that it leads.
-const NOBODY: u64 = 0;
+use crate::types::Member;
+use crate::{AdminError, first_admins};
 
 /// The group to found from a backup.
 #[derive(Clone, Debug)]
@@ -55,23 +44,21 @@ pub struct Restoration {
 }
 
 /// A group that was founded from a backup.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
     pub leader: NodeId,
     /// Last serial of the first state.
     pub serial: Serial,
     /// Sealed history files that the backup did not have.
     pub history_files_missing: u64,
+    /// First admins whose tokens were added to those of the backup.
+    pub first_admins_added: Vec<UserName>,
+    pub rights_enforced: bool,
 }
 
 impl Admin {
     pub(crate) fn check_restorable(&self, founders: &[Member]) -> Result<(), AdminError> {
-        // A vote alone is no data: an interrupted restore can have left it.
-        let has_log = {
-            let metrics = self.raft.metrics();
-            metrics.borrow_watched().last_log_index.is_some()
-        };
-        if has_log {
+        if self.has_log() {
             let why = "this node already belongs to a cluster; restore a backup on nodes with empty data directories";
             return Err(AdminError::Refused(why.into()));
         }
@@ -86,6 +73,7 @@ impl Admin {
         digest: Digest,
     ) -> Result<Restored, AdminError> {
         let refuse = |why: String| Err(AdminError::Refused(why));
+        let _founding = self.founding.lock().await;
         let founders = restoration.founders.clone();
         self.check_restorable(&founders)?;
         let cluster_id = self.founding_id(Some(restoration.cluster_id))?;
@@ -95,7 +83,8 @@ impl Admin {
             );
         }
         self.adopt_founders(cluster_id, &founders).await?;
-        if self.level_of(&founders).await < image.level {
+        let level = self.level_of(&founders).await;
+        if level < image.level {
             return refuse(format!(
                 "the backup has feature level {}, which a founder cannot read",
                 image.level
@@ -103,63 +92,66 @@ impl Admin {
         }
 
         let id = LogId { term: restoration.term + 1, index: restoration.index + 1 };
+        let cause = restoration.audit.clone();
         let begin = move || first_state(image, digest, &restoration, id);
-        let mut state = self.in_background("restore state", begin).await??;
-        let serial = state.serial();
-        let unwritten = state.take_unwritten_history();
-        if !unwritten.is_empty() {
-            sealed.write(unwritten).await.map_err(|error| AdminError::Refused(error.to_string()))?;
+        let mut first = self.in_background("restore state", begin).await??;
+        write_history(sealed, &mut first.state).await?;
+
+        let mut first_admins_added = Vec::new();
+        if !self.shared.options.first_admins.is_empty() {
+            let remembered = self.remembered_first_admins(sealed, &first.state).await;
+            first_admins_added = self.admit_first_admins(&mut first, level, remembered.as_ref(), &cause)?;
+            write_history(sealed, &mut first.state).await?;
         }
-        let missing = sealed.count_missing(state.sealed_history()).await;
+
+        let serial = first.state.serial();
+        let rights_enforced = first.state.access().enforced;
+        let missing = sealed.count_missing(first.state.sealed_history()).await;
         let history_files_missing = missing.map_err(|error| AdminError::Refused(error.to_string()))?;
 
-        let contacts: BTreeMap<u64, Contact> =
-            founders.iter().map(|founder| (founder.id.0, founder.contact())).collect();
-        let voters: BTreeSet<u64> = contacts.keys().copied().collect();
-        let membership = Membership::new(vec![voters], contacts);
-        let membership = membership.map_err(|error| AdminError::Refused(error.to_string()))?;
-        let last_membership = StoredMembership::new(Some(raft_id(id)), membership);
-        let meta = SnapshotMeta { last_log_id: Some(raft_id(id)), last_membership };
-        let encoded = encode_meta(&meta, state.level(), cluster_id);
-        let disk = self.disk.clone();
-        let write = move || write(&*disk, id, &state, &encoded);
-        let written = self.in_background("write snapshot", write).await?;
-        let snapshot = written.map_err(|error| AdminError::Refused(error.to_string()))?;
-
-        let vote = Vote::new_committed(id.term, NOBODY);
-        let installed = self.raft.install_full_snapshot(vote, openraft::Snapshot { meta, snapshot }).await;
-        installed.map_err(|_| AdminError::Unknown)?;
-        // A start removes the file, too.
-        let _ = self.disk.remove(TEMPORARY);
-        let leader = self.first_leader(id.term).await?;
+        let leader = self.found_with(first, cluster_id, &founders).await?;
         self.raise_founded(&founders).await;
-        Ok(Restored { leader, serial, history_files_missing })
+        Ok(Restored { leader, serial, history_files_missing, first_admins_added, rights_enforced })
     }
 
-    /// Waits until a founder leads in a term after the restored ones.
-    async fn first_leader(&self, term: u64) -> Result<NodeId, AdminError> {
-        // An error means that Raft has stopped, or that it stands for election already.
-        let _ = self.raft.trigger().elect(false).await;
-        let mut leadership = self.shared.leadership.subscribe();
-        let elected = leadership.wait_for(|seen| seen.term > term && seen.leader.is_some());
-        match timeout(RESTORE_ELECTION_WAIT, elected).await {
-            Ok(Ok(seen)) => Ok(seen.leader.expect("it was waited for")),
-            _ => Err(AdminError::Unknown),
-        }
-    }
-
-    async fn in_background<T: Send + 'static>(
+    /// Returns the tokens of first admins that the history of a state names, or `None` if a part of it cannot be read.
+    async fn remembered_first_admins(
         &self,
-        name: &'static str,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, AdminError> {
-        let done = self.shared.environment.blocking(name, work).await;
-        done.ok_or_else(|| AdminError::Refused("the node is stopping".into()))
+        sealed: &HistoryFiles,
+        state: &State,
+    ) -> Option<BTreeSet<String>> {
+        // The search reads every history file. A cluster without an admin has never had one, and a valid token needs no search.
+        let access = state.access();
+        let has_admin = access.users.values().any(|user| user.rights.role == Role::Admin);
+        if !has_admin || !self.shared.options.first_admins.are_missing_in(access) {
+            return Some(BTreeSet::new());
+        }
+
+        let subjects = sealed.audit_subjects(state, first_admins::AUDIT_ACTION).await;
+        subjects
+            .inspect_err(
+                |error| tracing::warn!(%error, "no first admin is added: its token may have been revoked"),
+            )
+            .ok()
     }
 }
 
+/// Makes the history files durable that the first state has sealed.
+async fn write_history(sealed: &HistoryFiles, state: &mut State) -> Result<(), AdminError> {
+    let unwritten = state.take_unwritten_history();
+    if unwritten.is_empty() {
+        return Ok(());
+    }
+    sealed.write(unwritten).await.map_err(|error| AdminError::Refused(error.to_string()))
+}
+
 /// Returns the first state of the new group.
-fn first_state(image: Image, digest: Digest, plan: &Restoration, id: LogId) -> Result<State, AdminError> {
+fn first_state(
+    image: Image,
+    digest: Digest,
+    plan: &Restoration,
+    id: LogId,
+) -> Result<FirstState, AdminError> {
     let refuse = |why: String| AdminError::Refused(why);
     let restored = State::from_image(image, digest).map_err(|wrong| refuse(wrong.to_string()))?;
     let mut image = restored.image();
@@ -174,7 +166,8 @@ fn first_state(image: Image, digest: Digest, plan: &Restoration, id: LogId) -> R
     }
     image.serial = plan.serials_above;
     let digest = digest_of(&image);
-    let mut state = State::from_image(image, digest).map_err(|wrong| refuse(wrong.to_string()))?;
+    let state = State::from_image(image, digest).map_err(|wrong| refuse(wrong.to_string()))?;
+    let mut first = FirstState { state, id };
 
     let audit = Box::new(plan.audit.clone());
     let after = plan.epoch.get().checked_sub(1).and_then(Epoch::new);
@@ -187,29 +180,13 @@ fn first_state(image: Image, digest: Digest, plan: &Restoration, id: LogId) -> R
             audit,
         })),
     ];
-    for (offset, action) in (0..).zip(actions) {
-        let stamp = Some(Stamp { term: id.term, time: state.now() });
-        let at = Position { index: id.index, offset, term: id.term, stamp };
-        if let Answer::Refused(refusal) = state.apply(at, Command::harmless(action)).answer {
-            return Err(refuse(format!("the restored state refuses to begin: {refusal:?}")));
-        }
-    }
-    if state.epoch() != plan.epoch {
+    first.apply(actions)?;
+    if first.state.epoch() != plan.epoch {
         return Err(refuse(format!(
             "the backup has fencing tokens of epoch {}, so the new epoch cannot be {}",
-            state.epoch().get().saturating_sub(1),
+            first.state.epoch().get().saturating_sub(1),
             plan.epoch.get()
         )));
     }
-    Ok(state)
-}
-
-fn write(disk: &dyn Disk, id: LogId, state: &State, meta: &[u8]) -> Result<BlockFile, store::Error> {
-    let mut writer = BlockWriter::create(disk, TEMPORARY, id)?;
-    for block in wire::encode_state(&state.image(), state.digest()) {
-        writer.write_block(&block)?;
-    }
-    writer.end(meta)?;
-    writer.sync()?;
-    BlockFile::open(disk, TEMPORARY, id)
+    Ok(first)
 }

@@ -245,8 +245,12 @@ impl PeerService for Peer {
         request: Request<peer::AdoptRequest>,
     ) -> Result<Response<peer::AdoptResponse>, Status> {
         let remote = remote(&request);
-        let route = request.into_inner().route.ok_or_else(|| convert::missing("route"))?;
+        let peer::AdoptRequest { route, first_admins } = request.into_inner();
+        let route = route.ok_or_else(|| convert::missing("route"))?;
         self.shared.check_sender(&remote, &route)?;
+        if let Some(first_admins) = first_admins {
+            self.admin.check_first_admins(&first_admins, route.from)?;
+        }
         self.admin.adopt(&route)?;
         Ok(Response::new(peer::AdoptResponse {}))
     }

@@ -116,6 +116,7 @@ impl Replica {
             router: router.clone(),
             naming: naming.clone(),
             disk,
+            founding: Arc::default(),
         };
         let task = |name, task| shared.environment.spawn.task(name, task);
         task("leadership", Box::pin(leadership::follow(shared.clone(), raft.clone(), sequencer.clone())));

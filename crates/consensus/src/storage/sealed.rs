@@ -8,12 +8,13 @@
 //! A background task fetches missing files. If a file cannot be written, the process ends. A fetch that fails is repeated after 1
 //! to 60 s.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use domain::{HistoryRecord, NodeId, SealedHistory};
+use domain::{HistoryEvent, HistoryRecord, NodeId, SealedHistory, State};
 use futures_util::{Stream, stream};
 use store::{Disk, History, HistoryIndex, SealedFile};
 use tokio::sync::Notify;
@@ -97,6 +98,34 @@ impl HistoryFiles {
     /// Returns how many files up to the last of `latest` are not here.
     pub(crate) async fn count_missing(&self, latest: &[SealedHistory]) -> Result<u64, store::Error> {
         Ok(self.missing(latest).await?.len() as u64)
+    }
+
+    /// Returns the subjects of all audit records of one action, for a state that is not installed yet. Reads every file.
+    pub(crate) async fn audit_subjects(
+        &self,
+        state: &State,
+        action: &'static str,
+    ) -> Result<BTreeSet<String>, store::Error> {
+        let subject = move |record: &HistoryRecord| match &record.event {
+            HistoryEvent::Audit(audit) if audit.action == action => Some(audit.subject.clone()),
+            HistoryEvent::Audit(_) | HistoryEvent::Order(_) => None,
+        };
+        let mut subjects = BTreeSet::from_iter(state.history_tail().iter().filter_map(subject));
+
+        let files = self.files.clone();
+        let count = state.sealed_count();
+        let search = move || {
+            for number in 1..=count {
+                for bytes in files.read(&files.describe(number)?)? {
+                    let record = wire::decode_history_record(&bytes);
+                    let record = record.map_err(|error| store::Error::Unfit { why: error.to_string() })?;
+                    subjects.extend(subject(&record));
+                }
+            }
+            Ok(subjects)
+        };
+        let searched = self.shared.environment.blocking("search history", search).await;
+        searched.unwrap_or(Err(store::Error::Stopped))
     }
 
     /// Starts a new check for missing files. Must be called when a snapshot has replaced the state.

@@ -82,6 +82,7 @@ impl StoreBuilder<TypeConfig, LogStore, Machine> for Builder {
             snapshot_bytes: 64 * 1024 * 1024,
             version: String::new(),
             newest_level: FeatureLevel::NEWEST,
+            first_admins: crate::FirstAdmins::default(),
             pid: 0,
         };
         let shared = Shared::new(NodeId(0), Contact::default(), Origin::default(), options, environment);

@@ -7,6 +7,7 @@ mod bounds;
 mod evidence;
 mod expiry;
 mod failover;
+mod first_admins;
 mod guards;
 mod health;
 mod local_acts;

@@ -14,20 +14,20 @@ const TTL_MS: u64 = 10_000;
 const SKIPPED: u64 = 1_000_000_000;
 
 /// State of a lost group.
-struct Backup {
+pub(crate) struct Backup {
     point: BackupPoint,
     image: Image,
     digest: Digest,
 }
 
-async fn back_up(cluster: &Cluster, id: u64) -> Backup {
+pub(crate) async fn back_up(cluster: &Cluster, id: u64) -> Backup {
     let (point, _) = cluster.replica(id).backup_point().await.expect("something was applied");
     let state = cluster.replica(id).local();
     Backup { point, image: state.image(), digest: state.digest() }
 }
 
 /// Replaces all nodes with empty ones.
-async fn lose_all(cluster: &mut Cluster) {
+pub(crate) async fn lose_all(cluster: &mut Cluster) {
     for id in cluster.nodes.keys().copied().collect::<Vec<_>>() {
         cluster.kill(id).await;
         cluster.wipe(id);
@@ -37,7 +37,7 @@ async fn lose_all(cluster: &mut Cluster) {
     }
 }
 
-async fn restore(cluster: &Cluster, backup: &Backup, epoch: u16) -> Result<Restored, AdminError> {
+pub(crate) async fn restore(cluster: &Cluster, backup: &Backup, epoch: u16) -> Result<Restored, AdminError> {
     let founders: Vec<Member> = (1..=3).map(member).collect();
     let restoration = Restoration {
         cluster_id: [9; 16],

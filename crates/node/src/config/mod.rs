@@ -370,6 +370,7 @@ impl Config {
                 self.node.data
             ));
         }
+        self.first_admins()?;
         exchange::check(&self.venues, &self.accounts)?;
         notify::check(&self.notify)?;
         self.tls.check()?;

@@ -54,6 +54,8 @@ pub struct Cluster {
     pub levels: BTreeMap<u64, FeatureLevel>,
     /// Whether nodes get a state store.
     pub keeps_state: bool,
+    /// First admins of the nodes that start from now on.
+    pub first_admins: consensus::FirstAdmins,
 }
 
 pub fn key(name: &str) -> Key {
@@ -111,6 +113,7 @@ impl Cluster {
             reserve_bytes: 0,
             levels: BTreeMap::new(),
             keeps_state: true,
+            first_admins: consensus::FirstAdmins::default(),
         }
     }
 
@@ -139,6 +142,7 @@ impl Cluster {
             version: "test".into(),
             newest_level: self.levels.get(&id).copied().unwrap_or(FeatureLevel::NEWEST),
             pid: 0,
+            first_admins: self.first_admins.clone(),
         };
         let contact = member(address).contact();
         let store = self.store(id);

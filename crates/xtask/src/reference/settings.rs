@@ -97,6 +97,7 @@ impl<'a> Page<'a> {
         let (wrapper, inner) = type_names(&field.ty);
         let shown = match (wrapper.as_str(), inner.as_str()) {
             ("Vec" | "BTreeSet", _) => "list",
+            ("BTreeMap", "String") => "table",
             ("" | "Option", "String") => "text",
             ("" | "Option", "PathBuf") => "path",
             ("" | "Option", "bool") => "boolean",

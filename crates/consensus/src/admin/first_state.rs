@@ -1,0 +1,152 @@
+//! Founds a group from a first state instead of an empty log: that of a backup, or one with the first admins.
+//!
+//! The state becomes a snapshot whose membership is the new group. This node installs it as if a leader had sent it, and is then
+//! elected by the other founders, which are empty and receive the snapshot from it. So no node ever has a part of that state.
+//!
+//! Before the snapshot is installed, an error or a crash leaves a node without data, and the operator can repeat the command.
+//! After that, the node founds the group by itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::{
+    AccessAnswer, Action, Answer, Audit, Command, FeatureLevel, NodeId, Position, Stamp, State, UserName,
+};
+use openraft::Membership;
+use openraft::async_runtime::watch::WatchReceiver;
+use store::{BlockFile, BlockWriter, Disk, LogId};
+use tokio::time::timeout;
+
+use super::Admin;
+use crate::AdminError;
+use crate::first_admins::{self, Admission};
+use crate::limits::RESTORE_ELECTION_WAIT;
+use crate::storage::machine::encode_meta;
+use crate::types::{Contact, Member, SnapshotMeta, StoredMembership, Vote, raft_id};
+
+/// The snapshot until Raft has copied it to its own files. A start removes files with this ending.
+const TEMPORARY: &str = "snap/restored.tmp";
+
+/// A node that never exists. The installed snapshot needs a leader that has sent it, and no founder may believe that it leads.
+const NOBODY: u64 = 0;
+
+/// The first state of a group, and the log position that it stands for.
+pub(super) struct FirstState {
+    pub(super) state: State,
+    pub(super) id: LogId,
+}
+
+impl FirstState {
+    /// Applies the actions as if the entry at its position had them.
+    pub(super) fn apply(&mut self, actions: impl IntoIterator<Item = Action>) -> Result<(), AdminError> {
+        let LogId { term, index } = self.id;
+        for (offset, action) in (0..).zip(actions) {
+            let stamp = Some(Stamp { term, time: self.state.now() });
+            let at = Position { index, offset, term, stamp };
+
+            let why = match self.state.apply(at, Command::harmless(action)).answer {
+                Answer::Refused(refusal) => format!("the first state refuses to begin: {refusal:?}"),
+                Answer::Access(AccessAnswer::Full) => {
+                    "the backup has no room for the users of access.first_admins; remove that setting".into()
+                }
+                Answer::Access(AccessAnswer::NoAdmin) => {
+                    "the backup has no admin, and has each name of access.first_admins with a lower role; choose other names"
+                        .into()
+                }
+                _ => continue,
+            };
+            return Err(AdminError::Refused(why));
+        }
+        Ok(())
+    }
+}
+
+impl Admin {
+    /// Whether this node has log entries or a snapshot. A vote alone is no data: an interrupted founding can have left it.
+    pub(super) fn has_log(&self) -> bool {
+        let metrics = self.raft.metrics();
+        metrics.borrow_watched().last_log_index.is_some()
+    }
+
+    /// Raises a first state to the founders' `level`, adds the first admins that its history does not remember, and enforces
+    /// rights. Returns the admins that were added.
+    pub(super) fn admit_first_admins(
+        &self,
+        first: &mut FirstState,
+        level: FeatureLevel,
+        remembered: Option<&BTreeSet<String>>,
+        cause: &Audit,
+    ) -> Result<Vec<UserName>, AdminError> {
+        if level < first_admins::LEVEL_MIN {
+            let why = "a founder does not answer, or its version does not know access.first_admins; start or upgrade it, and repeat the command";
+            return Err(AdminError::Refused(why.into()));
+        }
+        let audit = Box::new(Audit { subject: format!("feature level {level}"), ..cause.clone() });
+        first.apply([Action::RaiseLevel { level, audit }])?;
+
+        let admins = &self.shared.options.first_admins;
+        let Admission { actions, added } = admins.admission(first.state.access(), remembered, cause);
+        first.apply(actions)?;
+        Ok(added)
+    }
+
+    /// Installs the first state here, and returns the first leader. All founders must have been adopted.
+    pub(super) async fn found_with(
+        &self,
+        FirstState { state, id }: FirstState,
+        cluster_id: [u8; 16],
+        founders: &[Member],
+    ) -> Result<NodeId, AdminError> {
+        let contacts: BTreeMap<u64, Contact> =
+            founders.iter().map(|founder| (founder.id.0, founder.contact())).collect();
+        let voters: BTreeSet<u64> = contacts.keys().copied().collect();
+        let membership = Membership::new(vec![voters], contacts);
+        let membership = membership.map_err(|error| AdminError::Refused(error.to_string()))?;
+        let last_membership = StoredMembership::new(Some(raft_id(id)), membership);
+        let meta = SnapshotMeta { last_log_id: Some(raft_id(id)), last_membership };
+
+        let encoded = encode_meta(&meta, state.level(), cluster_id);
+        let disk = self.disk.clone();
+        let write = move || write(&*disk, id, &state, &encoded);
+        let written = self.in_background("write snapshot", write).await?;
+        let snapshot = written.map_err(|error| AdminError::Refused(error.to_string()))?;
+
+        let vote = Vote::new_committed(id.term, NOBODY);
+        let installed = self.raft.install_full_snapshot(vote, openraft::Snapshot { meta, snapshot }).await;
+        installed.map_err(|_| AdminError::Unknown)?;
+        // A start removes the file, too.
+        let _ = self.disk.remove(TEMPORARY);
+
+        self.first_leader(id.term).await
+    }
+
+    /// Waits until a founder leads in a term after that of the first state.
+    async fn first_leader(&self, term: u64) -> Result<NodeId, AdminError> {
+        // An error means that Raft has stopped, or that it stands for election already.
+        let _ = self.raft.trigger().elect(false).await;
+        let mut leadership = self.shared.leadership.subscribe();
+        let elected = leadership.wait_for(|seen| seen.term > term && seen.leader.is_some());
+        match timeout(RESTORE_ELECTION_WAIT, elected).await {
+            Ok(Ok(seen)) => Ok(seen.leader.expect("it was waited for")),
+            _ => Err(AdminError::Unknown),
+        }
+    }
+
+    pub(super) async fn in_background<T: Send + 'static>(
+        &self,
+        name: &'static str,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, AdminError> {
+        let done = self.shared.environment.blocking(name, work).await;
+        done.ok_or_else(|| AdminError::Refused("the node is stopping".into()))
+    }
+}
+
+fn write(disk: &dyn Disk, id: LogId, state: &State, meta: &[u8]) -> Result<BlockFile, store::Error> {
+    let mut writer = BlockWriter::create(disk, TEMPORARY, id)?;
+    for block in wire::encode_state(&state.image(), state.digest()) {
+        writer.write_block(&block)?;
+    }
+    writer.end(meta)?;
+    writer.sync()?;
+    BlockFile::open(disk, TEMPORARY, id)
+}

@@ -1,0 +1,120 @@
+//! [`FirstAdmins`]: the admins in the config file of a node, with which a new cluster begins.
+//!
+//! The first state of such a cluster already has them and enforces rights, so none of its states is open. Before that state
+//! exists, their tokens log in at the empty nodes. Once a state names a node as a member, that node asks only the log.
+//!
+//! A token of the file must never enter a history twice: a restore would undo its revocation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::{
+    Access, AccessAction, AccessToken, Action, Audit, Credential, FeatureLevel, Rights, Role, Serial,
+    TokenHash, User, UserName,
+};
+
+/// Action of the audit record by which a history remembers the token of a first admin. It is stored, and must not change.
+pub(crate) const AUDIT_ACTION: &str = "first admin";
+
+/// Feature level of the first build that knows first admins. An older founder would be open until it has the first state.
+pub(crate) const LEVEL_MIN: FeatureLevel = FeatureLevel(6);
+
+/// Names of users, each with the hash of its access token. Without any, a new cluster begins open.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FirstAdmins(pub BTreeMap<UserName, TokenHash>);
+
+/// The actions that give a first state its admins.
+pub(crate) struct Admission {
+    pub(crate) actions: Vec<Action>,
+    /// The first admins whose tokens they add.
+    pub(crate) added: Vec<UserName>,
+}
+
+impl FirstAdmins {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the users of a node without a state. No command has added them, so their serials are 0.
+    pub(crate) fn provisional_access(&self) -> Access {
+        let mut access = Access { enforced: !self.is_empty(), ..Access::default() };
+        for (name, hash) in &self.0 {
+            let user = User { rights: Rights::new(Role::Admin), password: None, added: Serial(0) };
+            access.users.insert(name.clone(), user);
+
+            let token = AccessToken { id: Serial(0), user: name.clone(), issued_ms: 0, expires_ms: None };
+            access.tokens.insert(*hash, token);
+        }
+        access
+    }
+
+    /// Returns bytes that are equal for equal admins, by which founders compare their files.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        for (name, hash) in &self.0 {
+            bytes.extend(name.as_str().as_bytes());
+            bytes.push(0);
+            bytes.extend(hash.0);
+        }
+        bytes
+    }
+
+    /// Whether `access` lacks one of the tokens.
+    pub(crate) fn are_missing_in(&self, access: &Access) -> bool {
+        self.0.values().any(|hash| !access.tokens.contains_key(hash))
+    }
+
+    /// Returns the actions that add the admins to `access`, and enforce rights.
+    ///
+    /// `remembered` has the subjects of the history's records of [`AUDIT_ACTION`]. If the history is incomplete it is `None`,
+    /// and no token is added: each may have been revoked.
+    pub(crate) fn admission(
+        &self,
+        access: &Access,
+        remembered: Option<&BTreeSet<String>>,
+        cause: &Audit,
+    ) -> Admission {
+        let audit = |action: &str| Box::new(Audit { action: action.into(), ..cause.clone() });
+        let change = |action| Action::Access(Box::new(action));
+
+        let mut actions = Vec::new();
+        let mut added = Vec::new();
+        for (user, hash) in &self.0 {
+            let subject = audit_subject(hash);
+            let is_valid = access.tokens.contains_key(hash);
+            let is_new = !is_valid && remembered.is_some_and(|subjects| !subjects.contains(&subject));
+
+            // A user of the same name with a lower role is another person, and its logins must not become an admin's.
+            let role = access.users.get(user).map(|namesake| namesake.rights.role);
+            let is_added = is_new && role.is_none_or(|role| role == Role::Admin);
+
+            if is_added && role.is_none() {
+                let rights = Rights::new(Role::Admin);
+                actions.push(change(AccessAction::AddUser {
+                    user: user.clone(),
+                    rights,
+                    audit: audit("user add"),
+                }));
+            }
+            if is_added {
+                let credential = Credential::Token { hash: *hash, expires_ms: None };
+                let audit = audit("token issue");
+                actions.push(change(AccessAction::SetCredential { user: user.clone(), credential, audit }));
+                added.push(user.clone());
+            }
+            if is_added || is_valid {
+                actions.push(Action::Audit(Box::new(Audit { subject, ..*audit(AUDIT_ACTION) })));
+            }
+        }
+
+        if !access.enforced {
+            actions.push(change(AccessAction::Enforce { enforced: true, audit: audit("user enforce") }));
+        }
+        Admission { actions, added }
+    }
+}
+
+/// Returns the name of a token in the audit history: the beginning of its hash. It is stored, and must not change.
+fn audit_subject(hash: &TokenHash) -> String {
+    let beginning = hash.0.first_chunk().expect("a hash has 32 bytes");
+    format!("token with the SHA-256 {:016x}…", u64::from_be_bytes(*beginning))
+}
