@@ -94,7 +94,7 @@ impl Cli {
     /// Runs a command and waits for its end.
     pub async fn run(&self, arguments: &[&str]) -> Result<CommandResult> {
         let mut command = Command::new(&self.binary);
-        command.args(arguments).env("TENURE_ENDPOINTS", &self.endpoints);
+        command.args(arguments).env("TENURE_ENDPOINTS", &self.endpoints).env("TENURE_CONTEXT", "none");
         // The settings of the caller's shell must not change the result.
         for name in ["TENURE_OUTPUT", "TENURE_TRADER", "USER", "TENURE_TLS_AUTHORITY", "TENURE_TOKEN"] {
             command.env_remove(name);

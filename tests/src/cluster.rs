@@ -321,6 +321,7 @@ impl Drop for Cluster {
 fn spawn(options: &Options, base_port: u16, data: &Path) -> Result<(Child, Lines<BufReader<ChildStdout>>)> {
     let log = std::fs::OpenOptions::new().create(true).append(true).open(log_file(data))?;
     let mut command = Command::new(suite::binary());
+    command.env("TENURE_CONTEXT", "none");
     command.arg("dev").arg("--base-port").arg(base_port.to_string()).arg("--data").arg(data);
     if options.no_restart {
         command.arg("--no-restart");

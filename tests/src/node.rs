@@ -162,8 +162,11 @@ impl Node {
                 if ended?.is_some() {
                     return Ok(Some(false));
                 }
-                client.status(StatusRequest { quorum_wait_ms: 0 }).await?;
-                Ok(Some(true))
+                match client.status(StatusRequest { quorum_wait_ms: 0 }).await {
+                    // A node that asks for a login has answered, too.
+                    Err(status) if status.code() != tonic::Code::Unauthenticated => Err(status.into()),
+                    _ => Ok(Some(true)),
+                }
             }
         })
         .await?;

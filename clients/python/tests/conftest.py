@@ -10,6 +10,7 @@ from tenure import _clock
 def no_settings(monkeypatch):
     for name in [name for name in os.environ if name.startswith("TENURE_") and name != "TENURE_BIN"]:
         monkeypatch.delenv(name)
+    monkeypatch.setenv("TENURE_CONTEXT", "none")
 
 
 @pytest.fixture

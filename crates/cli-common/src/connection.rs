@@ -14,23 +14,36 @@ use crate::failure::{Exit, Failure};
 pub const GLOBAL: &str = "Global options";
 
 /// Flags that every command has.
-#[derive(clap::Args, Debug, Clone, Default)]
+#[derive(clap::Args, Debug, Clone, Default, PartialEq, Eq)]
 pub struct TlsFlags {
-    /// Connect with TLS, and only to nodes whose certificate this authority has signed (PEM file).
-    #[arg(long, global = true, help_heading = GLOBAL, env = "TENURE_TLS_AUTHORITY", value_name = "FILE")]
+    /// Connect with TLS, and only to nodes whose certificate this authority has signed (PEM file). Default: TENURE_TLS_AUTHORITY.
+    #[arg(long, global = true, help_heading = GLOBAL, value_name = "FILE")]
     pub tls_authority: Option<PathBuf>,
-    /// Certificate to show to the nodes (PEM file).
-    #[arg(long, global = true, help_heading = GLOBAL, env = "TENURE_TLS_CERTIFICATE", value_name = "FILE")]
+    /// Certificate to show to the nodes (PEM file). Default: TENURE_TLS_CERTIFICATE.
+    #[arg(long, global = true, help_heading = GLOBAL, value_name = "FILE")]
     pub tls_certificate: Option<PathBuf>,
-    /// Private key of that certificate (PEM file).
-    #[arg(long, global = true, help_heading = GLOBAL, env = "TENURE_TLS_KEY", value_name = "FILE")]
+    /// Private key of that certificate (PEM file). Default: TENURE_TLS_KEY.
+    #[arg(long, global = true, help_heading = GLOBAL, value_name = "FILE")]
     pub tls_key: Option<PathBuf>,
 }
 
 impl TlsFlags {
-    /// Reads the certificates and the access token.
-    pub fn load(&self) -> Result<ConnectOptions, Failure> {
-        let options = ConnectOptions::from_env()?;
+    /// Takes the files that are not set here from `other`.
+    pub(crate) fn or(self, other: Self) -> Self {
+        Self {
+            tls_authority: self.tls_authority.or(other.tls_authority),
+            tls_certificate: self.tls_certificate.or(other.tls_certificate),
+            tls_key: self.tls_key.or(other.tls_key),
+        }
+    }
+
+    /// Whether a client certificate or its key is set.
+    pub(crate) fn has_login(&self) -> bool {
+        self.tls_certificate.is_some() || self.tls_key.is_some()
+    }
+
+    /// Reads the certificates, and adds them to the options.
+    pub fn secure(&self, options: ConnectOptions) -> Result<ConnectOptions, Failure> {
         let Some(client) = self.client()? else { return Ok(options) };
         Ok(options.with_connector(move |address| {
             let client = client.clone();

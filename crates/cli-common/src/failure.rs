@@ -10,6 +10,8 @@ use tenure_client::Error;
 use tonic::{Code, Status};
 use wire::reason::{Reason, all_reasons, reason_of, retry_after};
 
+use crate::hint;
+
 /// Exit codes, an interface for scripts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
@@ -164,15 +166,17 @@ impl Failure {
 
     /// Writes the failure to standard error, as JSON or as text.
     pub fn print(&self, json: bool) {
+        let message = &hint::for_target(&self.message);
+        let next = &hint::for_target(&self.next);
         if json {
-            let Self { exit, reason, message, next, reasons, retry_after } = self;
+            let Self { exit, reason, reasons, retry_after, .. } = self;
             let reasons = reasons.iter().map(|(reason, message)| ReasonView { reason, message }).collect();
             let retry_after_ms = retry_after.map(|pause| pause.as_millis() as u64);
             let json = Json { code: *exit as i32, reason, message, next, reasons, retry_after_ms };
             eprintln!("{}", serde_json::to_string(&json).expect("strings and a number"));
         } else {
-            let lines: Vec<_> = self.message.lines().map(text::printable).collect();
-            eprintln!("tenure: {}\n  next: {}", lines.join("\n"), text::printable(&self.next));
+            let lines: Vec<_> = message.lines().map(text::printable).collect();
+            eprintln!("tenure: {}\n  next: {}", lines.join("\n"), text::printable(next));
         }
     }
 }

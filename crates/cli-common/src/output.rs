@@ -127,7 +127,7 @@ pub fn rfc3339(unix_ms: i64) -> String {
 
 /// Prints a warning to standard error.
 pub fn warn(warning: impl Display) {
-    eprintln!("tenure: warning: {}", text::printable(&warning.to_string()));
+    eprintln!("tenure: warning: {}", text::printable(&crate::hint::for_target(&warning.to_string())));
 }
 
 /// Prints a line and flushes it, so that the reader of a pipe gets it at once.

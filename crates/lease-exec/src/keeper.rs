@@ -14,8 +14,9 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, Result};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, rfc3339};
+use cli_common::target::Target;
 use rustix::process::Signal;
-use tenure_client::{Acquisition, BootTime, Client, ConnectOptions, Error, LeaseGuard, LeaseOptions};
+use tenure_client::{Acquisition, BootTime, Client, Error, LeaseGuard, LeaseOptions};
 use tokio::time::{sleep, timeout};
 
 use crate::boot_clock::BootTimer;
@@ -61,20 +62,16 @@ enum End {
     Unguarded,
 }
 
-pub fn run(exec: &Exec, endpoints: &[String], options: ConnectOptions, format: Format) -> Result<ExitCode> {
+pub fn run(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(keep(exec, endpoints, options, format))
+    runtime.block_on(keep(exec, target, format))
 }
 
-async fn keep(
-    exec: &Exec,
-    endpoints: &[String],
-    options: ConnectOptions,
-    format: Format,
-) -> Result<ExitCode> {
+async fn keep(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> {
+    let options = target.options()?;
     let mut stops = StopSignals::listen()?;
-    let port = exec.port.bind(&exec.name, endpoints, &options)?;
-    let client = Client::new(endpoints, options)?;
+    let port = exec.port.bind(&exec.name, &target.endpoints, &options)?;
+    let client = Client::new(&target.endpoints, options)?;
     if let Some(port) = &port {
         unless_stopped(exec, &mut stops, port.check(&client)).await?;
     }
@@ -82,7 +79,7 @@ async fn keep(
     let wanted = Terms::of(exec.ttl).lease(&exec.name, &holder);
     let (lease, sent) = acquire(&client, exec, &wanted, &mut stops).await?;
     tracing::info!(target: LOG_TARGET, lease = exec.name, holder, token = lease.token(), "acquired");
-    let held = hold(exec, &lease, sent, port, &mut stops, format).await;
+    let held = hold(exec, target, &lease, sent, port, &mut stops, format).await;
     // After a normal end only the guard is left.
     let ended = process_tree::end_all(None);
     if ended.is_ok() {
@@ -235,6 +232,7 @@ async fn release_lease(exec: &Exec, lease: LeaseGuard, has_failed: bool) {
 /// Starts the program under its guard, and returns when it has ended or must be ended.
 async fn hold(
     exec: &Exec,
+    target: &Target,
     lease: &LeaseGuard,
     sent: SystemTime,
     port: Option<BoundPort>,
@@ -247,14 +245,20 @@ async fn hold(
         ("TENURE_FENCING_TOKEN".to_owned(), lease.token().to_string()),
         ("TENURE_EXPIRES_AT".to_owned(), rfc3339(i64::try_from(expires.as_millis())?)),
     ];
-    let hidden = if port.is_some() { &LOGIN_VARIABLES[..] } else { &[] };
+    let mut hidden = if port.is_some() { LOGIN_VARIABLES.to_vec() } else { Vec::new() };
+    for (name, value) in target.variables_for_child() {
+        match value {
+            Some(value) => environment.push((name.to_owned(), value)),
+            None => hidden.push(name),
+        }
+    }
     if let Some(port) = port {
         environment.extend(unless_stopped(exec, stops, port.start(lease.token())).await?);
     }
     // If the guard is killed, its children become children of this process.
     process_tree::adopt_orphans()?;
     let alarm = BootTimer::new()?;
-    let line = guard::start(&exec.command, format, &environment, hidden)
+    let line = guard::start(&exec.command, format, &environment, &hidden)
         .context("the guard process cannot be started")?;
     if let Some(signal) = stops.arrived().await {
         return Err(stopped(exec, signal).into());

@@ -7,8 +7,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
-use cli_common::connection::{GLOBAL, TlsFlags};
+use cli_common::connection::GLOBAL;
 use cli_common::output::Format;
+use cli_common::target::TargetFlags;
 use experiment::ExperimentCommand;
 use lease_exec::Guard;
 use redis_doctor::Doctor;
@@ -16,6 +17,7 @@ use setup::SetupCommand;
 
 use crate::access::audits::AuditCommand;
 use crate::access::cert::CertCommand;
+use crate::access::context::ContextCommand;
 use crate::access::role::RoleCommand;
 use crate::access::token::TokenCommand;
 use crate::access::user::UserCommand;
@@ -42,19 +44,8 @@ use crate::venue_sim::VenueSim;
 #[derive(Parser, Debug)]
 #[command(name = "tenure", version, max_term_width = 100)]
 pub struct Args {
-    /// gRPC addresses of nodes, separated by commas: HOST:PORT, or unix:PATH on the machine of a node. One that answers is enough. The
-    /// default is the cluster of `tenure dev`.
-    #[arg(
-        long,
-        global = true,
-        help_heading = GLOBAL,
-        env = "TENURE_ENDPOINTS",
-        value_delimiter = ',',
-        default_values = ["127.0.0.1:7101", "127.0.0.1:7201", "127.0.0.1:7301"]
-    )]
-    pub endpoints: Vec<String>,
     #[command(flatten)]
-    pub tls: TlsFlags,
+    pub target: TargetFlags,
     /// Output format.
     #[arg(short, long, global = true, help_heading = GLOBAL, env = "TENURE_OUTPUT", ignore_case = true, default_value = "table")]
     pub output: Format,
@@ -77,6 +68,9 @@ pub enum Command {
         #[arg(long, value_name = "TOKEN")]
         tokens_above: Option<u64>,
     },
+    /// Name the clusters of this user, each with its endpoints, CA and login.
+    #[command(subcommand)]
+    Context(ContextCommand),
     /// Start a new cluster from one stopped node, after a majority was lost for good.
     Recover {
         /// The node's configuration file.

@@ -27,6 +27,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches};
 use cli_common::failure::{Exit, Failure};
+use cli_common::hint::Hints;
 use node::{host, logging};
 
 use crate::args::{Args, Command, Node};
@@ -42,6 +43,7 @@ pub fn run() -> ExitCode {
     };
     slips::warn_of_months(&matches);
     logging::start();
+    install_hints(&args);
     let format = args.output;
     let done = |()| ExitCode::SUCCESS;
     let result = match &args.command {
@@ -50,11 +52,9 @@ pub fn run() -> ExitCode {
         }
         Command::Dev(dev) => dev::run(dev).map(done),
         Command::VenueSim(exchange) => venue_sim::run(exchange).map(done),
-        Command::Lease(Lease::Exec(exec)) => args
-            .tls
-            .load()
-            .map_err(Into::into)
-            .and_then(|options| lease_exec::run(exec, &args.endpoints, options, format)),
+        Command::Lease(Lease::Exec(exec)) => {
+            command::with_target(&args.target, format, |target| lease_exec::run(exec, target, format))
+        }
         Command::Experiment(command) => experiment::run(command, format),
         Command::LeaseGuard(guard) => lease_exec::run_guard(guard, format),
         _ => command::run(args, &slips::Names::of(&matches)).map(done),
@@ -66,6 +66,18 @@ pub fn run() -> ExitCode {
     let failure = failure_of(error);
     failure.print(format.is_json());
     ExitCode::from(failure.exit as u8)
+}
+
+/// Makes the hints of this process address the cluster that its command line names.
+fn install_hints(args: &Args) {
+    // These commands use no context, so `--context` would only confuse.
+    const WITHOUT_CLUSTER: [&str; 5] = ["dev", "context", "setup", "experiment", "recover"];
+
+    let Some(flags) = args.target.for_hints() else { return };
+    let mut commands =
+        Vec::from_iter(Args::command().get_subcommands().map(|command| command.get_name().to_owned()));
+    commands.retain(|name| !WITHOUT_CLUSTER.contains(&name.as_str()));
+    Hints { flags, commands }.install();
 }
 
 /// Gives an error its exit code and its next step.

@@ -113,7 +113,7 @@ fn prepare(extent: Extent) -> Result<Runner> {
         anyhow::Ok((profile.program()?, join(installed)?))
     })?;
 
-    environment.push(("TENURE_BIN", program.into()));
+    environment.extend(program_variables(program));
     environment.extend(on_request::power_environment(POWER_CUTS));
     match extent {
         Extent::Quick => environment.push(("TENURE_QUICK", "1".into())),
@@ -191,9 +191,14 @@ fn cut_power(runner: &mut Runner) -> Result<()> {
     runner.run(&Selection { program: Some(END_TO_END), filters, except: &[], threads: Some(1) })
 }
 
+/// Returns the variables that name the program under test, and keep it from reading the developer's contexts.
+fn program_variables(program: impl Into<std::ffi::OsString>) -> Environment {
+    vec![("TENURE_BIN", program.into()), ("TENURE_CONTEXT", "none".into())]
+}
+
 /// Runs the end-to-end tests whose name contains one of `filters`, one at a time, on a program that was built elsewhere.
 pub(crate) fn with_program(program: &Path, filters: &[&str], mut environment: Environment) -> Result<bool> {
-    environment.push(("TENURE_BIN", program.into()));
+    environment.extend(program_variables(program));
     let mut runner = Runner::new(environment)?;
     runner.run(&Selection { program: Some(END_TO_END), filters, except: &[], threads: Some(1) })?;
     let totals = runner.totals();

@@ -15,7 +15,9 @@ use crate::restoring::{back_up, lose_all, restore};
 const ADMINS: [(&str, u8); 2] = [("admin", 1), ("backup", 2)];
 
 fn first_admins(admins: &[(&str, u8)]) -> FirstAdmins {
-    FirstAdmins(admins.iter().map(|(name, byte)| (name.parse().unwrap(), TokenHash([*byte; 32]))).collect())
+    FirstAdmins(
+        admins.iter().map(|(name, byte)| (name.parse().expect("a name"), TokenHash([*byte; 32]))).collect(),
+    )
 }
 
 async fn started() -> Cluster {
@@ -63,11 +65,15 @@ async fn change(cluster: &Cluster, action: AccessAction) {
 }
 
 async fn remove(cluster: &Cluster, user: &str) {
-    change(cluster, AccessAction::RemoveUser { user: user.parse().unwrap(), audit: Box::new(audit()) }).await;
+    change(
+        cluster,
+        AccessAction::RemoveUser { user: user.parse().expect("a name"), audit: Box::new(audit()) },
+    )
+    .await;
 }
 
 async fn add(cluster: &Cluster, user: &str, role: Role) {
-    let (user, rights) = (user.parse().unwrap(), Rights::new(role));
+    let (user, rights) = (user.parse().expect("a name"), Rights::new(role));
     change(cluster, AccessAction::AddUser { user, rights, audit: Box::new(audit()) }).await;
 }
 

@@ -2,6 +2,7 @@
 
 pub mod audits;
 pub mod cert;
+pub mod context;
 pub mod role;
 pub mod token;
 pub mod user;

@@ -241,7 +241,9 @@ pub async fn run(client: &Client, command: UserCommand, format: Format) -> Resul
             show(client, &name, format).await
         }
         UserCommand::Remove { name, why } => {
-            let reason = Some(confirmed(why, &format!("Remove the user {name}, and end its sessions?"))?);
+            let reason = Some(
+                confirmed(client, why, &format!("Remove the user {name}, and end its sessions?")).await?,
+            );
             let request = v1::RemoveUserRequest { user: name.clone(), reason, request_id: request_id() };
             client.call_repeatable(async |c| Client::access(c).remove_user(request.clone()).await).await?;
             done(format, &name, "removed")

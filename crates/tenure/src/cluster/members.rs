@@ -15,6 +15,7 @@ use serde::Serialize;
 use tenure_client::Client;
 use wire::v1;
 
+use super::founders::{founder_failure, wait_until_joined};
 use super::stopped;
 use crate::args::Why;
 use crate::command::{confirmed, reason};
@@ -156,21 +157,11 @@ async fn accept_fewer(client: &Client, why: Why, format: Format) -> Result<()> {
 pub async fn init(client: &Client, tokens_above: Option<u64>, format: Format) -> Result<()> {
     let mut found = Vec::new();
     for (address, status) in client.statuses(Duration::ZERO).await {
-        match status {
-            Ok(status) => found.push(status),
-            Err(status) => {
-                let message = format!("{address} does not answer: {}", status.message());
-                return Err(Failure::new(
-                    Exit::NoQuorum,
-                    "UNREACHABLE",
-                    message,
-                    "start all nodes, then run tenure init again",
-                )
-                .into());
-            }
-        }
+        let next = "start all nodes, then run tenure init again";
+        found.push(status.map_err(|status| founder_failure(&address, &status, next))?);
     }
     create_cluster(client, &found.iter().collect::<Vec<_>>(), tokens_above).await?;
+    wait_until_joined(client).await;
     let count = found.len() as u64;
     print_as(
         format,
@@ -209,7 +200,8 @@ pub async fn member(client: &Client, member: Member, format: Format) -> Result<(
             accept_fewer(client, Why { reason: text, yes }, format).await
         }
         Member::Remove { id, why } => {
-            let reason = confirmed(why, &format!("Remove node {id}? Its id can never be used again."))?;
+            let reason =
+                confirmed(client, why, &format!("Remove node {id}? Its id can never be used again.")).await?;
             let request = v1::RemoveMemberRequest { id, reason: Some(reason) };
             client.call(|c| async { Client::cluster(c).remove_member(request.clone()).await }).await?;
             print(format, "removed", id)
@@ -251,7 +243,7 @@ pub async fn leader(client: &Client, leader: Leader, format: Format) -> Result<(
             }
         }
         Leader::Transfer { to, why } => {
-            let reason = confirmed(why, "Transfer leadership?")?;
+            let reason = confirmed(client, why, "Transfer leadership?").await?;
             let request = v1::TransferLeaderRequest { to, reason: Some(reason) };
             let response =
                 client.call(|c| async { Client::cluster(c).transfer_leader(request.clone()).await }).await?;
@@ -261,7 +253,8 @@ pub async fn leader(client: &Client, leader: Leader, format: Format) -> Result<(
 }
 
 pub async fn drain(client: &Client, node: u64, undo: bool, why: Why, format: Format) -> Result<()> {
-    let reason = if undo { reason(why) } else { confirmed(why, &format!("Drain node {node}?"))? };
+    let reason =
+        if undo { reason(why) } else { confirmed(client, why, &format!("Drain node {node}?")).await? };
     let request = v1::DrainRequest { node, undo, reason: Some(reason) };
     client.call(|c| async { Client::cluster(c).drain(request.clone()).await }).await?;
     print(format, if undo { "no longer draining" } else { "draining" }, node)

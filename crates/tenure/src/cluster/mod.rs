@@ -10,6 +10,7 @@ pub mod backup;
 pub mod bench;
 pub mod check;
 pub mod drill;
+pub mod founders;
 pub mod history;
 pub mod lease;
 pub mod members;

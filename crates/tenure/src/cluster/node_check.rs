@@ -13,9 +13,9 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use anyhow::{Result, ensure};
-use cli_common::connection::TlsFlags;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{self, Format};
+use cli_common::target::Target;
 use node::config::{ClientCertificates, Config, ConfigError};
 use node::preflight;
 use node::security::Security;
@@ -91,7 +91,8 @@ fn fault_of_machine(file: &Path, error: &anyhow::Error) -> anyhow::Error {
 }
 
 /// Checks this machine and the nodes at the endpoints, and prints all results. Fails if one of them is critical.
-pub async fn run_with_peers(file: &Path, endpoints: &[String], tls: &TlsFlags, format: Format) -> Result<()> {
+pub async fn run_with_peers(file: &Path, target: &Target, format: Format) -> Result<()> {
+    let Target { endpoints, tls, .. } = target;
     let (config, warnings) = load(file)?;
     peers::check_endpoints(&config, endpoints)?;
     let name = config.name();
@@ -111,7 +112,7 @@ pub async fn run_with_peers(file: &Path, endpoints: &[String], tls: &TlsFlags, f
     results.extend(security.certificates().iter().map(|certificate| check_certificate(&name, certificate)));
     let refused = |fault| CheckResult::new(&name, "certificate", Level::Critical, fault, "see docs/tls.md");
     results.extend(security.faults().into_iter().map(refused));
-    results.extend(peers::check(&config, security, endpoints).await?);
+    results.extend(peers::check(&config, security, &target.login()?, endpoints).await);
     check_result::report(&results, format)
 }
 

@@ -11,6 +11,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
+use cli_common::hint::for_target;
 use cli_common::output::{Format, Table};
 use consensus::{Member, StoppedNode};
 use domain::Audit;
@@ -23,7 +24,7 @@ use tokio::time::timeout;
 
 use super::stopped;
 use crate::args::Why;
-use crate::command::confirmed;
+use crate::command::confirmed_at;
 
 /// Timeout of a connection attempt to another member.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -49,9 +50,9 @@ pub fn run(file: &Path, why: Why, format: Format) -> Result<()> {
         let mut table = Table::default();
         let Recovered { node, cluster_id, .. } = recovered;
         table.row([format!("recovered: node {node} is now the only member of cluster {cluster_id}")]);
-        table.row(["next: start it; check `tenure reconcile report`; then resume trading:"]);
-        table.row(["      tenure kill-switch release --reason TEXT"]);
-        table.row(["      add new nodes: tenure member add"]);
+        table.row([for_target("next: start it; check `tenure reconcile report`; then resume trading:")]);
+        table.row([for_target("      tenure kill-switch release --reason TEXT")]);
+        table.row([for_target("      add new nodes: tenure member add")]);
         table
     })?)
 }
@@ -70,7 +71,7 @@ async fn recover(config: &Config, why: Why, stopped: StoppedNode) -> Result<Reco
         "The log of node {node} ends at entry {last_entry}, written {last_written}. Later entries of other nodes are lost, \
          and those nodes can never rejoin. Recover node {node} alone?"
     );
-    let reason = confirmed(why, &question)?;
+    let reason = confirmed_at(&stopped::describe_cluster(config), why, &question)?;
     let audit = Audit {
         wall_ms: host::wall_ms(),
         actor: reason.actor,

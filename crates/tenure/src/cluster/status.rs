@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
+use cli_common::hint::for_target;
 use cli_common::output::{Format, Table, or_dash};
 use diagnosis::Survey;
 use diagnosis::limits::QUORUM_WAIT;
@@ -100,7 +101,7 @@ fn table(cluster: &Diagnosis) -> String {
         let mut problems = Table::with_head(&["severity", "problem", "next"]);
         for problem in cluster.problems.iter().filter(|problem| problem.caused_by.is_none()) {
             let what = problem.what.clone() + &consequences(cluster, problem);
-            problems.row([problem.severity.clone(), what, problem.next.clone()]);
+            problems.row([problem.severity.clone(), what, for_target(&problem.next)]);
         }
         text += &problems.to_string();
     }
@@ -109,7 +110,7 @@ fn table(cluster: &Diagnosis) -> String {
         text += &format!("stopped: account {}: {}\n", verdict.account, text::printable(why));
     }
     for note in &cluster.notes {
-        text += &format!("note: {}; see `{}`\n", text::printable(&note.what), note.next);
+        text += &format!("note: {}; see `{}`\n", text::printable(&note.what), for_target(&note.next));
     }
     text
 }

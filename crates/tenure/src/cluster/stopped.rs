@@ -86,3 +86,12 @@ fn keep_owner(path: &Path, owner: (u32, u32)) -> Result<()> {
     }
     Ok(())
 }
+
+/// Describes the cluster of a node for a confirmation, by its config file and its data directory.
+pub fn describe_cluster(config: &Config) -> String {
+    let node = format!("that of {} at {}", config.name(), config.contact().api);
+    match store::Identity::read(&RealDisk::shared(&config.node.data)) {
+        Ok(Some(identity)) => format!("{node}, id {}", backup::ClusterId(identity.cluster_id)),
+        Ok(None) | Err(_) => node,
+    }
+}

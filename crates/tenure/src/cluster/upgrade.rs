@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Subcommand;
 use cli_common::failure::{Exit, Failure};
+use cli_common::hint::for_target;
 use cli_common::output::{Format, Table, or_dash};
 use consensus::{Build, Contact};
 use domain::{FeatureLevel, NodeId};
@@ -93,7 +94,7 @@ fn from_versions(cluster: &Diagnosis) -> Upgrade {
 
 async fn finish(client: &Client, why: Why, format: Format) -> Result<()> {
     let question = "Raise the feature level? Older versions cannot open the data of any node after that.";
-    let reason = confirmed(why, question)?;
+    let reason = confirmed(client, why, question).await?;
     let request = v1::FinishUpgradeRequest { reason: Some(reason) };
     let ask = async |channel| Client::cluster(channel).finish_upgrade(request.clone()).await;
     let answer =
@@ -130,7 +131,7 @@ fn table(upgrade: &Upgrade) -> Table {
         (_, None) => "the upgrade is finished\n".into(),
     };
     let mut all = Table::default();
-    for line in text.lines() {
+    for line in for_target(&text).lines() {
         all.row([line]);
     }
     all

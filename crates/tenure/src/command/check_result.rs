@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
+use cli_common::hint::for_target;
 use cli_common::output::{Format, Table};
 use serde::Serialize;
 
@@ -41,7 +42,7 @@ impl CheckResult {
         message: impl Into<String>,
         next: impl Into<String>,
     ) -> Self {
-        let (message, next) = (message.into(), next.into());
+        let (message, next) = (message.into(), for_target(&next.into()));
         Self { node: node.into(), check: check.into(), subject: None, status, message, next }
     }
 }

@@ -1,21 +1,22 @@
 //! Runs one of the operator's commands: connects to the nodes if it needs them, and asks for confirmation of a change.
 
 pub mod check_result;
+mod confirmation;
 mod tls_only;
-
-use std::io::{IsTerminal, Write};
 
 use anyhow::Result;
 use clap::CommandFactory;
-use cli_common::audit::audit_reason;
 use cli_common::failure::Failure;
-use cli_common::output::Format;
+use cli_common::output::{Format, warn};
+use cli_common::target::{Target, TargetFlags};
 use tenure_client::Client;
-use wire::v1;
 
+pub use self::confirmation::{confirmed, confirmed_at, reason};
 use crate::access::cert::{self, CertCommand};
-use crate::access::{audits, role, token, user};
-use crate::args::{Args, Command, Node, NodeCommand, Redis, Why};
+use crate::access::{audits, context, role, token, user};
+use crate::args::{Args, Command, Node, NodeCommand, Redis};
+use crate::cluster::backup::BackupCommand;
+use crate::cluster::members::Member;
 use crate::cluster::{
     backup, bench, check, drill, history, lease, members, node_check, notify, recover, report, status,
     upgrade,
@@ -23,6 +24,7 @@ use crate::cluster::{
 use crate::slips::Names;
 use crate::trading::desk::{self, Config, DeskCommand};
 use crate::trading::order::args::Order;
+use crate::trading::venue::VenueCommand;
 use crate::trading::{balance, order, position, reconcile, switch, venue};
 
 pub fn run(args: Args, names: &Names) -> Result<()> {
@@ -46,31 +48,71 @@ pub fn run(args: Args, names: &Names) -> Result<()> {
             return cert::run(command, args.output);
         }
         Command::Setup(command) => return setup::run(command, args.output),
+        Command::Context(command) => return context::run(command, &args.target, args.output),
         Command::Role(command) => return role::run(command, args.output),
         Command::Recover { config, why } => return recover::run(config, why.clone(), args.output),
         _ => {}
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    // `redis doctor` connects to other servers than the endpoints.
-    let asks_nodes = !matches!(args.command, Command::Redis(_));
-    let without_tls = (asks_nodes && args.tls.tls_authority.is_none()).then(|| args.endpoints.clone());
-    let result = runtime.block_on(run_remote(args, names)).map_err(Failure::wrap);
-    match without_tls {
-        Some(endpoints) => result.map_err(|error| tls_only::explain(error, &endpoints)),
-        None => result,
+    let Args { target: flags, output: format, command } = args;
+    if !needs_cluster(&command) {
+        return runtime.block_on(run_remote(&flags.without_context(), command, format, names));
+    }
+
+    with_target(&flags, format, |target| {
+        let result = runtime.block_on(run_remote(target, command, format, names)).map_err(Failure::wrap);
+        match target.tls.tls_authority {
+            None => result.map_err(|error| tls_only::explain(error, &target.endpoints)),
+            Some(_) => result,
+        }
+    })
+}
+
+/// Runs a command against the cluster that flags, variables and contexts name.
+pub fn with_target<T>(
+    flags: &TargetFlags,
+    format: Format,
+    run: impl FnOnce(&Target) -> Result<T>,
+) -> Result<T> {
+    let target = flags.resolve()?;
+    if let Some(name) = &target.context {
+        confirmation::CONTEXT.get_or_init(|| name.clone());
+
+        // Programs read standard error as one JSON document.
+        for variable in target.ignored.iter().filter(|_| !format.is_json()) {
+            warn(format_args!("--context {name} overrules {variable}"));
+        }
+    }
+
+    run(&target).map_err(|error| match Failure::wrap(error).downcast::<Failure>() {
+        Ok(failure) => target.explain(failure).into(),
+        Err(other) => other,
+    })
+}
+
+/// Whether a command asks the nodes at the endpoints. Any other one must work with a context that is missing or damaged.
+fn needs_cluster(command: &Command) -> bool {
+    match command {
+        Command::Redis(_) | Command::Member(Member::Update { config: Some(_), .. }) => false,
+        Command::Backup(
+            BackupCommand::List { .. } | BackupCommand::Verify { .. } | BackupCommand::Prune { .. },
+        ) => false,
+        Command::Venue(VenueCommand::Check { config: Some(_), .. } | VenueCommand::CancelAll(_)) => false,
+        Command::Desk(DeskCommand::Symbols(symbols))
+        | Command::Config(Config::Desk(DeskCommand::Symbols(symbols))) => symbols.config.is_none(),
+        _ => true,
     }
 }
 
-async fn run_remote(args: Args, names: &Names) -> Result<()> {
-    let Args { endpoints, tls, output: format, command } = args;
+async fn run_remote(target: &Target, command: Command, format: Format, names: &Names) -> Result<()> {
     if let Command::Redis(Redis::Doctor(doctor)) = command {
         // It connects to a Redis server, and needs no access token.
-        return redis_doctor::run(doctor, tls.client()?, format).await;
+        return redis_doctor::run(doctor, target.tls.client()?, format).await;
     }
     if let Command::Node(Node { command: Some(NodeCommand::Check { file, .. }), .. }) = command {
-        return node_check::run_with_peers(&file, &endpoints, &tls, format).await;
+        return node_check::run_with_peers(&file, target, format).await;
     }
-    let client = Client::new(endpoints, tls.load()?)?;
+    let client = Client::new(&target.endpoints, target.options()?)?;
     if let Command::Order(Order::Tail { .. }) = command {
         // It never ends.
         names.explain(&client, Ok(())).await?;
@@ -121,31 +163,9 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         | Command::Redis(_)
         | Command::Completion { .. }
         | Command::Recover { .. }
+        | Command::Context(_)
         | Command::Role(_)
         | Command::Setup(_)
         | Command::LeaseGuard(_) => unreachable!("handled before"),
     }
-}
-
-/// Asks for confirmation unless `--yes` is set, and returns the reason for the audit history. Without a terminal `--yes` is
-/// required.
-pub fn confirmed(why: Why, question: &str) -> Result<v1::Reason, Failure> {
-    if !why.yes {
-        if !std::io::stdin().is_terminal() {
-            return Err(Failure::usage(format!("{question} Pass --yes to confirm")));
-        }
-        eprint!("{question} [y/N] ");
-        let mut answer = String::new();
-        // Input that cannot be read counts as a no.
-        let _ = std::io::stderr().flush().and_then(|()| std::io::stdin().read_line(&mut answer).map(drop));
-        if !matches!(answer.trim(), "y" | "Y" | "yes") {
-            return Err(Failure::usage("canceled: nothing was changed".into()));
-        }
-    }
-    Ok(reason(why))
-}
-
-/// Returns the reason for the audit history.
-pub fn reason(why: Why) -> v1::Reason {
-    audit_reason(why.reason)
 }

@@ -22,7 +22,11 @@ pub async fn remind<'a>(mut client: &'a Client, sockets: Option<&'a Client>) -> 
         say(
             "rights are enforced: these commands need the access token of a user in TENURE_TOKEN. To issue one:",
         );
-        say(&format!("  tenure token issue NAME --endpoints {}", endpoints.join(",")));
+        say(&format!(
+            "  {}tenure token issue NAME --endpoints {}",
+            super::without_context(),
+            endpoints.join(",")
+        ));
     }
     client
 }

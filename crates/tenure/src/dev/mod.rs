@@ -17,10 +17,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use cli_common::connection::TlsFlags;
-use cli_common::output::say;
+use cli_common::output::{say, warn};
+use cli_common::target::implicit_context;
 use local_cluster::{Environment, Layout, Ports, Process};
 use node::config::Listener;
-use tenure_client::Client;
+use tenure_client::{Client, ConnectOptions};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cluster::stopped;
@@ -128,7 +129,7 @@ async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
     }
     announce(args, layout);
     let tls_authority = args.tls.then(|| certificates::trusted(data));
-    let options = TlsFlags { tls_authority, ..TlsFlags::default() }.load()?;
+    let options = TlsFlags { tls_authority, ..TlsFlags::default() }.secure(ConnectOptions::from_env()?)?;
     let ports = Client::new(layout.ports.endpoints(), options)?;
     let mut cluster = std::pin::pin!(operate(&ports, args, layout));
     loop {
@@ -182,6 +183,11 @@ fn prepare(args: &Dev, layout: &Layout, id: u16) -> Result<Process> {
     layout.node(id, overrides)
 }
 
+/// Returns the prefix that keeps a printed command from using a context, or from reading a damaged file of contexts.
+fn without_context() -> &'static str {
+    if matches!(implicit_context(), Ok(None)) { "" } else { "TENURE_CONTEXT=none " }
+}
+
 fn announce(args: &Dev, layout: &Layout) {
     let data = &layout.data;
     say(&format!("data and logs in {}", data.display()));
@@ -200,10 +206,16 @@ fn announce(args: &Dev, layout: &Layout) {
         announcement(&listen.to_string(), &control.to_string()).iter().for_each(|line| say(line));
     }
     say(&format!("console: {scheme}://{}/", layout.ports.node(1, Listener::Http)));
-    let mut environment = match args.base_port {
-        7000 => String::new(),
-        _ => format!("TENURE_ENDPOINTS={} ", layout.ports.endpoints().join(",")),
-    };
+    if let Ok(Some(name)) = implicit_context() {
+        warn(format_args!(
+            "context {name} is selected: other commands go to that cluster, not to this one; pass --context none, or run \
+             `tenure context use none`"
+        ));
+    }
+    let mut environment = without_context().to_owned();
+    if args.base_port != 7000 {
+        environment += &format!("TENURE_ENDPOINTS={} ", layout.ports.endpoints().join(","));
+    }
     let mut redis_cli = format!("redis-cli -p {}", layout.ports.node(1, Listener::Redis).port());
     if args.tls {
         let file = certificates::trusted(data);

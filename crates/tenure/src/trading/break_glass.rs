@@ -23,7 +23,8 @@ use venue::limits::CANCEL_CONNECTIONS;
 use venue::{Answer, Exchange, NotSentReason, OrderRef, Outcome, Signal};
 
 use crate::args::Why;
-use crate::command::confirmed;
+use crate::cluster::stopped;
+use crate::command::confirmed_at;
 
 /// Number of times that the open orders are listed and canceled. One more list shows what is left.
 const ROUNDS: usize = 3;
@@ -73,7 +74,8 @@ pub(super) async fn run(
         !accounts.is_empty(),
         Failure::usage(format!("the file of {} has no table [accounts.{name}]", config.name()))
     );
-    confirmed(why, "Cancel all orders of the cluster at the exchange, without the cluster?")?;
+    let question = "Cancel all orders of the cluster at the exchange, without the cluster?";
+    confirmed_at(&stopped::describe_cluster(&config), why, question)?;
     let identity = || Identity::open(&RealDisk::shared(&config.node.data)).ok().flatten();
     let tag = tag.or_else(|| Some(Tag::of(u128::from_be_bytes(identity()?.cluster_id))));
     let results = join_all(accounts.iter().map(async |(id, account)| {

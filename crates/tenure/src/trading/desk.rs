@@ -154,7 +154,12 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
     request.reason = Some(match gone.is_empty() {
         true => crate::command::reason(why),
         false => {
-            confirmed(why, &format!("{}\nThese entries are not in the file. Remove them?", gone.join("\n")))?
+            confirmed(
+                client,
+                why,
+                &format!("{}\nThese entries are not in the file. Remove them?", gone.join("\n")),
+            )
+            .await?
         }
     });
     request.dry_run = false;

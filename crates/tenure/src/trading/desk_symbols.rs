@@ -28,7 +28,7 @@ pub struct Symbols {
     symbols: Vec<Symbol>,
     /// Ask the exchange from this machine with a node's configuration file, without a cluster.
     #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
+    pub config: Option<PathBuf>,
 }
 
 #[derive(Serialize)]

@@ -75,8 +75,10 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
             let target = strategy
                 .as_ref()
                 .map_or_else(|| "the holdings".to_owned(), |name| format!("strategy {name}"));
-            let reason =
-                Some(confirmed(why, &format!("Assign {by} in {symbol} on account {account} to {target}?"))?);
+            let reason = Some(
+                confirmed(client, why, &format!("Assign {by} in {symbol} on account {account} to {target}?"))
+                    .await?,
+            );
             let from = match from {
                 None => v1::PositionSource::Unspecified,
                 Some(Source::ByHand) => v1::PositionSource::ByHand,

@@ -5,6 +5,7 @@
 use anyhow::Result;
 use clap::Subcommand;
 use cli_common::failure::{Exit, Failure};
+use cli_common::hint::for_target;
 use cli_common::output::{Format, Table, or_dash};
 use serde::Serialize;
 use tenure_client::{Client, request_id};
@@ -65,7 +66,7 @@ pub async fn run(client: &Client, command: ReconcileCommand, format: Format) -> 
             let question = format!(
                 "Resolve order {order}? If it is unknown or forgotten, the exchange must not have it."
             );
-            let reason = Some(confirmed(why, &question)?);
+            let reason = Some(confirmed(client, why, &question).await?);
             let request = v1::ResolveRequest { order_id: order, reason, request_id: request_id() };
             let call = async |channel| Client::orders(channel).resolve(request.clone()).await;
             let resolved: View = client.call(call).await?.order.unwrap_or_default().into();
@@ -132,7 +133,7 @@ async fn findings(client: &Client, filter: AccountFilter, format: Format) -> Res
 
 async fn accept(client: &Client, id: u64, why: Why, format: Format) -> Result<()> {
     let question = if why.yes { String::new() } else { question_to_accept(client, id).await? };
-    let reason = Some(confirmed(why, &question)?);
+    let reason = Some(confirmed(client, why, &question).await?);
     let request = v1::AcceptFindingRequest { id, reason, request_id: request_id() };
     let call = async |channel| Client::accounts(channel).accept_finding(request.clone()).await;
     client.call(call).await.map_err(Failure::from).map_err(|failure| match failure.exit {
@@ -163,9 +164,9 @@ async fn report(client: &Client, filter: AccountFilter, format: Format) -> Resul
             if *agrees {
                 table.row([account, "agrees with its exchange"]);
             }
-            discrepancies
-                .iter()
-                .for_each(|discrepancy| table.row([account, &discrepancy.what, &discrepancy.next]));
+            discrepancies.iter().for_each(|discrepancy| {
+                table.row([account, &discrepancy.what, &for_target(&discrepancy.next)])
+            });
         }
         table
     })?)

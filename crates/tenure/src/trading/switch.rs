@@ -150,7 +150,7 @@ pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Fo
                 // A node of 0.3.0 would ignore the wish to keep stops, so it must not hear of a cancel then.
                 cancel: cancel && !keep_stops,
                 cancel_except_stops: keep_stops,
-                reason: Some(confirmed(why, &question)?),
+                reason: Some(confirmed(client, why, &question).await?),
                 ..Default::default()
             };
             (scope, request)
@@ -182,11 +182,15 @@ pub async fn mode(client: &Client, command: ModeCommand, format: Format) -> Resu
     let reason = match mode.0 {
         // Normal mode interrupts nothing, so it needs no confirmation.
         v1::TradingMode::Normal => reason(why),
-        v1::TradingMode::Halted => confirmed(
-            why,
-            &format!("Set the mode of {scope} to halted? Bots can then not even cancel orders."),
-        )?,
-        _ => confirmed(why, &format!("Set the mode of {scope} to {mode}?"))?,
+        v1::TradingMode::Halted => {
+            confirmed(
+                client,
+                why,
+                &format!("Set the mode of {scope} to halted? Bots can then not even cancel orders."),
+            )
+            .await?
+        }
+        _ => confirmed(client, why, &format!("Set the mode of {scope} to {mode}?")).await?,
     };
     let (subject, reason) = (Some(scope.0.clone()), Some(reason));
     let request = v1::SetModeRequest { subject, mode: mode.0.into(), reason, request_id: request_id() };
@@ -206,7 +210,7 @@ pub async fn breaker(client: &Client, command: BreakerCommand, format: Format) -
             let question = format!(
                 "Force the circuit breaker of {venue} open? No orders are sent there until it is reset."
             );
-            (venue, true, confirmed(why, &question)?)
+            (venue, true, confirmed(client, why, &question).await?)
         }
         BreakerCommand::Reset { venue, reason } => (venue, false, audit_reason(reason)),
     };

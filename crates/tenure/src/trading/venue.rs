@@ -8,6 +8,7 @@ use anyhow::Result;
 use api::venue::LocalVenues;
 use clap::Subcommand;
 use cli_common::failure::Failure;
+use cli_common::hint::for_target;
 use cli_common::output::Format;
 use domain::VenueId;
 use futures_util::future::join_all;
@@ -107,6 +108,6 @@ impl From<v1::VenueFinding> for CheckResult {
             v1::FindingLevel::Critical | v1::FindingLevel::Unspecified => Level::Critical,
         };
         let v1::VenueFinding { node, check, subject, message, next, level: _ } = result;
-        Self { node, check, subject: Some(subject), status, message, next }
+        Self { node, check, subject: Some(subject), status, message, next: for_target(&next) }
     }
 }

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use backup::{Beginning, ClusterId, Replayed, Repository, Target, Timestamp};
 use cli_common::failure::{Exit, Failure};
+use cli_common::hint::for_target;
 use cli_common::output::{Format, Table, warn};
 use domain::{Access, Serial, Token, User, UserName};
 use node::host;
@@ -26,6 +27,7 @@ use wire::v1::{self, StatusResponse};
 
 use super::{Directory, failure, repository};
 use crate::args::Why;
+use crate::cluster::founders::{founder_failure, wait_until_joined};
 use crate::command::confirmed;
 use crate::trading::order::args::instant;
 
@@ -74,6 +76,8 @@ struct Restored {
     kept_out: Vec<String>,
     /// The users of the new cluster.
     logins: Vec<Login>,
+    /// The first admins of the nodes whose tokens were added to these logins.
+    first_admins_added: Vec<String>,
     rights_enforced: bool,
     took_ms: u64,
 }
@@ -124,7 +128,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     for cause in &kept_out.unknown {
         warn(format_args!("{cause}; so logins that were revoked after serial {serial} can work again"));
     }
-    let reason = confirmed(why, &question)?;
+    let reason = confirmed(client, why, &question).await?;
 
     let id = founders.cluster_id.unwrap_or_else(|| ClusterId(rand::random()));
     let beginning = begin(&repository, &directory.dir, id, &replayed, above)?;
@@ -132,6 +136,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     let head = head(id, founders, &replayed, beginning, reason);
     let access = replayed.state.access().clone();
     let response = send(client, head, repository, replayed).await?;
+    wait_until_joined(client).await;
     let restored = Restored {
         cluster_id: id.to_string(),
         nodes,
@@ -144,7 +149,9 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
         history_files_missing: response.history_files_missing,
         kept_out: kept_out.changes,
         logins: logins(&access),
-        rights_enforced: access.enforced,
+        first_admins_added: response.first_admins_added,
+        // A node before 0.4.0 does not report it.
+        rights_enforced: access.enforced || response.rights_enforced,
         took_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
     };
     Ok(format.one(&restored, table)?)
@@ -189,7 +196,7 @@ fn table(restored: &Restored) -> Table {
         )]);
     }
     restored.kept_out.iter().for_each(|change| table.row([change]));
-    if !restored.logins.is_empty() {
+    if !restored.logins.is_empty() || restored.rights_enforced {
         let state = if restored.rights_enforced { "enforced" } else { "not enforced" };
         table.row([format!(
             "rights are {state}; these logins work, also if they were revoked after the last backup:"
@@ -202,8 +209,11 @@ fn table(restored: &Restored) -> Table {
         let proofs = if proofs.is_empty() { "only a client certificate".into() } else { proofs.join(", ") };
         table.row([format!("  {user} ({role}): {proofs}")]);
     }
-    table.row(["next: check `tenure reconcile report`; then resume trading:"]);
-    table.row(["      tenure kill-switch release --reason TEXT"]);
+    for user in &restored.first_admins_added {
+        table.row([format!("  {user} (admin): the token of access.first_admins")]);
+    }
+    table.row([for_target("next: check `tenure reconcile report`; then resume trading:")]);
+    table.row([for_target("      tenure kill-switch release --reason TEXT")]);
     table
 }
 
@@ -218,15 +228,8 @@ struct Founders {
 async fn empty_nodes(client: &Client) -> Result<Founders, Failure> {
     let mut founders = Founders { members: Vec::new(), cluster_id: None };
     for (address, status) in client.statuses(Duration::ZERO).await {
-        let status = status.map_err(|status| {
-            let message = format!("{address} does not answer: {}", status.message());
-            Failure::new(
-                Exit::NoQuorum,
-                "UNREACHABLE",
-                message,
-                "start all new nodes, then run the command again",
-            )
-        })?;
+        let next = "start all new nodes, then run the command again";
+        let status = status.map_err(|status| founder_failure(&address, &status, next))?;
         let StatusResponse { header, node, members, .. } = status;
         let node = node.unwrap_or_default();
         let member = node.member.unwrap_or_default();

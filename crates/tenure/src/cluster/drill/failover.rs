@@ -59,7 +59,7 @@ struct Turn {
 
 pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<()> {
     let question = "Move leadership through every node? Orders pause at each change of leader.";
-    let mut reason = confirmed(failover.why.clone(), question)?;
+    let mut reason = confirmed(client, failover.why.clone(), question).await?;
     if reason.text.trim().is_empty() {
         reason.text = "failover drill".into();
     }

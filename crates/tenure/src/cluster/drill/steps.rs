@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cli_common::failure::{Exit, Failure};
+use cli_common::hint::for_target;
 use cli_common::output::{Format, say};
 use serde::Serialize;
 
@@ -56,7 +57,13 @@ impl Steps {
 
     pub fn add(&mut self, name: &str, status: Level, message: impl Into<String>, next: impl Into<String>) {
         let passed = status != Level::Critical;
-        let step = Step { name: name.into(), passed, status, message: message.into(), next: next.into() };
+        let step = Step {
+            name: name.into(),
+            passed,
+            status,
+            message: message.into(),
+            next: for_target(&next.into()),
+        };
         if !self.format.is_json() {
             let status = format!("{status:?}").to_lowercase();
             let next = if step.next.is_empty() { String::new() } else { format!("; {}", step.next) };

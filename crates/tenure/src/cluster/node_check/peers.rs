@@ -58,18 +58,18 @@ pub(super) fn check_endpoints(config: &Config, endpoints: &[String]) -> Result<(
 pub(super) async fn check(
     config: &Config,
     security: Security,
+    login: &ConnectOptions,
     endpoints: &[String],
-) -> Result<Vec<CheckResult>, Failure> {
-    let login = ConnectOptions::from_env()?;
+) -> Vec<CheckResult> {
     let checked =
-        join_all(endpoints.iter().map(|endpoint| check_node(config, &security, &login, endpoint))).await;
+        join_all(endpoints.iter().map(|endpoint| check_node(config, &security, login, endpoint))).await;
     let (mut results, mut peers) = (Vec::new(), Vec::new());
     for (found, peer) in checked {
         results.extend(found);
         peers.extend(peer);
     }
     results.extend(compare(config, &peers));
-    Ok(results)
+    results
 }
 
 async fn check_node(
@@ -81,7 +81,7 @@ async fn check_node(
     let peer = match identify(security, login, endpoint).await {
         Ok(peer) => peer,
         Err(why) if why.kind() == io::ErrorKind::PermissionDenied => {
-            let next = "set TENURE_TOKEN; `tenure token issue NAME` makes a token";
+            let next = "pass --token-file, or set TENURE_TOKEN; before `tenure init` only the token of a first admin logs in";
             return (vec![CheckResult::new(endpoint, "api", Level::Critical, why.to_string(), next)], None);
         }
         Err(why) => return (vec![unreachable(endpoint, Listener::Api, endpoint, &why)], None),

@@ -3,6 +3,7 @@
 //! The order is that of `docs/upgrading.md`: one node at a time, the leader last, so that leadership moves once. Nothing is
 //! changed here.
 
+use cli_common::hint::for_target;
 use cli_common::output::Table;
 use serde::Serialize;
 use tenure_json::diagnosis::{Diagnosis, Node};
@@ -103,7 +104,7 @@ pub fn table(plan: &Plan) -> String {
         is_next_shown |= !done;
         steps.row([node.as_deref().unwrap_or("-"), action, state]);
     }
-    let next = plan.next.as_deref().unwrap_or("nothing");
+    let next = for_target(plan.next.as_deref().unwrap_or("nothing"));
     let undo = plan.undo.as_deref().unwrap_or("no longer possible");
     let mut text = format!("{steps}\nnext: {next}\nwhy: {}\ngo back: {undo}\n", plan.why);
 

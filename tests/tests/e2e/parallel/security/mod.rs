@@ -2,5 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod access_redis;
+mod contexts;
+mod first_admins;
 mod secrets;
 mod tls;

@@ -128,7 +128,7 @@ pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<
     let Exchange { venue, account, symbol, .. } = &exchange;
     let question =
         format!("Trade a little {symbol} on account {account} at {venue}, and move leadership and back?");
-    let mut reason = confirmed(exchange.why.clone(), &question)?;
+    let mut reason = confirmed(client, exchange.why.clone(), &question).await?;
     if reason.text.trim().is_empty() {
         reason.text = "exchange drill".into();
     }
