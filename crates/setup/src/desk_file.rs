@@ -252,7 +252,7 @@ mod tests {
         );
         for account in ["main", "second"] {
             assert_eq!(limit(account, "ETHBTC", "notional_max"), "0.0020");
-            assert_eq!(limit(account, "币安USDT", "quantity_max"), "50");
+            assert_eq!(limit(account, "币安USDT", "quantity_max"), "50.0");
         }
         assert_eq!(file.strategy(MANUAL).unwrap().accounts, ["main", "second"]);
         assert!(file.text().contains("# mine\n") && !file.text().contains("[venues]"));
