@@ -10,6 +10,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
     KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
 };
+use x509_parser::pem::parse_x509_pem;
 
 use crate::Owner;
 use crate::owner::node_name;
@@ -36,6 +37,10 @@ pub struct Request<'a> {
 pub enum Error {
     #[error("the authority's certificate or key cannot be used")]
     Authority(#[source] rcgen::Error),
+    #[error("the authority's key does not belong to its certificate")]
+    Mismatch,
+    #[error("the key cannot be used")]
+    Key(#[source] rcgen::Error),
     #[error("{0:?} is neither a host name nor an IP address")]
     Host(String),
     #[error("the certificate cannot be made")]
@@ -44,18 +49,28 @@ pub enum Error {
 
 /// Creates an authority.
 pub fn create(name: &str, now: SystemTime, valid_for: Duration) -> Result<Pair, Error> {
+    let key = new_key()?;
+    Ok(Pair { certificate: self_sign(&key, name, now, valid_for)?, key })
+}
+
+/// Returns the certificate of an authority with this key.
+pub fn self_sign(key: &str, name: &str, now: SystemTime, valid_for: Duration) -> Result<String, Error> {
     let mut params = params(name, now, valid_for);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let key = key_pair()?;
-    let certificate = params.self_signed(&key).map_err(Error::Signing)?;
-    Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
+    let key = KeyPair::from_pem(key).map_err(Error::Key)?;
+    Ok(params.self_signed(&key).map_err(Error::Signing)?.pem())
 }
 
 /// Signs a certificate for a node or a user. Only a node's is valid for a server, and only a node's has a node's name.
 pub fn issue(authority: &Pair, request: &Request<'_>) -> Result<Pair, Error> {
-    let key = KeyPair::from_pem(&authority.key).map_err(Error::Authority)?;
-    let issuer = Issuer::from_ca_cert_pem(&authority.certificate, key).map_err(Error::Authority)?;
+    let key = new_key()?;
+    Ok(Pair { certificate: certify(authority, &key, request)?, key })
+}
+
+/// Like [`issue`], for a key that exists. A renewal then replaces only one file.
+pub fn certify(authority: &Pair, key: &str, request: &Request<'_>) -> Result<String, Error> {
+    let issuer = issuer(authority)?;
     let name = match request.owner {
         Owner::Node(id) => format!("node-{id}"),
         Owner::User(name) => name.clone(),
@@ -70,14 +85,27 @@ pub fn issue(authority: &Pair, request: &Request<'_>) -> Result<Pair, Error> {
             request.hosts.iter().map(|host| host_name(host)).collect::<Result<_, _>>()?;
         params.subject_alt_names.push(host_name(&node_name(*id))?);
     }
-    let key = key_pair()?;
-    let certificate = params.signed_by(&key, &issuer).map_err(Error::Signing)?;
-    Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
+    let key = KeyPair::from_pem(key).map_err(Error::Key)?;
+    Ok(params.signed_by(&key, &issuer).map_err(Error::Signing)?.pem())
 }
 
 /// Creates a key on the curve P-256. With P-384, the default of `rcgen`, a handshake takes several times as long.
-fn key_pair() -> Result<KeyPair, Error> {
-    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(Error::Signing)
+pub fn new_key() -> Result<String, Error> {
+    Ok(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(Error::Signing)?.serialize_pem())
+}
+
+/// Checks that an authority can sign: its key belongs to the first certificate of its file.
+pub fn check(authority: &Pair) -> Result<(), Error> {
+    let key = KeyPair::from_pem(&authority.key).map_err(Error::Authority)?;
+    let (_, first) = parse_x509_pem(authority.certificate.as_bytes()).map_err(|_| Error::Mismatch)?;
+    let certificate = first.parse_x509().map_err(|_| Error::Mismatch)?;
+    let is_own = *certificate.public_key().subject_public_key.data == *key.public_key_raw();
+    if is_own { Ok(()) } else { Err(Error::Mismatch) }
+}
+
+fn issuer(authority: &Pair) -> Result<Issuer<'static, KeyPair>, Error> {
+    let key = KeyPair::from_pem(&authority.key).map_err(Error::Authority)?;
+    Issuer::from_ca_cert_pem(&authority.certificate, key).map_err(Error::Authority)
 }
 
 fn params(name: &str, now: SystemTime, valid_for: Duration) -> CertificateParams {
