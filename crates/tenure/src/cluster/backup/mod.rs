@@ -31,6 +31,9 @@ pub enum BackupCommand {
         /// Do nothing if the last backup is younger than this. For timers on several machines with one directory.
         #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
         if_older_than: Option<Duration>,
+        /// While the directory has no backup, wait until the cluster runs and is initialised.
+        #[arg(long)]
+        wait_for_init: bool,
     },
     /// List the restore points. Any serial and any time between two of them can be restored, too.
     List {
@@ -69,7 +72,10 @@ pub struct Directory {
 
 pub async fn run(client: &Client, command: BackupCommand, format: Format) -> Result<()> {
     match command {
-        BackupCommand::Run { directory, if_older_than } => {
+        BackupCommand::Run { directory, if_older_than, wait_for_init } => {
+            if wait_for_init {
+                run::wait_for_init(client, &directory.dir).await?;
+            }
             run::run(client, &directory.dir, if_older_than, format).await
         }
         BackupCommand::List { directory } => list(&directory.dir, format),

@@ -41,6 +41,9 @@ const QUORUM_WAIT: Duration = Duration::from_secs(3);
 /// Timeout of the record of a backup in the cluster. The backup is complete without it.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Pause between two attempts to reach a cluster that is being set up.
+const INIT_PAUSE: Duration = Duration::from_secs(3);
+
 #[derive(Serialize)]
 struct View {
     /// False if a recent backup exists, and nothing was done.
@@ -115,6 +118,29 @@ pub async fn run(
         }
     }
     Err(failed.into())
+}
+
+/// Waits for a cluster with a quorum, unless the directory has a backup: then a cluster that does not answer is a failure.
+pub async fn wait_for_init(client: &Client, directory: &Path) -> Result<()> {
+    if repository(directory).last_point().is_ok() {
+        return Ok(());
+    }
+
+    let mut last_cause = String::new();
+    loop {
+        let cause = match candidates(client).await {
+            Ok(found) if found.iter().any(|candidate| candidate.is_proven) => return Ok(()),
+            Ok(_) => "the cluster has no quorum".to_owned(),
+            // Waiting does not correct a login.
+            Err(failure) if failure.exit == Exit::NotPermitted => return Err(failure.into()),
+            Err(failure) => failure.message,
+        };
+        if cause != last_cause {
+            eprintln!("tenure: waiting for tenure init: {}", text::printable(&cause));
+            last_cause = cause;
+        }
+        tokio::time::sleep(INIT_PAUSE).await;
+    }
 }
 
 /// Records the backup at the node that gave it. A failure is ignored: the age of the last backup in the metrics shows it.
