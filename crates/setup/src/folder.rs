@@ -1,7 +1,8 @@
 //! The set-up folder on the operator's machine. Only its owner can read it.
 //!
 //! ```text
-//! setup.toml    authority/    the arguments of `create`, and the CA: never copied
+//! setup.toml                  the arguments of `create`
+//! authority/  secrets/        the CA, and the first tokens and password: never copied to a machine
 //! NODE/                       one for each node: node.toml and the files that it names
 //! operator/  backup/          the CA's certificate and access tokens
 //! bots/BOT/
@@ -25,6 +26,7 @@ use crate::settings::{self, Settings};
 use crate::{names, refusal, shell};
 
 pub const AUTHORITY: &str = "authority";
+pub const SECRETS: &str = "secrets";
 pub const OPERATOR: &str = "operator";
 pub const BACKUP: &str = "backup";
 pub const BOTS: &str = "bots";
@@ -226,6 +228,21 @@ impl Folder {
             format!("scp -r {} {target}", shell::path(&self.path(name))),
             format!("ssh root@{host} tenure setup install {name}"),
         ])
+    }
+
+    /// Returns the commands that install the folders of all nodes.
+    pub fn install_commands_of_all(&self) -> Result<Vec<String>> {
+        let commands = self.node_names().into_iter().map(|name| self.install_commands(&name));
+        Ok(commands.collect::<Result<Vec<_>>>()?.concat())
+    }
+
+    /// Fails if a node would refuse the text of its file. A command that edits several files calls it first.
+    pub fn check_node_files(&self) -> Result<()> {
+        for name in self.node_names() {
+            self.node_config(&name)?;
+            Config::load_unresolved(&self.path(name).join(NODE_FILE))?;
+        }
+        Ok(())
     }
 
     /// Returns the output of a command, with the files that it has changed.

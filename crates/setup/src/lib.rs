@@ -3,12 +3,18 @@
 //! The set-up folder on the operator's machine is the source of truth. Commands change it, and `install` makes a machine equal to
 //! one of its sub-folders. Every command can be repeated, also after it was killed, and prints no secret. In reading order:
 //! * [`folder`]: the set-up folder; [`manifest`]: the file by which a sub-folder is recognised; `settings`: the arguments of `create`;
+//! * `create`, `addresses` (`move`), `replace`, `receivers` (`notify`), [`certificates`] (`renew`): the commands that change it;
 //! * `account`, `bot`: add an account and a bot; [`desk_file`]: the desk file that they extend;
+//! * `complete`: writes the files that a folder lacks; `node_file`: a node's config file;
 //! * [`install`]: checks a machine, puts a sub-folder in place, and starts its services;
 //! * [`disk`]: atomic writes; [`names`], [`shell`], [`report`]: names, commands to copy, and the output.
 
 mod account;
+mod addresses;
 mod bot;
+pub mod certificates;
+mod complete;
+mod create;
 pub mod desk_file;
 pub mod disk;
 pub mod folder;
@@ -16,9 +22,13 @@ pub mod install;
 pub mod manifest;
 pub mod names;
 mod node_file;
+mod receivers;
+mod replace;
 pub mod report;
 pub mod settings;
 pub mod shell;
+#[cfg(test)]
+mod tests;
 
 use anyhow::Result;
 use clap::Subcommand;
@@ -27,19 +37,34 @@ use cli_common::output::Format;
 
 #[derive(Subcommand, Debug)]
 pub enum SetupCommand {
+    /// Write a folder for each of three nodes and one for the operator: config files, certificates, passwords, the first admins.
+    Create(create::Create),
     /// Put a folder in place on this machine, check it, and start its services. Never restarts a running node.
     Install(install::Install),
     /// Add an account at an exchange: its limits to the desk file, and its API key to the folder of each node.
     Account(account::Account),
     /// Add a bot to the running cluster, and write a folder with its token and its systemd unit.
     Bot(bot::Bot),
+    /// Add, replace or remove receivers of notifications.
+    Notify(receivers::Notify),
+    /// Issue new certificates for all nodes, with the same keys and the same CA.
+    Renew(certificates::Renew),
+    /// Give nodes other addresses. They keep their ids and their data.
+    Move(addresses::Move),
+    /// Replace a lost machine: remove its member, add a new one, and write its folder.
+    Replace(replace::Replace),
 }
 
 pub fn run(command: &SetupCommand, format: Format) -> Result<()> {
     match command {
+        SetupCommand::Create(create) => create::run(create)?.print(format),
         SetupCommand::Install(install) => install::run(install, format),
         SetupCommand::Account(account) => account::run(account, format),
         SetupCommand::Bot(bot) => bot::run(bot, format),
+        SetupCommand::Notify(notify) => receivers::run(notify)?.print(format),
+        SetupCommand::Renew(renew) => certificates::renew(renew)?.print(format),
+        SetupCommand::Move(to_move) => addresses::run(to_move)?.print(format),
+        SetupCommand::Replace(replace) => replace::run(replace)?.print(format),
     }
 }
 

@@ -3,10 +3,113 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use node::config::{Config, Listener, host};
 use toml::{Table, Value};
+use toml_edit::{DocumentMut, Item, TableLike};
+
+use crate::names::bracketed;
+use crate::settings::{NodeSettings, Settings};
 
 /// The data directory that the package's unit provides.
 pub(crate) const DATA: &str = "/var/lib/tenure";
+
+pub(crate) const CERTIFICATE: &str = "tls/node.crt";
+pub(crate) const KEY: &str = "tls/node.key";
+pub(crate) const REDIS_PASSWORD: &str = "redis.password";
+
+/// Returns the first text of a node's file. `admins` has each name with the hash of its access token.
+pub(crate) fn first(settings: &Settings, node: &NodeSettings, admins: &[(&str, String)]) -> DocumentMut {
+    let Settings { cluster, data, profile, round_trip, .. } = settings;
+    let NodeSettings { name, id, .. } = node;
+    let data = Value::from(data.as_str());
+    let round_trip = round_trip.as_ref().map(|time| format!("round_trip = \"{time}\"\n")).unwrap_or_default();
+    let admins: String = admins.iter().map(|(name, hash)| format!("{name} = \"{hash}\"\n")).collect();
+
+    let text = format!(
+        r#"# Edit this file in the set-up folder, then copy the node's folder to its machine and run `tenure setup install` there.
+# All settings: /usr/share/doc/tenure/docs/settings.md
+
+[node]
+id = {id}
+name = "{name}"
+cluster = "{cluster}"
+data = {data}
+# Relative paths start at this file.
+relative_to = "file"
+
+# `tenure setup move` changes the host, together with the certificate.
+[listen]
+
+[tls]
+certificate = "{CERTIFICATE}"
+key = "{KEY}"
+authority = "tls/authority.crt"
+
+[access]
+# Nothing answers without a login. A load balancer can need "readyz", and Prometheus "metrics".
+without_login = []
+
+# SHA-256 of the access tokens in the operator's folder. `tenure init` creates these users.
+[access.first_admins]
+{admins}
+[redis]
+password_file = "{REDIS_PASSWORD}"
+
+[sentinel]
+password_file = "{REDIS_PASSWORD}"
+
+# The same on every node: lan, robust for busy or virtual machines, or wan.
+[raft]
+profile = "{profile}"
+{round_trip}"#
+    );
+    let mut document: DocumentMut = text.parse().expect("the names were checked, and the path is quoted");
+
+    for listener in Listener::ALL {
+        let port = settings.ports.get(listener.name()).copied().unwrap_or(listener.default_port());
+        let address = |host: &str| format!("{}:{port}", bracketed(host));
+        let listen = address(node.listen.as_deref().unwrap_or(&node.host));
+        set_addresses(&mut document, listener, &listen, &address(&node.host));
+    }
+    document
+}
+
+/// Gives a file the identity and the hosts of a node. Ports stay, and so do listeners on other hosts than gRPC's.
+pub(crate) fn assign(document: &mut DocumentMut, old: &Config, node: &NodeSettings) {
+    set(&mut document["node"], "id", node.id.cast_signed());
+    set(&mut document["node"], "name", node.name.as_str());
+
+    let moved = |address: String, api: String, new_host: &str| match address.rsplit_once(':') {
+        Some((_, port)) if host(&address) == host(&api) => format!("{}:{port}", bracketed(new_host)),
+        _ => address,
+    };
+    for listener in Listener::ALL {
+        let listen_host = node.listen.as_deref().unwrap_or(&node.host);
+        let listen = moved(old.listen(listener), old.listen(Listener::Api), listen_host);
+        let advertise = moved(old.advertise(listener), old.advertise(Listener::Api), &node.host);
+        if (&listen, &advertise) != (&old.listen(listener), &old.advertise(listener)) {
+            set_addresses(document, listener, &listen, &advertise);
+        }
+    }
+}
+
+fn set_addresses(document: &mut DocumentMut, listener: Listener, listen: &str, advertise: &str) {
+    set(document.entry("listen").or_insert(toml_edit::table()), listener.name(), listen);
+    if advertise != listen {
+        set(document.entry("advertise").or_insert(toml_edit::table()), listener.name(), advertise);
+    } else if let Some(advertised) = document.get_mut("advertise").and_then(Item::as_table_like_mut) {
+        TableLike::remove(advertised, listener.name());
+    }
+}
+
+/// Sets a value, and keeps the comments around it.
+pub(crate) fn set(table: &mut Item, key: &str, value: impl Into<toml_edit::Value>) {
+    let mut value = value.into();
+    if let Some(old) = table.get(key).and_then(Item::as_value) {
+        *value.decor_mut() = old.decor().clone();
+    }
+    table[key] = Item::Value(value);
+}
 
 /// Returns the files that a config file names by a relative path. They belong to the node's folder.
 pub(crate) fn relative_files(settings: &Table) -> BTreeSet<PathBuf> {

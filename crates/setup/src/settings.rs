@@ -32,6 +32,24 @@ pub struct NodeSettings {
 }
 
 impl Settings {
+    /// Returns each flag of `create` with its values.
+    pub(crate) fn arguments(&self) -> [(&'static str, String); 7] {
+        let list = |values: Vec<String>| if values.is_empty() { "unset".into() } else { values.join(",") };
+        let hosts = self.nodes.iter().map(|node| format!("{}={}", node.name, node.host));
+        let listen =
+            self.nodes.iter().filter_map(|node| Some(format!("{}={}", node.name, node.listen.as_ref()?)));
+        let ports = self.ports.iter().map(|(listener, port)| format!("{listener}={port}"));
+        [
+            ("--name", self.cluster.clone()),
+            ("--node", list(hosts.collect())),
+            ("--listen", list(listen.collect())),
+            ("--port", list(ports.collect())),
+            ("--data", self.data.clone()),
+            ("--profile", self.profile.clone()),
+            ("--round-trip", list(Vec::from_iter(self.round_trip.clone()))),
+        ]
+    }
+
     pub fn to_text(&self) -> String {
         let fields = toml::to_string(self).expect("settings have only strings and small numbers");
         format!("# Written by `tenure setup`. Do not edit it: edit the nodes' node.toml instead.\n{fields}")

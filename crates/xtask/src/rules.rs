@@ -92,6 +92,7 @@ const OURS: [(&str, &[&str]); 38] = [
             "tenure-client",
             "tenure-json",
             "tenure-node",
+            "tenure-notify",
             "text",
             "tls",
             "venue",

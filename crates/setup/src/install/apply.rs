@@ -73,8 +73,16 @@ impl Run<'_> {
     fn change_files(&mut self, changes: &Changes<'_>) -> Result<()> {
         for directory in &changes.directories {
             let place = self.machine.path(&directory.path);
-            self.directories.extend(disk::create_directories(&place, PARENT_MODE, None)?);
-            disk::set_access(&place, directory.mode, self.machine.settable(directory.owner))?;
+            let owner = self.machine.settable(directory.owner);
+            self.directories.extend(disk::create_directories(
+                place.parent().unwrap_or(&place),
+                PARENT_MODE,
+                None,
+            )?);
+            self.directories.extend(disk::create_directories(&place, directory.mode, owner)?);
+
+            // It may have existed, as a mount point.
+            disk::set_access(&place, directory.mode, owner)?;
         }
 
         for path in &changes.edited {

@@ -3,20 +3,22 @@
 //! It checks everything before it changes anything, and rolls back if a service does not start. It never restarts a running node or
 //! bot, and never overwrites a hand edit unless it is told to. In reading order:
 //! * `source`, `machine`: the folder, and where it goes;
-//! * `node`: the checks and the [`Installation`] of each kind of folder;
+//! * `node`, `puller`: the checks and the [`Installation`] of each kind of folder; `context`: the operator's context;
 //! * `changes`, `record`, `units`: the difference to the machine; `apply`: the changes and their rollback.
 
 mod apply;
 mod changes;
+mod context;
 mod installation;
 mod machine;
 mod node;
+mod puller;
 mod record;
 mod source;
 mod units;
 
-use std::fmt;
 use std::path::{Component, Path, PathBuf};
+use std::{fmt, fs};
 
 use anyhow::Result;
 use cli_common::output::Format;
@@ -25,12 +27,18 @@ use serde::Serialize;
 use self::changes::Changes;
 pub use self::installation::{Directory, File, Installation, OnChange, Unit};
 pub use self::machine::Machine;
+#[cfg(test)]
+pub(crate) use self::machine::Systemd;
+pub(crate) use self::puller::backup_directory;
 use self::record::Record;
 pub use self::source::Source;
 pub use crate::disk::Owner;
 use crate::manifest::{Kind, Manifest};
 use crate::refusal;
 use crate::report::Report;
+
+/// The package creates it, for root and the group of its units.
+const CONFIG_DIRECTORY: &str = "/etc/tenure";
 
 /// The user of the package's units.
 const SERVICE_USER: &str = "tenure";
@@ -51,6 +59,12 @@ pub struct Install {
     /// Start a node on data that this machine has already, as after a new operating system. Never use it on a copy.
     #[arg(long)]
     pub keep_data: bool,
+    /// Directory to which this machine pulls backups. Default: the one installed before, or /var/backups/tenure/CLUSTER.
+    #[arg(long, value_name = "DIR")]
+    pub backup_dir: Option<String>,
+    /// Take only the context from the operator's folder, and pull no backups to this machine.
+    #[arg(long, conflicts_with = "backup_dir")]
+    pub no_backups: bool,
     /// Write the files below this directory instead of /, and start no service.
     #[arg(long, value_name = "DIR")]
     pub root: Option<PathBuf>,
@@ -77,33 +91,71 @@ pub(crate) fn run(options: &Install, format: Format) -> Result<()> {
 pub(crate) fn install(options: &Install, machine: &Machine) -> Result<Installed> {
     let source = Source::open(&options.folder)?;
     let manifest = &source.manifest;
+    let contexts =
+        if manifest.kind == Kind::Operator { context::changes(&source, machine)? } else { Vec::new() };
+
+    let mut installed = match puller::why_not(manifest, machine, options) {
+        Some(note) => Installed::nothing(manifest, note, options.dry_run),
+        None => install_services(&source, machine, options)?,
+    };
+
+    for context in &contexts {
+        installed.report.changed = true;
+        installed.report.files.extend(context.paths().map(|path| path.display().to_string()));
+        if !options.dry_run {
+            context.apply()?;
+        }
+    }
+    if manifest.kind == Kind::Operator {
+        installed
+            .report
+            .notes
+            .push(format!("the context is {0}; pass --context {0} to use it", manifest.cluster));
+        installed.report.next = ["init   # once, when all nodes run", "status"]
+            .map(|command| format!("tenure --context {} {command}", manifest.cluster))
+            .into();
+    }
+    if !options.dry_run {
+        installed.report.notes.extend(source.protect());
+    }
+    Ok(installed)
+}
+
+/// Installs the files and the units of a folder.
+fn install_services(source: &Source, machine: &Machine, options: &Install) -> Result<Installed> {
+    let manifest = &source.manifest;
+    machine.require_root()?;
+    let _lock = lock(machine);
     refuse_other_cluster(manifest, machine)?;
 
     let installation = match manifest.kind {
-        Kind::Node => node::installation(&source, machine, options)?,
-        Kind::Operator | Kind::Backup => {
-            anyhow::bail!("this version cannot install the folder of {}", manifest.name)
-        }
-        Kind::Bot => crate::bot::installation(&source, machine)?,
+        Kind::Node => node::installation(source, machine, options)?,
+        Kind::Operator | Kind::Backup => puller::installation(source, machine, options)?,
+        Kind::Bot => crate::bot::installation(source, machine)?,
     };
     let changes = Changes::find(&installation, manifest, machine)?;
     if !options.overwrite {
         refuse_edits(&changes, machine)?;
     }
 
+    if !options.dry_run && !changes.is_empty() {
+        apply::apply(&changes, manifest, machine)?;
+    }
     let mut installed = describe(manifest, &installation, &changes, machine, options.dry_run);
-    if !options.dry_run {
-        if !changes.is_empty() {
-            apply::apply(&changes, manifest, machine)?;
-        }
-        installed.report.notes.extend(source.protect());
+    if manifest.kind == Kind::Node && !options.dry_run {
+        installed.report.notes.extend(node::access_warnings(machine));
     }
     Ok(installed)
 }
 
+/// Waits for other installations. Without the package there is nothing to lock, and the checks say so.
+fn lock(machine: &Machine) -> Option<fs::File> {
+    let directory = fs::File::open(machine.path(CONFIG_DIRECTORY)).ok()?;
+    directory.lock().ok().map(|()| directory)
+}
+
 fn refuse_other_cluster(manifest: &Manifest, machine: &Machine) -> Result<()> {
-    // Other users cannot read the record, and cannot replace what it describes.
-    let record = if machine.is_privileged { Record::read(manifest, machine)? } else { None };
+    let record = Record::read(manifest, machine)?;
     let Some(record) = record.filter(|record| record.id != manifest.id) else { return Ok(()) };
 
     let which =
@@ -187,6 +239,26 @@ fn describe(
             notes,
             next,
         },
+    }
+}
+
+impl Installed {
+    fn nothing(manifest: &Manifest, note: String, dry_run: bool) -> Self {
+        let cluster = manifest.cluster.clone();
+        Self {
+            kind: manifest.kind,
+            name: manifest.name.clone(),
+            dry_run,
+            restart_needed: false,
+            actions: Vec::new(),
+            report: Report {
+                cluster,
+                changed: false,
+                files: Vec::new(),
+                notes: vec![note],
+                next: Vec::new(),
+            },
+        }
     }
 }
 

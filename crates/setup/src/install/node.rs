@@ -6,21 +6,19 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, Result};
 use node::config::{Config, Listener, host, host_ip};
-use node::preflight;
 use node::security::Security;
+use node::{exchanges, preflight};
 use store::{Identity, RealDisk};
 use toml::{Table, Value};
 
 use super::record::Record;
 use super::units::{Activity, UnitState};
-use super::{Directory, File, Install, Installation, Machine, OnChange, Source, Unit};
+use super::{CONFIG_DIRECTORY, Directory, File, Install, Installation, Machine, OnChange, Source, Unit};
 use crate::disk::{self, Owner, PRIVATE_DIRECTORY};
 use crate::folder::NODE_FILE;
 use crate::{node_file, refusal, shell};
 
 const UNIT: &str = "tenure.service";
-
-const CONFIG_DIRECTORY: &str = "/etc/tenure";
 
 /// Root writes the node's files, and the node's group reads them.
 const FILE_MODE: u32 = 0o640;
@@ -29,7 +27,6 @@ const FILE_MODE: u32 = 0o640;
 const DATA_DROP_IN: &str = "/etc/systemd/system/tenure.service.d/setup-data.conf";
 
 pub(super) fn installation(source: &Source, machine: &Machine, options: &Install) -> Result<Installation> {
-    machine.require_root()?;
     let user = super::service_user(machine)?;
     let text = source.read(NODE_FILE)?;
     let config = Config::load_unresolved(&source.directory.join(NODE_FILE))?;
@@ -56,7 +53,7 @@ pub(super) fn installation(source: &Source, machine: &Machine, options: &Install
     let on_change = if cause.is_some() { OnChange::Restart } else { OnChange::Reload };
     installation
         .notes
-        .extend(cause.filter(|_| is_running).map(|cause| format!("a reload cannot apply {cause}")));
+        .extend(cause.filter(|_| is_running).map(|cause| format!("a reload is not enough: {cause}")));
     installation.units.push(Unit { name: UNIT.into(), on_change });
     installation.next = next(source, &config, has_data);
     Ok(installation)
@@ -320,6 +317,15 @@ fn check_start(source: &Source, config: &Config, machine: &Machine, is_running: 
     })
 }
 
+/// Returns a warning for each file that the installed node may not be able to read, such as a key that is not in its folder.
+pub(super) fn access_warnings(machine: &Machine) -> Vec<String> {
+    let file = Path::new(CONFIG_DIRECTORY).join(NODE_FILE);
+    if machine.root.is_some() {
+        return Vec::new();
+    }
+    Config::load(&file).map(|config| config.access_warnings(&file)).unwrap_or_default()
+}
+
 /// Returns the first change that a running node does not apply on SIGHUP.
 fn restart_cause(
     old_text: &str,
@@ -328,12 +334,18 @@ fn restart_cause(
     machine: &Machine,
 ) -> Option<String> {
     let (Ok(old), Ok(new)) = (old_text.parse::<Table>(), new_text.parse::<Table>()) else {
-        return Some("a config file that was not valid".into());
+        return Some("the old config file was not valid".into());
     };
     let (old, new) = (fixed_settings(old), fixed_settings(new));
     if let Some(section) = old.keys().chain(new.keys()).find(|section| old.get(*section) != new.get(*section))
     {
-        return Some(format!("the change of [{section}]"));
+        return Some(format!("[{section}] has changed"));
+    }
+
+    if let (Ok(old), Ok(new)) = (toml::from_str(old_text), toml::from_str(new_text))
+        && let Some(edit) = exchanges::needs_restart(&old, &new).into_iter().next()
+    {
+        return Some(edit);
     }
 
     // A node reads its passwords once.
@@ -348,10 +360,10 @@ fn restart_cause(
         .iter()
         .filter(is_password)
         .find(is_new)
-        .map(|file| format!("the new {}", file.path.display()))
+        .map(|file| format!("{} has changed", file.path.display()))
 }
 
-/// Returns the settings that a node reads only at its start.
+/// Returns the settings without those that SIGHUP reads.
 fn fixed_settings(mut settings: Table) -> Table {
     settings.retain(|section, _| !matches!(section, "venues" | "accounts" | "notify"));
     if let Some(Value::Table(node)) = settings.get_mut("node") {

@@ -3,7 +3,6 @@
 //! All but `reload` runs on an operator's machine: the authority's key must never lie on a node. `dev --tls` issues the certificates of its nodes
 //! here, too. Existing keys of an authority are never overwritten; a node's or a user's certificate is, because that renews it.
 
-use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -14,17 +13,13 @@ use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use cli_common::failure::Failure;
 use cli_common::output::{Format, Table};
-use node::config::{Config, Listener, host};
+use node::config::Config;
 use serde::Serialize;
+use setup::certificates::{AUTHORITY_DAYS, DAY, DAYS, hosts_of};
 use tenure_client::Client;
 use tls::authority::{self, Pair, Request};
 use tls::{CertificateInfo, Owner};
 use wire::v1;
-
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// Validity of a new authority. All certificates must be replaced before it ends.
-const AUTHORITY_DAYS: u32 = 3650;
 
 const AUTHORITY: [&str; 2] = ["authority.crt", "authority.key"];
 
@@ -52,7 +47,7 @@ pub enum CertCommand {
         #[arg(long = "host", value_name = "HOST", requires = "node")]
         hosts: Vec<String>,
         /// Days until the certificate ends.
-        #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=AUTHORITY_DAYS as i64))]
+        #[arg(long, default_value_t = DAYS, value_parser = clap::value_parser!(u32).range(1..=AUTHORITY_DAYS as i64))]
         days: u32,
     },
     /// Let nodes load their certificates again at once, and show when those end. Asks each of the endpoints.
@@ -183,21 +178,6 @@ pub fn issue(
         write(&below.join(AUTHORITY[0]), &authority.certificate, 0o644)?;
     }
     Ok((certificate, key))
-}
-
-/// Returns every name and address of a node: those that it advertises, those that it listens on, and those of this machine.
-fn hosts_of(config: &Config, more: &[String]) -> Vec<String> {
-    let mut hosts: BTreeSet<String> = more.iter().cloned().collect();
-    hosts.extend(["localhost".into(), "127.0.0.1".into()]);
-    for door in Listener::ALL {
-        for address in [config.advertise(door), config.listen(door)] {
-            let host = host(&address);
-            if !matches!(host, "0.0.0.0" | "::") {
-                hosts.insert(host.to_owned());
-            }
-        }
-    }
-    hosts.into_iter().collect()
 }
 
 fn write_pair(pair: &Pair, certificate: &Path, key: &Path) -> Result<()> {

@@ -5,4 +5,5 @@ pub(crate) mod access_redis;
 mod contexts;
 mod first_admins;
 mod secrets;
+mod setup;
 mod tls;

@@ -1,0 +1,165 @@
+//! The CA of a set-up folder and the certificates of its nodes, and `tenure setup renew`.
+//!
+//! A key is written before its certificate, and is never replaced. So an interrupted command continues with the same key, and a
+//! renewal changes one file on each node.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context, Result};
+use node::config::{Config, Listener, host};
+use tls::authority::{self, Pair, Request};
+use tls::{CertificateInfo, Owner};
+
+use crate::folder::{AUTHORITY, AUTHORITY_CERTIFICATE, BACKUP, Folder, OPERATOR};
+use crate::node_file::{CERTIFICATE, KEY};
+use crate::report::Report;
+use crate::{complete, refusal};
+
+pub const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Validity of a new authority. All certificates must be replaced before it ends.
+pub const AUTHORITY_DAYS: u32 = 3650;
+
+/// Default validity of any other certificate.
+pub const DAYS: u32 = 365;
+
+const AUTHORITY_KEY: &str = "authority.key";
+
+#[derive(clap::Args, Debug)]
+pub struct Renew {
+    /// The set-up folder.
+    #[arg(value_name = "DIR")]
+    pub directory: PathBuf,
+    /// Days until the certificates end.
+    #[arg(long, default_value_t = DAYS, value_parser = clap::value_parser!(u32).range(1..=AUTHORITY_DAYS as i64))]
+    pub days: u32,
+}
+
+pub(crate) fn renew(renew: &Renew) -> Result<Report> {
+    let folder = Folder::open(&renew.directory)?;
+    let authority = load_authority(&folder)?;
+    folder.check_node_files()?;
+
+    let mut notes = Vec::new();
+    for name in folder.node_names() {
+        if !issue(&folder, &authority, &name, renew.days)? {
+            notes.push(format!("{name} was left out: its tls.certificate is not {CERTIFICATE}"));
+        }
+    }
+    // An edit of a node's addresses reaches the other folders too.
+    complete::seal_all(&folder)?;
+
+    let end = SystemTime::now() + DAY * renew.days;
+    notes.push(format!(
+        "the new certificates end at {}; no key has changed",
+        humantime::format_rfc3339_seconds(end)
+    ));
+    let authorities = CertificateInfo::read(&folder.path(AUTHORITY).join(AUTHORITY_CERTIFICATE))?;
+    if let Some(early) = authorities.first().filter(|authority| authority.ends_at < end) {
+        let early = humantime::format_rfc3339_seconds(early.ends_at);
+        notes.push(format!("the CA ends earlier, at {early}; replace it before then: docs/tls.md"));
+    }
+
+    let mut next = folder.install_commands_of_all()?;
+    next.push(format!("tenure --context {} check health", folder.cluster()));
+    Ok(folder.report(notes, next))
+}
+
+/// Creates the CA, unless the folder has its certificate. A folder whose CA's key is kept elsewhere stays so.
+pub(crate) fn complete_authority(folder: &Folder) -> Result<()> {
+    let mut copies = vec![PathBuf::from(AUTHORITY), OPERATOR.into(), BACKUP.into()];
+    copies.extend(folder.node_names().iter().map(|name| Path::new(name).join("tls")));
+    let copies: Vec<PathBuf> = copies.iter().map(|directory| directory.join(AUTHORITY_CERTIFICATE)).collect();
+
+    let certificate = match complete::first_text(folder, &copies)? {
+        Some(certificate) => certificate,
+        None => {
+            let key = key(folder, &Path::new(AUTHORITY).join(AUTHORITY_KEY))?;
+            // Libraries allow 64 characters in a common name.
+            let name = format!("Tenure {:.48} {:.8}", folder.cluster(), folder.settings.id);
+            authority::self_sign(&key, &name, SystemTime::now(), DAY * AUTHORITY_DAYS)?
+        }
+    };
+    folder.write(&copies[0], &certificate)
+}
+
+/// Returns the CA with its key.
+pub(crate) fn load_authority(folder: &Folder) -> Result<Pair> {
+    let directory = folder.path(AUTHORITY);
+    let next = "put the CA's files back, or replace the CA: docs/tls.md";
+    let Some(key) = folder.read(Path::new(AUTHORITY).join(AUTHORITY_KEY))? else {
+        let message =
+            format!("{} lacks {AUTHORITY_KEY}, so no certificate can be issued", directory.display());
+        return Err(refusal("NO_AUTHORITY", message, next));
+    };
+
+    let pair = Pair { certificate: folder.require(Path::new(AUTHORITY).join(AUTHORITY_CERTIFICATE))?, key };
+    authority::check(&pair)
+        .map_err(|why| refusal("NO_AUTHORITY", format!("{}: {why}", directory.display()), next))?;
+    Ok(pair)
+}
+
+/// Issues a node's certificate, unless it has one with its key.
+pub(crate) fn complete_node(folder: &Folder, name: &str) -> Result<()> {
+    let directory = folder.path(name);
+    let is_complete = directory.join(CERTIFICATE).exists() && directory.join(KEY).exists();
+    if is_complete || !uses_own_files(&folder.node_config(name)?) {
+        return Ok(());
+    }
+
+    // A certificate that has lost its key must not stand beside the new one.
+    let authority = load_authority(folder)?;
+    folder.remove(Path::new(name).join(CERTIFICATE))?;
+    issue(folder, &authority, name, DAYS).map(drop)
+}
+
+/// Writes a certificate for the id and the addresses in a node's file. Returns false if that file names another certificate.
+fn issue(folder: &Folder, authority: &Pair, name: &str, days: u32) -> Result<bool> {
+    let config = folder.node_config(name)?;
+    if !uses_own_files(&config) {
+        return Ok(false);
+    }
+
+    let key = key(folder, &Path::new(name).join(KEY))?;
+    let request = Request {
+        owner: &Owner::Node(config.node.id),
+        hosts: &hosts_of(&config, &[]),
+        now: SystemTime::now(),
+        valid_for: DAY * days,
+    };
+    let certificate = authority::certify(authority, &key, &request)
+        .with_context(|| format!("{name} gets no certificate"))?;
+    folder.write(Path::new(name).join(CERTIFICATE), &certificate)?;
+    Ok(true)
+}
+
+pub(crate) fn uses_own_files(config: &Config) -> bool {
+    config
+        .tls
+        .files()
+        .is_some_and(|files| files.certificate == Path::new(CERTIFICATE) && files.key == Path::new(KEY))
+}
+
+/// Returns the key in a file, which it creates if it is missing.
+fn key(folder: &Folder, relative: &Path) -> Result<String> {
+    let key = folder.read(relative)?.map_or_else(authority::new_key, Ok)?;
+    folder.write(relative, &key)?;
+    Ok(key)
+}
+
+/// Returns every name and address of a node: those that it advertises, those that it listens on, and those of its own machine.
+pub fn hosts_of(config: &Config, more: &[String]) -> Vec<String> {
+    let mut hosts: BTreeSet<String> = more.iter().cloned().collect();
+    hosts.extend(["localhost".into(), "127.0.0.1".into()]);
+    for listener in Listener::ALL {
+        for address in [config.advertise(listener), config.listen(listener)] {
+            let host = host(&address);
+            if !matches!(host, "0.0.0.0" | "::") {
+                hosts.insert(host.to_owned());
+            }
+        }
+    }
+    hosts.into_iter().collect()
+}

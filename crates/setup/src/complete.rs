@@ -1,0 +1,132 @@
+//! Writes the files that a set-up folder lacks. It replaces no key, token, password or config file.
+//!
+//! A missing file is restored from a copy in another sub-folder, and is only made anew if there is none. So the same steps create a
+//! folder, finish an interrupted command, and repair a folder that has lost files.
+
+use std::path::{Path, PathBuf};
+
+use access::token;
+use anyhow::Result;
+
+use crate::folder::{ADMIN_TOKEN, BACKUP, BACKUP_TOKEN, BOTS, Folder, NODE_FILE, OPERATOR, SECRETS};
+use crate::manifest::{Kind, Manifest};
+use crate::node_file::{self, CERTIFICATE, KEY, REDIS_PASSWORD};
+use crate::settings::NodeSettings;
+use crate::{certificates, refusal};
+
+/// Writes everything but the manifests.
+pub(crate) fn files(folder: &Folder) -> Result<()> {
+    certificates::complete_authority(folder)?;
+    let admins = [
+        ("admin", first_token(folder, ADMIN_TOKEN, &[OPERATOR, SECRETS])?),
+        ("backup", first_token(folder, BACKUP_TOKEN, &[OPERATOR, BACKUP, SECRETS])?),
+    ];
+
+    let mut holders = folder.node_names();
+    holders.extend([OPERATOR.into(), SECRETS.into()]);
+    let copies: Vec<PathBuf> = holders.iter().map(|holder| Path::new(holder).join(REDIS_PASSWORD)).collect();
+    let password = first_text(folder, &copies)?.unwrap_or_else(|| random_hex() + "\n");
+    fill(folder, &copies, &password)?;
+
+    for node in &folder.settings.nodes {
+        config_file(folder, node, &admins)?;
+        shared_files(folder, &node.name)?;
+        certificates::complete_node(folder, &node.name)?;
+    }
+    Ok(())
+}
+
+/// Writes the manifests of all sub-folders, with the nodes' present endpoints.
+pub(crate) fn seal_all(folder: &Folder) -> Result<()> {
+    for name in bots(folder)? {
+        folder.seal(Path::new(BOTS).join(&name), Kind::Bot, &name)?;
+    }
+    folder.seal(BACKUP, Kind::Backup, BACKUP)?;
+    folder.seal(OPERATOR, Kind::Operator, OPERATOR)?;
+
+    // A command that changes a node removes its manifest first, so the folder counts as unfinished until here.
+    folder.node_names().iter().try_for_each(|name| folder.seal(name, Kind::Node, name))
+}
+
+/// Returns the names of the complete folders of bots.
+pub(crate) fn bots(folder: &Folder) -> Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in folder.path(BOTS).read_dir().into_iter().flatten() {
+        let path = entry?.path();
+        let manifest = if path.is_dir() { Manifest::read(&path)? } else { None };
+        let is_own =
+            |manifest: &Manifest| manifest.id == folder.settings.id && path.ends_with(&manifest.name);
+        names.extend(manifest.filter(is_own).map(|manifest| manifest.name));
+    }
+    names.sort();
+    Ok(names)
+}
+
+/// Returns 128 random bits as text.
+pub(crate) fn random_hex() -> String {
+    format!("{:032x}", rand::random::<u128>())
+}
+
+/// Returns the text of the first of these files that exists.
+pub(crate) fn first_text(folder: &Folder, copies: &[PathBuf]) -> Result<Option<String>> {
+    copies.iter().find_map(|copy| folder.read(copy).transpose()).transpose()
+}
+
+fn fill(folder: &Folder, copies: &[PathBuf], text: &str) -> Result<()> {
+    copies.iter().filter(|copy| !folder.path(copy).exists()).try_for_each(|copy| folder.write(copy, text))
+}
+
+/// Completes the copies of a first admin's access token, and returns its hash.
+fn first_token(folder: &Folder, file: &str, holders: &[&str]) -> Result<String> {
+    let copies: Vec<PathBuf> = holders.iter().map(|holder| Path::new(holder).join(file)).collect();
+    let is_in_use = folder.node_names().iter().any(|name| folder.path(name).join(NODE_FILE).exists());
+
+    let text = match first_text(folder, &copies)? {
+        Some(text) => text,
+        None if is_in_use => {
+            let message = format!(
+                "{} is lost, and the nodes' files know only its hash",
+                folder.path(&copies[0]).display()
+            );
+            let next = "write a token of that user into it; on a node, `tenure token issue USER --endpoints unix:/run/tenure/admin.sock` makes one";
+            return Err(refusal("INCOMPLETE", message, next));
+        }
+        None => token::text_of(rand::random()) + "\n",
+    };
+    fill(folder, &copies, &text)?;
+    Ok(token::hex_hash_of(text.trim()))
+}
+
+/// Writes a missing config file. It follows that of another node, which has the accounts, the receivers and the operator's edits.
+fn config_file(folder: &Folder, node: &NodeSettings, admins: &[(&str, String)]) -> Result<()> {
+    let has_file = |name: &String| folder.path(name).join(NODE_FILE).exists();
+    if has_file(&node.name) {
+        return Ok(());
+    }
+
+    let document = match folder.node_names().into_iter().find(has_file) {
+        Some(other) => {
+            let mut document = folder.node_file(&other)?;
+            node_file::assign(&mut document, &folder.node_config(&other)?, node);
+            document
+        }
+        None => node_file::first(&folder.settings, node, admins),
+    };
+    folder.write_node_file(&node.name, &document)
+}
+
+/// Restores the files that a node's file names, and that are the same on every node.
+fn shared_files(folder: &Folder, name: &str) -> Result<()> {
+    let settings = folder.node_file(name)?.to_string().parse()?;
+    for file in node_file::relative_files(&settings) {
+        if file == Path::new(CERTIFICATE) || file == Path::new(KEY) {
+            continue;
+        }
+        let copies: Vec<PathBuf> =
+            folder.node_names().iter().map(|node| Path::new(node).join(&file)).collect();
+        if let Some(text) = first_text(folder, &copies)? {
+            fill(folder, &[Path::new(name).join(&file)], &text)?;
+        }
+    }
+    Ok(())
+}

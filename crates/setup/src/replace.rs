@@ -1,0 +1,156 @@
+//! `tenure setup replace`: prepares the folder of a machine that takes the place of a lost one.
+//!
+//! A node without its data has forgotten its votes, so the new machine is a new member with a new id. The cluster is changed first,
+//! and the folder follows it. A repeated command finds the member that it has added, and a node that works is never removed.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::Result;
+use cli_common::audit::audit_reason;
+use cli_common::confirmation;
+use cli_common::failure::Failure;
+use node::config::Listener;
+use tenure_client::Client;
+use wire::v1;
+
+use crate::addresses::{self, Hosts};
+use crate::folder::Folder;
+use crate::install::backup_directory;
+use crate::report::Report;
+use crate::settings::NodeSettings;
+use crate::{block_on, refusal, shell};
+
+#[derive(clap::Args, Debug)]
+pub struct Replace {
+    /// The set-up folder.
+    #[arg(value_name = "DIR")]
+    pub directory: PathBuf,
+    #[command(flatten)]
+    pub hosts: Hosts,
+    /// All nodes are lost: number them from 1 again, for `backup restore`. Asks no cluster.
+    #[arg(long)]
+    pub all_lost: bool,
+    /// Reason for the change, kept in the audit history.
+    #[arg(long, default_value = "the machine is replaced")]
+    pub reason: String,
+    /// Do not ask for confirmation.
+    #[arg(long)]
+    pub yes: bool,
+}
+
+pub(crate) fn run(replace: &Replace) -> Result<Report> {
+    let mut folder = Folder::open_unfinished(&replace.directory)?;
+    let mut nodes = addresses::plan(&folder, &replace.hosts)?;
+    let tenure = format!("tenure --context {}", folder.cluster());
+
+    let mut next = Vec::new();
+    if replace.all_lost {
+        (1..).zip(&mut nodes).for_each(|(id, node)| node.id = id);
+        addresses::rewrite(&mut folder, nodes)?;
+        next.extend(folder.install_commands_of_all()?);
+        let backups = backup_directory(folder.cluster());
+        next.push(format!("{tenure} backup restore {backups} --reason WHY   # with sudo; do not run init"));
+    } else {
+        let [(name, _)] = &replace.hosts.nodes[..] else {
+            let message = "pass one --node NAME=HOST. If two nodes are lost, run `tenure recover` first; if all are, pass --all-lost";
+            return Err(Failure::usage(message.into()).into());
+        };
+        let node =
+            nodes.iter_mut().find(|node| node.name == *name).expect("the plan has refused other names");
+        let id = block_on(replace_member(&folder, node, replace))?;
+        node.id = id;
+        addresses::rewrite(&mut folder, nodes)?;
+        next.extend(folder.install_commands(name)?);
+        next.push(format!("{tenure} member promote {id}"));
+    }
+
+    let notes = addresses::followers(&folder, &mut next)?;
+    Ok(folder.report(notes, next))
+}
+
+/// Makes sure that the cluster has a new member for this node instead of the old one, and returns its id.
+async fn replace_member(folder: &Folder, node: &NodeSettings, replace: &Replace) -> Result<u64> {
+    let wanted = member(folder, node)?;
+    let client = folder.client()?;
+    let members =
+        client.call_any(async |c| Client::cluster(c).members(v1::MembersRequest {}).await).await?.members;
+
+    // The folder's id is behind if this command was interrupted, or if the node was replaced by hand.
+    let old = members.iter().find(|member| member.id == node.id || member.name == node.name);
+    if let Some(added) = old.filter(|old| old.peer == wanted.peer && (!old.voter || old.id != node.id)) {
+        return Ok(added.id);
+    }
+    if let Some(other) = members.iter().find(|member| member.peer == wanted.peer && Some(*member) != old) {
+        let message =
+            format!("node {} ({}) has the address {}; nothing was changed", other.id, other.name, other.peer);
+        return Err(refusal(
+            "ADDRESS_IN_USE",
+            message,
+            &format!("tenure --context {} member list", folder.cluster()),
+        ));
+    }
+
+    let reason = Some(audit_reason(replace.reason.clone()));
+    if let Some(old) = old {
+        refuse_if_working(folder, &client, old).await?;
+        if !replace.yes {
+            let cluster = format!("{}, {}", folder.cluster(), folder.endpoints()?.join(","));
+            let question = format!(
+                "Remove node {} ({}), and add a new one at {}? The old id can never be used again.",
+                old.id, old.name, node.host
+            );
+            confirmation::ask(&cluster, &question)?;
+        }
+        let request = v1::RemoveMemberRequest { id: old.id, reason: reason.clone() };
+        client
+            .call(async |c| Client::cluster(c).remove_member(request.clone()).await)
+            .await
+            .map_err(repeatable)?;
+    }
+
+    let request = v1::AddMemberRequest { member: Some(wanted), reason };
+    let added = client.call(async |c| Client::cluster(c).add_member(request.clone()).await).await;
+    Ok(added.map_err(repeatable)?.id)
+}
+
+fn member(folder: &Folder, node: &NodeSettings) -> Result<v1::Member> {
+    let config = addresses::planned_config(folder, node)?;
+    Ok(v1::Member {
+        id: 0,
+        name: node.name.clone(),
+        api: config.advertise(Listener::Api),
+        peer: config.advertise(Listener::Peer),
+        redis: config.advertise(Listener::Redis),
+        sentinel: config.advertise(Listener::Sentinel),
+        http: config.advertise(Listener::Http),
+        voter: false,
+    })
+}
+
+/// Refuses to remove a member that answers with its data. A mistyped name would otherwise remove a healthy node.
+async fn refuse_if_working(folder: &Folder, client: &Client, member: &v1::Member) -> Result<()> {
+    let statuses = client.at(vec![member.api.clone()])?.statuses(Duration::ZERO).await;
+    let works = |status: &v1::StatusResponse| {
+        let is_member = |node: &v1::NodeStatus| node.member.as_ref().is_some_and(|own| own.id == member.id);
+        !status.members.is_empty()
+            && status.node.as_ref().is_some_and(|node| is_member(node) && !node.out_of_service)
+    };
+    if !statuses.iter().any(|(_, status)| status.as_ref().is_ok_and(works)) {
+        return Ok(());
+    }
+
+    let message =
+        format!("{} works as node {} at {}; nothing was changed", member.name, member.id, member.api);
+    let directory = shell::path(folder.directory());
+    let next = format!(
+        "stop it first; to change only its address: tenure setup move {directory} --node {}=HOST",
+        member.name
+    );
+    Err(refusal("NODE_ALIVE", message, &next))
+}
+
+fn repeatable(error: tenure_client::Error) -> Failure {
+    let next = "run the command again when `tenure status` shows a quorum: it continues where it has stopped";
+    Failure { next: next.into(), ..error.into() }
+}

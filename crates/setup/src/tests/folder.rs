@@ -1,0 +1,165 @@
+//! The commands that change a set-up folder.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+
+use super::{Desk, URL, assert_has, differing, refused};
+
+#[test]
+fn created_folder_keeps_secrets_apart() {
+    let desk = Desk::empty();
+    let printed = format!("{:?}", desk.run("CREATE").unwrap());
+    let files = desk.files();
+    let holders = |secret: &str| {
+        assert!(!printed.contains(secret.trim()), "{printed}");
+        Vec::from_iter(
+            files.iter().filter(|(_, text)| text.contains(secret.trim())).map(|(path, _)| path.as_str()),
+        )
+    };
+
+    assert_eq!(holders(&files["authority/authority.key"]), ["authority/authority.key"]);
+    assert_eq!(holders(&files["a/tls/node.key"]), ["a/tls/node.key"]);
+    assert_eq!(holders(&files["operator/admin.token"]), ["operator/admin.token", "secrets/admin.token"]);
+    assert_eq!(holders(URL), ["a/notify/slack.url", "b/notify/slack.url", "c/notify/slack.url"]);
+    for path in files.keys().map(|path| desk.path(path)) {
+        assert_eq!(path.metadata().unwrap().mode() & 0o777, 0o600, "{path:?}");
+        assert_eq!(path.parent().unwrap().metadata().unwrap().mode() & 0o777, 0o700, "{path:?}");
+    }
+    desk.assert_certified("c");
+    assert!(!desk.run("CREATE").unwrap().changed);
+}
+
+#[test]
+fn wrong_arguments_write_nothing() {
+    let desk = Desk::empty();
+    let two = "create DIR --node a=10.0.0.1 --node b=10.0.0.2";
+    for (more, cause) in [
+        ("", "a cluster has 3 nodes, and 2"),
+        ("--node c=10.0.0.3 --node d=10.0.0.4", "and 4"),
+        ("--node A=10.0.0.3", "twice"),
+        ("--node c=10.0.0.2", "both have the address"),
+        ("--node c=127.0.0.1", "loopback"),
+        ("--node c=0.0.0.0", "nobody can connect"),
+        ("--node c=10.0.0.256", "neither an IP address"),
+        ("--node ../c=10.0.0.3", "must have 1 to 64"),
+        ("--node operator=10.0.0.3", "needs the name"),
+        ("--node c=10.0.0.3 --name none", "--name"),
+        ("--node c=10.0.0.3 --listen d=0.0.0.0", "no --node does"),
+        ("--node c=10.0.0.3 --port http=7101", "two listeners"),
+        ("--node c=10.0.0.3 --profile wan", "--round-trip"),
+        ("--node c=10.0.0.3 --notify telegram=HOME/url", "sendMessage"),
+        (&format!("--node c=10.0.0.3 --notify slack={URL}"), "not the URL"),
+        (&format!("--node c=10.0.0.3 --notify {URL}?a=b"), "the kind must be"),
+    ] {
+        let refusal = refused(desk.run(&format!("{two} {more}")));
+        assert_has(&refusal, cause);
+        assert!(!refusal.contains("secret-path") && !desk.path("").exists(), "{refusal}");
+    }
+
+    assert_has(&refused(desk.run("create HOME --name x --node a=::1 --node b=x --node c=y")), "NOT_EMPTY");
+    assert_has(&refused(desk.run("renew HOME")), "NO_FOLDER");
+}
+
+#[test]
+fn other_arguments_stop_with_difference() {
+    let desk = Desk::created();
+    let before = desk.files();
+    fs::write(desk.home.path().join("other"), "https://hooks.example/other").unwrap();
+
+    assert_has(&refused(desk.run("CREATE --profile robust")), "--profile is lan there, not robust");
+    assert_has(&refused(desk.run("create DIR --node a=::1 --node b=x --node c=y")), "not a=::1,b=x,c=y");
+    assert_has(&refused(desk.run("CREATE --notify json=HOME/other")), "has no --notify json");
+    fs::rename(desk.home.path().join("other"), desk.home.path().join("url")).unwrap();
+    assert_has(&refused(desk.run("CREATE")), "another URL");
+    assert_eq!(desk.files(), before);
+}
+
+#[test]
+fn create_restores_lost_files() {
+    let desk = Desk::created();
+    let before = desk.files();
+    fs::remove_dir_all(desk.path("operator")).unwrap();
+    fs::remove_dir_all(desk.path("b")).unwrap();
+    fs::remove_file(desk.path("authority/authority.crt")).unwrap();
+    assert_has(&refused(desk.run("renew DIR")), "INCOMPLETE");
+
+    desk.run("CREATE").unwrap();
+    assert_eq!(differing(&before, &desk.files()), ["b/tls/node.crt", "b/tls/node.key"]);
+    desk.assert_certified("b");
+
+    // A new token would match no node's file.
+    fs::remove_file(desk.path("operator/admin.token")).unwrap();
+    fs::remove_file(desk.path("secrets/admin.token")).unwrap();
+    assert_has(&refused(desk.run("CREATE")), "admin.token is lost");
+}
+
+#[test]
+fn renewal_changes_only_certificates() {
+    let desk = Desk::created();
+    let before = desk.files();
+    desk.run("renew DIR --days 2").unwrap();
+    assert_eq!(differing(&before, &desk.files()), ["a/tls/node.crt", "b/tls/node.crt", "c/tls/node.crt"]);
+    desk.assert_certified("a");
+
+    fs::write(desk.path("authority/authority.key"), &before["a/tls/node.key"]).unwrap();
+    assert_has(&refused(desk.run("renew DIR")), "does not belong to its certificate");
+    fs::remove_file(desk.path("authority/authority.key")).unwrap();
+    assert_has(&refused(desk.run("move DIR --node a=NET.9")), "lacks authority.key");
+    assert!(!desk.run("CREATE").unwrap().changed);
+}
+
+#[test]
+fn move_keeps_edits_and_key() {
+    let desk = Desk::created();
+    desk.edit("b/node.toml", ":9603\"", ":9613\" # mine");
+    let folder = crate::folder::Folder::open(&desk.path("")).unwrap();
+    folder.seal("bots/grid", crate::manifest::Kind::Bot, "grid").unwrap();
+    drop(folder);
+    let key = desk.read("b/tls/node.key");
+
+    desk.run("move DIR --node b=[::1] --listen b=::").unwrap();
+    assert_has(&desk.read("b/node.toml"), "redis = \"[::]:9613\" # mine");
+    assert_has(&desk.read("b/node.toml"), "[advertise]\napi = \"[::1]:9601\"");
+    for follower in ["operator", "backup", "bots/grid", "a"] {
+        assert_has(&desk.read(&format!("{follower}/manifest.toml")), "\"[::1]:9601\"");
+    }
+    assert_eq!(desk.read("b/tls/node.key"), key);
+    desk.assert_certified("b");
+
+    assert!(!desk.run("move DIR --node b=::1").unwrap().changed);
+    assert_has(&refused(desk.run("move DIR --node b=NET.1")), "both have the address");
+    assert_has(&refused(desk.run("move DIR --node d=NET.4")), "its nodes are a, b, c");
+}
+
+#[test]
+fn total_loss_numbers_nodes_anew() {
+    let desk = Desk::created();
+    desk.edit("c/node.toml", "id = 3", "id = 5");
+    let key = desk.read("c/tls/node.key");
+
+    desk.run("replace DIR --all-lost --node a=NET.7").unwrap();
+    assert_has(&desk.read("c/node.toml"), "id = 3");
+    assert_ne!(desk.read("c/tls/node.key"), key);
+    desk.assert_certified("a");
+    desk.assert_certified("c");
+}
+
+#[test]
+fn receiver_comes_and_goes() {
+    let desk = Desk::created();
+    desk.edit("a/node.toml", "kind = \"slack\"", "kind = \"slack\" # mine");
+    let before = desk.files();
+
+    desk.run("notify DIR slack=HOME/url heartbeat=HOME/url").unwrap();
+    assert_has(
+        &desk.read("c/node.toml"),
+        "[notify.heartbeat]\nkind = \"heartbeat\"\nurl = { file = \"notify/heartbeat.url\" }",
+    );
+    desk.run("notify DIR --remove heartbeat").unwrap();
+    assert_eq!(desk.files(), before);
+
+    // The first node's file must not change if the last one's is wrong.
+    desk.edit("c/node.toml", "profile = \"lan\"", "profile = \"wan\"");
+    assert_has(&refused(desk.run("notify DIR json=HOME/url")), "c/node.toml");
+    assert_eq!(differing(&before, &desk.files()), ["c/node.toml"]);
+}

@@ -1,0 +1,102 @@
+//! The folders of `tenure setup create`, with their nodes running in place: closed from the start, backed up, and repaired.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::Value;
+use tests::cli::Cli;
+use tests::ports::Ports;
+use tests::{node, suite, wait};
+use tokio::process::{Child, Command};
+
+const WITHIN: Duration = Duration::from_secs(60);
+
+/// Starts a node in its folder, with a log that fits a small disk.
+fn start(desk: &Path, name: &str) -> Result<Child> {
+    let file = desk.join(name).join("node.toml");
+    let text = fs::read_to_string(&file)?;
+    if !text.contains(node::LOG) {
+        fs::write(&file, text + node::LOG)?;
+    }
+
+    let log = File::create(desk.with_file_name(format!("{name}.log")))?;
+    let mut command = Command::new(suite::binary());
+    command.arg("node").arg("--config").arg(file).args(["--end-with", &std::process::id().to_string()]);
+    Ok(command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).kill_on_drop(true).spawn()?)
+}
+
+/// Repeats a command until it succeeds, because a leader can change at any moment.
+async fn succeeds(cli: &Cli, arguments: &[&str]) -> Result<Value> {
+    wait::until(WITHIN, &arguments.join(" "), || async {
+        let output = cli.json(arguments).await;
+        if output.is_err() {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        output.map(Some)
+    })
+    .await
+}
+
+async fn refuses(cli: &Cli, arguments: &[&str], code: i32, reason: &str) -> Result<()> {
+    wait::until(WITHIN, reason, || async {
+        cli.run_json(arguments).await?.expect(code, reason).map(|_| Some(()))
+    })
+    .await
+}
+
+#[test]
+fn created_cluster_is_closed_and_repairable() {
+    suite::parallel("setup", async {
+        let ports = Ports::claim()?;
+        let home = tempfile::tempdir()?;
+        let desk = home.path().join("desk");
+        let backups: PathBuf = home.path().join("backups");
+        suite::keep_on_failure(home);
+        let (folder, backups) = (&*desk.to_string_lossy(), &*backups.to_string_lossy());
+
+        let [api, peer, redis, sentinel, http] = [101, 102, 179, 169, 180].map(|offset| ports.base + offset);
+        let listeners = format!("api={api},peer={peer},redis={redis},sentinel={sentinel},http={http}");
+        let endpoints = [1, 2, 3].map(|last| format!("127.0.0.{last}:{api}"));
+        let plain = Cli::new(&endpoints);
+        let hosts = ["--node", "a=127.0.0.1", "--node", "b=127.0.0.2", "--node", "c=127.0.0.3"];
+        let create =
+            ["setup", "create", folder, "--port", &listeners, "--data", "data", "--profile", "robust"];
+        plain.json(&[&create[..], &hosts].concat()).await?;
+        let mut nodes = [start(&desk, "a")?, start(&desk, "b")?, start(&desk, "c")?];
+
+        let anonymous = plain.clone().with_authority(&desk.join("backup/authority.crt"));
+        let login =
+            |file: &str| anyhow::Ok(anonymous.clone().with_token(&fs::read_to_string(desk.join(file))?));
+        let (admin, puller) = (login("operator/admin.token")?, login("backup/backup.token")?);
+        refuses(&anonymous, &["init"], 4, "LOGIN_REQUIRED").await?;
+
+        // The first backup waits for `init`. An `init` with an unknown outcome may have succeeded, so the backup is the judge.
+        let backup = ["backup", "run", backups, "--wait-for-init"];
+        let init = wait::until(WITHIN, "init", || async {
+            Ok(matches!(admin.run(&["init"]).await?.code, 0 | 6).then_some(()))
+        });
+        tokio::try_join!(succeeds(&puller, &backup), init)?;
+        succeeds(&plain, &["backup", "verify", backups]).await?;
+        refuses(&anonymous, &["lease", "acquire", "x", "--holder", "h", "--ttl", "1s"], 4, "LOGIN_REQUIRED")
+            .await?;
+
+        // Without `--yes` a node that stalls is not removed either.
+        let replace = ["setup", "replace", folder, "--node", "c=127.0.0.4", "--yes"];
+        refuses(&plain, &replace[..5], 6, "NODE_ALIVE").await?;
+        nodes[2].kill().await?;
+        fs::remove_dir_all(desk.join("c/data"))?;
+        let replaced = succeeds(&plain, &replace).await?;
+        ensure!(succeeds(&plain, &replace).await?["changed"] == false);
+
+        nodes[2] = start(&desk, "c")?;
+        let promote = replaced["next"].as_array().and_then(|next| next.last()?.as_str()).unwrap_or_default();
+        let id = promote.rsplit(' ').next().unwrap_or_default();
+        succeeds(&admin, &["member", "promote", id]).await?;
+        let members = succeeds(&admin, &["member", "list"]).await?;
+        ensure!(members[2]["api"] == format!("127.0.0.4:{api}") && members[3].is_null(), "{members}");
+        Ok(())
+    });
+}
