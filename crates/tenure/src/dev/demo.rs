@@ -1,7 +1,8 @@
 //! `tenure dev --demo`: two bots that compete for the lease `demo`, and trade on the account `main` while they hold it.
 //!
-//! The holder quotes on both sides and sometimes takes the market. After its turn it stops renewing, as if it had crashed, and the
-//! other bot takes over. A bot that is refused tries again in its next round, so the bots outlast failovers and kill switches.
+//! The holder keeps a position, quotes on both sides and sometimes takes the market. After its turn it stops renewing, as if it had
+//! crashed, and the other bot takes over. A bot that is refused tries again in its next round, so the bots outlast failovers and kill
+//! switches.
 
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
@@ -17,8 +18,23 @@ use wire::v1::{self, OrderStatus, OrderType, Side};
 const NAME: &str = "demo";
 const ACCOUNT: &str = "main";
 
-/// The symbols, each with the quantity of an order. Their prices have two decimals.
-const SYMBOLS: [(&str, &str); 2] = [("BTCUSDT", "0.02"), ("ETHUSDT", "0.25")];
+/// A symbol that the bots trade. Its prices have two decimals.
+struct Market {
+    symbol: &'static str,
+    /// The quantity of a quote.
+    quantity: &'static str,
+    /// The position that the bots keep, so that their profit moves with the price.
+    inventory: f64,
+    position_max: &'static str,
+}
+
+const MARKETS: [Market; 2] = [
+    Market { symbol: "BTCUSDT", quantity: "0.001", inventory: 0.12, position_max: "0.2" },
+    Market { symbol: "ETHUSDT", quantity: "0.02", inventory: 1.0, position_max: "2.5" },
+];
+
+/// In USDT: several times the fees of a day.
+const DAILY_LOSS_MAX: &str = "5000";
 
 const TTL: Duration = Duration::from_secs(5);
 const TURN: Duration = Duration::from_secs(60);
@@ -36,9 +52,9 @@ pub async fn add_strategy(client: &Client) -> Result<()> {
     if configuration.strategies.iter().any(|strategy| strategy.id == NAME) {
         return Ok(());
     }
-    let position_max = |(symbol, quantity): (&str, &str)| v1::SymbolLimits {
-        symbol: symbol.into(),
-        limits: Some(v1::Limits { position_max: Some(quantity.into()), ..Default::default() }),
+    let position_max = |market: Market| v1::SymbolLimits {
+        symbol: market.symbol.into(),
+        limits: Some(v1::Limits { position_max: Some(market.position_max.into()), ..Default::default() }),
     };
     configuration.strategies.push(v1::Strategy {
         id: NAME.into(),
@@ -46,10 +62,11 @@ pub async fn add_strategy(client: &Client) -> Result<()> {
         lease: NAME.into(),
         limits: Some(v1::Limits {
             open_orders_max: Some(10),
+            daily_loss_max: Some(DAILY_LOSS_MAX.into()),
             limit_exits: Some(false),
             ..Default::default()
         }),
-        symbol_limits: [("BTCUSDT", "0.2"), ("ETHUSDT", "2.5")].map(position_max).into(),
+        symbol_limits: MARKETS.map(position_max).into(),
         ..Default::default()
     });
     let request = v1::ApplyRequest {
@@ -74,12 +91,12 @@ async fn compete(client: &Client, holder: &str) -> Infallible {
     loop {
         if let Ok(lease) = client.acquire(&LeaseOptions::new(NAME, holder, TTL)).await {
             let (bot, began) = (Bot { client, holder, lease }, Instant::now());
-            for (symbol, quantity) in SYMBOLS.into_iter().cycle() {
+            for market in MARKETS.iter().cycle() {
                 if began.elapsed() > TURN || bot.lease.check().is_err() {
                     break;
                 }
                 // The console shows why trading is stopped.
-                let _ = bot.round(symbol, quantity).await;
+                let _ = bot.round(market).await;
                 sleep(PAUSE).await;
             }
         }
@@ -95,18 +112,25 @@ struct Bot<'a> {
 }
 
 impl Bot<'_> {
-    /// Replaces the quotes of a symbol. In some rounds it also sends a market order that reduces the position.
-    async fn round(&self, symbol: &str, quantity: &str) -> Result<(), Error> {
+    /// Replaces the quotes of a symbol. In some rounds it also sends a market order towards the inventory.
+    async fn round(&self, market: &Market) -> Result<(), Error> {
+        let &Market { symbol, quantity, inventory, .. } = market;
         self.cancel_quotes(symbol).await?;
+
         let request =
             v1::PositionsRequest { account: ACCOUNT.into(), strategy: NAME.into(), symbol: symbol.into() };
         let listed = self.client.call_any(|c| async { Client::accounts(c).positions(request.clone()).await });
         let position = listed.await?.positions.pop().unwrap_or_default();
         let price = position.price.and_then(|price| price.parse::<f64>().ok());
-        if price.is_none() || rand::random_bool(0.4) {
-            let is_long = position.quantity.parse::<f64>().is_ok_and(|quantity| quantity > 0.0);
-            self.submit(symbol, quantity, if is_long { Side::Sell } else { Side::Buy }, None).await?;
+        let held = position.quantity.parse::<f64>().unwrap_or_default();
+
+        if held < inventory / 2.0 {
+            self.submit(symbol, &format!("{:.3}", inventory / 3.0), Side::Buy, None).await?;
+        } else if rand::random_bool(0.4) {
+            self.submit(symbol, quantity, if held > inventory { Side::Sell } else { Side::Buy }, None)
+                .await?;
         }
+
         let Some(price) = price else { return Ok(()) };
         let (bid, ask) = tokio::join!(
             self.submit(symbol, quantity, Side::Buy, Some(price * (1.0 - HALF_SPREAD))),
