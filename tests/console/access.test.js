@@ -39,13 +39,14 @@ test("wrong token is reported", async () => {
 test("viewer sees only its own", async () => {
   await logIn(tokens.viewer);
   await agree(() => rows(page, "Accounts", "Account"), [["sim"]]);
+  await agree(() => rows(page, "Strategies", "Strategy", "Active bot"), [["mm", "bot"]]);
   await show(page, "leases");
   assert.deepEqual(await rows(page, "Leases", "Lease"), [["desk"]]);
 });
 
 test("viewer can change nothing", async () => {
   await cluster.run("kill-switch engage --scope account:sim --yes");
-  await page.getByText("Kill switch engaged: account:sim").waitFor();
+  await page.getByText("Trading is stopped on sim: the kill switch of account:sim is engaged").waitFor();
   for (const view of VIEWS) {
     await show(page, view);
     assert.deepEqual((await page.getByRole("button").allTextContents()).filter((it) => it !== "Filter"), ["Log out"]);

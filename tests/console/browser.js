@@ -35,13 +35,23 @@ export function panel(page, title) {
   return page.getByRole("region", { name: title, exact: true });
 }
 
-/** Returns these columns of a panel's table. Numbers lose their separators. */
+/** Returns these columns of a panel's table. An amount is its exact value, and numbers lose their separators. */
 export function rows(page, title, ...columns) {
   return panel(page, title).evaluate((section, columns) => {
     const head = [...section.querySelectorAll("thead th")].map((cell) => cell.textContent);
-    const text = (cell) => (cell.matches(".decimal, .number") ? cell.textContent.replace(/[, ]/g, "") : cell.textContent);
+    const number = (cell) => cell.querySelector("data")?.value ?? cell.textContent.replaceAll(",", "");
+    const text = (cell) => (cell.matches(".number") ? number(cell) : cell.textContent);
     return [...section.querySelectorAll("tbody tr")].map((row) => columns.map((name) => text(row.cells[head.indexOf(name)])));
   }, columns);
+}
+
+export function chart(page, title) {
+  return page.getByRole("figure", { name: title, exact: true });
+}
+
+/** Returns the headlines of the banners of a tone. */
+export function banners(page, tone) {
+  return page.locator(`.banner.${tone} strong`).allTextContents();
 }
 
 export function fact(page, name) {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { act, agree, assertAccessible, confirm, fact, launch, open, panel, rows, show } from "./browser.js";
+import { act, agree, assertAccessible, banners, chart, confirm, fact, launch, open, panel, rows, show } from "./browser.js";
 import { Cluster, eventually } from "./cluster.js";
 
 let cluster, browser, context, page, own, others;
@@ -12,7 +12,7 @@ let cluster, browser, context, page, own, others;
 function green() {
   return page.evaluate(() => {
     const good = getComputedStyle(document.documentElement).getPropertyValue("--good");
-    return [...document.querySelectorAll(".badge, .bar")].filter((it) => getComputedStyle(it).getPropertyValue("--tone") === good).length;
+    return [...document.querySelectorAll(".badge, .bar, data, .curve")].filter((it) => getComputedStyle(it).getPropertyValue("--tone") === good).length;
   });
 }
 
@@ -35,6 +35,15 @@ test("bots of the demo trade", async () => {
   await eventually(async () => assert.match((await rows(page, "Leases", "Lease", "Holder")).join(), /^demo,bot-[12]$/));
   assert.ok((await green()) > 0);
   assert.deepEqual(page.errors, []);
+});
+
+test("overview shows the bots and their curves", async () => {
+  await show(page, "overview");
+  const first = async () => (await rows(page, "Strategies", "Strategy", "State", "Active bot", "Standbys"))[0].join();
+  await eventually(async () => assert.match(await first(), /^demo,active,(bot-1,bot-2|bot-2,bot-1)$/));
+  await panel(page, "Exposure and limits").getByText("Position BTCUSDT").waitFor();
+  for (const title of ["Profit of the day", "Exposure", "Order latency"]) await chart(page, title).locator("path").first().waitFor({ state: "attached" });
+  await show(page, "leases");
 });
 
 test("ten tabs leave a connection free", async () => {
@@ -63,7 +72,7 @@ test("unknown outcome is settled by asking again", async () => {
   // A new request would find it engaged already.
   await page.getByText("The kill switch of all is engaged.").waitFor();
   await page.keyboard.press("Escape");
-  await page.getByText("Kill switch engaged: all").waitFor();
+  await page.getByText("Trading is stopped: the kill switch of all is engaged").waitFor();
   await page.getByText("not confirmed").waitFor({ state: "detached" });
 });
 
@@ -72,11 +81,14 @@ test("lost quorum appears without a reload", async (run) => {
   await panel(page, "Leases").getByText("kept").waitFor();
   signal(others, "SIGSTOP");
   run.after(() => signal(others, "SIGCONT"));
-  await page.getByText(/No quorum\..*as of its last log entry, \d+ s ago/).waitFor();
+  await page.getByText(/Trading is stopped: no quorum\..*as of its last log entry, \d+ s ago/).waitFor();
   await panel(page, "Leases").getByText(/as of \d+ s ago/).waitFor();
   assert.deepEqual((await rows(page, "Leases", "Lease", "Time left")).at(-1), ["kept", "unknown"]);
   await show(page, "overview");
   assert.deepEqual(await rows(page, "Accounts", "State"), [["stopped"], ["stopped"]]);
+  // The kill switch is engaged too, but a stop has one cause.
+  assert.deepEqual(await banners(page, "bad"), ["Trading is stopped: no quorum."]);
+  assert.deepEqual((await rows(page, "Strategies", "State")).flat(), ["unknown", "unknown", "unknown"]);
   assert.equal(await green(), 0);
   await assertAccessible(page);
   // In a profile of its own: tabs of one profile share their answers, and the first tab may still have a recent one of the desk.
@@ -98,6 +110,7 @@ test("killed leader appears without a reload", async () => {
   await agree(() => rows(page, "Cluster", "Node", "State").then((all) => all.filter(([, state]) => state !== "up")), [[others[0].name, "unreachable"]]);
   await agree(() => fact(page, "Leader"), async () => (await cluster.nodes())[0].name);
   assert.equal(await fact(page, "Failure tolerance"), "0 nodes");
+  await chart(page, "Exposure").locator("line.failover").first().waitFor({ state: "attached" });
   await show(page, "history");
   await agree(async () => (await rows(page, "Failovers", "From", "Cause"))[0], [others[0].name, "crash"]);
 });

@@ -3,8 +3,10 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
 
-import { decimal, difference, printable } from "../../crates/http/console/format.js";
-import { VIEWS, act, agree, assertAccessible, confirm, fact, launch, open, panel, rows, show } from "./browser.js";
+import { linearTicks, logarithmicTicks } from "../../crates/http/console/axes.js";
+import { difference, sensible, sum } from "../../crates/http/console/decimal.js";
+import { decimal, percent, printable } from "../../crates/http/console/format.js";
+import { VIEWS, act, agree, assertAccessible, banners, chart, confirm, fact, launch, open, panel, rows, show } from "./browser.js";
 import { Cluster, eventually } from "./cluster.js";
 
 const MARKUP = `<img src=x onerror="document.title='hit'"><b>&amp;`;
@@ -40,19 +42,43 @@ afterEach(async () => {
 after(() => Promise.all([browser?.close(), cluster?.stop()]));
 
 test("decimals keep all digits", () => {
-  assert.equal(decimal("-12345678901234567890.000000000000000001"), "-12,345,678,901,234,567,890.000000000000000001");
-  assert.deepEqual(["100.00", "1000", "0.10"].map(decimal), ["100", "1,000", "0.1"]);
+  assert.equal(decimal("-12345678901234567890.000000000000000001"), "−12,345,678,901,234,567,890.000000000000000001");
+  assert.deepEqual(["100.00", "1000", "0.10", "-0.0"].map(decimal), ["100", "1,000", "0.1", "0"]);
   assert.deepEqual([difference("0.3", "0.1"), difference("-0.5", "99999999999999999999")], ["0.2", "-99999999999999999999.5"]);
+  assert.equal(sum(["0.1", "0.2", "-9007199254740993"]), "-9007199254740992.7");
   assert.equal(printable("a\u202eb\n"), "a\\u202eb\\u000a");
+});
+
+test("amounts have sensible digits", () => {
+  const cash = { "1.005": "1.01", "-1.005": "-1.01", "999.999": "1000.00", "7": "7.00", "-0.000": "0.00", "-0.004999": "-0.005", "0.00000001234": "0.000000012" };
+  for (const [value, shown] of Object.entries(cash)) assert.equal(sensible(value, "USDT"), shown);
+  const coins = { "0.12332655": "0.123327", "-0.000000000001": "-0.000000000001", "0.9999999": "1", "12345678901234567890.5": "12345678901234567891", "0": "0" };
+  for (const [value, shown] of Object.entries(coins)) assert.equal(sensible(value, "BTC"), shown);
+  assert.deepEqual([0, 0.001, 0.29, 0.9999, 9.99, 1e30].map(percent), ["0 %", "< 1 %", "29 %", "99 %", "999 %", "> 999 %"]);
+});
+
+test("axes have round ticks", () => {
+  const labels = (ticks) => ticks.map(({ label }) => label).join(" ");
+  assert.equal(labels(linearTicks([-0.07, 0.29])), "−0.1 0 0.1 0.2 0.3");
+  assert.equal(labels(linearTicks([-1_300_000])), "−1.5M −1.0M −0.5M 0");
+  assert.equal(labels(linearTicks([0.00000012])), "0 0.00000005 0.00000010 0.00000015");
+  assert.equal(labels(linearTicks([0])), "0 0.2 0.4 0.6 0.8 1.0");
+  assert.equal(labels(logarithmicTicks([12, 80])), "10 30 100");
+  assert.equal(labels(logarithmicTicks([0, 9000])), "0 1 10 100 1,000 10,000");
 });
 
 test("orders equal the command line", async () => {
   await show(page, "orders");
-  const columns = ["Order", "Account", "Symbol", "Side", "Quantity", "Price", "Filled", "Status"];
-  const fields = ["order_id", "account", "symbol", "side", "quantity", "price", "filled_quantity", "status"];
+  const columns = ["Order", "Account", "Symbol", "Side", "Quantity", "Status"];
+  const fields = ["order_id", "account", "symbol", "side", "quantity", "status"];
   await agree(() => rows(page, "Orders", ...columns), listed("order list", ...fields));
   await agree(() => rows(page, "Unresolved", ...columns), listed("order unresolved", ...fields));
   assert.deepEqual(await rows(page, "Unresolved", "Order"), [[String(unknown)]]);
+
+  // The market order shows the price of its fills.
+  const { average_price } = await cluster.run(`order get ${filled}`);
+  assert.deepEqual(await rows(page, "Orders", "Price", "Filled"), [["57000", "–"], ["3200", "–"], ["57000.01", "–"], [plain(average_price), "0.12345"]]);
+  await panel(page, "Orders").getByRole("row", { name: /SELL LIMIT 2 ETH 3,200\.00 USDT/ }).waitFor();
 });
 
 test("filters are in the address", async () => {
@@ -88,6 +114,13 @@ test("positions equal the command line", async () => {
   await agree(() => rows(page, "Findings", "Log expects", "Exchange has"), listed("reconcile findings", "expected", "actual"));
   const limits = await rows(page, "Limits", "Scope", "Limit", "Used", "Allowed");
   assert.deepEqual(limits.filter(([scope]) => scope === "account main"), [["account main", "open_orders_max", "3", "200"]]);
+
+  // A strategy's position is a part of its account's, and counts once.
+  const total = panel(page, "Positions").locator("dd data").first();
+  await agree(() => total.getAttribute("title"), async () => {
+    const whole = (await cluster.run("position list")).filter(({ strategy }) => strategy === null);
+    return `${plain(sum(whole.map(({ profit }) => profit ?? "0")))} USDT`;
+  });
 });
 
 test("leases equal the command line", async () => {
@@ -109,6 +142,83 @@ test("overview equals the command line", async () => {
   await panel(page, "TenureBalanceUnexplained").getByText("Remedy.").waitFor();
 });
 
+test("overview begins with the trader's figures", async () => {
+  await show(page, "overview");
+  assert.deepEqual((await page.locator("h2").allTextContents()).slice(0, 4), ["Profit today", "Exposure and limits", "Strategies", "Charts"]);
+  assert.deepEqual(await rows(page, "Strategies", "Strategy", "State", "Active bot"), [["manual", "active", MARKUP], ["mm", "active", "bot-2"]]);
+
+  const headline = (title) => panel(page, title).locator(".headline data");
+  const shown = () => Promise.all(["Profit today", "Exposure and limits"].map((title) => headline(title).getAttribute("title")));
+  await agree(shown, async () => {
+    const [{ profit_today, exposure }] = (await (await fetch(`${cluster.url()}/api/v1/overview`)).json()).totals;
+    return [profit_today, exposure].map((value) => `${plain(value)} USDT`);
+  });
+
+  // The price may have moved either way before it stood still.
+  const profit = headline("Profit today");
+  const [value, text, tone] = await profit.evaluate((data) => [data.value, data.textContent, data.className]);
+  assert.match(`${tone} ${text}`, value.startsWith("-") ? /^bad −\d+\.\d\d+ USDT$/ : /^good \+\d+\.\d\d+ USDT$/);
+  await page.getByLabel("Show all digits").check();
+  await eventually(async () => assert.ok((await profit.textContent()).includes(decimal(await profit.getAttribute("value")))));
+  await page.getByLabel("Show all digits").uncheck();
+});
+
+test("charts show a day with its gaps and marks", async () => {
+  // The day has a gap with one sample in it, a new trading day at step 200, a stop from step 24 to 35, and a failover in step 240.
+  const [fromMs, step_ms] = [Date.parse("2020-01-01T00:00:00Z"), 300_000];
+  const at = (step) => new Date(fromMs + step * step_ms).toISOString();
+  const day = (value) => Array.from({ length: 288 }, (_, step) => (100 <= step && step < 120 && step !== 110 ? null : value(step)));
+  const answers = {
+    series: {
+      range: "24h",
+      from: at(0),
+      step_ms,
+      assets: [{ asset: "USDT", profit: day((step) => `${step - 90}.123456`), exposure: day(() => "12000") }],
+      latency: { orders: day(() => 3), median_ms: day(() => 12), p99_ms: day(() => 80) },
+      day_starts: [200],
+    },
+    availability: {
+      outages: [{ at: at(240), duration_ms: 400, cause: "crash" }],
+      trading: [{ account: "main", stops: [{ at: at(24), duration_ms: 3_599_000, cause: MARKUP, symbol: null, ongoing: false }] }],
+    },
+  };
+  const proxy = await cluster.proxy(1, ({ url }, response) => {
+    const answer = answers[url.match(/^\/api\/v1\/(\w+)/)?.[1]];
+    if (answer) response.end(JSON.stringify(answer));
+    return !answer;
+  });
+  const profile = await browser.newContext({ hasTouch: true });
+  const tab = await open(profile, proxy);
+  const profit = chart(tab, "Profit of the day");
+
+  await profit.locator("line.failover").waitFor({ state: "attached" });
+  assert.deepEqual(await profit.locator(".axis span").allTextContents(), ["200", "100", "0", "−100"]);
+  assert.deepEqual(await profit.locator("text").allTextContents(), ["04:00", "08:00", "12:00", "16:00", "20:00"]);
+  const starts = async (shape) => (await profit.locator(`.good path.${shape}`).getAttribute("d")).match(/M\d+/g);
+  assert.deepEqual([await starts("line"), await starts("dots")], [["M0", "M120", "M200"], ["M110"]]);
+  assert.deepEqual(await profit.locator("rect.stop").evaluate((band) => ["x", "width"].map((name) => band.getAttribute(name))), ["8.33%", "4.17%"]);
+
+  // The gesture is repeated, because a panel or a banner above the chart can move it from under the pointer.
+  const plot = profit.getByRole("slider");
+  const over = async (step) => ({ position: { x: ((await plot.boundingBox()).width * (step + 0.5)) / 288, y: 20 } });
+  const reads = (gesture, end) =>
+    eventually(async () => {
+      await gesture();
+      const text = (await profit.locator(".readout").allTextContents()).join();
+      assert.ok(text.endsWith(end), text);
+    });
+  await plot.press("End");
+  await reads(() => plot.press("Home"), "2020-01-01 00:00:00 UTCProfit: −90.123456 USDT");
+  await reads(async () => plot.hover(await over(104)), "Profit: no data");
+  await reads(async () => plot.hover(await over(30)), `02:00:00 main stopped: ${MARKUP}, 59 min 59 s`);
+
+  await tab.mouse.move(0, 0);
+  await tab.setViewportSize({ width: 360, height: 720 });
+  await reads(async () => plot.tap(await over(240)), "20:00:00 Failover: crash, 400 ms");
+  assert.deepEqual([await tab.evaluate("document.documentElement.scrollWidth"), tab.errors], [360, []]);
+  await profile.close();
+});
+
 test("resolve settles an unknown order", async () => {
   await show(page, "orders");
   assert.match(await act(page, `Resolve order ${unknown}`, "Resolve", "not at the exchange"), /NEVER_PLACED/);
@@ -125,6 +235,7 @@ test("mode and breaker stop accounts", async () => {
   assert.match(await confirm(page, "Set mode", "drill"), /is reduce-only/);
   await page.keyboard.press("Escape");
   await agree(states, [["sim", "limited"], ["main", "can trade"]]);
+  assert.deepEqual(await banners(page, "warn"), ["Trading is limited on sim: the mode of account:sim is reduce-only (drill)."]);
   await act(page, "Trip breaker of sim", "Trip", "");
   await agree(states, [["main", "stopped"], ["sim", "stopped"]]);
   await act(page, "Reset breaker of sim", "Reset", "drill over");
@@ -150,6 +261,7 @@ test("kill switch empties the book", async () => {
   await page.getByRole("button", { name: "Kill switch" }).press("Enter");
   await page.getByLabel("Also cancel the open orders").check();
   await page.getByText("The cluster cancels the open orders").waitFor();
+  await page.getByRole("dialog").getByText(/^Cluster \w+$/).waitFor();
   await assertAccessible(page);
   assert.match(await confirm(page, "Stop trading", MARKUP), /all is engaged/);
   await page.keyboard.press("Enter");
@@ -181,8 +293,24 @@ test("views are accessible, and fit a phone", async () => {
       await assertAccessible(page);
       assert.equal(await page.evaluate("document.documentElement.scrollWidth"), width, view);
       assert.ok(await page.getByRole("button", { name: "Kill switch" }).isVisible());
+      assert.deepEqual(await banners(page, "bad"), [`Trading is stopped: the kill switch of all is engaged (${MARKUP}).`], view);
     }
   }
+});
+
+test("phone shows orders without scrolling", async () => {
+  for (const view of ["overview", "positions", "orders"]) {
+    await show(page, view);
+    assert.equal(await page.locator(".table").evaluateAll((tables) => tables.filter((table) => table.scrollWidth > table.clientWidth).length), 0, view);
+  }
+  const market = panel(page, "Orders").locator(`tr[data-key="${filled}"]`);
+  for (const [title, text] of [["Side", /^BUY$/], ["Price", /^avg [\d,]+\.\d\d USDT$/], ["Status", /^FILLED$/]]) {
+    const cell = market.locator(`td[data-title="${title}"]`);
+    const { x, width } = await cell.boundingBox();
+    assert.match(await cell.innerText(), text);
+    assert.ok(x >= 0 && width > 0 && x + width <= 360, title);
+  }
+  await page.setViewportSize({ width: 1280, height: 720 });
 });
 
 test("status page names no account", async () => {
@@ -202,6 +330,7 @@ test("account without open symbol is stopped", async () => {
   await agree(states, [["main", "limited"], ["sim", "limited"]]);
   await cluster.post("kill-switches/symbol:ETHUSDT/engage", {});
   await agree(states, [["main", "stopped"], ["sim", "stopped"]]);
+  assert.match((await banners(page, "bad")).join(), /^Trading is stopped: the kill switch of symbol:BTCUSDT is engaged[^,]*$/);
 });
 
 test("every one of many switches can be released", async () => {

@@ -38,7 +38,7 @@ const ANSWERS_MAX = 40;
 export const NO_ANSWER = { reason: "NO_ANSWER", message: "the node does not answer", next: "open the console of another node" };
 
 /** Reads that need a quorum. While it is lost they are not sent: each would hold a connection for 3 s. */
-const LINEARIZABLE = /\/api\/v1\/(orders|leases|positions|balances|findings|audits|config|kill-switches)\b/;
+const LINEARIZABLE = /\/api\/v1\/(overview|orders|leases|positions|balances|findings|audits|config|kill-switches)\b/;
 
 /** @type {Refusal} */
 const NO_QUORUM = { reason: "NO_QUORUM", message: "this needs a quorum", next: "start the nodes that are down" };
@@ -64,6 +64,12 @@ export const cluster = () => get("api/v1/cluster");
 export const login = () => get("api/v1/access", {}, MEDIUM_POLL_MS);
 /** @returns {Answer<{configuration: Desk}>} */
 export const desk = () => get("api/v1/config", {}, SLOW_POLL_MS);
+
+/** Returns the name of the cluster for people: the start of its id. */
+export function clusterName() {
+  const { body } = cluster();
+  return body?.cluster_id?.slice(0, 8) ?? location.host;
+}
 
 /**
  * Returns the last answer for a path, and has it polled.

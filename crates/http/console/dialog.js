@@ -1,8 +1,8 @@
-// The confirmation of a change: it names the effect, asks for a reason, sends the request and shows its outcome.
+// The confirmation of a change: it names the cluster and the effect, asks for a reason, sends the request and shows its outcome.
 
 /** @import {Child} from "./dom.js" */
 
-import { post, redraw, requestId } from "./api.js";
+import { clusterName, post, redraw, requestId } from "./api.js";
 import { h } from "./dom.js";
 import { printable } from "./format.js";
 
@@ -37,7 +37,8 @@ export function confirm(change) {
   const [effect, outcome] = [h("p.effect", { "aria-live": "polite" }), h("p", { role: "status" })];
   const [submit, close] = [h(change.isUrgent ? "button.danger" : "button.primary", {}, change.verb), h("button", { type: "button" }, "Cancel")];
   const form = /** @type {HTMLFormElement} */ (h("form", {}, inputs, effect, outcome, h("footer", {}, close, submit)));
-  const dialog = /** @type {HTMLDialogElement} */ (h("dialog", { "aria-label": change.title }, h("h2", {}, change.title), form));
+  const heading = [h("h2", {}, change.title), h("p.target", {}, "Cluster ", h("strong", {}, printable(clusterName())))];
+  const dialog = /** @type {HTMLDialogElement} */ (h("dialog", { "aria-label": change.title }, heading, form));
   const values = () => Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value).trim()]));
 
   /** @type {{path: string, fields: object, sentMs: number} | null} The request whose outcome is unknown. */

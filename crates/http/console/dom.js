@@ -4,8 +4,10 @@
 /** @typedef {Leaf | Leaf[] | (Leaf | Leaf[])[]} Child */
 /** @typedef {Record<string, string | number | boolean | null | undefined | ((event: Event) => void)>} Attributes */
 
-const SVG_TAGS = ["svg", "rect", "title"];
-const HANDLERS = /** @type {const} */ (["onclick", "onchange", "onsubmit"]);
+const SVG_TAGS = ["svg", "g", "rect", "line", "path", "circle", "text", "title"];
+const HANDLERS = /** @type {const} */ ([
+  "onclick", "onchange", "onsubmit", "onkeydown", "onblur", "onpointerdown", "onpointermove", "onpointerleave", "onpointercancel",
+]);
 
 /**
  * Returns an element. Attributes and children that are false or missing are left out.

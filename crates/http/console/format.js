@@ -1,4 +1,6 @@
-// Values as text. Decimals stay strings throughout: a float would lose digits.
+// Values as text.
+
+import { trimmed } from "./decimal.js";
 
 /** The mark for a value that is unknown or does not apply. */
 export const NONE = "–";
@@ -7,33 +9,28 @@ export const NONE = "–";
 const CHARACTERS_MAX = 300;
 
 /**
- * Returns a decimal without the zeros at its end, as its whole part in groups of three and its fraction with the point.
- * @param {string} decimal
- * @returns {[string, string]}
+ * Returns a decimal with its whole part in groups of three, and a true minus sign.
+ * @param {string} value
  */
-export function decimalParts(decimal) {
-  const [whole, fraction = ""] = decimal.split(".");
-  return [whole.replace(/\B(?=(\d{3})+$)/g, ","), `.${fraction}`.replace(/\.?0*$/, "")];
-}
-
-/** @param {string | number | null | undefined} value */
-export function decimal(value) {
-  return value == null ? NONE : decimalParts(String(value)).join("");
+export function grouped(value) {
+  return value.replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ",")).replace("-", "−");
 }
 
 /**
- * Returns the exact difference of two decimals.
- * @param {string} minuend
- * @param {string} subtrahend
+ * Returns a decimal with all its digits, without the zeros at its end.
+ * @param {string | number | null | undefined} value
  */
-export function difference(minuend, subtrahend) {
-  const places = Math.max(1, ...[minuend, subtrahend].map((value) => value.split(".")[1]?.length ?? 0));
-  const [left, right] = [minuend, subtrahend].map((value) => {
-    const [whole, fraction = ""] = value.split(".");
-    return BigInt(whole + fraction.padEnd(places, "0"));
-  });
-  const digits = String(left < right ? right - left : left - right).padStart(places + 1, "0");
-  return `${left < right ? "-" : ""}${digits.slice(0, -places)}.${digits.slice(-places)}`;
+export function decimal(value) {
+  return value == null ? NONE : grouped(trimmed(String(value)));
+}
+
+/**
+ * Returns the used share of a limit. It is rounded down, so that only a full limit shows 100 %.
+ * @param {number} share
+ */
+export function percent(share) {
+  if (share >= 10) return "> 999 %";
+  return 0 < share && share < 0.01 ? "< 1 %" : `${Math.floor(share * 100 + 1e-9)} %`;
 }
 
 /** @param {number} ms */

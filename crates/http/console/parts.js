@@ -5,18 +5,24 @@
 
 import { isStale, mayOperate, redraw } from "./api.js";
 import { h } from "./dom.js";
-import { NONE, age, counted, decimal, decimalParts, printable, time } from "./format.js";
+import { NONE, age, counted, decimal, printable, time } from "./format.js";
 
 /** @typedef {"good" | "warn" | "bad" | "info" | "idle"} Tone */
 
 /**
- * A column: its title, the content of a cell, and its kind. Decimals are aligned at their points, and only prose is wrapped.
+ * A column: its title, the content of a cell, and its kind. Only prose is wrapped.
  * @template T
- * @typedef {[title: string, cell: (row: T) => Child, kind?: "decimal" | "number" | "prose" | "code"]} Column
+ * @typedef {[title: string, cell: (row: T) => Child, kind?: "number" | "prose" | "code"]} Column
  */
 
 /** The rows of a page, and those that a click adds to a table. Thousands would take the browser too long to lay out each second. */
 export const ROWS_MAX = 100;
+
+/** The rows that a table of the overview has at first, so that a large desk does not push the others out of sight. */
+export const ROWS_FIRST = 10;
+
+/** The columns that fit a phone. */
+const PHONE_COLUMNS_MAX = 3;
 
 /** @type {Map<string, number>} The rows that the user has added to each table, by the titles of its columns. */
 const added = new Map();
@@ -58,12 +64,15 @@ export function table(all, key, columns, empty, first = ROWS_MAX) {
     added.set(name, (added.get(name) ?? 0) + ROWS_MAX);
     redraw();
   };
-  const cells = columns.map(([, cell, kind]) => (kind === "decimal" ? aligned(rows.map(cell)) : rows.map(cell)));
-  const cell = (/** @type {number} */ row) => columns.map(([, , kind = ""], column) => h(`td.${kind}`, {}, cells[column][row]));
+  // On a phone a wide row is a card: its cells have the title of their column, and the empty ones are hidden.
+  const cell = (/** @type {T} */ row, /** @type {Column<T>} */ [title, content, kind]) => {
+    const shown = content(row);
+    return h(`td.${kind ?? ""}${shown === NONE ? ".none" : ""}`, { "data-title": title }, shown);
+  };
   const head = columns.map(([title, , kind = ""]) => h(`th.${kind}`, { scope: "col" }, title || h("span.unseen", {}, "Actions")));
-  const body = rows.map((row, index) => h("tr", { "data-key": key(row) }, cell(index)));
+  const body = rows.map((row) => h("tr", { "data-key": key(row) }, columns.map((column) => cell(row, column))));
   return h(
-    "div.table",
+    columns.length > PHONE_COLUMNS_MAX ? "div.table.cards" : "div.table",
     { tabindex: 0 },
     h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)),
     all.length > rows.length && h("p.faint", {}, `${counted(all.length - rows.length, "further row")} `, h("button", { type: "button", onclick }, "Show more")),
@@ -71,13 +80,11 @@ export function table(all, key, columns, empty, first = ROWS_MAX) {
 }
 
 /**
- * Pads decimals with figure spaces, so that their points are below each other.
- * @param {Child[]} values
+ * Returns a name. A long one is cut to fit, and is whole in its title.
+ * @param {string | null} name
  */
-function aligned(values) {
-  const parts = values.map((value) => (value == null ? [NONE, ""] : decimalParts(String(value))));
-  const width = Math.max(...parts.map(([, fraction]) => fraction.length));
-  return parts.map(([whole, fraction]) => whole + fraction.padEnd(width));
+export function label(name) {
+  return name ? h("span.name", { title: printable(name) }, printable(name)) : NONE;
 }
 
 /**
@@ -114,7 +121,8 @@ export function facts(pairs) {
 
 /** @param {string | null} rfc3339 */
 export function moment(rfc3339) {
-  return h("time", { datetime: rfc3339, title: rfc3339 }, time(rfc3339));
+  const [seconds, fraction] = time(rfc3339).split(".");
+  return h("time", { datetime: rfc3339, title: rfc3339 }, seconds, fraction && h("span.faint", {}, `.${fraction}`));
 }
 
 /**

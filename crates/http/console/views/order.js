@@ -1,13 +1,15 @@
 // One order: its terms, its life and its fills.
 
 /** @import {Answer} from "../api.js" */
+/** @import {Child} from "../dom.js" */
 /** @import {Order} from "../types.js" */
 
+import { amount, averagePrice, byAsset, exact, instrumentOf, price } from "../amounts.js";
 import { get } from "../api.js";
 import { h } from "../dom.js";
-import { NONE, decimal, duration, printable } from "../format.js";
+import { NONE, duration, printable } from "../format.js";
 import { address, facts, moment, panel, table } from "../parts.js";
-import { status } from "./orders.js";
+import { side, size, status } from "./orders.js";
 
 /** @param {URLSearchParams} query */
 export function order(query) {
@@ -22,17 +24,17 @@ export function order(query) {
 
 /** @param {Order} it */
 function terms(it) {
-  const fees = Object.entries(it.fees).map(([asset, amount]) => `${decimal(amount)} ${asset}`);
+  const instrument = instrumentOf(it);
   return facts([
     ["Status", status(it)],
-    ["Order", [it.side, decimal(it.quantity), it.symbol].join(" ")],
+    ["Order", [side(it), " ", size(it)]],
+    ["Symbol", it.symbol],
     ["Type", [it.type, it.time_in_force].join(" ")],
-    ["Price", decimal(it.price)],
-    ["Stop price", decimal(it.stop_price)],
+    ["Price", price(it.price, instrument)],
+    ["Average price", averagePrice(it.average_price, instrument)],
+    ["Filled", exact(it.filled_quantity, instrument.base)],
+    ["Fees", byAsset(Object.entries(it.fees))],
     ...options(it),
-    ["Filled", decimal(it.filled_quantity)],
-    ["Average price", decimal(it.average_price)],
-    ["Fees", fees.join(", ") || NONE],
     ["Account", `${it.account} at ${it.venue}`],
     ["Strategy", it.strategy],
     ["Algorithm", it.algorithm],
@@ -55,7 +57,7 @@ function options(shown) {
 
   /** @type {Parameters<typeof facts>[0]} */
   const rows = [
-    ["Amount to spend", shown.quote_quantity && decimal(shown.quote_quantity)],
+    ["Stop price", shown.stop_price && price(shown.stop_price, instrumentOf(shown))],
     ["Trails by", shown.trailing_delta_bps && `${shown.trailing_delta_bps} bps`],
     ["OCO list", shown.list_name && `${shown.list_name}, ${leg} leg`],
     ["Other leg", link(shown.other_leg_id)],
@@ -73,28 +75,32 @@ function options(shown) {
  */
 function life(it) {
   const lease = it.lease ? ` under the lease ${printable(it.lease)}, token ${it.token}` : "";
+  /** @type {{at: string | null, what: Child}[]} */
   const events = [{ at: it.submitted_at, what: `Recorded${lease}` }];
   if (it.timestamp_ms) {
     events.push({ at: new Date(it.timestamp_ms).toISOString(), what: `Authorised to reach the exchange within ${duration(it.window_ms ?? 0)}` });
   }
-  events.push(...it.fills.map(({ at, quantity, price, bust }) => ({ at, what: `${bust ? "Reversed" : "Filled"} ${decimal(quantity)} at ${decimal(price)}` })));
+  const instrument = instrumentOf(it);
+  for (const fill of it.fills) {
+    events.push({ at: fill.at, what: [fill.bust ? "Reversed " : "Filled ", exact(fill.quantity, instrument.base), " at ", price(fill.price, instrument)] });
+  }
   events.push({ at: it.updated_at, what: `Last change: ${it.status}${it.reason ? ` (${printable(it.reason)})` : ""}` });
   const after = (/** @type {string | null} */ at) => (at && it.submitted_at ? duration(Date.parse(at) - Date.parse(it.submitted_at)) : NONE);
-  return table(events, ({ what }) => what, [["Time (UTC)", ({ at }) => moment(at)], ["After", ({ at }) => after(at), "number"], ["Event", ({ what }) => what, "prose"]], "");
+  return table(events, ({ at }) => at ?? "", [["Time (UTC)", ({ at }) => moment(at)], ["After", ({ at }) => after(at), "number"], ["Event", ({ what }) => what, "prose"]], "");
 }
 
 /** @param {Order} it */
 function fills(it) {
+  const instrument = instrumentOf(it);
   return table(
     it.fills,
     ({ trade_id }) => trade_id,
     [
       ["Trade", ({ trade_id }) => printable(trade_id)],
       ["Time (UTC)", ({ at }) => moment(at)],
-      ["Quantity", ({ quantity }) => quantity, "decimal"],
-      ["Price", ({ price }) => price, "decimal"],
-      ["Fee", ({ commission }) => commission, "decimal"],
-      ["Fee asset", ({ commission_asset }) => printable(commission_asset)],
+      ["Quantity", ({ quantity }) => exact(quantity, instrument.base), "number"],
+      ["Price", (fill) => price(fill.price, instrument), "number"],
+      ["Fee", ({ commission, commission_asset }) => amount(commission, commission_asset), "number"],
       ["Liquidity", ({ maker, bust }) => (bust ? "reversed" : maker === null ? NONE : maker ? "maker" : "taker"), "prose"],
     ],
     "The order has no fills.",

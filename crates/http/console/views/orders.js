@@ -5,10 +5,12 @@
 /** @import {Order} from "../types.js" */
 
 import { resolveOrder } from "../actions.js";
+import { averagePrice, exact, instrumentOf, price } from "../amounts.js";
 import { MEDIUM_POLL_MS, desk, get, symbolOf } from "../api.js";
+import { signOf } from "../decimal.js";
 import { h } from "../dom.js";
-import { printable, words } from "../format.js";
-import { ROWS_MAX, action, address, badge, filters, moment, pages, panel, table } from "../parts.js";
+import { NONE, printable, words } from "../format.js";
+import { ROWS_MAX, action, address, badge, filters, label, moment, pages, panel, table } from "../parts.js";
 
 /** @type {Record<string, Tone>} */
 const TONES = {
@@ -30,15 +32,15 @@ const TONES = {
 const COLUMNS = [
   ["Order", ({ order_id }) => h("a", { href: address("order", { id: String(order_id) }) }, order_id), "number"],
   ["Submitted (UTC)", ({ submitted_at }) => moment(submitted_at)],
-  ["Account", ({ account }) => account],
-  ["Strategy", ({ strategy }) => strategy],
-  ["Symbol", ({ symbol }) => symbol],
-  ["Side", ({ side }) => side],
+  ["Symbol", ({ symbol }) => label(symbol)],
+  ["Side", side],
   ["Type", ({ type }) => type],
-  ["Quantity", ({ quantity }) => quantity, "decimal"],
-  ["Price", ({ price }) => price, "decimal"],
-  ["Filled", ({ filled_quantity }) => filled_quantity, "decimal"],
+  ["Quantity", size, "number"],
+  ["Price", shownPrice, "number"],
+  ["Filled", (order) => (signOf(order.filled_quantity) === 0 ? NONE : exact(order.filled_quantity, instrumentOf(order).base)), "number"],
   ["Status", status],
+  ["Account", ({ account }) => label(account)],
+  ["Strategy", ({ strategy }) => label(strategy)],
   ["Reason", ({ reason }) => printable(reason), "prose"],
 ];
 
@@ -66,8 +68,8 @@ export function orders(query) {
       ["status", "Status", Object.keys(TONES)],
       ["symbol", "Symbol"],
     ]),
-    panel("Unresolved", unresolved, (rows) => table(rows, key, [...COLUMNS, resolve], none(unresolved, "No order is unresolved.")), more),
-    panel("Orders", listed, (rows) => table(rows, key, COLUMNS, none(listed, "No order matches.")), pages("orders", query, listed, "before")),
+    panel("Unresolved", unresolved, (rows) => list(rows, none(unresolved, "No order is unresolved."), [resolve]), more),
+    panel("Orders", listed, (rows) => list(rows, none(listed, "No order matches.")), pages("orders", query, listed, "before")),
   ];
 }
 
@@ -75,12 +77,44 @@ export function latestOrders() {
   /** @type {Answer<Order[]>} */
   const latest = get("api/v1/orders", { limit: LATEST_MAX }, MEDIUM_POLL_MS);
   const all = h("a", { href: address("orders") }, "All orders");
-  return panel("Latest orders", latest, (rows) => table(rows, key, COLUMNS, "There is no recent order."), all);
+  return panel("Latest orders", latest, (rows) => list(rows, "There is no recent order."), all);
+}
+
+/**
+ * @param {Order[]} rows
+ * @param {string} empty
+ * @param {Column<Order>[]} [further]
+ */
+function list(rows, empty, further = []) {
+  const shown = table(rows, ({ order_id }) => order_id, [...COLUMNS, ...further], empty);
+  shown.classList.add("orders");
+  return shown;
 }
 
 /** @param {Order} order */
-function key({ order_id }) {
-  return order_id;
+export function side({ side }) {
+  return h(side === "BUY" ? "span.side.good" : "span.side.bad", {}, side);
+}
+
+/**
+ * Returns the quantity of an order, or else the amount that it spends.
+ * @param {Order} order
+ */
+export function size(order) {
+  const { base, quote } = instrumentOf(order);
+  return order.quote_quantity ? exact(order.quote_quantity, quote) : exact(order.quantity, base);
+}
+
+/**
+ * Returns the limit of an order. One without a limit shows the average price of its fills, and until then its stop price.
+ * @param {Order} order
+ */
+function shownPrice(order) {
+  const instrument = instrumentOf(order);
+  if (order.price) return price(order.price, instrument);
+  if (order.average_price) return [h("small", {}, "avg "), averagePrice(order.average_price, instrument)];
+  if (order.stop_price) return [h("small", {}, "stop "), price(order.stop_price, instrument)];
+  return h("small", {}, "market");
 }
 
 /** @param {Order} order */

@@ -1,38 +1,52 @@
-// Overview: can each account trade, and if not, why and what next?
+// Overview: the trader's figures and charts, then whether each account can trade, and the state of the cluster.
 
 /** @import {Answer} from "../api.js" */
-/** @import {Cluster, Desk, KillSwitch, Member, Order} from "../types.js" */
+/** @import {Cluster, Desk, KillSwitch, Member, Order, Overview} from "../types.js" */
 
 import { drain, releaseKillSwitch, setBreaker, setMode, transferLeadership } from "../actions.js";
 import { MEDIUM_POLL_MS, cluster, desk, get, isStale } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, counted, decimal, printable, words } from "../format.js";
-import { ROWS_MAX, action, address, badge, facts, moment, panel, table, usage } from "../parts.js";
+import { ROWS_FIRST, ROWS_MAX, action, address, badge, facts, label, moment, panel, table, usage } from "../parts.js";
+import { charts } from "./charts.js";
 import { latestOrders } from "./orders.js";
 import { runbookOf } from "./runbook.js";
+import { figure, today } from "./today.js";
 
 /** The number of obstacles that the row of an account lists. */
 const OBSTACLES_LISTED_MAX = 3;
 
-/** The rows that a table has at first, so that a large desk does not push the others out of sight. */
-const ROWS_FIRST = 10;
+/** The period of the trader's figures. */
+const POLL_MS = 2000;
 
+const NO_ACCOUNT = "The desk has no account that you may see. To add one, run tenure setup account, or tenure desk apply.";
 const ONLY_GATEWAY = "Direct accounts are missing: the desk cannot be read without a quorum.";
 
-export function overview() {
+/** @param {URLSearchParams} query */
+export function overview(query) {
   const [state, { body: shown, failure }] = [cluster(), desk()];
   const configuration = shown?.configuration;
   const isKnown = !isStale(state);
   const hasSwitches = Boolean(state.body?.kill_switches.length || state.body?.modes.length);
   // Without the desk, the direct accounts would be missing.
   const withDesk = configuration || state.body?.quorum === false ? state : { ...state, body: undefined, failure: state.failure ?? failure };
+
+  /** @type {Answer<Overview>} */
+  const figures = get("api/v1/overview", {}, POLL_MS);
+  const names = state.body?.verdicts.map(({ account }) => account) ?? [];
+  // A cluster that serves only leases has nothing for a trader.
+  const isEmpty = Boolean(state.body) && names.length === 0;
+  const list = (/** @type {Cluster} */ body) => [
+    accounts(body, configuration, isKnown, isStale(figures) ? undefined : figures.body),
+    !configuration && !isEmpty && h("p.faint", {}, ONLY_GATEWAY),
+  ];
   return [
-    panel("Accounts", withDesk, (body) => [accounts(body, configuration, isKnown), !configuration && h("p.faint", {}, ONLY_GATEWAY)], action("Set mode", "of a scope", () => setMode())),
+    ...(isEmpty ? [] : [...today(figures), charts(query, names), latestOrders()]),
+    panel("Accounts", withDesk, list, action("Set mode", "of a scope", () => setMode())),
     Boolean(state.body?.problems.length) && panel("Problems", state, problems),
     hasSwitches && panel("Switches", state, switches),
     panel("Cluster", state, (body) => [quorum(body), nodes(body)]),
     panel("Exchanges", state, (body) => exchanges(body, configuration)),
-    latestOrders(),
   ];
 }
 
@@ -40,8 +54,9 @@ export function overview() {
  * @param {Cluster} state
  * @param {Desk | undefined} configuration
  * @param {boolean} isKnown
+ * @param {Overview | undefined} current
  */
-function accounts(state, configuration, isKnown) {
+function accounts(state, configuration, isKnown, current) {
   const names = configuration ? Object.keys(configuration.accounts) : state.accounts.map(({ account }) => account);
   /** @type {Answer<Order[]>} The state of the cluster counts only those of gateway accounts. */
   const listed = get("api/v1/orders", { limit: ROWS_MAX, unresolved: "true" }, MEDIUM_POLL_MS);
@@ -51,7 +66,8 @@ function accounts(state, configuration, isKnown) {
     const count = isDirect ? listed.body?.filter(({ account }) => account === name).length : state.accounts.find(({ account }) => account === name)?.unresolved;
     const text = isDirect && listed.next ? `at least ${count}` : decimal(count);
     const unresolved = count ? h("a", { href: address("orders", { account: name }) }, badge("warn", text)) : text;
-    return { name, found, unresolved, rank: ["stopped", "limited", "trading"].indexOf(standing), ...configuration?.accounts[name] };
+    const figures = current?.accounts.find(({ account }) => account === name)?.figures ?? [];
+    return { name, found, unresolved, figures, rank: ["stopped", "limited", "trading"].indexOf(standing), ...configuration?.accounts[name] };
   });
   const verdicts = /** @type {const} */ ([["bad", "stopped"], ["warn", "limited"], ["good", "can trade"]]);
   const verdict = (/** @type {number} */ rank) => badge(verdicts[rank][0], verdicts[rank][1]);
@@ -59,14 +75,16 @@ function accounts(state, configuration, isKnown) {
     rows.sort((one, other) => one.rank - other.rank),
     ({ name }) => name,
     [
-      ["Account", ({ name }) => h("a", { href: address("orders", { account: name }) }, name)],
+      ["Account", ({ name }) => h("a", { href: address("orders", { account: name }) }, label(name))],
       ["State", ({ rank }) => (isKnown ? verdict(rank) : badge("idle", "unknown"))],
       ["Why, and what next", ({ found }) => explained(found), "prose"],
-      ["Exchange", ({ venue }) => venue ?? NONE],
+      ["Profit today", ({ figures }) => figure(figures, "profit_today"), "number"],
+      ["Exposure", ({ figures }) => figure(figures, "exposure"), "number"],
+      ["Exchange", ({ venue }) => label(venue ?? null)],
       ["Sent by", ({ mode }) => (mode === "direct" ? "its bots" : "the cluster")],
       ["Unresolved", ({ unresolved }) => unresolved, "number"],
     ],
-    "The desk has no account that you may see. To add one, run tenure desk apply.",
+    NO_ACCOUNT,
     ROWS_FIRST,
   );
 }
@@ -111,7 +129,7 @@ function switches({ kill_switches, modes }) {
     rows.sort((one, other) => (other.at ?? "").localeCompare(one.at ?? "")),
     ({ kind, scope }) => `${kind} ${scope}`,
     [
-      ["Scope", ({ scope }) => scope],
+      ["Scope", ({ scope }) => label(scope)],
       ["Switch", ({ kind }) => badge("warn", kind)],
       ["Since (UTC)", ({ at }) => moment(at)],
       ["By", ({ actor }) => printable(actor), "prose"],

@@ -3,10 +3,12 @@
 /** @import {Answer} from "../api.js" */
 /** @import {Balance, Finding, Position} from "../types.js" */
 
+import { amount, byAsset, exact, instrumentOf, price, profit, totals } from "../amounts.js";
 import { desk, get, symbolOf } from "../api.js";
+import { difference, signOf } from "../decimal.js";
 import { h } from "../dom.js";
-import { NONE, difference } from "../format.js";
-import { badge, bar, filters, moment, panel, table } from "../parts.js";
+import { NONE, percent, printable } from "../format.js";
+import { badge, bar, facts, filters, label, moment, panel, table } from "../parts.js";
 
 /** These lists have no pages, and a large desk has thousands of rows. */
 const POLL_MS = 2000;
@@ -24,8 +26,8 @@ export function positions(query) {
   return [
     filters("positions", query, [["account", "Account", Object.keys(accounts)], ["strategy", "Strategy", Object.keys(strategies)], ["symbol", "Symbol"]]),
     Boolean(found.body?.length) && panel("Findings", found, findings),
-    panel("Positions", held, quantities),
-    h("div.columns", {}, panel("Limits", held, limits), panel("Balances", compared, balances)),
+    panel("Positions", held, (rows) => [sums(rows), quantities(rows)], h("span.faint", {}, "since the first trade")),
+    h("div.columns", {}, panel("Limits", held, limits), panel("Balances", compared, (rows) => [balances(rows), holdings(rows)])),
   ];
 }
 
@@ -35,11 +37,11 @@ function findings(rows) {
     rows,
     ({ id }) => id,
     [
-      ["Account", ({ account }) => account],
-      ["Asset", ({ asset }) => asset],
-      ["Log expects", ({ expected }) => expected, "decimal"],
-      ["Exchange has", ({ actual }) => actual, "decimal"],
-      ["Difference", ({ expected, actual }) => difference(actual, expected), "decimal"],
+      ["Account", ({ account }) => label(account)],
+      ["Asset", ({ asset }) => printable(asset)],
+      ["Log expects", ({ expected, asset }) => exact(expected, asset), "number"],
+      ["Exchange has", ({ actual, asset }) => exact(actual, asset), "number"],
+      ["Difference", ({ expected, actual, asset }) => profit(difference(actual, expected), asset), "number"],
       ["Since (UTC)", ({ since }) => moment(since)],
       ["Effect", ({ effect }) => badge(effect === "warn" ? "warn" : "bad", effect)],
       ["Next step", ({ id }) => `check it at the exchange, then: tenure reconcile accept ${id} --reason WHY`, "prose"],
@@ -48,21 +50,36 @@ function findings(rows) {
   );
 }
 
+/**
+ * Returns the totals of the positions in each quote asset.
+ * @param {Position[]} rows
+ */
+function sums(rows) {
+  // The row of a whole account includes those of its strategies. A list of one strategy has no such rows.
+  const whole = rows.filter(({ strategy }) => strategy === null);
+  const counted = whole.length > 0 ? whole : rows;
+
+  // A symbol whose assets are unknown has a total of its own. A position that is flat needs no price.
+  const total = (/** @type {"cost" | "profit"} */ field) =>
+    totals(counted.map((row) => [instrumentOf(row).quote ?? row.symbol, row[field] ?? (signOf(row.quantity) === 0 ? "0" : null)]));
+  return rows.length > 0 && facts([["Total profit", byAsset(total("profit"), profit)], ["Total cost", byAsset(total("cost"))]]);
+}
+
 /** @param {Position[]} rows */
 function quantities(rows) {
   return table(
     rows,
     ({ account, strategy, symbol }) => `${account} ${strategy} ${symbol}`,
     [
-      ["Account", ({ account }) => account],
-      ["Symbol", ({ symbol }) => symbol],
-      ["Strategy", ({ strategy }) => strategy ?? h("strong", {}, "whole account")],
-      ["Position", ({ quantity }) => quantity, "decimal"],
-      ["Open to buy", ({ open_buy }) => open_buy, "decimal"],
-      ["Open to sell", ({ open_sell }) => open_sell, "decimal"],
-      ["Cost", ({ cost }) => cost, "decimal"],
-      ["Price", ({ price }) => price, "decimal"],
-      ["Profit", ({ profit }) => profit, "decimal"],
+      ["Account", ({ account }) => label(account)],
+      ["Symbol", ({ symbol }) => label(symbol)],
+      ["Strategy", ({ strategy }) => (strategy ? label(strategy) : h("strong", {}, "whole account"))],
+      ["Position", (row) => amount(row.quantity, instrumentOf(row).base), "number"],
+      ["Open to buy", (row) => amount(row.open_buy, instrumentOf(row).base), "number"],
+      ["Open to sell", (row) => amount(row.open_sell, instrumentOf(row).base), "number"],
+      ["Cost", (row) => amount(row.cost, instrumentOf(row).quote), "number"],
+      ["Price", (row) => price(row.price, instrumentOf(row)), "number"],
+      ["Profit", (row) => profit(row.profit, instrumentOf(row).quote), "number"],
     ],
     "No position matches.",
   );
@@ -78,18 +95,20 @@ function limits(rows) {
       const owner = usage.scope.startsWith("account") ? `account ${account}` : `strategy ${strategy}`;
       const isOfSymbol = usage.scope.endsWith("symbol") || usage.limit === "position_max";
       const of = isOfSymbol ? `${owner}, ${symbol}` : owner;
-      return { ...usage, of, key: `${of} ${usage.scope} ${usage.limit} ${usage.used}` };
+      const { base, quote } = instrumentOf({ account, symbol });
+      const asset = { position_max: base, daily_notional_max: quote, daily_loss_max: quote }[usage.limit];
+      return { ...usage, of, asset, key: `${of} ${usage.scope} ${usage.limit} ${usage.used} ${asset}` };
     }),
   );
   return table(
     [...new Map(usages.map((usage) => [usage.key, usage])).values()].sort((one, other) => other.share - one.share),
     ({ of, limit }) => `${of} ${limit}`,
     [
-      ["Scope", ({ of }) => of],
+      ["Scope", ({ of }) => of, "prose"],
       ["Limit", ({ limit }) => limit, "code"],
-      ["Use", ({ share }) => h("span.usage", {}, bar(share), `${Math.floor(share * 100)} %`)],
-      ["Used", ({ used }) => used, "decimal"],
-      ["Allowed", ({ allowed }) => allowed, "decimal"],
+      ["Use", ({ share }) => h("span.usage", {}, bar(share), percent(share))],
+      ["Used", ({ used, asset }) => amount(used, asset), "number"],
+      ["Allowed", ({ allowed, asset }) => amount(allowed, asset), "number"],
     ],
     "No limit covers these positions.",
   );
@@ -101,12 +120,21 @@ function balances(rows) {
     [...rows].sort((one, other) => Number(other.state === "finding") - Number(one.state === "finding")),
     ({ account, asset }) => `${account} ${asset}`,
     [
-      ["Account", ({ account }) => account],
-      ["Asset", ({ asset }) => asset],
-      ["Log expects", ({ expected }) => expected, "decimal"],
-      ["Exchange has", ({ actual }) => actual, "decimal"],
+      ["Account", ({ account }) => label(account)],
+      ["Asset", ({ asset }) => printable(asset)],
+      ["Log expects", ({ expected, asset }) => amount(expected, asset), "number"],
+      ["Exchange has", ({ actual, asset }) => amount(actual, asset), "number"],
       ["State", ({ state }) => badge(state === "agrees" ? "good" : state === "finding" ? "bad" : "idle", state || NONE)],
     ],
     "No balance is known. Only gateway accounts and watched accounts have them.",
   );
+}
+
+/**
+ * Returns the total of each asset at the exchanges, if there are several accounts.
+ * @param {Balance[]} rows
+ */
+function holdings(rows) {
+  if (rows.every(({ account }) => account === rows[0].account)) return null;
+  return facts(totals(rows.map(({ asset, actual }) => [asset, actual])).map(([asset, total]) => [`Total ${printable(asset)}`, amount(total, asset)]));
 }

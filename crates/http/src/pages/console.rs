@@ -13,9 +13,10 @@ macro_rules! embed {
 
 const FILES: &[(&str, &str)] = embed![
     "style.css" "icon.svg"
-    "main.js" "api.js" "reader.js" "worker.js" "frame.js" "dialog.js" "actions.js" "parts.js" "dom.js" "format.js"
-    "views/overview.js" "views/orders.js" "views/order.js" "views/positions.js" "views/leases.js" "views/history.js"
-    "views/runbook.js" "views/login.js"
+    "main.js" "api.js" "reader.js" "worker.js" "frame.js" "banners.js" "dialog.js" "actions.js"
+    "chart.js" "axes.js" "parts.js" "amounts.js" "decimal.js" "dom.js" "format.js"
+    "views/overview.js" "views/today.js" "views/charts.js" "views/orders.js" "views/order.js" "views/positions.js"
+    "views/leases.js" "views/history.js" "views/runbook.js" "views/login.js"
 ];
 
 /// A desk's machines may not reach the internet, so the runbooks come with the program.
