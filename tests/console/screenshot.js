@@ -1,20 +1,31 @@
 // `cargo xtask screenshot`: the overview of `tenure dev --demo` after a killed leader, for the README. The argument is the file.
+// It takes a quarter of an hour, the shortest range of the charts.
 
 import assert from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
 
-import { fact, launch, open, rows, show } from "./browser.js";
+import { chart, launch, open, panel, rows } from "./browser.js";
 import { Cluster, eventually } from "./cluster.js";
 
-const [cluster, browser] = await Promise.all([Cluster.start(["--demo", "--no-restart"]), launch()]);
+const MINUTE_MS = 60_000;
+
+const cluster = await Cluster.start(["--demo"]);
+await pause(5 * MINUTE_MS);
+
+// The charts get a failover and a stop. The node of the console keeps running, so it has all samples.
 const [leader, follower] = await cluster.nodes();
-const context = await browser.newContext({ viewport: { width: 1180, height: 600 }, deviceScaleFactor: 1.25 });
-const page = await open(context, cluster.url(follower.id));
-await eventually(async () => assert.ok((await cluster.run("order list")).length >= 8));
-await cluster.run("mode set reduce-only --yes --scope account:sim --reason", "hedge is being moved");
 process.kill(leader.pid, "SIGKILL");
-await show(page, "overview");
-await eventually(async () => {
-  assert.deepEqual([await fact(page, "Failure tolerance"), await rows(page, "Accounts", "State")], ["0 nodes", [["limited"], ["can trade"]]]);
-});
-await page.screenshot({ path: process.argv[2], fullPage: true });
+await pause(4 * MINUTE_MS);
+await cluster.run("kill-switch engage --yes --scope account:main");
+await pause(MINUTE_MS / 2);
+await cluster.run("kill-switch release --scope account:main --reason", "drill over");
+await pause(5 * MINUTE_MS);
+
+const browser = await launch();
+const context = await browser.newContext({ viewport: { width: 1280, height: 1000 }, deviceScaleFactor: 1.25, colorScheme: "dark" });
+const page = await open(context, `${cluster.url(follower.id)}/#/overview?range=15m`);
+await chart(page, "Exposure").locator("line.failover").first().waitFor({ state: "attached" });
+await eventually(async () => assert.match((await rows(page, "Strategies", "State", "Standbys"))[0].join(), /^active,bot-\d$/));
+const { y, height } = await panel(page, "Latest orders").boundingBox();
+await page.screenshot({ path: process.argv[2], clip: { x: 0, y: 0, width: 1280, height: y + height + 10 } });
 await Promise.all([browser.close(), cluster.stop()]);

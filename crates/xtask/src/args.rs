@@ -154,7 +154,7 @@ pub(crate) enum Task {
     /// Show a fault and its effect
     #[command(subcommand)]
     Demo(Demo),
-    /// Write docs/console.png, the picture of the console in the README
+    /// Write docs/console.png, the picture of the console in the README (15 minutes)
     Screenshot,
     /// Upgrade nodes of the last release one by one under load, and back, and finish the upgrade (10 minutes)
     Upgrade {
