@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, request as forward } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -97,6 +97,14 @@ export class Cluster {
     const body = JSON.stringify({ configuration, reason: "test" });
     const response = await fetch(url, { method: "PUT", headers: { "content-type": "application/json" }, body });
     assert.ok(response.ok, await response.text());
+  }
+
+  /** Names the cluster in the config file of node 1, and has that node reload it. */
+  async rename(name) {
+    const file = join(this.data, "node1.toml");
+    writeFileSync(file, readFileSync(file, "utf8").replace("[node]\n", `[node]\ncluster = "${name}"\n`));
+    const pid = await eventually(async () => (await this.nodes()).find(({ id }) => id === 1).pid ?? assert.fail("node 1 does not answer"));
+    process.kill(pid, "SIGHUP");
   }
 
   /** Asks the control API of the simulated exchange. */

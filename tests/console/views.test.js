@@ -257,11 +257,13 @@ test("transfer and drain move the leader", async () => {
 test("kill switch empties the book", async () => {
   const book = async () => (await cluster.exchange("ledger")).orders.filter((it) => it.account === "main" && it.status === "NEW").length;
   assert.equal(await book(), 3);
+  await cluster.rename("north-desk");
+  await page.getByRole("banner").getByText("north-desk").waitFor();
   await show(page, "leases");
   await page.getByRole("button", { name: "Kill switch" }).press("Enter");
   await page.getByLabel("Also cancel the open orders").check();
   await page.getByText("The cluster cancels the open orders").waitFor();
-  await page.getByRole("dialog").getByText(/^Cluster \w+$/).waitFor();
+  await page.getByRole("dialog").getByText("Cluster north-desk").waitFor();
   await assertAccessible(page);
   assert.match(await confirm(page, "Stop trading", MARKUP), /all is engaged/);
   await page.keyboard.press("Enter");

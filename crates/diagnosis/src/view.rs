@@ -22,6 +22,7 @@ pub(crate) fn of(survey: &Survey, now_ms: i64) -> v1::Diagnosis {
 
     v1::Diagnosis {
         cluster_id: cluster_id(&newest).into(),
+        cluster_name: String::new(),
         term: statuses().map(|node| node.term).max().unwrap_or(0),
         leader: proven.and_then(|answer| answer.proven_leader),
         active: proven.and_then(|answer| answer.proven_active),

@@ -65,10 +65,10 @@ export const login = () => get("api/v1/access", {}, MEDIUM_POLL_MS);
 /** @returns {Answer<{configuration: Desk}>} */
 export const desk = () => get("api/v1/config", {}, SLOW_POLL_MS);
 
-/** Returns the name of the cluster for people: the start of its id. */
+/** Returns the name of the cluster for people: the one in the node's config file, or else the start of its id. */
 export function clusterName() {
   const { body } = cluster();
-  return body?.cluster_id?.slice(0, 8) ?? location.host;
+  return body?.cluster_name ?? body?.cluster_id?.slice(0, 8) ?? location.host;
 }
 
 /**

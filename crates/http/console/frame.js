@@ -6,7 +6,7 @@
 
 import { engageKillSwitch } from "./actions.js";
 import { exactSwitch } from "./amounts.js";
-import { cluster, clusterName, desk, isStale, logIn, login, mayOperate, token } from "./api.js";
+import { cluster, desk, isStale, logIn, login, mayOperate, token } from "./api.js";
 import { banners } from "./banners.js";
 import { h } from "./dom.js";
 import { counted } from "./format.js";
@@ -28,7 +28,7 @@ export function frame(tab, view, isLoggedIn) {
   desk();
   const link = (/** @type {string} */ name) => h("a", { href: `#/${name}`, "aria-current": name === tab && "page" }, name);
   const stop = mayOperate() && h("button.danger", { "data-key": "stop", type: "button", onclick: engageKillSwitch }, "Kill switch");
-  const name = h("div.cluster", {}, state.body && label(clusterName()));
+  const name = h("div.cluster", {}, state.body?.cluster_name && label(state.body.cluster_name));
   const header = h("header.top", {}, brand, name, h("nav", { "aria-label": "Views" }, TABS.map(link)), summary(state), account(), stop);
   const isCurrent = !isStale(state) && state.body?.quorum;
   const footer = h("footer.bottom", {}, "Times are in UTC.", exactSwitch());

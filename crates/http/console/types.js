@@ -158,6 +158,7 @@
  *   breakers: Array<OpenBreaker>,
  *   certificates: Array<NodeCertificate>,
  *   cluster_id: string | null,
+ *   cluster_name: string | null,
  *   exchange_clocks: Array<NodeClock>,
  *   failure_tolerance: number,
  *   findings: Array<Finding>,

@@ -14,6 +14,8 @@ use crate::trading::{GatewayAccount, OpenBreaker, TradingNote, Verdict};
 #[derive(Serialize, ToSchema)]
 pub struct Diagnosis {
     pub cluster_id: Option<String>,
+    /// The setting `node.cluster` of the node that answers, else null.
+    pub cluster_name: Option<String>,
     pub term: u64,
     /// The leader that a quorum round has confirmed, else null.
     pub leader: Option<u64>,
@@ -158,6 +160,7 @@ impl From<v1::Diagnosis> for Diagnosis {
         };
         Self {
             cluster_id: Some(answer.cluster_id).filter(|id| !id.is_empty()),
+            cluster_name: Some(answer.cluster_name).filter(|name| !name.is_empty()),
             term: answer.term,
             leader: answer.leader,
             active: answer.active,

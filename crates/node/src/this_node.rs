@@ -49,6 +49,10 @@ impl LocalNode for ThisNode {
         }
     }
 
+    fn cluster_name(&self) -> Option<String> {
+        self.notifications.notifier.cluster_name()
+    }
+
     fn venues(&self) -> Option<&dyn LocalVenues> {
         Some(&self.inspector)
     }

@@ -104,6 +104,11 @@ impl Notifier {
         }
     }
 
+    /// Returns the name of the cluster in the present settings.
+    pub fn cluster_name(&self) -> Option<String> {
+        self.settings.borrow().cluster.clone()
+    }
+
     /// Replaces the settings. A receiver that has failed is tried again at once.
     pub fn configure(&self, settings: Settings) {
         self.settings.send_replace(settings);

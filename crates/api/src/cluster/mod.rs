@@ -57,6 +57,11 @@ pub trait LocalNode: Send + Sync {
     /// Returns the facts as they are now.
     fn facts(&self) -> LocalFacts;
 
+    /// Returns the name of the cluster for people, if the node's config file has one.
+    fn cluster_name(&self) -> Option<String> {
+        None
+    }
+
     /// Returns the exchanges in the file of the node.
     fn venues(&self) -> Option<&dyn LocalVenues> {
         None
@@ -150,8 +155,12 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::DiagnoseRequest>,
     ) -> Result<Response<v1::DiagnoseResponse>, Status> {
-        let diagnosis = Some(self.diagnosis(request.extensions().get().unwrap_or(&Sight::Everything)).await);
-        Ok(Response::new(v1::DiagnoseResponse { header: Some(local_header(&self.replica)), diagnosis }))
+        let mut diagnosis = self.diagnosis(request.extensions().get().unwrap_or(&Sight::Everything)).await;
+        diagnosis.cluster_name = self.local.cluster_name().unwrap_or_default();
+        Ok(Response::new(v1::DiagnoseResponse {
+            header: Some(local_header(&self.replica)),
+            diagnosis: Some(diagnosis),
+        }))
     }
 
     async fn init(&self, request: Request<v1::InitRequest>) -> Result<Response<v1::InitResponse>, Status> {

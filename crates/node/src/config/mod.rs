@@ -91,7 +91,7 @@ pub struct Node {
     pub id: u64,
     /// Name shown to people. Default: `node` and the id.
     pub name: Option<String>,
-    /// Name of the cluster in notifications. SIGHUP applies a change. Default: the beginning of the cluster's id.
+    /// Name of the cluster in notifications and the console. SIGHUP applies a change. Default: the beginning of the cluster's id.
     pub cluster: Option<String>,
     /// Data directory of this node alone: log, snapshots and identity. Its disk must keep what it has synced.
     pub data: PathBuf,
