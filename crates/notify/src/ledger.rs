@@ -172,6 +172,14 @@ impl Incident {
         self.id.topic == topic && self.subjects.get(subject).is_some_and(|subject| !subject.is_over)
     }
 
+    /// Withdraws a false alarm, unless a receiver has it already. It is over at once, so that it hides no true one.
+    pub(crate) fn refute(&mut self) {
+        if self.deliveries.values().all(|delivery| delivery.started_by.is_empty()) {
+            self.is_refuted = true;
+            self.subjects.values_mut().for_each(|subject| subject.is_over = true);
+        }
+    }
+
     /// Returns the place of the message that a receiver needs next, if it needs one.
     fn due_order(&self, receiver: &str) -> Option<u64> {
         let Delivery { started_by, ended_for } = self.deliveries.get(receiver)?;

@@ -149,6 +149,7 @@ impl Message {
         }
 
         lines.push(match self.trading() {
+            Trading::NoAccount => "The desk has no account.".into(),
             Trading::Unhindered => "Trading is not stopped.".into(),
             Trading::Limited(how) => format!("Trading is limited {how}"),
             Trading::Stopped(how) => format!("Trading is STOPPED {how}"),

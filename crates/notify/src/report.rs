@@ -50,6 +50,7 @@ pub(crate) struct Problem {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Trading {
+    NoAccount,
     Unhindered,
     Limited(String),
     Stopped(String),
@@ -82,6 +83,10 @@ impl Trading {
             );
         }
 
+        if view.verdicts.is_empty() {
+            return Self::NoAccount;
+        }
+
         let describe = |state: TradingState| {
             let verdicts = Vec::from_iter(view.verdicts.iter().filter(|verdict| verdict.state() == state));
             let first = verdicts.first()?;
@@ -98,6 +103,7 @@ impl Trading {
     /// Returns the word of the verdicts.
     pub(crate) fn as_str(&self) -> &'static str {
         match self {
+            Self::NoAccount => "no_account",
             Self::Unhindered => "trading",
             Self::Limited(_) => "limited",
             Self::Stopped(_) => "stopped",

@@ -71,7 +71,7 @@ impl Tracker {
         let round = Round { view, symptoms: topic::symptoms(view), node_name, step: gap.min(ROUND_GAP_MAX) };
 
         let steady_since = self.quorum_since.filter(|_| gap <= ROUND_GAP_MAX);
-        self.quorum_since = round.has_quorum().then(|| steady_since.unwrap_or(now));
+        self.quorum_since = round.sees_leader().then(|| steady_since.unwrap_or(now));
 
         self.weigh_symptoms(&round);
         self.end_incidents(&round);
@@ -91,7 +91,9 @@ impl Tracker {
         let is_watching = self.observed_at.is_some_and(|last| now - last <= ROUND_GAP_MAX);
         if is_watching && self.quorum_since.is_some_and(|since| now - since >= OUTAGE_DELAY) {
             for incident in &mut other.incidents {
-                incident.is_refuted |= incident.id.topic == QUORUM && self.ledger.get(&incident.id).is_none();
+                if incident.id.topic == QUORUM && self.ledger.get(&incident.id).is_none() {
+                    incident.refute();
+                }
             }
         }
         self.ledger.merge(other);
@@ -228,8 +230,10 @@ impl Tracker {
 }
 
 impl Round<'_> {
-    fn has_quorum(&self) -> bool {
-        !self.symptoms.contains_key(QUORUM)
+    /// Whether the cluster commits, and its leader has answered.
+    fn sees_leader(&self) -> bool {
+        let leader = node_where(self.view, |member| Some(member.id) == self.view.leader);
+        !self.symptoms.contains_key(QUORUM) && !leader.is_none_or(is_silent)
     }
 
     /// Whether this diagnosis shows if a symptom is there.
@@ -239,8 +243,7 @@ impl Round<'_> {
         }
 
         // Without a quorum this node's state can be old. Without the leader's answer its warnings are missing.
-        let leader = node_where(self.view, |member| Some(member.id) == self.view.leader);
-        if !self.has_quorum() || leader.is_none_or(is_silent) {
+        if !self.sees_leader() {
             return false;
         }
 

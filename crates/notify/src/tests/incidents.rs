@@ -147,6 +147,20 @@ async fn unplugged_node_brings_no_false_alarm() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn false_alarm_hides_no_true_one() {
+    let world = World::start();
+    world.facts().isolated.insert(3);
+    world.facts().offline.insert(3);
+    pass(100).await;
+    world.heal();
+    pass(5).await;
+
+    [1, 2].into_iter().for_each(|node| world.kill(node));
+    pass(30).await;
+    assert_eq!(world.messages(), ["start node_unreachable", "start no_quorum"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn nodes_apart_share_one_incident() {
     let world = World::start();
     world.facts().isolated.extend(NODES);

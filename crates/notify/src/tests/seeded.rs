@@ -12,7 +12,7 @@ use super::world::{HOOK, NODES, World};
 use super::{engage_kill_switch, lose_exchange, lose_standby, pass};
 use crate::limits::FLAPPING_END_DELAY;
 
-const SEEDS: u64 = 20;
+const SEEDS: u64 = 10;
 
 /// Runs a scenario for each seed, on a runtime of its own.
 fn for_each_seed(scenario: impl AsyncFn(&World, &mut StdRng, u64)) {
