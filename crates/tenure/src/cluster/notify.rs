@@ -18,6 +18,9 @@ use wire::v1;
 /// Timeout of one node's tests: three requests to PagerDuty and a pause, of 10 s each, after a diagnosis.
 const TEST_TIMEOUT: Duration = Duration::from_secs(45);
 
+/// Extends the timeout of a node's status, so that a busy node does not count as down. Without a quorum each node takes this long.
+const STATUS_WAIT: Duration = Duration::from_secs(2);
+
 #[derive(Subcommand, Debug)]
 pub enum NotifyCommand {
     /// Send a test message from every node to every receiver, and show each result.
@@ -70,7 +73,7 @@ async fn senders(client: &Client) -> Vec<Sender> {
     let mut senders = BTreeMap::new();
     let mut members = Vec::new();
     let mut silent = Vec::new();
-    for (address, status) in client.statuses(Duration::ZERO).await {
+    for (address, status) in client.statuses(STATUS_WAIT).await {
         match status {
             Ok(status) => {
                 let me = status.node.and_then(|node| node.member).unwrap_or_default();
