@@ -3,6 +3,7 @@
 import grpc
 
 from tenure.v1 import account_pb2 as tenure_dot_v1_dot_account__pb2
+from tenure.v1 import overview_pb2 as tenure_dot_v1_dot_overview__pb2
 
 
 class AccountServiceStub(object):
@@ -39,6 +40,16 @@ class AccountServiceStub(object):
                 '/tenure.v1.AccountService/Report',
                 request_serializer=tenure_dot_v1_dot_account__pb2.ReconciliationRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_account__pb2.ReconciliationResponse.FromString,
+                )
+        self.Overview = channel.unary_unary(
+                '/tenure.v1.AccountService/Overview',
+                request_serializer=tenure_dot_v1_dot_overview__pb2.OverviewRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_overview__pb2.OverviewResponse.FromString,
+                )
+        self.Series = channel.unary_unary(
+                '/tenure.v1.AccountService/Series',
+                request_serializer=tenure_dot_v1_dot_overview__pb2.SeriesRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_overview__pb2.SeriesResponse.FromString,
                 )
 
 
@@ -82,6 +93,20 @@ class AccountServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Overview(self, request, context):
+        """Returns today's profit, the exposure and the use of limits of each account and strategy, and the strategies' bots. Since 0.4.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Series(self, request, context):
+        """Returns profit, exposure and order latency over up to 24 hours, from this node's samples. Needs no quorum. Since 0.4.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_AccountServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -109,6 +134,16 @@ def add_AccountServiceServicer_to_server(servicer, server):
                     servicer.Report,
                     request_deserializer=tenure_dot_v1_dot_account__pb2.ReconciliationRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_account__pb2.ReconciliationResponse.SerializeToString,
+            ),
+            'Overview': grpc.unary_unary_rpc_method_handler(
+                    servicer.Overview,
+                    request_deserializer=tenure_dot_v1_dot_overview__pb2.OverviewRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_overview__pb2.OverviewResponse.SerializeToString,
+            ),
+            'Series': grpc.unary_unary_rpc_method_handler(
+                    servicer.Series,
+                    request_deserializer=tenure_dot_v1_dot_overview__pb2.SeriesRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_overview__pb2.SeriesResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -203,5 +238,39 @@ class AccountService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.AccountService/Report',
             tenure_dot_v1_dot_account__pb2.ReconciliationRequest.SerializeToString,
             tenure_dot_v1_dot_account__pb2.ReconciliationResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Overview(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.AccountService/Overview',
+            tenure_dot_v1_dot_overview__pb2.OverviewRequest.SerializeToString,
+            tenure_dot_v1_dot_overview__pb2.OverviewResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Series(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.AccountService/Series',
+            tenure_dot_v1_dot_overview__pb2.SeriesRequest.SerializeToString,
+            tenure_dot_v1_dot_overview__pb2.SeriesResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

@@ -12,6 +12,7 @@ import collections.abc
 import grpc
 import grpc.aio
 import tenure.v1.account_pb2
+import tenure.v1.overview_pb2
 import typing
 
 _T = typing.TypeVar("_T")
@@ -57,6 +58,18 @@ class AccountServiceStub:
     ]
     """Returns for each such account everything in which it does not agree with its exchange."""
 
+    Overview: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.overview_pb2.OverviewRequest,
+        tenure.v1.overview_pb2.OverviewResponse,
+    ]
+    """Returns today's profit, the exposure and the use of limits of each account and strategy, and the strategies' bots. Since 0.4.0."""
+
+    Series: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.overview_pb2.SeriesRequest,
+        tenure.v1.overview_pb2.SeriesResponse,
+    ]
+    """Returns profit, exposure and order latency over up to 24 hours, from this node's samples. Needs no quorum. Since 0.4.0."""
+
 class AccountServiceAsyncStub:
     """Shows positions and balances, and corrects them."""
 
@@ -91,6 +104,18 @@ class AccountServiceAsyncStub:
         tenure.v1.account_pb2.ReconciliationResponse,
     ]
     """Returns for each such account everything in which it does not agree with its exchange."""
+
+    Overview: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.overview_pb2.OverviewRequest,
+        tenure.v1.overview_pb2.OverviewResponse,
+    ]
+    """Returns today's profit, the exposure and the use of limits of each account and strategy, and the strategies' bots. Since 0.4.0."""
+
+    Series: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.overview_pb2.SeriesRequest,
+        tenure.v1.overview_pb2.SeriesResponse,
+    ]
+    """Returns profit, exposure and order latency over up to 24 hours, from this node's samples. Needs no quorum. Since 0.4.0."""
 
 class AccountServiceServicer(metaclass=abc.ABCMeta):
     """Shows positions and balances, and corrects them."""
@@ -136,5 +161,21 @@ class AccountServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.account_pb2.ReconciliationResponse, collections.abc.Awaitable[tenure.v1.account_pb2.ReconciliationResponse]]:
         """Returns for each such account everything in which it does not agree with its exchange."""
+
+    @abc.abstractmethod
+    def Overview(
+        self,
+        request: tenure.v1.overview_pb2.OverviewRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.overview_pb2.OverviewResponse, collections.abc.Awaitable[tenure.v1.overview_pb2.OverviewResponse]]:
+        """Returns today's profit, the exposure and the use of limits of each account and strategy, and the strategies' bots. Since 0.4.0."""
+
+    @abc.abstractmethod
+    def Series(
+        self,
+        request: tenure.v1.overview_pb2.SeriesRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.overview_pb2.SeriesResponse, collections.abc.Awaitable[tenure.v1.overview_pb2.SeriesResponse]]:
+        """Returns profit, exposure and order latency over up to 24 hours, from this node's samples. Needs no quorum. Since 0.4.0."""
 
 def add_AccountServiceServicer_to_server(servicer: AccountServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

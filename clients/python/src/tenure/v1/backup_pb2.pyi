@@ -388,13 +388,21 @@ class RestoreResponse(google.protobuf.message.Message):
     LEADER_FIELD_NUMBER: builtins.int
     SERIAL_FIELD_NUMBER: builtins.int
     HISTORY_FILES_MISSING_FIELD_NUMBER: builtins.int
+    FIRST_ADMINS_ADDED_FIELD_NUMBER: builtins.int
+    RIGHTS_ENFORCED_FIELD_NUMBER: builtins.int
     leader: builtins.int
     serial: builtins.int
     """The last serial of the restored state. New order ids are greater."""
     history_files_missing: builtins.int
     """Sealed history files that the backup did not have. Queries of old orders fail."""
+    rights_enforced: builtins.bool
+    """Whether the new cluster enforces rights. With first admins it does, also if the backup did not. Since 0.4.0."""
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def first_admins_added(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """The first admins of the nodes' config files whose tokens were added to those of the backup. Since 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -402,8 +410,10 @@ class RestoreResponse(google.protobuf.message.Message):
         leader: builtins.int = ...,
         serial: builtins.int = ...,
         history_files_missing: builtins.int = ...,
+        first_admins_added: collections.abc.Iterable[builtins.str] | None = ...,
+        rights_enforced: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["header", b"header", "history_files_missing", b"history_files_missing", "leader", b"leader", "serial", b"serial"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["first_admins_added", b"first_admins_added", "header", b"header", "history_files_missing", b"history_files_missing", "leader", b"leader", "rights_enforced", b"rights_enforced", "serial", b"serial"]) -> None: ...
 
 global___RestoreResponse = RestoreResponse

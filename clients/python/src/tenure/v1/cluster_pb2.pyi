@@ -854,6 +854,7 @@ class TradingNote(google.protobuf.message.Message):
     NEXT_FIELD_NUMBER: builtins.int
     CODE_FIELD_NUMBER: builtins.int
     ACCOUNT_FIELD_NUMBER: builtins.int
+    SUBJECT_FIELD_NUMBER: builtins.int
     is_warning: builtins.bool
     """Health checks report it."""
     what: builtins.str
@@ -863,6 +864,8 @@ class TradingNote(google.protobuf.message.Message):
     """The kind of observation. docs/problems.md lists the codes."""
     account: builtins.str
     """The account, if it is about the connection of one to its exchange. Since 0.4.0."""
+    subject: builtins.str
+    """As in Problem. Since 0.4.0."""
     def __init__(
         self,
         *,
@@ -871,9 +874,10 @@ class TradingNote(google.protobuf.message.Message):
         next: builtins.str = ...,
         code: builtins.str = ...,
         account: builtins.str | None = ...,
+        subject: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_account", b"_account", "account", b"account"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_account", b"_account", "account", b"account", "code", b"code", "is_warning", b"is_warning", "next", b"next", "what", b"what"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_account", b"_account", "account", b"account", "code", b"code", "is_warning", b"is_warning", "next", b"next", "subject", b"subject", "what", b"what"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_account", b"_account"]) -> typing.Literal["account"] | None: ...
 
 global___TradingNote = TradingNote
@@ -1014,6 +1018,7 @@ class Problem(google.protobuf.message.Message):
     SINCE_UNIX_MS_FIELD_NUMBER: builtins.int
     NEXT_FIELD_NUMBER: builtins.int
     CAUSED_BY_FIELD_NUMBER: builtins.int
+    SUBJECT_FIELD_NUMBER: builtins.int
     code: builtins.str
     """The kind of problem, for programs. It does not change between versions. docs/problems.md lists the codes."""
     severity: global___Severity.ValueType
@@ -1025,6 +1030,10 @@ class Problem(google.protobuf.message.Message):
     """The operator's next step."""
     caused_by: builtins.str
     """The code of the problem from which this one follows. Since 0.4.0."""
+    subject: builtins.str
+    """Tells problems with one code apart while their texts change: the name of a node, venue, account, strategy or scope. Can be
+    empty. Since 0.4.0.
+    """
     def __init__(
         self,
         *,
@@ -1034,9 +1043,10 @@ class Problem(google.protobuf.message.Message):
         since_unix_ms: builtins.int | None = ...,
         next: builtins.str = ...,
         caused_by: builtins.str | None = ...,
+        subject: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_caused_by", b"_caused_by", "_since_unix_ms", b"_since_unix_ms", "caused_by", b"caused_by", "since_unix_ms", b"since_unix_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_caused_by", b"_caused_by", "_since_unix_ms", b"_since_unix_ms", "caused_by", b"caused_by", "code", b"code", "next", b"next", "severity", b"severity", "since_unix_ms", b"since_unix_ms", "what", b"what"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_caused_by", b"_caused_by", "_since_unix_ms", b"_since_unix_ms", "caused_by", b"caused_by", "code", b"code", "next", b"next", "severity", b"severity", "since_unix_ms", b"since_unix_ms", "subject", b"subject", "what", b"what"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_caused_by", b"_caused_by"]) -> typing.Literal["caused_by"] | None: ...
     @typing.overload
@@ -1770,6 +1780,76 @@ class ReloadCertificatesResponse(google.protobuf.message.Message):
     def ClearField(self, field_name: typing.Literal["certificates", b"certificates", "header", b"header"]) -> None: ...
 
 global___ReloadCertificatesResponse = ReloadCertificatesResponse
+
+@typing.final
+class TestNotificationsRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    RECEIVER_FIELD_NUMBER: builtins.int
+    receiver: builtins.str
+    """The name of one receiver. Empty: all."""
+    def __init__(
+        self,
+        *,
+        receiver: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["receiver", b"receiver"]) -> None: ...
+
+global___TestNotificationsRequest = TestNotificationsRequest
+
+@typing.final
+class TestNotificationsResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    TESTS_FIELD_NUMBER: builtins.int
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def tests(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___NotificationTest]:
+        """Empty if the node's config file has no such receiver."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        tests: collections.abc.Iterable[global___NotificationTest] | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["header", b"header", "tests", b"tests"]) -> None: ...
+
+global___TestNotificationsResponse = TestNotificationsResponse
+
+@typing.final
+class NotificationTest(google.protobuf.message.Message):
+    """The result of a test message."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NODE_FIELD_NUMBER: builtins.int
+    RECEIVER_FIELD_NUMBER: builtins.int
+    KIND_FIELD_NUMBER: builtins.int
+    ERROR_FIELD_NUMBER: builtins.int
+    node: builtins.str
+    """The name of the node that sent it."""
+    receiver: builtins.str
+    kind: builtins.str
+    """`json`, `slack`, `discord`, `telegram`, `pagerduty` or `heartbeat`."""
+    error: builtins.str
+    """Unset if the receiver has accepted the message."""
+    def __init__(
+        self,
+        *,
+        node: builtins.str = ...,
+        receiver: builtins.str = ...,
+        kind: builtins.str = ...,
+        error: builtins.str | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_error", b"_error", "error", b"error"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_error", b"_error", "error", b"error", "kind", b"kind", "node", b"node", "receiver", b"receiver"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_error", b"_error"]) -> typing.Literal["error"] | None: ...
+
+global___NotificationTest = NotificationTest
 
 @typing.final
 class ClusterServiceWatchRequest(google.protobuf.message.Message):

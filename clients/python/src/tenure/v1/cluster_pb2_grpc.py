@@ -101,6 +101,11 @@ class ClusterServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_cluster__pb2.ReloadCertificatesRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_cluster__pb2.ReloadCertificatesResponse.FromString,
                 )
+        self.TestNotifications = channel.unary_unary(
+                '/tenure.v1.ClusterService/TestNotifications',
+                request_serializer=tenure_dot_v1_dot_cluster__pb2.TestNotificationsRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_cluster__pb2.TestNotificationsResponse.FromString,
+                )
         self.Watch = channel.unary_stream(
                 '/tenure.v1.ClusterService/Watch',
                 request_serializer=tenure_dot_v1_dot_cluster__pb2.ClusterServiceWatchRequest.SerializeToString,
@@ -236,6 +241,14 @@ class ClusterServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def TestNotifications(self, request, context):
+        """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s. Since
+        0.4.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Watch(self, request, context):
         """Streams this node's view: the present one, then one after each change of term, leader, role, tenure, members or drain.
         """
@@ -330,6 +343,11 @@ def add_ClusterServiceServicer_to_server(servicer, server):
                     servicer.ReloadCertificates,
                     request_deserializer=tenure_dot_v1_dot_cluster__pb2.ReloadCertificatesRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_cluster__pb2.ReloadCertificatesResponse.SerializeToString,
+            ),
+            'TestNotifications': grpc.unary_unary_rpc_method_handler(
+                    servicer.TestNotifications,
+                    request_deserializer=tenure_dot_v1_dot_cluster__pb2.TestNotificationsRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_cluster__pb2.TestNotificationsResponse.SerializeToString,
             ),
             'Watch': grpc.unary_stream_rpc_method_handler(
                     servicer.Watch,
@@ -633,6 +651,23 @@ class ClusterService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.ClusterService/ReloadCertificates',
             tenure_dot_v1_dot_cluster__pb2.ReloadCertificatesRequest.SerializeToString,
             tenure_dot_v1_dot_cluster__pb2.ReloadCertificatesResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def TestNotifications(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.ClusterService/TestNotifications',
+            tenure_dot_v1_dot_cluster__pb2.TestNotificationsRequest.SerializeToString,
+            tenure_dot_v1_dot_cluster__pb2.TestNotificationsResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

@@ -138,6 +138,14 @@ class ClusterServiceStub:
     ]
     """Loads this node's TLS certificates from their files at once, instead of within 10 s. Since 0.2.0."""
 
+    TestNotifications: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.cluster_pb2.TestNotificationsRequest,
+        tenure.v1.cluster_pb2.TestNotificationsResponse,
+    ]
+    """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s. Since
+    0.4.0.
+    """
+
     Watch: grpc.UnaryStreamMultiCallable[
         tenure.v1.cluster_pb2.ClusterServiceWatchRequest,
         tenure.v1.cluster_pb2.ClusterServiceWatchResponse,
@@ -258,6 +266,14 @@ class ClusterServiceAsyncStub:
         tenure.v1.cluster_pb2.ReloadCertificatesResponse,
     ]
     """Loads this node's TLS certificates from their files at once, instead of within 10 s. Since 0.2.0."""
+
+    TestNotifications: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.cluster_pb2.TestNotificationsRequest,
+        tenure.v1.cluster_pb2.TestNotificationsResponse,
+    ]
+    """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s. Since
+    0.4.0.
+    """
 
     Watch: grpc.aio.UnaryStreamMultiCallable[
         tenure.v1.cluster_pb2.ClusterServiceWatchRequest,
@@ -413,6 +429,16 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.ReloadCertificatesResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.ReloadCertificatesResponse]]:
         """Loads this node's TLS certificates from their files at once, instead of within 10 s. Since 0.2.0."""
+
+    @abc.abstractmethod
+    def TestNotifications(
+        self,
+        request: tenure.v1.cluster_pb2.TestNotificationsRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.cluster_pb2.TestNotificationsResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.TestNotificationsResponse]]:
+        """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s. Since
+        0.4.0.
+        """
 
     @abc.abstractmethod
     def Watch(
