@@ -14,6 +14,7 @@ mod leases;
 mod nodes;
 mod offices;
 mod orders;
+mod overview;
 mod pages;
 mod upgrade;
 mod users;
