@@ -17,7 +17,7 @@ use crate::refusal;
 /// The directory of the contexts, below a user's home.
 const STORE: &str = ".config/tenure";
 
-/// What one user's contexts lack.
+/// The files and the context that one user lacks.
 pub(super) struct Change {
     store: Store,
     /// Root writes for the user whose directory it is.

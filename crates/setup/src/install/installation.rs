@@ -1,4 +1,4 @@
-//! What a folder puts on a machine. Each kind of folder describes it after its own checks, and changes nothing itself.
+//! The files and units that a folder puts on a machine. Each kind of folder lists them after its own checks, and changes nothing itself.
 
 use std::path::PathBuf;
 
@@ -36,7 +36,7 @@ pub struct Unit {
     pub on_change: OnChange,
 }
 
-/// What a running unit needs after one of the files has changed.
+/// The action that a running unit needs after one of the files has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnChange {
     Nothing,
