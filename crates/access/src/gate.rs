@@ -50,6 +50,8 @@ pub enum Refused {
     LoginRequired,
     /// The user, its token or its password has been removed.
     LoginEnded,
+    /// The request needs a cluster, and the login is only that of a first admin at a node that has not joined one.
+    NotJoined,
     Denied(Denial),
 }
 
@@ -58,6 +60,7 @@ impl Refused {
     pub fn reason(&self) -> wire::Reason {
         match self {
             Self::LoginRequired | Self::LoginEnded => wire::Reason::LoginRequired,
+            Self::NotJoined => wire::Reason::NoQuorum,
             Self::Denied(_) => wire::Reason::AccessDenied,
         }
     }
@@ -72,6 +75,7 @@ impl fmt::Display for Refused {
             Self::LoginEnded => {
                 write!(f, "the user, its password or its access token was removed or has expired")
             }
+            Self::NotJoined => write!(f, "this node has not joined a cluster yet"),
             Self::Denied(denial) => denial.fmt(f),
         }
     }
@@ -164,10 +168,9 @@ impl Gate {
         !self.0.access.borrow().users.is_empty()
     }
 
-    /// Whether this node has first admins and does not know the users of its cluster yet. No command has added its users then.
+    /// Whether this node has first admins and does not know the users of its cluster yet.
     pub fn is_provisional(&self) -> bool {
-        let access = self.0.access.borrow();
-        access.enforced && access.users.values().all(|user| user.added == Serial(0))
+        is_provisional(&self.0.access.borrow())
     }
 
     /// Returns a watch that wakes when users, rights or tokens have changed on this node.
@@ -192,7 +195,14 @@ impl Gate {
         let decided = self
             .rights(&access, caller)
             .and_then(|rights| allows(rights, permission, Subject::Cluster).map_err(Refused::Denied));
-        self.conclude(&access, caller, permission, Subject::Cluster, decided)
+        self.conclude(&access, caller, permission, Subject::Cluster, decided)?;
+
+        // The cluster that this node joins may have revoked the token. A node keeps a stop of trading until it has a quorum, and
+        // would deliver it there. Status, init and restore need one of these two permissions, and no stop does.
+        if !matches!(permission, Permission::Connect | Permission::Administer) && is_provisional(&access) {
+            return Err(Refused::NotJoined);
+        }
+        Ok(())
     }
 
     /// Checks whether the caller may read a health check or the metrics of this node.
@@ -286,6 +296,11 @@ impl Gate {
         }
         Ok(())
     }
+}
+
+/// Whether these are the users of a node's config file: no command has added them.
+fn is_provisional(access: &Access) -> bool {
+    access.enforced && access.users.values().all(|user| user.added == Serial(0))
 }
 
 /// Returns the request with its subject, as the audit history names it.
@@ -489,6 +504,23 @@ mod tests {
         assert_eq!(gate.admit(&bot, Permission::Read), Err(Refused::LoginEnded));
         assert!(!gate.is_valid(&bot));
         assert_eq!(gate.login(None, Some("Bearer secret")), None);
+    }
+
+    #[test]
+    fn first_admin_cannot_trade_before_joining() {
+        let Fixture { gate, access, .. } = fixture(true);
+        let admin = User { rights: Rights::new(Role::Admin), password: None, added: Serial(0) };
+        access.send_modify(|access| {
+            Arc::make_mut(access).users.values_mut().for_each(|user| *user = admin.clone())
+        });
+
+        for permission in [Permission::Connect, Permission::Administer] {
+            assert_eq!(gate.admit(&bot(&gate), permission), Ok(()));
+        }
+        for permission in [Permission::Read, Permission::Trade, Permission::Operate] {
+            assert_eq!(gate.admit(&bot(&gate), permission), Err(Refused::NotJoined));
+            assert_eq!(gate.admit(&Caller::default(), permission), Err(Refused::LoginRequired));
+        }
     }
 
     #[test]

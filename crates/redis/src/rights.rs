@@ -175,7 +175,7 @@ fn account_in(name: &[u8]) -> Option<AccountId> {
 
 fn error(caller: &Caller, refused: Refused) -> Error {
     match refused {
-        Refused::LoginRequired | Refused::LoginEnded => Error::AuthenticationRequired,
+        Refused::LoginRequired | Refused::LoginEnded | Refused::NotJoined => Error::AuthenticationRequired,
         Refused::Denied(_) => Error::NoCommandPermission {
             user: caller.login.as_ref().map(|login| login.user.to_string()).unwrap_or_default(),
             command: caller.request.to_string(),

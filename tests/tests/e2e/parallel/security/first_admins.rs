@@ -34,6 +34,12 @@ fn first_admins_close_every_edge() {
         stranger.run_json(&["lease", "list"]).await?.expect(5, "NO_QUORUM")?;
         admin.run_json(&["status"]).await?.expect(5, "NO_QUORUM")?;
 
+        // The node would keep this stop for the cluster that it joins, where the token may be revoked.
+        admin
+            .run_json(&["kill-switch", "engage", "--reason", "early", "--yes"])
+            .await?
+            .expect(5, "NO_QUORUM")?;
+
         // The outcome can be unknown on a busy machine. The cluster exists in any case.
         admin.run(&["init"]).await?;
         let users =
