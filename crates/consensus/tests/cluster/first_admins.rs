@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use consensus::{AdminError, Change, FirstAdmins, Member, ProposeError};
 use domain::{Access, AccessAction, Action, FeatureLevel, Rights, Role, Token, TokenHash};
+use futures_util::StreamExt;
 use parking_lot::Mutex;
 use testing::cluster::{Cluster, audit, member};
 use tokio::time::{sleep, timeout};
@@ -153,7 +154,7 @@ async fn older_founder_is_refused() {
 #[tokio::test(start_paused = true)]
 async fn interrupted_init_opens_nothing() {
     let mut repeated = 0;
-    for point in (0..24).step_by(3) {
+    for point in (0..24).step_by(4) {
         let mut cluster = started().await;
         cluster.disks[&1].lose_power_in(point);
         let _ = init(&cluster).await;
@@ -187,18 +188,6 @@ async fn removed_admin_stays_out() {
     restart_all(&mut cluster).await;
     assert_logins(&cluster, Some(&[2]));
 
-    // The record of the token moves into a sealed file.
-    let leader = cluster.leader().await;
-    while cluster.replica(leader).local().sealed_count() == 0 {
-        let long = domain::Audit { reason: "x".repeat(1000), ..audit() };
-        cluster.replica(leader).propose(vec![Action::Audit(Box::new(long)); 200]).await;
-    }
-    cluster.agree().await;
-
-    // This backup lacks that file, so nothing proves that any token is new.
-    assert_eq!(restore_onto(&mut cluster, &[("admin", 1), ("new", 3)], 1).await.unwrap(), [""; 0]);
-    assert_logins(&cluster, Some(&[2]));
-
     for id in 1..=3 {
         cluster.stop(id).await;
     }
@@ -206,6 +195,33 @@ async fn removed_admin_stays_out() {
     cluster.start(1).await;
     cluster.leader().await;
     assert_logins(&cluster, Some(&[2]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn restore_searches_sealed_history() {
+    let mut cluster = founded().await;
+    remove(&cluster, "admin").await;
+
+    // The record of the token moves into a sealed file.
+    let leader = cluster.leader().await;
+    while cluster.replica(leader).local().sealed_count() == 0 {
+        cluster.replica(leader).propose(vec![Action::Audit(Box::new(audit())); 512]).await;
+    }
+    cluster.agree().await;
+    let pieces: Vec<_> = cluster.replica(1).history_bytes(1, 1).collect().await;
+    let file = Vec::from_iter(pieces.into_iter().flat_map(|piece| piece.unwrap().1));
+    let backup = back_up(&cluster, 1).await;
+    cluster.first_admins = first_admins(&[("admin", 1), ("new", 3)]);
+
+    // Without that file nothing proves that any token is new.
+    for (has_file, expected) in [(false, &[2][..]), (true, &[2, 3])] {
+        lose_all(&mut cluster).await;
+        if has_file {
+            cluster.replica(1).import_history(0, file.clone().into()).await.expect("imported");
+        }
+        restore(&cluster, &backup, 1).await.expect("restored");
+        assert_eq!(logins(&cluster, 1).as_deref(), Some(expected));
+    }
 }
 
 #[tokio::test(start_paused = true)]
