@@ -157,10 +157,10 @@ impl Store {
     fn write(&self, contexts: &Contexts) -> io::Result<()> {
         let text = toml::to_string(contexts).map_err(io::Error::other)?;
 
-        // The lock makes one name enough. A file that an interrupted write has left is overwritten.
+        // The lock makes one name enough. Whatever has that name is removed and never followed: it can be a link, and root may write.
         let temporary = self.directory.join(format!("{FILE}.tmp"));
-        let mut file =
-            OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
+        let _ = std::fs::remove_file(&temporary);
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
         std::fs::rename(temporary, self.file())
@@ -202,6 +202,17 @@ mod tests {
         let message = add(&Store::at(home.path()), "other").unwrap_err().message;
         assert!(message.contains("contexts.toml: line 2") && !message.contains("tenure_secret"), "{message}");
         assert_eq!(std::fs::read_to_string(home.path().join(FILE)).unwrap(), damaged);
+    }
+
+    #[test]
+    fn link_at_temporary_name_is_not_followed() {
+        let home = tempfile::tempdir().unwrap();
+        let other = home.path().join("other");
+        std::fs::write(&other, "kept").unwrap();
+        std::os::unix::fs::symlink(&other, home.path().join("contexts.toml.tmp")).unwrap();
+
+        add(&Store::at(home.path()), "desk").unwrap();
+        assert_eq!(std::fs::read_to_string(other).unwrap(), "kept");
     }
 
     #[test]
