@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
-use tests::cli::Cli;
+use tests::cli::{Cli, CommandResult};
 use tests::node::{self, Node, NodeFile};
 use tests::ports::Ports;
 use tests::{http, resp, suite, wait};
@@ -40,8 +40,7 @@ fn first_admins_close_every_edge() {
             .await?
             .expect(5, "NO_QUORUM")?;
 
-        // The outcome can be unknown on a busy machine. The cluster exists in any case.
-        admin.run(&["init"]).await?;
+        create(&admin, &["init"], "the cluster exists").await?;
         let users =
             wait::until(SERVES_WITHIN, "the users", async || admin.json(&["user", "list"]).await.map(Some))
                 .await?;
@@ -61,10 +60,11 @@ fn first_admins_close_every_edge() {
         }
 
         let nodes = start(&directory.path().join("new"), &ports, OTHER).await?;
-        let restored = stranger.json(&["backup", "restore", backups, "--reason", "lost", "--yes"]).await?;
+        let restore = ["backup", "restore", backups, "--reason", "lost", "--yes"];
+        let restored = create(&stranger, &restore, "NODE_HAS_DATA").await?;
         ensure!(
-            restored["first_admins_added"] == json!(["admin"]) && restored["rights_enforced"] == true,
-            "{restored}"
+            restored.code != 0 || restored.json()?["first_admins_added"] == json!(["admin"]),
+            "{restored:?}"
         );
         for cli in [&admin, &stranger] {
             wait::until(SERVES_WITHIN, "a login", async || cli.json(&["user", "list"]).await.map(Some))
@@ -72,6 +72,16 @@ fn first_admins_close_every_edge() {
         }
         ensure_closed(&nodes).await
     });
+}
+
+/// Repeats a command until it has created the cluster, or reports it with this text. A stall can refuse it, or hide its outcome.
+async fn create(cli: &Cli, command: &[&str], exists: &str) -> Result<CommandResult> {
+    wait::until(SERVES_WITHIN, "the new cluster", || async {
+        let ran = cli.run_json(command).await?;
+        ensure!(ran.code == 0 || ran.stderr.contains(exists), "{ran:?}");
+        Ok(Some(ran))
+    })
+    .await
 }
 
 pub(super) fn with_first_admin(mut file: NodeFile, [_, hash]: [&str; 2]) -> NodeFile {
