@@ -14,14 +14,14 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, Result};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, rfc3339};
-use cli_common::target::Target;
+use cli_common::target::{LOGIN_VARIABLES, Target};
 use rustix::process::Signal;
 use tenure_client::{Acquisition, BootTime, Client, Error, LeaseGuard, LeaseOptions};
 use tokio::time::{sleep, timeout};
 
 use crate::boot_clock::BootTimer;
 use crate::guard_link::{ExitReport, GuardCommand, GuardLink};
-use crate::port::{BoundPort, LOGIN_VARIABLES};
+use crate::port::BoundPort;
 use crate::stop_signals::StopSignals;
 use crate::terms::{Deadlines, Terms};
 use crate::{Exec, guard, process_tree};
@@ -245,6 +245,7 @@ async fn hold(
         ("TENURE_FENCING_TOKEN".to_owned(), lease.token().to_string()),
         ("TENURE_EXPIRES_AT".to_owned(), rfc3339(i64::try_from(expires.as_millis())?)),
     ];
+    // A bot behind the port needs no login.
     let mut hidden = if port.is_some() { LOGIN_VARIABLES.to_vec() } else { Vec::new() };
     for (name, value) in target.variables_for_child() {
         match value {

@@ -15,10 +15,6 @@ use node::config::exchange::Secret;
 use tenure_client::{Client, ConnectOptions};
 use venue::{Connect, Endpoint};
 
-/// The variables with the login of `lease exec`. A bot behind the port does not get them.
-pub(crate) const LOGIN_VARIABLES: [&str; 4] =
-    ["TENURE_TOKEN", "TENURE_TOKEN_FILE", "TENURE_TLS_CERTIFICATE", "TENURE_TLS_KEY"];
-
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Exchange port")]
 pub(crate) struct PortFlags {

@@ -23,6 +23,10 @@ const CONTEXT: &str = "TENURE_CONTEXT";
 const ENDPOINTS: &str = "TENURE_ENDPOINTS";
 const TLS_AUTHORITY: &str = "TENURE_TLS_AUTHORITY";
 
+/// The variables that can hold a login.
+pub const LOGIN_VARIABLES: [&str; 4] =
+    ["TENURE_TOKEN", "TENURE_TOKEN_FILE", "TENURE_TLS_CERTIFICATE", "TENURE_TLS_KEY"];
+
 /// Flags that every command has. clap does not read their variables, because `--context` ranks between flags and variables.
 #[derive(clap::Args, Debug, Clone, Default)]
 pub struct TargetFlags {
@@ -185,8 +189,9 @@ impl Variables {
             ignored.push(ENDPOINTS);
         }
 
-        // A context without a login is one whose user keeps the token elsewhere.
-        if context.token_file.is_none() && context.tls_certificate.is_none() {
+        // A context without a login is one whose user keeps the token elsewhere. But a shell with other endpoints has the login of
+        // another cluster.
+        if context.token_file.is_none() && context.tls_certificate.is_none() && ignored.is_empty() {
             let tls = TlsFlags { tls_authority: None, ..self.tls.clone() };
             return (Self { tls, has_token: self.has_token, ..Self::default() }, ignored);
         }
@@ -234,6 +239,11 @@ impl Target {
         if self.context.is_some() {
             let authority = self.tls.tls_authority.as_ref().map(|file| file.to_string_lossy().into_owned());
             variables.extend([(ENDPOINTS, Some(self.endpoints.join(","))), (TLS_AUTHORITY, authority)]);
+        }
+
+        // A login that `--context` has overruled may be that of another cluster.
+        if !self.ignored.is_empty() {
+            variables.extend(LOGIN_VARIABLES.map(|name| (name, None)));
         }
         variables
     }

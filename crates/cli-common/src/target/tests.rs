@@ -37,6 +37,7 @@ const PRECEDENCE: &[(&str, &str, &str, &str)] = &[
     ("",        "TOKEN CA",             "--context a",                      "a a1,a2 a.ca - a.token, ignored"),
     ("",        "CERTIFICATE",          "--context b",                      "b b1 b.ca b.crt -, ignored"),
     ("",        "TOKEN CA",             "--context open",                   "open o1 - - variable"),
+    ("",        "ENDPOINTS=x TOKEN",    "--context open",                   "open o1 - - -, ignored"),
     // Otherwise flags and variables replace the values of a context, and its login as a whole.
     ("",        "TOKEN",                "--context b --token-file t",       "b b1 b.ca - t, ignored"),
     ("",        "",                     "--context a --tls-certificate c",  "a a1,a2 a.ca c -"),
@@ -87,6 +88,12 @@ fn child_gets_cluster_without_login() {
         variables("a", "--context open"),
         [set(CONTEXT, "none"), set(ENDPOINTS, "o1"), (TLS_AUTHORITY, None)]
     );
+}
+
+#[test]
+fn child_loses_overruled_login() {
+    let variables = resolve("", "TOKEN", "--context a").unwrap().variables_for_child();
+    assert!(variables.contains(&("TENURE_TOKEN", None)), "{variables:?}");
 }
 
 #[test]
