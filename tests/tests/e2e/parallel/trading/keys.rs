@@ -60,7 +60,7 @@ fn sighup_adds_venue_and_account() {
 
         reload(&desk, |file| format!("{file}{added}typo = 1\n"))?;
         main.wait_for("status", |status| status["problems"].to_string().contains("typo")).await?;
-        ensure!(main.run("status").await?["key_faults"][2]["account"] == "second");
+        main.wait_for("status", |status| status["key_faults"][2]["account"] == "second").await?;
 
         reload(&desk, |file| file.replace("typo = 1\n", ""))?;
         main.wait_for("status", |status| status["key_faults"] == json!([])).await?;
