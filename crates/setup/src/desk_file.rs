@@ -74,6 +74,12 @@ impl DeskFile {
         &self.text
     }
 
+    /// Returns whether the file still tracks the empty desk. Its cluster may then not exist yet.
+    pub(crate) fn was_never_applied(&self) -> bool {
+        let empty = Configuration::default().revision().to_string();
+        tracked_revision(&self.text).is_some_and(|(tracked, _)| tracked == empty)
+    }
+
     pub(crate) fn account(&self, name: &str) -> Option<&v1::Account> {
         self.desk.accounts.iter().find(|account| account.id == name)
     }

@@ -22,7 +22,7 @@ use self::exchange::{Exchange, Known};
 use self::key_file::Key;
 use crate::desk_file::{self, DeskFile};
 use crate::disk::{self, PRIVATE_DIRECTORY, PRIVATE_FILE};
-use crate::folder::Folder;
+use crate::folder::{Folder, OPERATOR};
 use crate::report::Report;
 use crate::{block_on, names, refusal, shell};
 
@@ -133,6 +133,11 @@ fn add_to_folder(options: &Account, exchange: &Exchange) -> Result<Report> {
     }
     folder.write(desk_file::NAME, desk.text())?;
 
+    if desk.was_never_applied() {
+        let once = "# unless you have done so";
+        next.push(format!("tenure setup install {}   {once}", shell::path(&folder.path(OPERATOR))));
+        next.push(format!("tenure --context {} init   {once}", folder.cluster()));
+    }
     next.push(format!("tenure --context {} {}", folder.cluster(), apply_command(options)));
     Ok(folder.report(notes, next))
 }
