@@ -6,4 +6,5 @@ mod contexts;
 mod first_admins;
 mod secrets;
 mod setup;
+mod setup_bot;
 mod tls;

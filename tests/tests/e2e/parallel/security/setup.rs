@@ -12,10 +12,10 @@ use tests::ports::Ports;
 use tests::{node, suite, wait};
 use tokio::process::{Child, Command};
 
-const WITHIN: Duration = Duration::from_secs(60);
+pub(super) const WITHIN: Duration = Duration::from_secs(60);
 
 /// Starts a node in its folder, with a log that fits a small disk.
-fn start(desk: &Path, name: &str) -> Result<Child> {
+pub(super) fn start(desk: &Path, name: &str) -> Result<Child> {
     let file = desk.join(name).join("node.toml");
     let text = fs::read_to_string(&file)?;
     if !text.contains(node::LOG) {
@@ -29,7 +29,7 @@ fn start(desk: &Path, name: &str) -> Result<Child> {
 }
 
 /// Repeats a command until it succeeds, because a leader can change at any moment.
-async fn succeeds(cli: &Cli, arguments: &[&str]) -> Result<Value> {
+pub(super) async fn succeeds(cli: &Cli, arguments: &[&str]) -> Result<Value> {
     wait::until(WITHIN, &arguments.join(" "), || async {
         let output = cli.json(arguments).await;
         if output.is_err() {
@@ -40,7 +40,7 @@ async fn succeeds(cli: &Cli, arguments: &[&str]) -> Result<Value> {
     .await
 }
 
-async fn refuses(cli: &Cli, arguments: &[&str], code: i32, reason: &str) -> Result<()> {
+pub(super) async fn refuses(cli: &Cli, arguments: &[&str], code: i32, reason: &str) -> Result<()> {
     wait::until(WITHIN, reason, || async {
         cli.run_json(arguments).await?.expect(code, reason).map(|_| Some(()))
     })
