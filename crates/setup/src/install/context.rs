@@ -3,13 +3,14 @@
 //! Under `sudo` both the invoking user and root get it: only root can read the backups, and a restore needs the context too. The CA's
 //! certificate and the token are copied beside the contexts, so the context outlives the folder.
 
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use cli_common::contexts::{Context, Store};
+use rustix::thread::{Gid, Uid, set_thread_gid, set_thread_groups, set_thread_uid};
 
-use super::{Machine, Source};
+use super::apply::kept_name;
+use super::{Install, Machine, Source};
 use crate::disk::{self, Owner, PRIVATE_DIRECTORY, PRIVATE_FILE};
 use crate::folder::{ADMIN_TOKEN, AUTHORITY_CERTIFICATE};
 use crate::refusal;
@@ -20,8 +21,8 @@ const STORE: &str = ".config/tenure";
 /// The files and the context that one user lacks.
 pub(super) struct Change {
     store: Store,
-    /// Root writes for the user whose directory it is.
-    owner: Option<Owner>,
+    /// The user as whom the store is read and written, if that is not this process's.
+    user: Option<Owner>,
     name: String,
     files: Vec<(PathBuf, String)>,
     /// The new context, and the file that has it.
@@ -29,10 +30,10 @@ pub(super) struct Change {
 }
 
 /// Returns the changes for each user who lacks the context. Refuses if its name stands for another cluster.
-pub(super) fn changes(source: &Source, machine: &Machine) -> Result<Vec<Change>> {
+pub(super) fn changes(source: &Source, machine: &Machine, options: &Install) -> Result<Vec<Change>> {
     let mut changes = Vec::new();
-    for directory in stores(machine)? {
-        let change = Change::find(source, machine, &directory)?;
+    for (directory, user) in stores(machine)? {
+        let change = Change::find(source, machine, &directory, user, options)?;
         if change.paths().next().is_some() {
             changes.push(change);
         }
@@ -40,28 +41,35 @@ pub(super) fn changes(source: &Source, machine: &Machine) -> Result<Vec<Change>>
     Ok(changes)
 }
 
-/// Returns the directories of the contexts, as their users see them.
-fn stores(machine: &Machine) -> Result<Vec<PathBuf>> {
-    let mut stores = vec![match machine.root {
+/// Returns the directories of the contexts as their users see them, each with its user if that is not this process's.
+fn stores(machine: &Machine) -> Result<Vec<(PathBuf, Option<Owner>)>> {
+    let own = match machine.root {
         Some(_) => Path::new("/root").join(STORE),
         None => Store::of_user()?.directory().to_owned(),
-    }];
+    };
+    let invoker = machine.sudo_user.as_ref().map(|name| machine.find_user(name)).transpose()?.flatten();
+    let Some(invoker) = invoker.filter(|user| machine.path(&user.home).is_dir()) else {
+        return Ok(vec![(own, None)]);
+    };
 
-    if let Some(name) = &machine.sudo_user
-        && let Some(user) = machine.find_user(name)?
-        && machine.path(&user.home).is_dir()
-    {
-        stores.push(user.home.join(STORE));
+    // `sudo -E` leaves root the user's HOME.
+    let user = machine.settable(invoker.owner);
+    if own.starts_with(&invoker.home) {
+        return Ok(vec![(own, user)]);
     }
-    stores.dedup();
-    Ok(stores)
+    Ok(vec![(own, None), (invoker.home.join(STORE), user)])
 }
 
 impl Change {
-    fn find(source: &Source, machine: &Machine, directory: &Path) -> Result<Self> {
+    fn find(
+        source: &Source,
+        machine: &Machine,
+        directory: &Path,
+        user: Option<Owner>,
+        options: &Install,
+    ) -> Result<Self> {
         let manifest = &source.manifest;
         let store = Store::at(machine.path(directory));
-        let owner = owner_of(store.directory()).and_then(|owner| machine.settable(owner));
 
         // The identity in the name keeps the token of an older cluster from being overwritten.
         let copies = directory.join(format!("{}-{:.8}", manifest.cluster, manifest.id));
@@ -69,32 +77,31 @@ impl Change {
         let mut files = Vec::new();
         for (path, name) in [(&authority, AUTHORITY_CERTIFICATE), (&token, ADMIN_TOKEN)] {
             let (place, text) = (machine.path(path), source.read(name)?);
-            if disk::read(&place)?.as_ref() != Some(&text) {
-                files.push((place, text));
+            match as_user(user, || disk::read(&place))? {
+                Some(old) if old == text => continue,
+                Some(old) if name == ADMIN_TOKEN && options.overwrite => files.push((kept_name(&place), old)),
+                Some(_) if name == ADMIN_TOKEN => return Err(other_token(&place)),
+                _ => {}
             }
+            files.push((place, text));
         }
 
         let name = &manifest.cluster;
-        let old = store.read()?.contexts.remove(name);
+        let old = as_user(user, || Ok(store.read()?))?.contexts.remove(name);
         if old.as_ref().is_some_and(|old| old.tls_authority.as_ref() != Some(&authority)) {
             let message = format!(
                 "{} has a context {name} that is not from this folder; nothing was changed",
                 store.file().display()
             );
-            return Err(refusal(
-                "OTHER_CLUSTER",
-                message,
-                &format!("if it is no longer needed, as that user: tenure context remove {name}"),
-            ));
+            let next = format!("if it is no longer needed, as that user: tenure context remove {name}");
+            return Err(refusal("OTHER_CLUSTER", message, &next));
         }
 
         // A user can have given the context a login of their own.
         let first = Context { tls_authority: Some(authority), token_file: Some(token), ..Context::default() };
         let new = Context { endpoints: manifest.endpoints.clone(), ..old.clone().unwrap_or(first) };
-        let is_owned =
-            owner.is_none_or(|owner| store.file().metadata().is_ok_and(|file| file.uid() == owner.uid));
-        let context = (old.as_ref() != Some(&new) || !is_owned).then(|| (new, store.file()));
-        Ok(Self { store, owner, name: name.clone(), files, context })
+        let context = (old.as_ref() != Some(&new)).then(|| (new, store.file()));
+        Ok(Self { store, user, name: name.clone(), files, context })
     }
 
     pub(super) fn paths(&self) -> impl Iterator<Item = &PathBuf> {
@@ -102,22 +109,40 @@ impl Change {
     }
 
     pub(super) fn apply(&self) -> Result<()> {
-        for (path, text) in &self.files {
-            disk::create_directories(path.parent().unwrap_or(path), PRIVATE_DIRECTORY, self.owner)?;
-            disk::write(path, text, PRIVATE_FILE, self.owner)?;
-        }
+        as_user(self.user, || {
+            for (path, text) in &self.files {
+                disk::create_directories(path.parent().unwrap_or(path), PRIVATE_DIRECTORY, None)?;
+                disk::write(path, text, PRIVATE_FILE, None)?;
+            }
 
-        let Some((context, file)) = &self.context else { return Ok(()) };
-        self.store.update(|all| {
-            all.contexts.insert(self.name.clone(), context.clone());
+            let Some((context, _)) = &self.context else { return Ok(()) };
+            self.store.update(|all| Ok(all.contexts.insert(self.name.clone(), context.clone())))?;
             Ok(())
-        })?;
-        disk::set_access(file, PRIVATE_FILE, self.owner)
+        })
     }
 }
 
-/// Returns the owner of a directory, or of its nearest parent that exists.
-fn owner_of(directory: &Path) -> Option<Owner> {
-    let found = directory.ancestors().find_map(|directory| directory.metadata().ok())?;
-    Some(Owner { uid: found.uid(), gid: found.gid() })
+/// Returns the refusal to overwrite a token: the user may have rotated it there, and have no other copy.
+fn other_token(place: &Path) -> anyhow::Error {
+    let message = format!("{} has another token than the folder; nothing was changed", place.display());
+    refusal(
+        "EDITED",
+        message,
+        "if that token is the valid one, copy it into the folder; otherwise pass --overwrite",
+    )
+}
+
+/// Does the work with the permissions of a user. Root must not follow the links that a user can put into their own home.
+fn as_user<T: Send>(user: Option<Owner>, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+    let Some(Owner { uid, gid }) = user else { return work() };
+
+    // On Linux each thread has its own ids, so the others stay root.
+    let as_user = || {
+        set_thread_groups(&[])
+            .and_then(|()| set_thread_gid(Gid::from_raw(gid)))
+            .and_then(|()| set_thread_uid(Uid::from_raw(uid)))
+            .with_context(|| format!("root cannot act as user {uid}"))?;
+        work()
+    };
+    std::thread::scope(|scope| scope.spawn(as_user).join().expect("a panic ends the process"))
 }

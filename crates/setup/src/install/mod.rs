@@ -91,8 +91,11 @@ pub(crate) fn run(options: &Install, format: Format) -> Result<()> {
 pub(crate) fn install(options: &Install, machine: &Machine) -> Result<Installed> {
     let source = Source::open(&options.folder)?;
     let manifest = &source.manifest;
-    let contexts =
-        if manifest.kind == Kind::Operator { context::changes(&source, machine)? } else { Vec::new() };
+    let contexts = if manifest.kind == Kind::Operator {
+        context::changes(&source, machine, options)?
+    } else {
+        Vec::new()
+    };
 
     let mut installed = match puller::why_not(manifest, machine, options) {
         Some(note) => Installed::nothing(manifest, note, options.dry_run),
@@ -284,7 +287,12 @@ fn service_user(machine: &Machine) -> Result<Owner> {
 
 fn no_package(missing: &str) -> anyhow::Error {
     let message = format!("{missing} does not exist, so the package is not installed; nothing was changed");
-    refusal("NO_PACKAGE", message, &format!("apt install ./tenure_{}_*.deb", env!("CARGO_PKG_VERSION")))
+    refusal("NO_PACKAGE", message, &install_package())
+}
+
+/// Returns the command that installs the package of this version.
+pub(crate) fn install_package() -> String {
+    format!("apt install ./tenure_{}_*.deb", env!("CARGO_PKG_VERSION"))
 }
 
 /// Checks that a unit can write a directory, and that its path needs no quoting in a unit's file. An error continues a sentence.

@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::rc::Rc;
 
@@ -39,7 +40,9 @@ pub(super) struct Model {
 
 impl Host {
     pub(super) fn new() -> Self {
-        let root = tempfile::tempdir().unwrap();
+        // Another user must be able to reach a home in it.
+        let root = tempfile::tempdir_in("/tmp").unwrap();
+        fs::set_permissions(root.path(), fs::Permissions::from_mode(0o755)).unwrap();
         let systemd = Rc::new(Model { root: root.path().to_owned(), ..Model::default() });
         let machine = Machine { systemd: Some(systemd.clone()), ..Machine::below(root.path()) };
         let host = Self { root, machine, systemd };

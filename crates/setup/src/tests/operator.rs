@@ -41,6 +41,18 @@ fn sudo_gives_both_users_context() {
 }
 
 #[test]
+fn rotated_token_is_not_lost() {
+    let (desk, host) = (Desk::created(), Host::new());
+    host.install(&desk, "operator --no-backups").unwrap();
+    let token = host.files().into_keys().find(|path| path.ends_with("admin.token")).unwrap();
+    host.write(&token, "tenure_rotated");
+
+    host.assert_refuses(&desk, "operator", "EDITED");
+    host.install(&desk, "operator --overwrite").unwrap();
+    assert_eq!(host.files()[&format!("{token}.edited")], "tenure_rotated");
+}
+
+#[test]
 fn other_user_gets_only_context() {
     let (desk, mut host) = (Desk::created(), Host::new());
     host.machine.is_privileged = false;
