@@ -17,7 +17,7 @@ use crate::folder::{AUTHORITY, BACKUP, BOTS, Folder, OPERATOR, SECRETS};
 use crate::receivers::{self, Receiver};
 use crate::report::Report;
 use crate::settings::{NodeSettings, Settings};
-use crate::{complete, names, node_file, refusal, shell};
+use crate::{complete, install, names, node_file, refusal, shell};
 
 /// Nodes of a new cluster. Three tolerate one failure.
 const NODES: usize = 3;
@@ -71,6 +71,7 @@ pub(crate) fn run(create: &Create) -> Result<Report> {
     let mut next = vec![format!(
         "tenure setup account {directory} NAME --exchange EXCHANGE --key-file FILE --symbols SYMBOLS   # or later"
     )];
+    next.push(install::install_package() + "   # on each node's machine");
     next.extend(folder.install_commands_of_all()?);
     next.push(format!(
         "tenure setup install {}   # with sudo it also pulls backups",

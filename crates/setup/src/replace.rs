@@ -3,9 +3,10 @@
 //! A node without its data has forgotten its votes, so the new machine is a new member with a new id. The cluster is changed first,
 //! and the folder follows it. A repeated command finds the member that it has added, and a node that works is never removed.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use access::token;
 use anyhow::Result;
 use cli_common::audit::audit_reason;
 use cli_common::confirmation;
@@ -15,11 +16,11 @@ use tenure_client::Client;
 use wire::v1;
 
 use crate::addresses::{self, Hosts};
-use crate::folder::Folder;
-use crate::install::backup_directory;
+use crate::folder::{ADMIN_TOKEN, BACKUP_TOKEN, Folder, OPERATOR};
+use crate::install::{backup_directory, install_package};
 use crate::report::Report;
 use crate::settings::NodeSettings;
-use crate::{block_on, refusal, shell};
+use crate::{block_on, node_file, refusal, shell};
 
 #[derive(clap::Args, Debug)]
 pub struct Replace {
@@ -44,9 +45,17 @@ pub(crate) fn run(replace: &Replace) -> Result<Report> {
     let mut nodes = addresses::plan(&folder, &replace.hosts)?;
     let tenure = format!("tenure --context {}", folder.cluster());
 
-    let mut next = Vec::new();
+    let mut next = vec![install_package() + "   # on each new machine"];
     if replace.all_lost {
+        // On a cluster that lives after all, the folder would lose the ids and keys of its members.
+        if !replace.yes && (1..).zip(&nodes).any(|(id, node)| node.id != id) {
+            confirmation::ask(
+                &described(&folder)?,
+                "Are all nodes lost? The folder numbers them from 1 again.",
+            )?;
+        }
         (1..).zip(&mut nodes).for_each(|(id, node)| node.id = id);
+        admit_present_tokens(&folder)?;
         addresses::rewrite(&mut folder, nodes)?;
         next.extend(folder.install_commands_of_all()?);
         let backups = backup_directory(folder.cluster());
@@ -67,6 +76,24 @@ pub(crate) fn run(replace: &Replace) -> Result<Report> {
 
     let notes = addresses::followers(&folder, &mut next)?;
     Ok(folder.report(notes, next))
+}
+
+/// Returns the cluster as a confirmation names it.
+fn described(folder: &Folder) -> Result<String> {
+    Ok(format!("{}, {}", folder.cluster(), folder.endpoints()?.join(",")))
+}
+
+/// Gives the nodes the hashes of the operator's present tokens. Empty nodes accept no others, and the first ones may have been replaced.
+fn admit_present_tokens(folder: &Folder) -> Result<()> {
+    for node in folder.node_names() {
+        let mut document = folder.node_file(&node)?;
+        for (user, file) in [("admin", ADMIN_TOKEN), ("backup", BACKUP_TOKEN)] {
+            let hash = token::hex_hash_of(folder.require(Path::new(OPERATOR).join(file))?.trim());
+            node_file::set(&mut document["access"]["first_admins"], user, hash);
+        }
+        folder.write_node_file(&node, &document)?;
+    }
+    Ok(())
 }
 
 /// Makes sure that the cluster has a new member for this node instead of the old one, and returns its id.
@@ -93,14 +120,13 @@ async fn replace_member(folder: &Folder, node: &NodeSettings, replace: &Replace)
 
     let reason = Some(audit_reason(replace.reason.clone()));
     if let Some(old) = old {
-        refuse_if_working(folder, &client, old).await?;
+        refuse_if_working(folder, &client, &members, old).await?;
         if !replace.yes {
-            let cluster = format!("{}, {}", folder.cluster(), folder.endpoints()?.join(","));
             let question = format!(
                 "Remove node {} ({}), and add a new one at {}? The old id can never be used again.",
                 old.id, old.name, node.host
             );
-            confirmation::ask(&cluster, &question)?;
+            confirmation::ask(&described(folder)?, &question)?;
         }
         let request = v1::RemoveMemberRequest { id: old.id, reason: reason.clone() };
         client
@@ -128,15 +154,25 @@ fn member(folder: &Folder, node: &NodeSettings) -> Result<v1::Member> {
     })
 }
 
-/// Refuses to remove a member that answers with its data. A mistyped name would otherwise remove a healthy node.
-async fn refuse_if_working(folder: &Folder, client: &Client, member: &v1::Member) -> Result<()> {
-    let statuses = client.at(vec![member.api.clone()])?.statuses(Duration::ZERO).await;
-    let works = |status: &v1::StatusResponse| {
-        let is_member = |node: &v1::NodeStatus| node.member.as_ref().is_some_and(|own| own.id == member.id);
-        !status.members.is_empty()
-            && status.node.as_ref().is_some_and(|node| is_member(node) && !node.out_of_service)
+/// Refuses to remove a member that works. A mistyped name would otherwise remove a healthy node.
+async fn refuse_if_working(
+    folder: &Folder,
+    client: &Client,
+    members: &[v1::Member],
+    member: &v1::Member,
+) -> Result<()> {
+    let endpoints = members.iter().map(|member| member.api.clone()).collect();
+    let answers = client.at(endpoints)?.statuses(Duration::ZERO).await;
+    let statuses: Vec<v1::StatusResponse> =
+        answers.into_iter().filter_map(|(_, answer)| answer.ok()).collect();
+
+    let own_verdict = |status: &v1::StatusResponse| {
+        let node = status.node.as_ref()?;
+        (node.member.as_ref()?.id == member.id).then_some(!status.members.is_empty() && !node.out_of_service)
     };
-    if !statuses.iter().any(|(_, status)| status.as_ref().is_ok_and(works)) {
+    // A firewall can hide the node from this machine, but not from its leader.
+    let serves_leader = || statuses.iter().any(|status| status.up.contains(&member.id));
+    if !statuses.iter().find_map(own_verdict).unwrap_or_else(serves_leader) {
         return Ok(());
     }
 

@@ -376,11 +376,17 @@ fn next(source: &Source, config: &Config, has_data: bool) -> Vec<String> {
     let tenure = format!("tenure --context {}", source.manifest.cluster);
     let id = config.node.id;
     let is_replacement = id > source.manifest.endpoints.len() as u64;
-    vec![match (has_data, is_replacement) {
-        (true, _) => format!("{tenure} status   # on the operator's machine"),
-        (false, true) => format!("{tenure} member promote {id}   # on the operator's machine"),
-        (false, false) => format!(
-            "{tenure} init   # on the operator's machine, when all nodes run; after a loss: backup restore"
-        ),
-    }]
+    let name = &source.manifest.name;
+    match (has_data, is_replacement) {
+        (true, _) => vec![format!("{tenure} status   # on the operator's machine")],
+        (false, true) => vec![format!("{tenure} member promote {id}   # on the operator's machine")],
+        (false, false) => vec![
+            format!(
+                "{tenure} init   # on the operator's machine, when all nodes run; if all were lost: backup restore"
+            ),
+            format!(
+                "tenure setup replace DIR --node {name}=HOST   # instead, if the cluster runs and this node has lost its data"
+            ),
+        ],
+    }
 }

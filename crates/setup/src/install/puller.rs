@@ -1,6 +1,6 @@
 //! The installation of the timers that pull backups to this machine, and on the operator's also drill their restore.
 //!
-//! The units are templates of the package, with the cluster's name as their instance. They get only the login `backup`.
+//! The units are templates of the package, with the cluster's name as their instance. They log in as `backup`, who is an admin.
 
 use std::path::Path;
 
@@ -71,9 +71,12 @@ pub(super) fn installation(source: &Source, machine: &Machine, options: &Install
         directories: vec![Directory { path: directory.clone().into(), owner: user, mode: PRIVATE_DIRECTORY }],
         files,
         units,
-        notes: vec![format!(
-            "backups go to {directory}: every hour, and the first as soon as the cluster is initialised"
-        )],
+        notes: vec![
+            format!(
+                "backups go to {directory}: every hour, and the first as soon as the cluster is initialised"
+            ),
+            "the token of the user backup is an admin's: protect this machine like a node".into(),
+        ],
         next: vec![format!("tenure check backup {directory} --max-age 2h")],
     })
 }

@@ -137,7 +137,9 @@ fn total_loss_numbers_nodes_anew() {
     desk.edit("c/node.toml", "id = 3", "id = 5");
     let key = desk.read("c/tls/node.key");
 
-    desk.run("replace DIR --all-lost --node a=NET.7").unwrap();
+    fs::write(desk.path("operator/admin.token"), "tenure_rotated\n").unwrap();
+    desk.run("replace DIR --all-lost --node a=NET.7 --yes").unwrap();
+    assert_has(&desk.read("b/node.toml"), &access::token::hex_hash_of("tenure_rotated"));
     assert_has(&desk.read("c/node.toml"), "id = 3");
     assert_ne!(desk.read("c/tls/node.key"), key);
     desk.assert_certified("a");
