@@ -73,10 +73,11 @@ fn created_cluster_is_closed_and_repairable() {
         let (admin, puller) = (login("operator/admin.token")?, login("backup/backup.token")?);
         refuses(&anonymous, &["init"], 4, "LOGIN_REQUIRED").await?;
 
-        // The first backup waits for `init`. An `init` with an unknown outcome may have succeeded, so the backup is the judge.
+        // The first backup waits for `init`. An `init` with an unknown outcome may have succeeded.
         let backup = ["backup", "run", backups, "--wait-for-init"];
         let init = wait::until(WITHIN, "init", || async {
-            Ok(matches!(admin.run(&["init"]).await?.code, 0 | 6).then_some(()))
+            let ran = admin.run(&["init"]).await?;
+            Ok((ran.code == 0 || ran.stderr.contains("exists")).then_some(()))
         });
         tokio::try_join!(succeeds(&puller, &backup), init)?;
         succeeds(&plain, &["backup", "verify", backups]).await?;
