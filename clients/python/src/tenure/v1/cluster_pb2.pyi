@@ -935,6 +935,7 @@ class Diagnosis(google.protobuf.message.Message):
     NOTES_FIELD_NUMBER: builtins.int
     AT_UNIX_MS_FIELD_NUMBER: builtins.int
     VERDICTS_FIELD_NUMBER: builtins.int
+    CLUSTER_NAME_FIELD_NUMBER: builtins.int
     cluster_id: builtins.str
     """Empty before the cluster is founded."""
     term: builtins.int
@@ -949,6 +950,8 @@ class Diagnosis(google.protobuf.message.Message):
     """The number of further voters that can fail without loss of the quorum."""
     at_unix_ms: builtins.int
     """The time of the diagnosis in milliseconds since 1970."""
+    cluster_name: builtins.str
+    """The name of the cluster for people: node.cluster in the config file of the node that answers. Empty if that has none."""
     @property
     def problems(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Problem]: ...
     @property
@@ -996,9 +999,10 @@ class Diagnosis(google.protobuf.message.Message):
         notes: collections.abc.Iterable[global___TradingNote] | None = ...,
         at_unix_ms: builtins.int = ...,
         verdicts: collections.abc.Iterable[global___Verdict] | None = ...,
+        cluster_name: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_active", b"_active", "_leader", b"_leader", "active", b"active", "leader", b"leader"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_active", b"_active", "_leader", b"_leader", "accounts", b"accounts", "active", b"active", "at_unix_ms", b"at_unix_ms", "breakers", b"breakers", "cluster_id", b"cluster_id", "failure_tolerance", b"failure_tolerance", "findings", b"findings", "kill_switches", b"kill_switches", "leader", b"leader", "level", b"level", "modes", b"modes", "nodes", b"nodes", "notes", b"notes", "problems", b"problems", "term", b"term", "verdicts", b"verdicts"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_active", b"_active", "_leader", b"_leader", "accounts", b"accounts", "active", b"active", "at_unix_ms", b"at_unix_ms", "breakers", b"breakers", "cluster_id", b"cluster_id", "cluster_name", b"cluster_name", "failure_tolerance", b"failure_tolerance", "findings", b"findings", "kill_switches", b"kill_switches", "leader", b"leader", "level", b"level", "modes", b"modes", "nodes", b"nodes", "notes", b"notes", "problems", b"problems", "term", b"term", "verdicts", b"verdicts"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_active", b"_active"]) -> typing.Literal["active"] | None: ...
     @typing.overload
