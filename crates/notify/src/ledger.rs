@@ -81,6 +81,11 @@ impl Ledger {
         self.incidents.iter().filter(|incident| incident.end.is_none())
     }
 
+    /// Whether an open incident stands for a symptom.
+    pub(crate) fn covers(&self, topic: &str, subject: &str) -> bool {
+        self.open().any(|open| open.covers(topic, subject))
+    }
+
     pub(crate) fn next_id(&self, topic: &str) -> IncidentId {
         let of_topic = self.incidents.iter().filter(|incident| incident.id.topic == topic);
         let last = of_topic.map(|incident| incident.id.number).max();

@@ -76,6 +76,11 @@ impl Problems {
 
 impl Trading {
     pub(crate) fn of(view: &v1::Diagnosis) -> Self {
+        Self::beside(view, None)
+    }
+
+    /// Among accounts that are equally bad off, names one that `problem` hinders: its obstacle has the operator's reason.
+    pub(crate) fn beside(view: &v1::Diagnosis, problem: Option<&Problem>) -> Self {
         // This holds for a cluster without accounts, too: its bots lose their leases.
         if view.leader.is_none() {
             return Self::Stopped(
@@ -89,8 +94,16 @@ impl Trading {
 
         let describe = |state: TradingState| {
             let verdicts = Vec::from_iter(view.verdicts.iter().filter(|verdict| verdict.state() == state));
-            let first = verdicts.first()?;
-            let cause = first.obstacles.first().map_or("", |obstacle| &obstacle.what);
+            let of_problem = verdicts.iter().find_map(|&verdict| {
+                let what = &problem?.what;
+                let obstacle =
+                    verdict.obstacles.iter().find(|obstacle| obstacle.what.starts_with(what.as_str()))?;
+                Some((verdict, Some(obstacle)))
+            });
+
+            let (first, obstacle) =
+                of_problem.or_else(|| verdicts.first().map(|&first| (first, first.obstacles.first())))?;
+            let cause = obstacle.map_or("", |obstacle| &obstacle.what);
             Some(one_line(&match verdicts.len() - 1 {
                 0 => format!("on account {}: {cause}", first.account),
                 others => format!("on account {} and {others} more: {cause}", first.account),

@@ -31,9 +31,16 @@ pub(crate) struct Symptom<'a> {
     pub delay: Option<Duration>,
 }
 
-pub(crate) fn symptoms(view: &v1::Diagnosis) -> Symptoms<'_> {
+/// `is_reported` returns whether an open incident names a topic's subject.
+pub(crate) fn symptoms(view: &v1::Diagnosis, is_reported: impl Fn(&str, &str) -> bool) -> Symptoms<'_> {
+    // Reported subjects get their places first. One that a newcomer had pushed among the other subjects would seem to be over.
+    let (reported, new): (Vec<_>, Vec<_>) = view.problems.iter().partition(|problem| {
+        let rule = rule(Code::from_name(&problem.code), &problem.code);
+        rule.is_some_and(|(topic, _)| is_reported(topic, subject_of(problem)))
+    });
+
     let mut symptoms = Symptoms::new();
-    for problem in &view.problems {
+    for problem in reported.into_iter().chain(new) {
         let code = Code::from_name(&problem.code);
         let Some((topic, delay)) = rule(code, &problem.code) else { continue };
         let delay = (!is_consequence(view, problem)).then_some(delay);
@@ -49,16 +56,24 @@ pub(crate) fn symptoms(view: &v1::Diagnosis) -> Symptoms<'_> {
 }
 
 fn add<'a>(symptoms: &mut Symptoms<'a>, topic: &'a str, problem: &'a v1::Problem, delay: Option<Duration>) {
-    // A change from one mode to another is news, and only the text names the mode.
-    let subject = if is(problem, Code::ModeRestricted) { &problem.what } else { &problem.subject };
-
+    let subject = subject_of(problem);
     let subjects = symptoms.entry(topic).or_default();
-    let has_room = subjects.len() < SUBJECTS_MAX || subjects.contains_key(subject.as_str());
+    let has_room = subjects.len() < SUBJECTS_MAX || subjects.contains_key(subject);
     let subject = if has_room { subject } else { OTHER_SUBJECTS };
 
     let symptom = subjects.entry(subject).or_insert(Symptom { problems: Vec::new(), delay });
     symptom.problems.push(problem);
     symptom.delay = symptom.delay.into_iter().chain(delay).min();
+}
+
+fn subject_of(problem: &v1::Problem) -> &str {
+    // A change from one mode to another is news, and only the text names the mode.
+    if is(problem, Code::ModeRestricted) { &problem.what } else { &problem.subject }
+}
+
+/// Whether the diagnosis may have left out subjects of a topic. A node lists only [`SUBJECTS_MAX`] warnings of one code.
+pub(crate) fn is_truncated(view: &v1::Diagnosis, topic: &str) -> bool {
+    view.notes.iter().filter(|note| note.code == topic).count() >= SUBJECTS_MAX
 }
 
 /// Returns the topic of a code and its delay, or `None` if it is never sent.

@@ -68,7 +68,8 @@ impl Tracker {
 
         let gap = self.observed_at.replace(now).map_or(Duration::ZERO, |last| now - last);
         let node_name = me.member.as_ref().map(|member| one_line(&member.name)).unwrap_or_default();
-        let round = Round { view, symptoms: topic::symptoms(view), node_name, step: gap.min(ROUND_GAP_MAX) };
+        let symptoms = topic::symptoms(view, |topic, subject| self.ledger.covers(topic, subject));
+        let round = Round { view, symptoms, node_name, step: gap.min(ROUND_GAP_MAX) };
 
         let steady_since = self.quorum_since.filter(|_| gap <= ROUND_GAP_MAX);
         self.quorum_since = round.sees_leader().then(|| steady_since.unwrap_or(now));
@@ -109,17 +110,16 @@ impl Tracker {
     /// Advances the symptoms that have no incident, and lets those fade that are away.
     fn weigh_symptoms(&mut self, round: &Round<'_>) {
         let ledger = &self.ledger;
-        let is_covered = |topic: &str, subject: &str| ledger.open().any(|open| open.covers(topic, subject));
 
         self.pending.retain(|(topic, subject), pending| {
             if round.can_judge(topic, subject) && round.delay_of(topic, subject).is_none() {
                 pending.progress -= share(round.step, pending.delay);
             }
-            pending.progress >= 0.0 && !is_covered(topic, subject)
+            pending.progress >= 0.0 && !ledger.covers(topic, subject)
         });
 
         for (&topic, subjects) in &round.symptoms {
-            for &subject in subjects.keys().filter(|subject| !is_covered(topic, subject)) {
+            for &subject in subjects.keys().filter(|subject| !ledger.covers(topic, subject)) {
                 let Some(delay) = round.delay_of(topic, subject) else { continue };
                 let extended = delay.max(grace(ledger, round, topic, subject));
 
@@ -201,8 +201,8 @@ impl Tracker {
                 node: round.node_name.clone(),
                 cluster_id: round.view.cluster_id.clone(),
                 since_ms: since_ms.unwrap_or(round.view.at_unix_ms),
+                trading: Trading::beside(round.view, Some(&problems.first)),
                 problems,
-                trading: Trading::of(round.view),
                 is_flapping: subjects.keys().any(|subject| self.is_flapping(topic, subject, round)),
             };
             let incident = Incident {
@@ -236,6 +236,10 @@ impl Round<'_> {
         !self.symptoms.contains_key(QUORUM) && !leader.is_none_or(is_silent)
     }
 
+    fn sees(&self, topic: &str, subject: &str) -> bool {
+        self.symptoms.get(topic).is_some_and(|subjects| subjects.contains_key(subject))
+    }
+
     /// Whether this diagnosis shows if a symptom is there.
     fn can_judge(&self, topic: &str, subject: &str) -> bool {
         if topic == QUORUM {
@@ -244,6 +248,10 @@ impl Round<'_> {
 
         // Without a quorum this node's state can be old. Without the leader's answer its warnings are missing.
         if !self.sees_leader() {
+            return false;
+        }
+
+        if !self.sees(topic, subject) && topic::is_truncated(self.view, topic) {
             return false;
         }
 
@@ -260,8 +268,7 @@ impl Round<'_> {
     /// Counts a sighting of an incident's subject if there is one, and returns the silence since the last.
     fn listen(&self, topic: &str, name: &str, subject: &mut Subject, before: Option<Silence>) -> Silence {
         let can_judge = self.can_judge(topic, name);
-        let is_seen = self.symptoms.get(topic).is_some_and(|subjects| subjects.contains_key(name));
-        if can_judge && is_seen {
+        if can_judge && self.sees(topic, name) {
             subject.sightings += 1;
         }
 

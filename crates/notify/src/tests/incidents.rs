@@ -197,6 +197,34 @@ async fn many_subjects_are_one_message() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn crowded_out_switch_does_not_end() {
+    let world = World::start();
+    engage_kill_switch(&world, "last");
+    pass(5).await;
+
+    (0..SUBJECTS_MAX).for_each(|number| engage_kill_switch(&world, &format!("account{number}")));
+    world.facts().desk.kill_switches.rotate_left(1);
+    pass(30).await;
+    assert_eq!(world.messages(), ["start kill_switch_engaged"; 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unlisted_warning_does_not_end() {
+    let world = World::start();
+    lose_standby(&world, "last");
+    pass(30).await;
+
+    world.heal();
+    (0..SUBJECTS_MAX).for_each(|number| lose_standby(&world, &format!("strategy{number}")));
+    pass(30).await;
+    assert_eq!(world.messages(), ["start standbys_missing"; 2]);
+
+    world.heal();
+    pass(30).await;
+    assert_eq!(world.messages()[2..], ["end standbys_missing"; 2]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn flapping_does_not_flood() {
     let world = World::start();
     for _ in 0..15 {
