@@ -25,6 +25,8 @@ pub(crate) struct Changes<'a> {
     pub obsolete: Vec<PathBuf>,
     /// Files among these two that the last installation did not leave so.
     pub edited: Vec<PathBuf>,
+    /// Certificates and keys that would get a text which a later one has replaced.
+    pub older: Vec<PathBuf>,
     /// Whether systemd must read its unit files again.
     pub has_new_units: bool,
     pub commands: Vec<(Verb, &'a str)>,
@@ -47,6 +49,7 @@ impl<'a> Changes<'a> {
             files: Vec::new(),
             obsolete: Vec::new(),
             edited: Vec::new(),
+            older: Vec::new(),
             has_new_units: false,
             commands: Vec::new(),
             starting: Vec::new(),
@@ -58,6 +61,7 @@ impl<'a> Changes<'a> {
                 is_unfinished: false,
                 files: hashes.collect(),
                 outdated: BTreeMap::new(),
+                replaced: BTreeMap::new(),
             },
         };
 
@@ -67,6 +71,7 @@ impl<'a> Changes<'a> {
             }
         }
         changes.compare_files(installation, machine)?;
+        changes.compare_history(installation);
         changes.compare_units(installation, machine)?;
         Ok(changes)
     }
@@ -118,6 +123,24 @@ impl<'a> Changes<'a> {
         Ok(())
     }
 
+    /// Finds the certificates and keys that would go back, and records the texts that are replaced now.
+    fn compare_history(&mut self, installation: &Installation) {
+        let Some(old) = &self.old_record else { return };
+        for file in installation.files.iter().filter(|file| is_credential(&file.path)) {
+            let new_hash = hash(&file.text);
+            let mut replaced = old.replaced.get(&file.path).cloned().unwrap_or_default();
+            if replaced.contains(&new_hash) {
+                self.older.push(file.path.clone());
+            }
+
+            replaced.extend(old.files.get(&file.path).into_iter().flatten().cloned());
+            replaced.remove(&new_hash);
+            if !replaced.is_empty() {
+                self.new_record.replaced.insert(file.path.clone(), replaced);
+            }
+        }
+    }
+
     fn compare_units(&mut self, installation: &'a Installation, machine: &Machine) -> Result<()> {
         let Some(systemd) = &machine.systemd else { return Ok(()) };
         let has_new_files = self.has_new_files();
@@ -144,6 +167,11 @@ impl<'a> Changes<'a> {
         }
         Ok(())
     }
+}
+
+/// Whether a file is a certificate or a key. Unlike a setting, it hardly ever gets an earlier text on purpose.
+fn is_credential(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| matches!(extension.to_str(), Some("crt" | "key" | "secret")))
 }
 
 fn check_loaded(unit: &str, state: &UnitState, installation: &Installation) -> Result<()> {

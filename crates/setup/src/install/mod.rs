@@ -53,7 +53,7 @@ pub struct Install {
     /// Run all checks and show the changes, but make none.
     #[arg(long)]
     pub dry_run: bool,
-    /// Replace files that were edited on this machine. Each is kept as FILE.edited.
+    /// Replace files that were edited on this machine. Each is kept as FILE.edited. Also accepts an older copy of the folder.
     #[arg(long)]
     pub overwrite: bool,
     /// Start a node on data that this machine has already, as after a new operating system. Never use it on a copy.
@@ -114,9 +114,10 @@ pub(crate) fn install(options: &Install, machine: &Machine) -> Result<Installed>
             .report
             .notes
             .push(format!("the context is {0}; pass --context {0} to use it", manifest.cluster));
-        installed.report.next = ["init   # once, when all nodes run", "status"]
-            .map(|command| format!("tenure --context {} {command}", manifest.cluster))
-            .into();
+        installed.report.next =
+            ["init   # once, when all nodes run; if all were lost: backup restore", "status"]
+                .map(|command| format!("tenure --context {} {command}", manifest.cluster))
+                .into();
     }
     if !options.dry_run {
         installed.report.notes.extend(source.protect());
@@ -139,6 +140,7 @@ fn install_services(source: &Source, machine: &Machine, options: &Install) -> Re
     let changes = Changes::find(&installation, manifest, machine)?;
     if !options.overwrite {
         refuse_edits(&changes, machine)?;
+        refuse_older_copy(&changes, machine)?;
     }
 
     if !options.dry_run && !changes.is_empty() {
@@ -192,6 +194,16 @@ fn refuse_edits(changes: &Changes<'_>, machine: &Machine) -> Result<()> {
         message,
         "make the same edit in the set-up folder and copy it again, or pass --overwrite",
     ))
+}
+
+fn refuse_older_copy(changes: &Changes<'_>, machine: &Machine) -> Result<()> {
+    let Some(path) = changes.older.first() else { return Ok(()) };
+    let message = format!(
+        "this folder is an older copy: it would bring back an earlier {}; nothing was changed",
+        machine.path(path).display()
+    );
+    let next = "copy the folder again from the set-up folder; to go back on purpose, pass --overwrite";
+    Err(refusal("OLDER_COPY", message, next))
 }
 
 fn describe(

@@ -206,3 +206,17 @@ fn other_data_directory_gets_drop_in() {
     );
     assert_eq!(host.path("mnt/tenure").metadata().unwrap().mode() & 0o777, 0o700);
 }
+
+#[test]
+fn older_certificate_does_not_come_back() {
+    let (desk, host) = (Desk::created(), Host::new());
+    host.install(&desk, "a").unwrap();
+    let older = desk.read("a/tls/node.crt");
+    desk.run("renew DIR --days 700").unwrap();
+    host.install(&desk, "a").unwrap();
+
+    desk.edit("a/tls/node.crt", &desk.read("a/tls/node.crt"), &older);
+    host.assert_refuses(&desk, "a", "OLDER_COPY");
+    assert!(host.install(&desk, "a --overwrite").unwrap().report.changed);
+    assert!(!host.install(&desk, "a").unwrap().report.changed);
+}
