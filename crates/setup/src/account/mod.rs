@@ -36,8 +36,8 @@ pub struct Account {
     directory: PathBuf,
     /// Name of the account in the desk.
     name: String,
-    /// The exchange.
-    #[arg(long, ignore_case = true, required_unless_present = "url")]
+    /// The exchange. A new account needs this or --url.
+    #[arg(long, ignore_case = true)]
     exchange: Option<Known>,
     /// Another address of the exchange, such as http://127.0.0.1:7900 for the simulated one.
     #[arg(long)]
@@ -81,7 +81,7 @@ struct Added<'a> {
 
 pub(crate) fn run(options: &Account, format: Format) -> Result<()> {
     names::check("the account's name", &options.name)?;
-    let exchange = Exchange::of(options.exchange, options.url.as_deref(), options.venue.as_deref())?;
+    let exchange = exchange_of(options)?;
     names::check("the venue's name", &exchange.name)?;
 
     let (report, node_lines) = if options.desk_only {
@@ -104,6 +104,30 @@ pub(crate) fn run(options: &Account, format: Format) -> Result<()> {
         ));
     }
     Ok(())
+}
+
+/// Returns the exchange that the flags name, or else the one that the account has.
+fn exchange_of(options: &Account) -> Result<Exchange> {
+    if options.exchange.is_some() || options.url.is_some() {
+        return Ok(Exchange::of(options.exchange, options.url.as_deref(), options.venue.as_deref())?);
+    }
+
+    if !options.desk_only {
+        let folder = Folder::open(&options.directory).map_err(mention_desk_only)?;
+        for node in folder.node_names() {
+            let config = folder.node_config(&node)?;
+            let Some(account) = config.accounts.get(&options.name) else { continue };
+            let Some(venue) = config.venues.get(&account.venue) else { continue };
+
+            // Only the operator's own flag has made a venue live.
+            let known = venue.live.then_some(Known::Binance);
+            let name = options.venue.as_deref().unwrap_or(&account.venue);
+            return Ok(Exchange::of(known, Some(&venue.url), Some(name))?);
+        }
+    }
+    let message =
+        format!("the exchange of the account {} is not known; pass --exchange or --url", options.name);
+    Err(Failure::usage(message).into())
 }
 
 fn add_to_folder(options: &Account, exchange: &Exchange) -> Result<Report> {
@@ -254,4 +278,30 @@ fn mention_desk_only(error: anyhow::Error) -> anyhow::Error {
 
 fn conflict(message: String, next: &str) -> anyhow::Error {
     refusal("CONFLICT", format!("{message}; nothing was changed"), next)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::SetupCommand;
+    use crate::tests::{Desk, parse};
+
+    #[test]
+    fn account_keeps_its_exchange() {
+        let desk = Desk::created();
+        let exchange = Exchange::of(None, Some("http://127.0.0.1:1"), Some("sim")).unwrap();
+        let tables = node_files::venue_table(&exchange) + &node_files::account_table("main", "sim", "");
+        let file = desk.path("a/node.toml");
+        std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + &tables).unwrap();
+
+        let venue_of = |name: &str| {
+            let line = format!("account {} {name}", desk.path("").display());
+            let SetupCommand::Account(options) = parse(&line).unwrap() else {
+                unreachable!("the line begins with account")
+            };
+            exchange_of(&options).ok().map(|exchange| exchange.name)
+        };
+        assert_eq!(venue_of("main").as_deref(), Some("sim"));
+        assert_eq!(venue_of("new"), None);
+    }
 }

@@ -30,12 +30,12 @@ struct Line {
     command: SetupCommand,
 }
 
-fn parse(line: &str) -> Result<SetupCommand> {
+pub(crate) fn parse(line: &str) -> Result<SetupCommand> {
     Ok(Line::try_parse_from(["setup"].into_iter().chain(line.split_whitespace()))?.command)
 }
 
 /// A directory with a set-up folder `desk`, and a receiver's file `url`.
-struct Desk {
+pub(crate) struct Desk {
     home: TempDir,
     /// The first three numbers of loopback addresses that only this test has.
     network: String,
@@ -51,7 +51,7 @@ impl Desk {
         Self { home, network }
     }
 
-    fn created() -> Self {
+    pub(crate) fn created() -> Self {
         let desk = Self::empty();
         desk.run("CREATE").unwrap();
         desk
@@ -73,7 +73,7 @@ impl Desk {
         }
     }
 
-    fn path(&self, relative: &str) -> PathBuf {
+    pub(crate) fn path(&self, relative: &str) -> PathBuf {
         self.home.path().join("desk").join(relative)
     }
 
