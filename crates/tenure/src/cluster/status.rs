@@ -22,10 +22,15 @@ pub async fn run(client: &Client, format: Format) -> Result<()> {
     let cluster = diagnose(client).await?;
     format.one(&cluster, table)?;
     if !cluster.quorum {
-        let message = "no quorum: no majority of the nodes answers, so nothing can be committed";
-        return Err(
-            Failure::new(Exit::NoQuorum, "NO_QUORUM", message, "start the nodes that are down").into()
-        );
+        let (message, next) = if cluster.problems.iter().any(|problem| problem.code == "not_initialized") {
+            ("no quorum: the cluster is not initialized", "tenure init")
+        } else {
+            (
+                "no quorum: no majority of the nodes answers, so nothing can be committed",
+                "start the nodes that are down",
+            )
+        };
+        return Err(Failure::new(Exit::NoQuorum, "NO_QUORUM", message, next).into());
     }
     Ok(())
 }
