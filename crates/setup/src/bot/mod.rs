@@ -35,7 +35,7 @@ pub struct Bot {
     /// The set-up folder. Its cluster must run, and have the account.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// Name of the bot, and of its user, strategy and lease.
+    /// Name of the bot, and of its user, strategy and lease. No name may begin with another: grid-1 and grid-2, not grid and grid2.
     name: String,
     /// Account on which it trades.
     #[arg(long)]
