@@ -54,7 +54,11 @@ pub(crate) fn run(to_move: &Move) -> Result<Report> {
         ));
     }
     let notes = followers(&folder, &mut next)?;
-    Ok(folder.report(notes, next))
+    let mut report = folder.report(notes, next);
+    if report.files.iter().any(|file| file.ends_with(CERTIFICATE)) {
+        report.notes.push(format!("a moved node has a new certificate, for {} days", certificates::DAYS));
+    }
+    Ok(report)
 }
 
 impl Hosts {
@@ -83,6 +87,9 @@ impl Hosts {
 
 fn parse(text: &str) -> Result<(String, String), String> {
     let (name, host) = text.split_once('=').ok_or("write NAME=HOST, such as node1=10.0.0.1")?;
+    if name.parse::<IpAddr>().is_ok() && host.parse::<IpAddr>().is_err() {
+        return Err(format!("the name comes first, then the address: {host}={name}"));
+    }
     names::check("the node's name", name).map_err(|failure| failure.message)?;
     Ok((name.to_owned(), names::parse_host(host)?))
 }

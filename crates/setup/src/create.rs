@@ -13,7 +13,7 @@ use cli_common::failure::Failure;
 use node::config::Listener;
 
 use crate::addresses::{self, Hosts};
-use crate::folder::{AUTHORITY, BACKUP, BOTS, Folder, OPERATOR, SECRETS};
+use crate::folder::{AUTHORITY, BACKUP, BOTS, Folder, NODE_FILE, OPERATOR, SECRETS};
 use crate::receivers::{self, Receiver};
 use crate::report::Report;
 use crate::settings::{NodeSettings, Settings};
@@ -71,8 +71,15 @@ pub(crate) fn run(create: &Create) -> Result<Report> {
     let mut next = vec![format!(
         "tenure setup account {directory} NAME --exchange EXCHANGE --key-file FILE --symbols SYMBOLS   # or later"
     )];
-    next.push(install::install_package() + "   # on each node's machine");
-    next.extend(folder.install_commands_of_all()?);
+    if std::path::Path::new(&create.data).is_absolute() {
+        next.push(install::install_package() + "   # on each node's machine");
+        next.extend(folder.install_commands_of_all()?);
+    } else {
+        for name in folder.node_names() {
+            let file = shell::path(&folder.path(name).join(NODE_FILE));
+            next.push(format!("tenure node --config {file}   # it keeps running"));
+        }
+    }
     next.push(format!(
         "tenure setup install {}   # with sudo it also pulls backups",
         shell::path(&folder.path(OPERATOR))

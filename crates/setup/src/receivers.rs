@@ -44,9 +44,15 @@ pub(crate) fn run(notify: &Notify) -> Result<Report> {
     remove(&folder, &removed)?;
     add(&folder, &added)?;
 
-    let mut next = folder.install_commands_of_all()?;
-    next.push(format!("tenure --context {} notify test", folder.cluster()));
-    Ok(folder.report(Vec::new(), next))
+    let mut report = folder.report(Vec::new(), Vec::new());
+    if added.is_empty() && !report.changed {
+        report.notes.extend(removed.iter().map(|kind| format!("the folder has no receiver {kind}")));
+        return Ok(report);
+    }
+
+    report.next = folder.install_commands_of_all()?;
+    report.next.push(format!("tenure --context {} notify test", folder.cluster()));
+    Ok(report)
 }
 
 impl Receiver {

@@ -12,6 +12,7 @@ use cli_common::audit::audit_reason;
 use cli_common::confirmation;
 use cli_common::failure::Failure;
 use node::config::Listener;
+use store::{Identity, RealDisk};
 use tenure_client::Client;
 use wire::v1;
 
@@ -74,8 +75,25 @@ pub(crate) fn run(replace: &Replace) -> Result<Report> {
         next.push(format!("{tenure} member promote {id}"));
     }
 
-    let notes = addresses::followers(&folder, &mut next)?;
+    let mut notes = addresses::followers(&folder, &mut next)?;
+    for name in folder.node_names() {
+        notes.extend(old_data(&folder, &name)?);
+    }
     Ok(folder.report(notes, next))
+}
+
+/// Returns a note if a node runs in place, and its folder still has the data of its predecessor.
+fn old_data(folder: &Folder, name: &str) -> Result<Option<String>> {
+    let config = folder.node_config(name)?;
+    if config.node.data.is_absolute() {
+        return Ok(None);
+    }
+
+    let data = folder.path(name).join(&config.node.data);
+    let shown = shell::path(&data);
+    let identity = Identity::read(&RealDisk::shared(data)).ok().flatten();
+    let old_id = identity.map(|identity| identity.node_id).filter(|id| *id != config.node.id);
+    Ok(old_id.map(|id| format!("{shown} has the data of node {id}: move it away before {name} starts")))
 }
 
 /// Returns the cluster as a confirmation names it.

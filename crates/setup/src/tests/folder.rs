@@ -3,6 +3,8 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
+use store::{Identity, RealDisk};
+
 use super::{Desk, URL, assert_has, differing, refused};
 
 #[test]
@@ -41,6 +43,7 @@ fn wrong_arguments_write_nothing() {
         ("--node c=127.0.0.1", "loopback"),
         ("--node c=0.0.0.0", "nobody can connect"),
         ("--node c=10.0.0.256", "neither an IP address"),
+        ("--node 10.0.0.3=c", "then the address: c=10.0.0.3"),
         ("--node ../c=10.0.0.3", "must have 1 to 64"),
         ("--node operator=10.0.0.3", "needs the name"),
         ("--node c=10.0.0.3 --name none", "--name"),
@@ -117,7 +120,8 @@ fn move_keeps_edits_and_key() {
     drop(folder);
     let key = desk.read("b/tls/node.key");
 
-    desk.run("move DIR --node b=[::1] --listen b=::").unwrap();
+    let moved = desk.run("move DIR --node b=[::1] --listen b=::").unwrap();
+    assert_has(&moved.notes.join("\n"), "for 365 days");
     assert_has(&desk.read("b/node.toml"), "redis = \"[::]:9613\" # mine");
     assert_has(&desk.read("b/node.toml"), "[advertise]\napi = \"[::1]:9601\"");
     for follower in ["operator", "backup", "bots/grid", "a"] {
@@ -160,8 +164,34 @@ fn receiver_comes_and_goes() {
     desk.run("notify DIR --remove heartbeat").unwrap();
     assert_eq!(desk.files(), before);
 
+    let repeated = desk.run("notify DIR --remove heartbeat").unwrap();
+    assert_eq!(repeated.notes, ["the folder has no receiver heartbeat"]);
+    assert!(repeated.next.is_empty());
+
     // The first node's file must not change if the last one's is wrong.
     desk.edit("c/node.toml", "profile = \"lan\"", "profile = \"wan\"");
     assert_has(&refused(desk.run("notify DIR json=HOME/url")), "c/node.toml");
     assert_eq!(differing(&before, &desk.files()), ["c/node.toml"]);
+}
+
+#[test]
+fn relative_data_runs_in_place() {
+    let desk = Desk::empty();
+    let next = desk.run("CREATE --data data").unwrap().next.join("\n");
+    assert_has(&next, "tenure node --config");
+    assert!(!next.contains("scp -r"), "{next}");
+}
+
+#[test]
+fn replacement_names_old_data() {
+    let desk = Desk::empty();
+    desk.run("CREATE --data data").unwrap();
+    let data = desk.path("c/data");
+    fs::create_dir_all(&data).unwrap();
+    Identity { node_id: 5, cluster_id: [1; 16], incarnation: [2; 16] }
+        .replace(&RealDisk::shared(data))
+        .unwrap();
+
+    let notes = desk.run("replace DIR --all-lost --yes").unwrap().notes;
+    assert_has(&notes.join("\n"), "c/data has the data of node 5");
 }
