@@ -8,7 +8,7 @@ use domain::trading::strategy::Strategy;
 use domain::{LogTime, State, StrategyId};
 use wire::v1;
 
-use crate::limits::{FIRST_STANDBY_GRACE_MS, RISK_NOTES_PER_CODE_MAX};
+use crate::limits::FIRST_STANDBY_GRACE_MS;
 
 /// Follows the strategies whose bots are still being installed. A standby that is missing there is no news for the operator.
 #[derive(Default)]
@@ -23,10 +23,9 @@ enum Stage {
 }
 
 impl NewStrategies {
-    /// Returns the texts of the problems `standbys_missing` that only an unfinished installation causes. Call it every few seconds.
-    pub fn quiet_problems(&mut self, state: &State, standbys: &Standbys) -> Vec<String> {
+    /// Removes the problems `standbys_missing` that only an unfinished installation causes. Call it every few seconds.
+    pub fn remove_expected(&mut self, problems: &mut Vec<v1::Problem>, state: &State, standbys: &Standbys) {
         let mut stages = BTreeMap::new();
-        let mut quiet = Vec::new();
         for strategy in state.trading().configuration.strategies() {
             // A node that has just started knows no past, and must not hide a dead standby.
             let stage = match &self.0 {
@@ -34,16 +33,17 @@ impl NewStrategies {
                 None => Stage::Installed,
             };
 
-            let note = note(state, standbys, strategy);
-            let is_held = matches!(state.lease(&strategy.lease.key(), state.now()), Ok(Some(_)));
-            let stage = stage.next(is_held, note.is_some(), strategy.standbys_min, state.now());
+            let lacks_standbys = note(state, standbys, strategy).is_some();
+            let stage =
+                stage.next(is_active(state, strategy), lacks_standbys, strategy.standbys_min, state.now());
             if stage != Stage::Installed {
-                quiet.extend(note.map(|note| note.what));
+                problems.retain(|problem| {
+                    problem.code != Code::StandbysMissing.as_str() || problem.subject != strategy.id.as_str()
+                });
             }
             stages.insert(strategy.id.clone(), stage);
         }
         self.0 = Some(stages);
-        quiet
     }
 }
 
@@ -75,9 +75,20 @@ pub fn count(state: &State, standbys: &Standbys, strategy: &Strategy) -> usize {
 }
 
 /// Returns a warning for each strategy with fewer standbys than its `standbys_min`.
-pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> {
+///
+/// Those with an active bot come first: the list is limited, and bots that do not run must not hide one that trades alone.
+pub fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> {
     let demanding = state.trading().configuration.strategies().filter(|strategy| strategy.standbys_min > 0);
-    demanding.filter_map(|strategy| note(state, standbys, strategy)).take(RISK_NOTES_PER_CODE_MAX).collect()
+    let (active, idle): (Vec<_>, Vec<_>) = demanding.partition(|strategy| is_active(state, strategy));
+
+    let mut notes =
+        Vec::from_iter(active.into_iter().chain(idle).filter_map(|strategy| note(state, standbys, strategy)));
+    crate::risk::limit_notes(&mut notes);
+    notes
+}
+
+fn is_active(state: &State, strategy: &Strategy) -> bool {
+    matches!(state.lease(&strategy.lease.key(), state.now()), Ok(Some(_)))
 }
 
 fn note(state: &State, standbys: &Standbys, strategy: &Strategy) -> Option<v1::TradingNote> {

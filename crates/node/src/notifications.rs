@@ -105,9 +105,12 @@ impl notify::Host for Surroundings {
             let mut view = answer.ok().and_then(|answer| answer.into_inner().diagnosis).unwrap_or_default();
 
             // A strategy whose bots are still being installed has no standby yet, and the operator knows that.
-            let quiet =
-                self.new_strategies.lock().quiet_problems(&self.replica.local(), self.replica.standbys());
-            view.problems.retain(|problem| !quiet.contains(&problem.what));
+            let mut new_strategies = self.new_strategies.lock();
+            new_strategies.remove_expected(
+                &mut view.problems,
+                &self.replica.local(),
+                self.replica.standbys(),
+            );
             view
         })
     }

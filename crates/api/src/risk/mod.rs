@@ -26,12 +26,17 @@ pub(crate) fn notes(state: &State, wall_ms: i64) -> Vec<v1::TradingNote> {
         by_code.entry(note.code.clone()).or_default().push(note);
     }
 
-    for notes in by_code.values_mut().filter(|notes| notes.len() > RISK_NOTES_PER_CODE_MAX) {
-        let more = notes.len() - RISK_NOTES_PER_CODE_MAX;
+    by_code.values_mut().for_each(limit_notes);
+    by_code.into_values().flatten().collect()
+}
+
+/// Keeps the first [`RISK_NOTES_PER_CODE_MAX`] notes of one code. The last of them counts the others.
+pub(crate) fn limit_notes(notes: &mut Vec<v1::TradingNote>) {
+    let more = notes.len().saturating_sub(RISK_NOTES_PER_CODE_MAX);
+    if more > 0 {
         notes.truncate(RISK_NOTES_PER_CODE_MAX);
         notes[RISK_NOTES_PER_CODE_MAX - 1].what += &format!("; and {more} more like this");
     }
-    by_code.into_values().flatten().collect()
 }
 
 fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use access::Sight;
 use api::account::Sampler;
-use api::limits::ROWS_PER_LOCK_MAX;
+use api::limits::{RISK_NOTES_PER_CODE_MAX, ROWS_PER_LOCK_MAX};
 use api::{Accounts, Reason, reason_of};
 use consensus::limits::STANDBY_NAME_BYTES_MAX;
 use domain::limits::MARKET_PRICE_AGE_MS_MAX;
@@ -254,6 +254,23 @@ async fn strategy_shows_holder_and_standbys() {
             return;
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_bots_hide_no_missing_standby() {
+    let mut draft = two_quotes();
+    for number in 0..RISK_NOTES_PER_CODE_MAX {
+        let mut idle = draft.strategies[0].clone();
+        idle.id = name(&format!("idle{number}"));
+        idle.lease = domain::LeaseName::new(&format!("idle{number}")).unwrap();
+        draft.strategies.push(idle);
+    }
+    let desk = Desk::new(draft).await;
+    let replica = &desk.fixture.replica;
+
+    let notes = api::standby::notes(&replica.local(), replica.standbys());
+    assert_eq!((notes.len(), notes[0].subject.as_str()), (RISK_NOTES_PER_CODE_MAX, "mm"));
+    assert!(notes[RISK_NOTES_PER_CODE_MAX - 1].what.ends_with("and 1 more like this"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
