@@ -169,6 +169,12 @@ pub(crate) enum Task {
         /// Install, upgrade and remove the package on simulated machines, by the commands of the documents; needs root
         #[arg(long)]
         test: bool,
+        /// Run only these parts of the test
+        #[arg(long, requires = "test", value_delimiter = ',')]
+        only: Vec<crate::dist::Part>,
+        /// Boot the empty machines of the test, for commands by hand, and keep them until Ctrl-C; needs root
+        #[arg(long, conflicts_with_all = ["test", "binary"])]
+        machines: bool,
     },
     /// Send requests that schemathesis derives from the OpenAPI document, and compare each answer with the document
     Openapi {

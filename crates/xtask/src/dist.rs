@@ -2,15 +2,22 @@
 //! information, an SBOM and checksums.
 //!
 //! The same commit gives the same bytes: all times are that of the commit, and no path of this machine is in the program. `cargo
-//! xtask dist --test` then installs the results on simulated machines ([`installation`]).
+//! xtask dist --test` then installs the results on simulated machines ([`trial`]).
 
-mod cluster;
+mod ansible;
+mod by_hand;
 mod components;
 mod debian;
+mod evidence;
 mod installation;
 mod machine;
 mod manual;
+mod mistakes;
+mod operations;
 mod program;
+mod site;
+mod ten_commands;
+mod trial;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,7 +28,7 @@ use crate::run::{existing, output, quietly, root, succeeds, target};
 use crate::timing::Timing;
 use crate::tools;
 
-pub(crate) use installation::test;
+pub(crate) use trial::{Part, machines, test};
 
 /// Subject of a build: the version of the workspace, and the commit.
 struct Release {
@@ -103,7 +110,7 @@ fn archive(program: &Path, licences: &Path, release: &Release) -> Result<()> {
     std::fs::copy(program, directory.join("tenure"))?;
     std::fs::copy(licences, directory.join(components::LICENCES_FILE))?;
     copy_tracked(&["README.md", "CHANGELOG.md", "LICENSE", "docs", "cluster"], &directory)?;
-    copy_tracked(&["deploy/monitoring", "deploy/experiments"], &directory)?;
+    copy_tracked(&["deploy/ansible", "deploy/monitoring", "deploy/experiments"], &directory)?;
     copy_tracked(&["deploy/tenure*.service", "deploy/tenure*.timer", "deploy/tenure.sysusers"], &directory)?;
     let mut tar = Command::new("tar");
     tar.arg("--directory").arg(target().join("dist-archive")).args(["--sort=name", "--format=gnu"]);

@@ -133,7 +133,11 @@ pub(crate) fn debian(program: &str, works: &[&str], packages: &[&str]) -> Result
 
 /// Installs into a directory, unless that was done for the same list. A copy of the list in the directory, written
 /// last, marks a complete installation.
-fn unless_done(directory: &Path, wanted: &[&Path], install: impl Fn() -> Result<()>) -> Result<()> {
+pub(crate) fn unless_done(
+    directory: &Path,
+    wanted: &[&Path],
+    install: impl Fn() -> Result<()>,
+) -> Result<()> {
     let wanted: Vec<String> = wanted.iter().map(std::fs::read_to_string).collect::<Result<_, _>>()?;
     let (wanted, mark) = (wanted.concat(), directory.join("installed"));
     if std::fs::read_to_string(&mark).is_ok_and(|installed| installed == wanted) {

@@ -9,6 +9,15 @@ use super::components::LICENCES_FILE;
 use super::{Release, copy_tracked, results};
 use crate::run::{output, quietly, root, target};
 
+/// The package's units that run the program.
+pub(super) const SERVICES: [&str; 5] = [
+    "tenure.service",
+    "tenure-backup.service",
+    "tenure-backup@.service",
+    "tenure-drill.service",
+    "tenure-drill@.service",
+];
+
 /// Packages a stripped program.
 pub(super) fn package(program: &Path, licences: &Path, release: &Release) -> Result<()> {
     let stage = target().join("dist-debian");
@@ -58,7 +67,7 @@ mod tests {
 
     #[test]
     fn units_expose_little() {
-        for unit in ["tenure.service", "tenure-backup.service", "tenure-drill.service"] {
+        for unit in SERVICES {
             let mut analyze = Command::new("systemd-analyze");
             analyze
                 .args(["security", "--offline=true", "--threshold=20"])

@@ -1,13 +1,13 @@
-//! `cargo xtask dist --test`: installs the package on machines with systemd ([`Machine`]), and checks what it promises: it starts
-//! and restarts no node, a removal stops the node cleanly, and a purge keeps the data. Then installs the archive by the manual, and
-//! a whole cluster ([`cluster`]).
+//! Installs the package on a single machine, and checks what it promises: it starts and restarts no node, a removal stops the node
+//! cleanly, and a purge keeps the data. Also takes over a node of 0.1.0, and installs the archive by the manual.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 
+use super::debian::SERVICES;
 use super::machine::Machine;
-use super::{cluster, manual, program, results};
+use super::manual;
 
 /// Relevant lines of the unit of 0.1.0: the node ran as a temporary user, with its data in `/var/lib/private/tenure`.
 const OLD_UNIT: &str = "\
@@ -20,6 +20,10 @@ StateDirectoryMode=0700
 
 const NODE: &str = "[node]\nid = 1\ndata = \"/var/lib/tenure\"\n";
 
+/// Writes a set-up folder whose nodes all fit one machine.
+const CREATE: &str =
+    "tenure setup create desk --node node1=127.0.0.1 --node node2=127.0.0.2 --node node3=127.0.0.3";
+
 /// Path of the package in a machine.
 const PACKAGE: &str = "/srv/tenure.deb";
 
@@ -28,7 +32,7 @@ const MAIN_PID: &str = "systemctl show --property=MainPID --value tenure";
 const STATUS: &str = "systemctl show --property=StatusText --value tenure";
 
 /// Files of the package, with mode, owner and group.
-const FILES: [(&str, &str); 8] = [
+const FILES: [(&str, &str); 9] = [
     ("/usr/bin/tenure", "755 root root"),
     ("/etc/tenure", "2750 root tenure"),
     ("/lib/systemd/system/tenure.service", "644 root root"),
@@ -36,29 +40,12 @@ const FILES: [(&str, &str); 8] = [
     ("/usr/share/bash-completion/completions/tenure", "644 root root"),
     ("/usr/share/doc/tenure/examples/node1.toml", "644 root root"),
     ("/usr/share/doc/tenure/examples/monitoring/rules/cluster.yml", "644 root root"),
+    ("/usr/share/doc/tenure/examples/ansible/roles/tenure/tasks/main.yml", "644 root root"),
     ("/usr/share/doc/tenure/deploy/experiments/leader-killed.toml", "644 root root"),
 ];
 
-pub(crate) fn test() -> Result<bool> {
-    let package = result(".deb")?;
-    install_and_purge(&package)?;
-    take_over(&package)?;
-    install_archive(&result(".tar.gz")?)?;
-    cluster::install(&package)?;
-    // Another linker and another C++ library than in all other tests: errors of scripts are C++ exceptions.
-    crate::test::with_program(&program::stripped(), &["parallel::redis::scripts::"], Vec::new())
-}
-
-/// Returns the file with this ending that `cargo xtask dist` has built.
-fn result(ending: &str) -> Result<PathBuf> {
-    let files = std::fs::read_dir(results()).context("run `cargo xtask dist` first")?;
-    let mut files = files.flatten().map(|entry| entry.path());
-    let file = files.find(|file| file.to_string_lossy().ends_with(ending));
-    file.with_context(|| format!("{} holds no {ending}; run `cargo xtask dist` first", results().display()))
-}
-
 /// Installs on a fresh machine, starts a node, upgrades, goes back, removes and purges.
-fn install_and_purge(package: &Path) -> Result<()> {
+pub(super) fn install_and_purge(package: &Path) -> Result<()> {
     let machine = Machine::boot("new")?;
     machine.copy(package, PACKAGE)?;
     let said = machine.run(&format!("dpkg --install {PACKAGE}"))?;
@@ -72,7 +59,8 @@ fn install_and_purge(package: &Path) -> Result<()> {
         machine.run(&format!("systemctl is-enabled {units} || true; systemctl is-active {units} || true"))?;
     ensure!(state == "disabled\n".repeat(3) + &"inactive\n".repeat(3), "{state}");
     machine.expect(&format!("systemd-analyze verify {units} 2>&1"), "")?;
-    for unit in ["tenure.service", "tenure-backup.service", "tenure-drill.service"] {
+    machine.expect("systemd-analyze verify tenure-backup@desk.timer tenure-drill@desk.timer 2>&1", "")?;
+    for unit in SERVICES.map(|unit| unit.replace('@', "@desk")) {
         machine.run(&format!("systemd-analyze security --threshold=20 {unit}"))?;
     }
     println!("ok: the installation starts and enables nothing");
@@ -104,7 +92,11 @@ fn install_and_purge(package: &Path) -> Result<()> {
     machine.expect(MAIN_PID, &pid)?;
     println!("ok: an upgrade and a downgrade leave the node running");
 
+    // The first backup waits for a cluster that never comes.
+    machine.run(&format!("{CREATE} --port api=7201 && tenure setup install desk/operator"))?;
+    machine.wait("systemctl is-active tenure-backup@desk.service || true", "activating")?;
     machine.run("dpkg --remove tenure")?;
+    machine.expect("systemctl list-units --state=active --no-legend 'tenure*.timer'", "")?;
     let log = machine.run("journalctl --unit=tenure --output=cat")?;
     ensure!(log.contains("draining") && log.contains("stopped"), "the node was not drained: {log}");
     machine.expect("pgrep --count tenure || true", "0")?;
@@ -116,7 +108,7 @@ fn install_and_purge(package: &Path) -> Result<()> {
 }
 
 /// Installs the package over a node of 0.1.0 that runs, and restarts that node under the new unit.
-fn take_over(package: &Path) -> Result<()> {
+pub(super) fn take_over(package: &Path) -> Result<()> {
     let machine = Machine::boot("old")?;
     machine.copy(package, PACKAGE)?;
     machine
@@ -150,14 +142,15 @@ fn take_over(package: &Path) -> Result<()> {
 }
 
 /// Installs the archive by the commands of the manual.
-fn install_archive(archive: &Path) -> Result<()> {
-    let commands = manual::blocks("docs/install.md", "## Without a Debian package", "sh")?.concat();
+pub(super) fn install_archive(archive: &Path) -> Result<()> {
+    let commands = manual::blocks(manual::INSTALL, "## Without a Debian package", "sh")?.concat();
     let machine = Machine::boot("archive")?;
     machine.copy(archive, "/srv/tenure.tar.gz")?;
     machine.run(&format!("cd /srv && tar --extract --file=tenure.tar.gz && cd tenure-* && {commands}"))?;
-    machine.write("/etc/tenure/node.toml", NODE)?;
-    machine.run("systemctl enable --now tenure")?;
+    machine.run(CREATE)?;
+    machine.run("tenure setup install desk/node1 && tenure setup install desk/operator")?;
     machine.expect(STATUS, "waiting for tenure init")?;
+    machine.run("test -f /srv/tenure-*/deploy/ansible/install.yml")?;
     println!("ok: the archive works as the manual says");
     Ok(())
 }

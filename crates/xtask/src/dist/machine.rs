@@ -1,13 +1,14 @@
 //! A Debian system with systemd as its first process, in namespaces of its own. It needs neither a container engine nor an image.
 //!
-//! [`installation`](super::installation) and [`cluster`](super::cluster) install the package in it. Invariant: nothing of it
-//! reaches the host. It sees its own files, processes and network, and it ends with this program, however that ends.
+//! Invariant: nothing of it reaches the host. It sees its own files, processes and network, and it ends with this program, however
+//! that ends.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use serde_json::Value;
 
 use crate::run::{output, quietly, target};
 use crate::tools;
@@ -16,16 +17,28 @@ use crate::tools;
 const SUITE: &str = "bookworm";
 const MIRROR: &str = "http://deb.debian.org/debian";
 
+/// Version of Python in that release.
+pub(super) const PYTHON_VERSION: &str = "3.11";
+
 /// Packages that a machine has, beyond the essential ones: with libnss-systemd temporary users have names, as on real machines; the
-/// package needs root certificates and recommends a time service; and files are copied by SSH.
+/// package needs root certificates and recommends a time service; files are copied by SSH; and Ansible needs Python.
 const PACKAGES: &str = "--include=systemd,systemd-sysv,libnss-systemd,procps,ca-certificates,systemd-timesyncd,openssh-server,\
-                        openssh-client";
+                        openssh-client,python3";
 
 /// Time for systemd to start all units, on a busy machine.
 const BOOTS_WITHIN: Duration = Duration::from_secs(60);
 
 /// Time for a command to show the expected text.
-const SHOWN_WITHIN: Duration = Duration::from_secs(20);
+const SHOWN_WITHIN: Duration = Duration::from_secs(60);
+
+/// Environment of a command: that of root's login, and no variable of Tenure.
+const ENVIRONMENT: [&str; 5] = [
+    "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    "HOME=/root",
+    "USER=root",
+    "LC_ALL=C.UTF-8",
+    "DEBIAN_FRONTEND=noninteractive",
+];
 
 /// Network interface of a machine to which others are connected.
 const SWITCH: &str = "switch";
@@ -41,6 +54,7 @@ for attempt in $(seq 100); do
 done"#;
 
 pub(super) struct Machine {
+    pub(super) name: String,
     starter: Child,
     /// Process id of its systemd on the host.
     systemd: u32,
@@ -84,9 +98,10 @@ impl Machine {
             "--kill-child",
         ]);
         start.args(["sh", "-c", include_str!("machine.sh"), "machine.sh"]).arg(files).arg(changes).arg(share);
+        start.arg(name).env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         let starter =
             start.stdin(Stdio::null()).stdout(Stdio::null()).spawn().context("cannot run setpriv")?;
-        let mut machine = Self { starter, systemd: 0, remover };
+        let mut machine = Self { name: name.to_owned(), starter, systemd: 0, remover };
         machine.wait_until_booted()?;
         Ok(machine)
     }
@@ -112,51 +127,82 @@ impl Machine {
         bail!("systemd did not start all units within {BOOTS_WITHIN:?}")
     }
 
-    /// Runs a shell command in the machine, and returns what it printed.
+    /// Runs a shell command in root's home, and returns what it printed.
     pub(super) fn run(&self, command: &str) -> Result<String> {
+        let ran = self.start(command)?;
+        ensure!(ran.status.success(), "{}$ {command}: {}: {}", self.name, ran.status, all_output(&ran));
+        Ok(String::from_utf8_lossy(&ran.stdout).into_owned())
+    }
+
+    /// Runs a command that prints JSON.
+    pub(super) fn json(&self, command: &str) -> Result<Value> {
+        let printed = self.run(command)?;
+        serde_json::from_str(&printed).with_context(|| format!("{}$ {command}: {printed}", self.name))
+    }
+
+    /// Fails unless a command fails, with a message that contains the cause.
+    pub(super) fn expect_failure(&self, command: &str, cause: &str) -> Result<()> {
+        let ran = self.start(command)?;
+        let printed = all_output(&ran);
+        ensure!(!ran.status.success(), "{}$ {command}: succeeded: {printed}", self.name);
+        ensure!(printed.contains(cause), "{}$ {command}: does not name {cause:?}: {printed}", self.name);
+        Ok(())
+    }
+
+    fn start(&self, command: &str) -> Result<Output> {
         let mut enter = Command::new("nsenter");
-        enter.args(["--target", &self.systemd.to_string(), "--all", "--root", "--wd"]);
-        enter.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("LC_ALL", "C.UTF-8");
-        enter.env("TENURE_ENDPOINTS", "127.0.0.1:7101").env("DEBIAN_FRONTEND", "noninteractive");
-        let ran =
-            enter.args(["sh", "-ec", command]).stdin(Stdio::null()).output().context("cannot run nsenter")?;
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        ensure!(
-            ran.status.success(),
-            "{command}: {}: {}{}",
-            ran.status,
-            text(&ran.stdout),
-            text(&ran.stderr)
-        );
-        Ok(text(&ran.stdout))
+        enter.args(self.entrance()).args(["sh", "-ec", &format!("cd\n{command}")]);
+        enter.stdin(Stdio::null()).output().context("cannot run nsenter")
+    }
+
+    /// Returns a script that runs its arguments as a shell command in the machine, or a shell if it has none.
+    pub(super) fn entrance_script(&self) -> Result<String> {
+        // Once the machine has ended, another process can get the id of its systemd.
+        let groups = format!("/proc/{}/cgroup", self.systemd);
+        let own_groups = std::fs::read_to_string(&groups)?;
+        Ok(format!(
+            "#!/bin/sh\n\
+             test \"$(cat {groups})\" = '{}' || {{ echo 'the machine has ended' >&2; exit 1; }}\n\
+             exec nsenter {} bash -c \"cd; ${{*:-exec bash}}\"\n",
+            own_groups.trim_end(),
+            self.entrance().join(" ")
+        ))
+    }
+
+    /// Returns the arguments with which `nsenter` runs the program that follows them in the machine.
+    fn entrance(&self) -> Vec<String> {
+        let systemd = self.systemd.to_string();
+        let enter = ["--target", &systemd, "--all", "--root", "--wd", "/usr/bin/env", "--ignore-environment"];
+        enter.into_iter().chain(ENVIRONMENT).map(String::from).collect()
     }
 
     /// Fails unless a command prints the expected text.
     pub(super) fn expect(&self, command: &str, expected: &str) -> Result<()> {
         let found = self.run(command)?;
-        ensure!(found.trim() == expected.trim(), "{command}: {found:?} instead of {expected:?}");
+        ensure!(
+            found.trim() == expected.trim(),
+            "{}$ {command}: {found:?} instead of {expected:?}",
+            self.name
+        );
         Ok(())
     }
 
     /// Repeats a command until it prints the expected text.
     pub(super) fn wait(&self, command: &str, expected: &str) -> Result<()> {
-        let deadline = Instant::now() + SHOWN_WITHIN;
-        loop {
-            match self.expect(command, expected) {
-                Err(error) if Instant::now() > deadline => {
-                    return Err(error.context(format!("waited {SHOWN_WITHIN:?}")));
-                }
-                Err(_) => std::thread::sleep(Duration::from_millis(200)),
-                Ok(()) => return Ok(()),
-            }
-        }
+        eventually(|| self.expect(command, expected))
     }
 
     /// Connects the machine by a cable to the switch that another one has ([`Self::make_switch`]).
-    pub(super) fn plug_into(&self, switch: &Self, name: &str, address: &str) -> Result<()> {
+    pub(super) fn plug_into(&self, switch: &Self, address: &str) -> Result<()> {
+        // The kernel takes its time to remove the cable of an earlier machine with the same name.
+        let name = format!("cable{}", self.systemd);
         let cable = format!("link add {name} type veth peer name eth0 netns {}", self.systemd);
         switch.ip(&cable)?;
         switch.ip(&format!("link set {name} master {SWITCH} up"))?;
+
+        // A machine that replaces another gets its hardware address too, which its neighbours remember.
+        let number = address.rsplit('.').next().unwrap_or_default();
+        self.ip(&format!("link set eth0 address 02:00:00:00:00:{number:0>2}"))?;
         self.ip(&format!("address add {address}/24 dev eth0"))?;
         self.ip("link set eth0 up")
     }
@@ -164,7 +210,8 @@ impl Machine {
     /// Gives the machine a switch, for a network that no other machine and not the host can reach. The kernel removes it with the
     /// machine.
     pub(super) fn make_switch(&self, address: &str) -> Result<()> {
-        self.ip(&format!("link add {SWITCH} type bridge"))?;
+        // Without an address of its own a bridge takes that of a cable, and changes it when that cable goes.
+        self.ip(&format!("link add {SWITCH} address 02:00:00:00:01:00 type bridge"))?;
         self.ip(&format!("address add {address}/24 dev {SWITCH}"))?;
         self.ip(&format!("link set {SWITCH} up"))
     }
@@ -176,10 +223,11 @@ impl Machine {
         quietly(enter.args(arguments.split(' ')))
     }
 
-    /// Copies a file of the host into the machine.
+    /// Copies a file or a directory of the host into the machine.
     pub(super) fn copy(&self, file: &Path, to: &str) -> Result<()> {
-        std::fs::copy(file, self.path(to)).with_context(|| to.to_owned())?;
-        Ok(())
+        quietly(
+            Command::new("cp").args(["--recursive", "--preserve=timestamps"]).arg(file).arg(self.path(to)),
+        )
     }
 
     pub(super) fn write(&self, file: &str, text: &str) -> Result<()> {
@@ -200,6 +248,24 @@ impl Drop for Machine {
         drop(self.remover.stdin.take());
         let _ = self.remover.wait();
     }
+}
+
+/// Repeats a check until it passes.
+pub(super) fn eventually<T>(check: impl Fn() -> Result<T>) -> Result<T> {
+    let deadline = Instant::now() + SHOWN_WITHIN;
+    loop {
+        match check() {
+            Err(error) if Instant::now() > deadline => {
+                return Err(error.context(format!("waited {SHOWN_WITHIN:?}")));
+            }
+            Err(_) => std::thread::sleep(Duration::from_millis(500)),
+            Ok(found) => return Ok(found),
+        }
+    }
+}
+
+fn all_output(ran: &Output) -> String {
+    String::from_utf8_lossy(&[&ran.stdout[..], &ran.stderr].concat()).into_owned()
 }
 
 /// Returns the directory that all machines have as `/srv/backup`, like a network share.

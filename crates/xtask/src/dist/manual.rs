@@ -4,8 +4,10 @@ use anyhow::{Context, Result, ensure};
 
 use crate::run::root;
 
+pub(super) const INSTALL: &str = "docs/install.md";
+
 /// Command with the beginning of the output that the page shows, up to the first `…`.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct Step {
     /// Machine in front of `$`; empty if the page names none.
     pub(super) host: String,
@@ -24,6 +26,31 @@ pub(super) fn blocks(page: &str, heading: &str, language: &str) -> Result<Vec<St
 /// Returns the commands that a section shows in a console.
 pub(super) fn steps(page: &str, heading: &str) -> Result<Vec<Step>> {
     Ok(blocks(page, heading, "console")?.iter().flat_map(|block| steps_of(block)).collect())
+}
+
+/// Returns the same commands, with the lines of the first node repeated for the other two.
+pub(super) fn steps_for_all_nodes(page: &str, heading: &str) -> Result<Vec<Step>> {
+    Ok(repeat_for_all_nodes(&steps(page, heading)?))
+}
+
+/// The lines of the first node are the copy of its folder, and the commands on its machine that follow.
+fn repeat_for_all_nodes(steps: &[Step]) -> Vec<Step> {
+    let mut all = Vec::new();
+    for lines in steps.chunk_by(|_, next| next.host == "node1") {
+        let count = if lines[0].command.contains("desk/node1 ") { 3 } else { 1 };
+        for number in 1..=count {
+            let own = |text: &str| {
+                text.replace("node1", &format!("node{number}"))
+                    .replace("@10.0.0.1", &format!("@10.0.0.{number}"))
+            };
+            all.extend(lines.iter().map(|step| Step {
+                host: own(&step.host),
+                command: own(&step.command),
+                ..step.clone()
+            }));
+        }
+    }
+    all
 }
 
 fn blocks_of(text: &str, heading: &str, language: &str) -> Vec<String> {
@@ -61,6 +88,14 @@ mod tests {
         assert_eq!(blocks_of(page, "# Page", "sh"), ["first\n"]);
         assert_eq!(blocks_of(page, "## One", "sh"), ["second\n"]);
         assert!(blocks_of(page, "## Three", "sh").is_empty());
+    }
+
+    #[test]
+    fn only_lines_of_node_are_repeated() {
+        let page = "desk$ scp desk/node1 root@10.0.0.1:\nnode1$ install node1\ndesk$ scp bot root@10.0.0.1:\nnode1$ install bot\n";
+        let steps = repeat_for_all_nodes(&steps_of(page));
+        assert_eq!(steps.len(), 8);
+        assert_eq!(steps[4..6], steps_of("desk$ scp desk/node3 root@10.0.0.3:\nnode3$ install node3\n"));
     }
 
     #[test]

@@ -1,36 +1,45 @@
-//! Installs the package on three machines, with TLS, by the commands of the documents alone, and operates the cluster by them.
+//! Installs a cluster without set-up, from the example files, and operates it by the manual, with backups on a network share.
 //!
-//! A fourth machine is the operator's. The documents call it `desk`. Its network has the addresses of the examples.
+//! Its shells have the variables that the manual tells its reader to export.
 
 use std::path::Path;
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Result, ensure};
 
+use super::evidence::ROLE;
 use super::machine::{self, Machine};
-use super::manual::{self, Step};
+use super::manual::{self, INSTALL, Step};
+use super::site::{NODES, Site};
 
-const INSTALL: &str = "docs/install.md";
+const BACKUPS: &str = "docs/backups.md";
 const TLS: &str = "docs/tls.md";
 const ACCESS: &str = "docs/access.md";
 const DRILLS: &str = "docs/drills.md";
 const OPERATIONS: &str = "docs/operations.md";
 
-/// Role that `systemctl status tenure` shows, without the changing numbers.
-const ROLE: &str = "systemctl show --property=StatusText --value tenure | sed 's/[0-9]\\+/N/g'";
+const SHARE: &str = "## On a network share";
 
 /// Prints the fencing token of the bot's lease.
 const TOKEN: &str = "tenure -o json lease get desk/bot | grep --only-matching '\"token\":[^,]*'";
 
-struct Cluster {
-    desk: Machine,
-    nodes: Vec<Machine>,
+struct Cluster<'a> {
+    desk: &'a Machine,
+    nodes: Vec<&'a Machine>,
     /// Commands that each page expects in a new shell.
     shell: String,
 }
 
-pub(super) fn install(package: &Path) -> Result<()> {
-    let cluster = Cluster::boot()?;
-    cluster.install(package)?;
+pub(super) fn test(package: &Path) -> Result<()> {
+    // An earlier test may have left backups of another cluster.
+    let _ = std::fs::remove_dir_all(machine::share());
+    let site = Site::boot(package)?;
+    let cluster = Cluster {
+        desk: &site.desk,
+        nodes: NODES.into_iter().map(|name| site.machine(name)).collect::<Result<_>>()?,
+        shell: manual::blocks(OPERATIONS, "# Operations", "sh")?.concat(),
+    };
+
+    cluster.install(&site.package)?;
     println!("ok: the documents lead from the package to a cluster of three nodes with TLS");
     cluster.refuse_without_tls()?;
     cluster.renew_certificate()?;
@@ -47,56 +56,40 @@ pub(super) fn install(package: &Path) -> Result<()> {
     cluster.lose_quorum()
 }
 
-impl Cluster {
-    fn boot() -> Result<Self> {
-        // An earlier test may have left backups of another cluster.
-        let _ = std::fs::remove_dir_all(machine::share());
-        let desk = Machine::boot("desk")?;
-        desk.make_switch("10.0.0.100")?;
-        // The examples already have the right addresses, so the editor changes nothing.
-        desk.run("ln --symbolic /bin/true /usr/bin/editor")?;
-        desk.run("ssh-keygen -q -t ed25519 -N '' -f ~root/.ssh/id_ed25519")?;
-        desk.write("/etc/ssh/ssh_config.d/new-hosts.conf", "StrictHostKeyChecking accept-new\n")?;
-        let key = desk.run("cat ~root/.ssh/id_ed25519.pub")?;
-        let mut nodes = Vec::new();
-        for number in 1..=3 {
-            let name = format!("node{number}");
-            let node = Machine::boot(&name)?;
-            node.plug_into(&desk, &name, &format!("10.0.0.{number}"))?;
-            node.write("/srv/operator.pub", &key)?;
-            node.run("install -D -m 600 /srv/operator.pub ~root/.ssh/authorized_keys")?;
-            nodes.push(node);
-        }
-        let shell = manual::blocks(OPERATIONS, "# Operations", "sh")?.concat();
-        Ok(Self { desk, nodes, shell: format!("cd ~root\n{shell}") })
-    }
+impl Cluster<'_> {
+    /// Runs the commands of "Create the certificates" and "Without set-up". The example files already have the right addresses.
+    fn install(&self, package: &str) -> Result<()> {
+        let certify = manual::blocks(TLS, "## Create the certificates", "sh")?.concat();
+        let install = manual::blocks(INSTALL, "## Without set-up", "sh")?.concat();
+        self.desk.run(&format!(
+            "apt install ./{package}
+             cp /usr/share/doc/tenure/examples/node*.toml .
+             head -c 24 /dev/urandom | base64 > redis.password
+             {certify}
+             tenure cert issue authority --node node2.toml
+             tenure cert issue authority --node node3.toml
+             install -D -m 644 authority/authority.crt /etc/tenure/tls/authority.crt"
+        ))?;
 
-    /// Runs the commands of "From the package to a running cluster".
-    fn install(&self, package: &Path) -> Result<()> {
-        let blocks = manual::blocks(INSTALL, "## From the package to a running cluster", "sh")?;
-        let [prepare, copy, install, found] = &blocks[..] else {
-            bail!("{INSTALL} has {} blocks of commands instead of 4", blocks.len())
-        };
-        let name = prepare.split_whitespace().find_map(|word| word.strip_prefix("./")?.strip_suffix(".deb"));
-        let name = name.context("the first block installs no package")?;
-        self.desk.copy(package, "/srv/tenure.deb")?;
-        self.desk.run(&format!("cd ~root\ncp /srv/tenure.deb {name}.deb\n{prepare}"))?;
         for (node, number) in self.nodes.iter().zip(1..) {
-            // The text shows the commands for the first node.
-            let own = |commands: &str| {
-                let commands = commands.replace("node1", &format!("node{number}"));
-                format!("cd ~root\n{}", commands.replace("@10.0.0.1", &format!("@10.0.0.{number}")))
-            };
-            self.desk.run(&own(copy))?;
-            node.run(&own(install))?;
+            let name = &node.name;
+            self.desk.run(&format!(
+                "scp -r {package} redis.password {name}.toml authority/{name} root@10.0.0.{number}:"
+            ))?;
+            node.run(&format!(
+                "groupadd --system --gid 710 tenure
+                 useradd --system --uid 710 --gid tenure --home-dir /var/lib/tenure --shell /usr/sbin/nologin tenure
+                 apt install ./{package}"
+            ))?;
+            node.run(&install.replace("node1", name))?;
             node.expect(ROLE, "waiting for tenure init")?;
         }
-        let (check, _) = found.split_once("tenure init").context("the last block has no `tenure init`")?;
+
         for node in &self.nodes {
-            let said = node.run(check)?;
+            let said = node.run(&format!("{}tenure node check /etc/tenure/node.toml --peers", self.shell))?;
             ensure!(!said.contains("critical") && !said.contains("warning"), "{said}");
         }
-        self.nodes[0].run(found)?;
+        self.on_desk("tenure init")?;
         self.expect_health()
     }
 
@@ -135,20 +128,17 @@ impl Cluster {
         self.desk_waits(&served, &new)
     }
 
-    /// Runs the first commands of "Backups" on the first machine.
+    /// Runs the commands of "On a network share" on the first machine.
     fn back_up_first(&self) -> Result<()> {
-        let (node, [back_up, _]) = (&self.nodes[0], self.backup_commands(0)?);
-        node.run(&back_up)?;
-        expect_backup(node)
+        self.nodes[0].run(&self.prepare_backups(0)?)?;
+        expect_backup(self.nodes[0])
     }
 
-    /// Writes the settings for backups, and returns the commands for the first one and those for an access token.
-    fn backup_commands(&self, node: usize) -> Result<[String; 2]> {
-        let settings = manual::blocks(INSTALL, "## Backups", "ini")?.concat();
+    /// Writes the settings for backups, and returns the commands for the first one.
+    fn prepare_backups(&self, node: usize) -> Result<String> {
+        let settings = manual::blocks(BACKUPS, SHARE, "ini")?.concat();
         self.nodes[node].write("/etc/tenure/backup.env", &settings)?;
-        let commands = manual::blocks(INSTALL, "## Backups", "sh")?;
-        let commands: Vec<String> = commands.iter().map(|block| format!("{}{block}", self.shell)).collect();
-        commands.try_into().map_err(|_| anyhow!("{INSTALL} must have 2 blocks of commands for backups"))
+        Ok(manual::blocks(BACKUPS, SHARE, "sh")?.concat())
     }
 
     /// Runs the commands of "Enforce rights" in one shell.
@@ -176,12 +166,16 @@ impl Cluster {
 
     /// Makes a backup on the second machine, which needs an access token by now.
     fn back_up_with_token(&self) -> Result<()> {
-        let (node, [back_up, add_token]) = (&self.nodes[1], self.backup_commands(1)?);
+        let (node, back_up) = (self.nodes[1], self.prepare_backups(1)?);
         // Beside the recent backup of the first machine it would do nothing.
         node.run("rm -r /srv/backup/tenure")?;
         ensure!(node.run(&back_up).is_err(), "a backup without access token was made under enforced rights");
         self.as_admin("tenure user add backup --role admin")?;
-        node.run(&add_token)?;
+        node.run(
+            "install -m 640 /dev/null /etc/tenure/backup.token
+             tenure token issue backup --endpoints unix:/run/tenure/admin.sock > /etc/tenure/backup.token
+             echo TENURE_TOKEN_FILE=/etc/tenure/backup.token >> /etc/tenure/backup.env",
+        )?;
         node.run(&back_up)?;
         expect_backup(node)
     }
