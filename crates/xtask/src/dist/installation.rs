@@ -76,7 +76,7 @@ pub(super) fn install_and_purge(package: &Path) -> Result<()> {
     ensure!(!checked.contains("warning"), "{checked}");
     machine.run("systemctl enable --now tenure")?;
     machine.expect(STATUS, "waiting for tenure init")?;
-    machine.run("tenure init")?;
+    machine.run("tenure init --endpoints 127.0.0.1:7101")?;
     machine.wait(STATUS, "leader, term 1")?;
     println!("ok: the node runs as the user tenure, on a disk that was mounted at /var/lib/tenure");
 
@@ -117,7 +117,7 @@ pub(super) fn take_over(package: &Path) -> Result<()> {
     machine.write("/etc/tenure/node.toml", NODE)?;
     machine.write("/etc/systemd/system/tenure.service", OLD_UNIT)?;
     machine.run("systemctl daemon-reload && systemctl start tenure")?;
-    machine.wait("tenure init 2>&1 || true", "cluster founded with 1 nodes")?;
+    machine.wait("tenure init --endpoints 127.0.0.1:7101 2>&1 || true", "cluster founded with 1 nodes")?;
     machine.wait(
         "tenure lease acquire desk --holder bot --ttl 1h > /dev/null 2>&1 && echo taken || true",
         "taken",
