@@ -116,6 +116,13 @@ fn restore(site: &mut Site) -> Result<()> {
     evidence::expect_fills(site, 2)?;
     evidence::expect_closed(site)?;
     site.desk.run(&format!("{TENURE} kill-switch release --reason 'all accounts agree'"))?;
+
+    // The bots were lost with their machines. Their folder still works.
+    for (name, number) in NODES.into_iter().zip(1..=2) {
+        site.desk.run(&format!("scp -r desk/bots/grid root@10.0.0.{number}:"))?;
+        site.machine(name)?.run("tenure setup install grid")?;
+    }
+    evidence::expect_fills(site, 3)?;
     evidence::expect_health(site)?;
     site.desk
         .run(&format!("systemctl start tenure-backup@desk.service && tenure backup verify {BACKUPS}"))
