@@ -1,9 +1,11 @@
 //! Requests to the cluster that several commands send.
 
+use std::time::Duration;
+
 use tenure_client::Client;
 use wire::v1;
 
-use crate::failure::Failure;
+use crate::failure::{Exit, Failure};
 
 /// Creates the cluster from the nodes that answered, through the first of them.
 pub async fn create_cluster(
@@ -27,4 +29,18 @@ pub async fn create_cluster(
 /// Returns the configuration of the desk with its revision, from any node that answers.
 pub async fn show_desk(client: &Client) -> Result<v1::ShowResponse, Failure> {
     Ok(client.call_any(|c| async { Client::config(c).show(v1::ShowRequest {}).await }).await?)
+}
+
+/// Replaces the cause of a missing quorum if `init` was skipped, and names that command. Returns any other failure unchanged.
+pub async fn explain_skipped_init(client: &Client, failure: Failure, init: &str) -> Failure {
+    if failure.exit != Exit::NoQuorum {
+        return failure;
+    }
+
+    let mut answers = client.statuses(Duration::ZERO).await.into_iter();
+    if !answers.all(|(_, answer)| answer.is_ok_and(|status| status.members.is_empty())) {
+        return failure;
+    }
+    let message = "the cluster is not initialized; nothing was changed".to_owned();
+    Failure { message, next: init.to_owned(), ..failure }
 }

@@ -2,11 +2,9 @@
 //!
 //! It applies that strategy alone. Other edits of the file stay unapplied, and other changes of the cluster's desk stay in force.
 
-use std::time::Duration;
-
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
-use cli_common::requests::show_desk;
+use cli_common::requests::{explain_skipped_init, show_desk};
 use tenure_client::{Client, request_id};
 use wire::v1;
 
@@ -36,7 +34,10 @@ impl<'a> Strategy<'a> {
         let context = format!("tenure --context {}", folder.cluster());
         let shown = match show_desk(client).await {
             Ok(shown) => shown,
-            Err(failure) => return Err(explained(failure, client, &context).await.into()),
+            Err(failure) => {
+                let failure = Failure { next: format!("{context} status   # the nodes must run"), ..failure };
+                return Err(explain_skipped_init(client, failure, &format!("{context} init")).await.into());
+            }
         };
         let mut desk = shown.configuration.unwrap_or_default();
         if !desk.accounts.iter().any(|account| account.id == bot.account) {
@@ -82,16 +83,6 @@ impl<'a> Strategy<'a> {
         self.folder.write(desk_file::NAME, file.text())?;
         Ok(Some(format!("the desk has the new strategy {}", self.bot.name)))
     }
-}
-
-/// Returns the failure to read the desk, with the step that is missing.
-async fn explained(failure: Failure, client: &Client, context: &str) -> Failure {
-    let answers = client.statuses(Duration::ZERO).await;
-    if answers.into_iter().all(|(_, answer)| answer.is_ok_and(|status| status.members.is_empty())) {
-        let message = "the cluster is not initialized; nothing was changed".to_owned();
-        return Failure { message, next: format!("{context} init"), ..failure };
-    }
-    Failure { next: format!("{context} status   # the cluster must be installed and initialised"), ..failure }
 }
 
 /// Refuses a bot that does not fit a strategy of its name, or that could acquire the lease of another one, or the reverse.

@@ -8,6 +8,7 @@ use anyhow::Result;
 use clap::CommandFactory;
 use cli_common::failure::Failure;
 use cli_common::output::{Format, warn};
+use cli_common::requests::explain_skipped_init;
 use cli_common::target::{Target, TargetFlags};
 use tenure_client::Client;
 
@@ -142,7 +143,9 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
             level => std::process::exit(level),
         },
         Command::Desk(command) | Command::Config(Config::Desk(command)) => {
-            desk::run(client, command, format).await
+            let Err(error) = desk::run(client, command, format).await else { return Ok(()) };
+            let failure = Failure::wrap(error).downcast::<Failure>()?;
+            Err(explain_skipped_init(client, failure, "tenure init").await.into())
         }
         Command::KillSwitch(command) => switch::kill_switch(client, command, format).await,
         Command::Mode(command) => switch::mode(client, command, format).await,

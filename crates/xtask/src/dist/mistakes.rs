@@ -113,7 +113,7 @@ fn before_init(site: &Site) -> Result<()> {
     for name in NODES {
         site.machine(name)?.expect(evidence::ROLE, "waiting for tenure init")?;
     }
-    refused(desk, &format!("{TENURE} desk apply desk/desk.toml --reason first"), "desk status")?;
+    refused(desk, &format!("{TENURE} desk apply desk/desk.toml --reason first"), "not initialized")?;
     refused(desk, &format!("{TENURE} status"), "not initialized")?;
     refused(desk, BOT, "not initialized")?;
     desk.run(&format!("{TENURE} init")).map(drop)
