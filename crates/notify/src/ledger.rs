@@ -15,7 +15,7 @@ pub struct Ledger {
     pub(crate) incidents: Vec<Incident>,
     /// Highest number of an incident that was dropped. New numbers are above it, so no id is used twice.
     forgotten: u64,
-    /// By node id. Only that node changes its entry.
+    /// The plans by node id. Only that node changes its entry.
     plans: BTreeMap<u64, Plan>,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct Incident {
     pub subjects: BTreeMap<String, Subject>,
     /// A node reported a lost quorum that the others never lost. A start that was not delivered yet is withdrawn.
     pub is_refuted: bool,
-    /// By the name of the receiver. A receiver that was added after the end has no entry, and gets nothing.
+    /// The deliveries by the name of the receiver. One that was added after the end has no entry, and gets nothing.
     pub deliveries: BTreeMap<String, Delivery>,
 }
 

@@ -48,7 +48,7 @@ impl Host {
         let host = Self { root, machine, systemd };
         host.write(
             "etc/passwd",
-            &format!("ann:x:1000:1000::/home/ann:\ntenure:x:{SERVICE_ID}:{SERVICE_ID}::/:\n"),
+            &format!("ann:x:1000:1000::/users/ann:\ntenure:x:{SERVICE_ID}:{SERVICE_ID}::/:\n"),
         );
         host
     }

@@ -15,13 +15,13 @@ fn sudo_gives_both_users_context() {
     let (desk, mut host) = (Desk::created(), Host::new());
     let is_root = rustix::process::geteuid().is_root();
     host.machine.sudo_user = Some("ann".into());
-    fs::create_dir_all(host.path("home/ann")).unwrap();
+    fs::create_dir_all(host.path("users/ann")).unwrap();
     if is_root {
-        chown(host.path("home/ann"), Some(1000), Some(1000)).unwrap();
+        chown(host.path("users/ann"), Some(1000), Some(1000)).unwrap();
     }
 
     host.install(&desk, "operator").unwrap();
-    for home in ["root", "home/ann"] {
+    for home in ["root", "users/ann"] {
         let store = Store::at(host.path(home).join(".config/tenure"));
         let contexts = store.read().unwrap();
         assert_eq!((&contexts.selected, contexts.contexts["desk"].endpoints.len()), (&None, 3));
@@ -67,7 +67,7 @@ fn other_user_gets_only_context() {
 #[test]
 fn puller_follows_endpoints() {
     let (desk, host) = (Desk::created(), Host::new());
-    host.assert_refuses(&desk, "backup --backup-dir /home/ann/backups", "is in /home");
+    host.assert_refuses(&desk, "backup --backup-dir /tmp/backups", "is in /tmp");
     host.install(&desk, "backup --backup-dir /srv/backup").unwrap();
     assert!(!host.files().values().any(|text| *text == desk.read("operator/admin.token")));
     host.assert_refuses(&Desk::created(), "backup", "OTHER_CLUSTER");

@@ -234,9 +234,9 @@ impl Machine {
         std::fs::write(self.path(file), text).with_context(|| file.to_owned())
     }
 
-    /// Returns the path under which the host sees a file of the machine.
+    /// Returns the path under which the host sees a file of the machine. A relative path starts where commands run: in root's home.
     fn path(&self, file: &str) -> String {
-        format!("/proc/{}/root{file}", self.systemd)
+        format!("/proc/{}/root{}", self.systemd, Path::new("/root").join(file).display())
     }
 }
 

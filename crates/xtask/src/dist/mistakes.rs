@@ -18,8 +18,8 @@ const BOT: &str = "tenure setup bot desk grid --account main -- /usr/bin/python3
 ///
 /// The files of a running node and of the backups change by themselves, so only their directories are listed.
 const STATE: &str = "\
-    find /etc /root ! -path '/root/.ssh/*' ! -path '/root/.ansible*' -printf '%p %m %U %G %l\\n' | sort
-    find /etc /root -type f ! -path '/root/.ssh/*' ! -path '/root/.ansible*' ! -name '*.deb' -exec sha256sum {} + | sort
+    find /etc /root ! -path '*/.ssh/*' ! -path '*/.ansible*' -printf '%p %m %U %G %l\\n' | sort
+    find /etc /root -type f ! -path '*/.ssh/*' ! -path '*/.ansible*' ! -name '*.deb' -exec sha256sum {} + | sort
     find /var/lib /var/backups -maxdepth 1 -name 'tenure*' -printf '%p %m %U %G\\n' | sort
     systemctl show --property=Id,ActiveState,InvocationID tenure.service tenure-bot-grid.service \
         tenure-backup@desk.timer tenure-drill@desk.timer";

@@ -38,7 +38,7 @@ fn node_processes(site: &Site) -> Result<Vec<String>> {
 
 /// Repeats the commands of the first account, for another venue and another key.
 fn add_account(site: &Site) -> Result<()> {
-    site.desk.write("/root/second.key", &site.api_key("sim")?)?;
+    site.desk.write("second.key", &site.api_key("sim")?)?;
     site.desk.run("tenure setup account desk second --exchange binance-testnet --venue second --key-file second.key --symbols ETHUSDT")?;
     for (name, number) in NODES.into_iter().zip(1..) {
         site.desk.run(&format!("scp -r desk/{name} root@10.0.0.{number}:"))?;

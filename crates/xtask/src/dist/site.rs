@@ -39,7 +39,7 @@ impl Site {
         let name = package.file_name().context("the package is a file")?.to_string_lossy().into_owned();
         let desk = Machine::boot("desk")?;
         desk.make_switch(DESK_ADDRESS)?;
-        desk.copy(package, &format!("/root/{name}"))?;
+        desk.copy(package, &name)?;
         desk.run("ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")?;
         desk.write(
             "/etc/ssh/ssh_config.d/new-hosts.conf",
@@ -75,8 +75,8 @@ impl Site {
 
         let ping = format!("https://{}/api/v3/ping", EXCHANGE_HOSTS[0]);
         self.desk.wait(&get(&ping), "{}")?;
-        self.desk.write("/root/slack.url", &format!("http://{DESK_ADDRESS}:8000/{WEBHOOK_SECRET}\n"))?;
-        self.desk.write("/root/binance.key", &self.api_key("main")?)
+        self.desk.write("slack.url", &format!("http://{DESK_ADDRESS}:8000/{WEBHOOK_SECRET}\n"))?;
+        self.desk.write("binance.key", &self.api_key("main")?)
     }
 
     /// Makes a machine find and trust the simulated exchange.
@@ -96,7 +96,7 @@ impl Site {
         let machine = Machine::boot(name)?;
         machine.plug_into(&self.desk, address)?;
         machine.run("mkdir --parents --mode=700 .ssh")?;
-        machine.write("/root/.ssh/authorized_keys", &self.desk.run("cat .ssh/id_ed25519.pub")?)?;
+        machine.write(".ssh/authorized_keys", &self.desk.run("cat .ssh/id_ed25519.pub")?)?;
         machine.write("/opt/grid.py", include_str!("grid.py"))?;
         self.lead_outside(&machine)?;
         self.others.insert(address.to_owned(), machine);

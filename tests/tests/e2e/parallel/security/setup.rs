@@ -30,14 +30,7 @@ pub(super) fn start(desk: &Path, name: &str) -> Result<Child> {
 
 /// Repeats a command until it succeeds, because a leader can change at any moment.
 pub(super) async fn succeeds(cli: &Cli, arguments: &[&str]) -> Result<Value> {
-    wait::until(WITHIN, &arguments.join(" "), || async {
-        let output = cli.json(arguments).await;
-        if output.is_err() {
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-        output.map(Some)
-    })
-    .await
+    wait::until(WITHIN, &arguments.join(" "), || async { cli.json(arguments).await.map(Some) }).await
 }
 
 pub(super) async fn refuses(cli: &Cli, arguments: &[&str], code: i32, reason: &str) -> Result<()> {
