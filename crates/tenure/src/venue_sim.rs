@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use clap::{Args, value_parser};
 use cli_common::output::say;
 use futures_util::stream::{self, BoxStream, Stream, StreamExt};
@@ -15,15 +15,15 @@ use node::host;
 use store::{Disk, DiskFile, OpenMode, RealDisk};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
-use venue_sim::engine::Symbol;
-use venue_sim::identity::{self, ACCOUNT, API_KEY, SECRET};
+use venue_sim::engine::{LEVERAGE_MAX, MarginType, Symbol};
+use venue_sim::identity::{self, ACCOUNT, API_KEY, HEDGE, SECRET};
 use venue_sim::limits::ACCOUNTS_MAX;
-use venue_sim::{Connection, Journal, Network, Options, Quoting, Storage, Venue};
+use venue_sim::{Connection, FuturesAccount, Journal, Network, Options, Quoting, Storage, Venue};
 
 /// Run a simulated exchange with the wire format of Binance Spot and USD-M futures.
 #[derive(Args, Debug)]
 pub struct VenueSim {
-    /// Address for clients: REST, the WebSocket API at /ws-api/v3, streams at /ws and /stream, and futures below /fstream.
+    /// Address for clients: REST, the WebSocket API at /ws-api/v3, streams at /ws and /stream, and those of futures below /public, /market and /private.
     #[arg(long, default_value = "127.0.0.1:7900")]
     listen: String,
     /// Address for control: ledger, faults and fills. It has no authentication: everybody who can connect controls the exchange.
@@ -32,7 +32,7 @@ pub struct VenueSim {
     /// Seed of random prices, names and faults.
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// Number of spot symbols: BTCUSDT, ETHUSDT, then A0003USDT, A0004USDT and so on.
+    /// Number of spot symbols, and of futures contracts: BTCUSDT, ETHUSDT, then A0003USDT, A0004USDT and so on.
     #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = value_parser!(u16).range(2..))]
     symbols: u16,
     /// Also list this asset against USDT. Can be repeated.
@@ -41,6 +41,12 @@ pub struct VenueSim {
     /// Also list ETHBTC, whose quote amounts are rounded to eight decimal places.
     #[arg(long)]
     ethbtc: bool,
+    /// Also list BTCUSDT_991225, a futures contract with a delivery date.
+    #[arg(long)]
+    dated_contract: bool,
+    /// Futures settings of a new account: NAME[,hedge][,isolated][,leverage=N]. Can be repeated. The name hedge adds an account.
+    #[arg(long = "futures-account", value_name = "SETTINGS", value_parser = parse_futures_account)]
+    futures_accounts: Vec<(String, FuturesAccount)>,
     /// Serve only the REST paths below /api, as Binance's test network does.
     #[arg(long)]
     test_network: bool,
@@ -62,19 +68,31 @@ pub struct VenueSim {
 }
 
 impl VenueSim {
-    fn options(&self) -> Options {
+    fn options(&self) -> Result<Options> {
         let mut options = Options {
             seed: self.seed,
             accounts: identity::accounts(self.accounts.into()),
             round_trip_ms: self.round_trip_ms,
             quoting: (!self.no_quotes).then(Quoting::default),
             test_network: self.test_network,
+            futures_accounts: self.futures_accounts.iter().cloned().collect(),
             ..Options::default()
         };
         // Of two symbols with one name the later counts, so `--asset BTC` leaves BTCUSDT as it is.
         options.spot.symbols = [self.assets.clone(), Symbol::many(self.symbols.into())].concat();
         options.spot.symbols.extend(self.ethbtc.then(Symbol::ethbtc));
-        options
+        options.futures.symbols = Symbol::many_futures(self.symbols.into());
+        options.futures.symbols.extend(self.dated_contract.then(Symbol::dated));
+
+        options.accounts.extend(options.futures_accounts.contains_key(HEDGE.account).then_some(HEDGE));
+        for name in options.futures_accounts.keys() {
+            if options.accounts.iter().all(|identity| identity.account != name) {
+                bail!(
+                    "--futures-account names the unknown account {name}; use sim, main or hedge, or raise --accounts"
+                );
+            }
+        }
+        Ok(options)
     }
 }
 
@@ -83,6 +101,25 @@ fn parse_asset(name: &str) -> Result<Symbol, &'static str> {
         return Err("the name must consist of letters and digits of any script, and must not be USDT");
     }
     Ok(Symbol::of_asset(name))
+}
+
+fn parse_futures_account(text: &str) -> Result<(String, FuturesAccount), String> {
+    let mut words = text.split(',');
+    let name = words.next().unwrap_or_default();
+    let mut settings = FuturesAccount::default();
+    for word in words {
+        match (word, word.strip_prefix("leverage=")) {
+            ("hedge", _) => settings.hedge_mode = true,
+            ("isolated", _) => settings.margin_type = MarginType::Isolated,
+            (_, Some(number)) => {
+                let leverage = number.parse().ok().filter(|leverage| (1..=LEVERAGE_MAX).contains(leverage));
+                settings.leverage =
+                    leverage.ok_or(format!("leverage {number} must be from 1 to {LEVERAGE_MAX}"))?;
+            }
+            _ => return Err(format!("unknown setting {word:?}; use hedge, isolated or leverage=N")),
+        }
+    }
+    Ok((name.into(), settings))
 }
 
 pub fn run(args: &VenueSim) -> Result<()> {
@@ -98,7 +135,7 @@ async fn serve(args: &VenueSim) -> Result<()> {
         TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))
     };
     let (exchange, control) = (bind(&args.listen).await?, bind(&args.control).await?);
-    let options = args.options();
+    let options = args.options()?;
     let (venue, journal) = match &args.data {
         Some(data) => open(data, options)?,
         None => (Venue::new(options, host::wall_ms()), None),

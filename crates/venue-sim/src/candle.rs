@@ -41,6 +41,8 @@ pub(crate) struct Interval {
 }
 
 impl Interval {
+    pub(crate) const MINUTE: Interval = Interval { length_ms: MINUTE_MS, offset_ms: 0 };
+
     /// Parses a Binance interval. Those of one second and of one month are not supported.
     pub(crate) fn parse(word: &str) -> Option<Interval> {
         let length_ms = match word {
@@ -75,10 +77,18 @@ pub(crate) struct Candles(BTreeMap<String, BTreeMap<i64, Candle>>);
 
 impl Candles {
     pub(crate) fn learn(&mut self, trade: &Trade) {
-        let minutes = self.0.entry(trade.symbol.clone()).or_default();
-        let of_trade = Candle::of(trade);
-        let minute = trade.at_ms - trade.at_ms.rem_euclid(MINUTE_MS);
-        minutes.entry(minute).and_modify(|candle| candle.extend(&of_trade)).or_insert(of_trade);
+        self.merge(&trade.symbol, trade.at_ms, Candle::of(trade));
+    }
+
+    /// Records a price without volume.
+    pub(crate) fn learn_price(&mut self, symbol: &str, at_ms: i64, price: Decimal) {
+        self.merge(symbol, at_ms, Candle::flat(price));
+    }
+
+    fn merge(&mut self, symbol: &str, at_ms: i64, next: Candle) {
+        let minutes = self.0.entry(symbol.into()).or_default();
+        let minute = at_ms - at_ms.rem_euclid(MINUTE_MS);
+        minutes.entry(minute).and_modify(|candle| candle.extend(&next)).or_insert(next);
         if minutes.len() > CANDLES_KEPT {
             minutes.pop_first();
         }

@@ -73,6 +73,16 @@ pub const ACCOUNTS: [Identity; 2] = [
     },
 ];
 
+/// An account for futures in hedge mode, which [`Options::with_hedge_account`](crate::Options::with_hedge_account) adds.
+pub const HEDGE: Identity = Identity {
+    account: "hedge",
+    uid: 354_937_867,
+    api_key: "hedgeHmacKey",
+    secret: "hedgeHmacSecret",
+    ed25519_api_key: "hedgeEd25519Key",
+    ..ACCOUNTS[0]
+};
+
 /// The name of the first account.
 pub const ACCOUNT: &str = "sim";
 

@@ -22,9 +22,9 @@ pub(crate) struct RequestRow {
     /// The endpoint: `POST /api/v3/order`, or a method of the WebSocket API.
     pub(crate) door: String,
     pub(crate) symbol: Option<String>,
-    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel, `listClientOrderId` of a list.
+    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel, `listClientOrderId` of a list, or `clientAlgoId`.
     pub(crate) client_order_id: Option<String>,
-    /// The client order ids that a new list has for its legs: above and below, or stop and limit.
+    /// The client order ids that a new list has for its legs: above and below, or stop and limit. Also those of a batch.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) leg_client_order_ids: Vec<String>,
     pub(crate) order_id: Option<String>,

@@ -51,26 +51,35 @@
 //!
 //! # Futures
 //! Futures are a separate market with accounts, prices and limits of their own, at the paths that begin with `/fapi/`. Market
-//! streams, and account streams by listen key, are at `/fstream/ws` and `/fstream/stream`, also with `public`, `market` or
-//! `private` after `/fstream`. Positions are in one-way mode with shared margin. The mark price is the last price. There is no
-//! liquidation and no funding.
+//! streams, and account streams by listen key, are at `ws` and `stream` below `/public`, `/market`, `/private` and `/fstream`, and
+//! below `/fstream` followed by one of the others. [`FuturesAccount`] has an account's first settings. [`FuturesRules`] has
+//! the points that Binance leaves open.
 //! * Margin: an order needs its notional divided by the leverage (20 by default), but only as far as it increases the account's
 //!   largest possible exposure, with all buys or all sells filled. It is refused with -2019 if wallet and unrealized profit do
-//!   not cover that.
+//!   not cover that. An isolated position sets its margin aside when it opens. The maintenance margin is 0.4 % at any size.
 //! * Reduce-only orders: an order is cut to the part of the position that other reduce-only orders leave, and refused with -2022
-//!   if that is nothing. When the position becomes smaller than its reduce-only orders, the newest of them expire.
-//! * Stops are accepted at `/fapi/v1/order`. Hedge mode and isolated margin are refused with -4084.
+//!   if that is nothing. A market order or a triggered one is cut only to the position. When the position becomes smaller than
+//!   its reduce-only orders, the newest of them expire. In hedge mode, every order that closes is reduce-only.
+//! * Stops are algo orders ([`engine::AlgoOrder`]). `allOpenOrders` leaves them, and so does the closing of their position.
+//! * The mark price follows the last price until the control API pins it. The index price is the mark price.
+//! * A position is liquidated at the mark price when its balance has fallen to the maintenance margin. The fee is 1.25 % of the
+//!   notional, at most the margin that is left. The insurance fund pays a loss beyond the margin. Both are `INSURANCE_CLEAR`.
+//! * Queries do not find a closed order without fills three days after its creation, and no closed record after 90 days.
+//! * An order, amendment or stop whose window closes between its arrival and the engine is refused with -5028.
 //! * A countdown fires by the exchange's own clock, and on a halted symbol as soon as it reopens.
+//! * Unlike Binance, the exchange refuses unknown parameters with -1104, and sends the mark price, tickers, candles and depth
+//!   once a second, whatever speed the stream's name has.
 //!
 //! # Connections
 //! The exchange closes a WebSocket client that leaves a ping unanswered for a minute, as Binance does. The setting
 //! `pong_timeout_ms` shortens that for a test, also for open connections. Pings are sent every 20 seconds, or three within the
-//! timeout if it is shorter than a minute.
+//! timeout if it is shorter than a minute. Futures streams are pinged every three minutes, with a timeout of ten, unless that
+//! setting is changed.
 //!
 //! # Restarts
 //! With a [`Journal`], an exchange continues where it stopped, also after `kill -9`: every order, list, trade, balance, position,
-//! leverage, countdown and row of the wallet's histories that a client was told of is still there. New ids are above all earlier
-//! ones, with a gap. A restart loses the market maker's orders, market trades and candles, `requests` of the ledger, faults,
+//! account setting, pinned mark price, countdown, and row of income or of the wallet's histories that a client was told of is still there. New ids are above all earlier
+//! ones, with a gap. A restart loses the market maker's orders, market trades, candles and funding rates, `requests` of the ledger, faults,
 //! settings, limits and bans, sessions, listen keys, and requests that a fault holds back from the engine.
 //!
 //! # The control API
@@ -80,12 +89,12 @@
 //! | request | body | answer |
 //! |---|---|---|
 //! | `GET /identity` | | `accounts`, each with `account`, `uid`, `api_key`, `secret`, `ed25519_api_key` and `ed25519_private_key`; the same fields of `sim` at the top; `symbols`, `futures_symbols` |
-//! | `GET /ledger` | | `now_ms`, `seed`, `requests` for orders in order of arrival (with `fault`, `executed_ms`, and the real `status` and `code`, whatever the caller was told), all `orders`, all `trades`, the number of dropped rows of each as `…_forgotten`, `lists`, the rows of the `wallet`, `requests_while_banned`, `balances` of `sim`, `accounts` with the `balances` of each, `faults`; `futures` with its own orders, trades, balances, `positions` and `accounts`. Each request, order and trade names its `account` |
+//! | `GET /ledger` | | `now_ms`, `seed`, `requests` for orders in order of arrival (with `fault`, `executed_ms`, and the real `status` and `code`, whatever the caller was told), all `orders`, all `trades`, the number of dropped rows of each as `…_forgotten`, `lists`, the rows of the `wallet`, `requests_while_banned`, `balances` of `sim`, `accounts` with the `balances` of each, `faults`; `futures` with its own `orders` and `trades`, `algo_orders`, `income`, `mark_prices`, and `accounts`, each with `wallet`, `hedge_mode`, `multi_assets` and `positions` by symbol, whose `sides` has `BOTH`, `LONG` and `SHORT`. Each request, order and trade names its `account` |
 //! | `POST /faults` | `{"faults": [FAULT, …]}`, all or none | `{"ids": […]}` |
 //! | `GET /faults` | | `{"faults": […]}`, each with `seen` (matches) and `met` (matches that the fault affected) |
 //! | `DELETE /faults[?name=N]` | | `{"forgotten": n}`, the number of deleted faults |
 //! | `POST /fill` | `{"product"?, "account"?, "symbol", "order_id"?, "client_order_id"?, "quantity"?, "sor"?}`: fills a resting order at its own price, by default completely; with `sor` as an allocation | the order |
-//! | `POST /price` | `{"symbol", "price"}`, from half to twice the opening price: a spot market trades there; the quotes follow, resting orders on the way fill, and stops trigger | `{"last_price"}` |
+//! | `POST /price` | `{"product"?, "symbol", "price"}`, from half to twice the opening price: the market trades there; the quotes follow, resting orders on the way fill, and stops trigger | `{"last_price"}` |
 //! | `POST /amend` | the order as for `/fill`, `"quantity"`, `"new_client_order_id"?`: reduces a resting spot order and changes its client order id | the order |
 //! | `POST /expire` | the order as for `/fill` | the order |
 //! | `POST /wipe` | `{"symbol"?, "restart_ids"?}`: removes all spot orders and trades without an event, also from the ledger | `{"symbols"}` |
@@ -93,12 +102,20 @@
 //! | `POST /order-count` | `{"account"?, "per_10_seconds"?, "per_day"?}`: sets the spot order counts of the current intervals | both counts |
 //! | `POST /firewall` | `{"address"?, "block"}`: `nothing`, `websockets` (403), `location` (451) or `connections` | `{"block"}` |
 //! | `GET /usage` | | the spot `weight` of all addresses, and `requests` by endpoint, since the start |
-//! | `POST /orders` | `{"product"?, "account"?, …}` with the parameters of `POST /api/v3/order`, `/api/v3/orderList/oco` or `/fapi/v1/order`: places an order for the account without a client | as there |
-//! | `POST /deposit` | `{"product"?, "account"?, "asset", "amount"}`; a negative amount withdraws. It is a transfer between wallets, and in no history | `{"balances"}` |
+//! | `POST /orders` | `{"product"?, "account"?, …}` with the parameters of `POST /api/v3/order`, `/api/v3/orderList/oco`, `/fapi/v1/order` or `/fapi/v1/algoOrder`: places an order for the account without a client | as there |
+//! | `POST /deposit` | `{"product"?, "account"?, "asset", "amount"}`; a negative amount withdraws. It is a transfer between wallets: in no history of spot, and `TRANSFER` in the income of futures | `{"balances"}` |
 //! | `POST /wallet` | `{"account"?, "events"?, "kind", …}`, see below | `{"balances", "id"?}` |
 //! | `POST /halt` | `{"product"?, "symbol"?, "status"?}`, by default all symbols and `HALT`; or `TRADING`, `BREAK`, `CANCEL_ONLY`, `DELISTED` | `{"symbols", "futures_symbols"}` |
 //! | `POST /maintenance` | `{"on", "expire_orders"?, "close_connections"?}`: answers only status requests; expires all orders; closes all WebSockets | `{"maintenance"}` |
-//! | `POST /settings` | any of `round_trip_ms`, `require_content_length`, `memory_lag_ms`, `database_lag_ms`, `clock_skew_ms`, `quoting`, `allow_self_trades`, `fee_asset`, `waive_fees`, `quote_rounding`, `test_network`, `delist_schedule`, `deviations`, `pong_timeout_ms`, `weight_per_minute`, `requests_per_5_minutes`, `orders_per_10_seconds`, `orders_per_day`, `futures_weight_per_minute`, `futures_orders_per_10_seconds`, `futures_orders_per_minute` | all settings |
+//! | `POST /settings` | any of `round_trip_ms`, `require_content_length`, `memory_lag_ms`, `database_lag_ms`, `clock_skew_ms`, `quoting`, `allow_self_trades`, `fee_asset`, `waive_fees`, `quote_rounding`, `test_network`, `delist_schedule`, `deviations`, `pong_timeout_ms`, `weight_per_minute`, `requests_per_5_minutes`, `orders_per_10_seconds`, `orders_per_day`, `futures_weight_per_minute`, `futures_orders_per_10_seconds`, `futures_orders_per_minute`; `futures` with fields of [`FuturesRules`] | all settings |
+//! | `POST /futures/account` | `{"account"?, "hedge_mode"?, "multi_assets"?, "symbol"?, "leverage"?, "margin_type"?}`, by default for all symbols; `CROSSED` or `ISOLATED` | the account as in the ledger |
+//! | `POST /futures/mark` | `{"symbol", "price"?}`: pins the mark price, or releases it | `{"mark_price"}` |
+//! | `POST /futures/funding` | `{"symbol", "rate"}`: pays funding now | `{"mark_price"}` |
+//! | `POST /futures/liquidate` | `{"account"?, "symbol", "position_side"?, "kind"?, "quantity"?, "price"?}`: closes a position by `liquidation` (the default), `adl` or `settlement` | the forced order |
+//! | `POST /futures/trigger` | `{"account"?, "symbol"?, "algo_id"?, "client_algo_id"?, "fail"?}`: triggers a stop at any price, or lets its trigger fail | the algo order |
+//! | `POST /futures/income` | `{"account"?, "type", "amount", "symbol"?, "tran_id"?, "events"?}`: books income of any type | `{"wallet"}` |
+//! | `POST /futures/age` | `{"ms"}`: makes all orders, stops, trades and income older; the clock stays | `{"ms"}` |
+//! | `POST /futures/expire-listen-key` | `{"account"?, "event"?}`: ends the key, with `listenKeyExpired` unless `event` is false | `{"listen_key"}` |
 //!
 //! `product` is `spot` (the default) or `futures`. `account` is `sim` by default.
 //!
@@ -121,7 +138,8 @@
 //! ```
 //! `on` is `request` or `event` (of the user data stream). `match` lists the conditions: `method` and `path`, or `ws_method`;
 //! `symbol`, `client_order_id`, `account`, `address`, `parameter` (a name that the request has); for an event `event`,
-//! `execution`, `symbol`, `client_order_id`. A new list matches by its own client id and by those of its legs.
+//! `execution`, `symbol`, `client_order_id`. A new list matches by its own client id and by those of its legs, a batch by any of
+//! its client ids. For `ALGO_UPDATE`, `execution` is the status.
 //! The fault affects matches from the `nth` (default 1) on, `count` of them (default 1, null for all), each with probability
 //! `chance`. If several faults match, only the first in the list applies. `do` is the effect:
 //!
@@ -176,9 +194,10 @@ mod view;
 mod wallet;
 mod wire_enum;
 
+pub use engine::FuturesRules;
 pub use journal::{Journal, JournalError, Storage};
 pub use market_maker::Quoting;
 pub use network::Network;
 pub use rate::RateLimits;
 pub use server::{Clock, Connection, Socket, serve, serve_venue};
-pub use venue::{Arrival, Body, Call, Frame, MarketConfig, Options, Reply, Venue};
+pub use venue::{Arrival, Body, Call, Frame, FuturesAccount, MarketConfig, Options, Reply, Venue};

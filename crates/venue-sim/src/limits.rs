@@ -55,14 +55,47 @@ pub const TRAILING_DELTA_MAX: i64 = 2000;
 /// Futures request weight per address and minute, as at Binance.
 pub const FUTURES_WEIGHT_PER_MINUTE: u32 = 2400;
 
-/// Unfilled futures orders per account in ten seconds, as at Binance.
+/// Futures orders per account in ten seconds, as at Binance.
 pub const FUTURES_ORDERS_PER_10_SECONDS: u32 = 300;
 
-/// Unfilled futures orders per account and minute, as at Binance.
+/// Futures orders per account and minute, as at Binance.
 pub const FUTURES_ORDERS_PER_MINUTE: u32 = 1200;
 
 /// Futures orders in one batch request.
 pub const BATCH_MAX: usize = 5;
+
+/// Pending algo orders per account, over all symbols, as at Binance.
+pub const OPEN_ALGO_ORDERS_MAX: usize = 200;
+
+/// One day.
+const DAY_MS: i64 = 24 * 3600 * 1000;
+
+/// Age at which futures queries no longer find a closed order without fills, as at Binance. It counts from the creation.
+pub const UNFILLED_ORDER_AGE_MS_MAX: i64 = 3 * DAY_MS;
+
+/// Age at which futures queries no longer find a closed order, a trade or income: three months, as at Binance.
+pub const FUTURES_HISTORY_MS_MAX: i64 = 90 * DAY_MS;
+
+/// Maximum and default time range of a futures listing, as at Binance.
+pub const FUTURES_LISTED_MS_MAX: i64 = 7 * DAY_MS;
+
+/// Default number of rows of income, as at Binance.
+pub const INCOME_ROWS_DEFAULT: usize = 100;
+
+/// Default number of rows of the funding history, as at Binance.
+pub const FUNDING_ROWS_DEFAULT: usize = 200;
+
+/// Interval of funding payments, as for most contracts at Binance. The first of a day is at midnight UTC.
+pub const FUNDING_INTERVAL_MS: i64 = 8 * 3600 * 1000;
+
+/// Maximum time by which one request ages the futures records: ten years, so that all times stay after 1970.
+pub const AGEING_MS_MAX: i64 = 3650 * DAY_MS;
+
+/// Interval of the futures streams that repeat a state, such as the mark price: the shortest that Binance has for it.
+pub const SNAPSHOT_INTERVAL_MS: i64 = 1000;
+
+/// Maximum length of a client order id, as at Binance.
+pub const CLIENT_ID_LENGTH_MAX: usize = 36;
 
 /// Lifetime of a listen key that is not renewed, as at Binance.
 pub const LISTEN_KEY_MS_MAX: i64 = 60 * 60 * 1000;
@@ -152,6 +185,12 @@ pub const PING_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Timeout of a ping on a WebSocket connection, as at Binance. The connection is then closed.
 pub const PONG_TIMEOUT_MS: u32 = 60_000;
+
+/// Interval of pings on a futures stream, as at Binance.
+pub const FUTURES_PING_INTERVAL: Duration = Duration::from_secs(3 * 60);
+
+/// Timeout of a ping on a futures stream, as at Binance.
+pub const FUTURES_PONG_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
 /// Minimum for the setting `pong_timeout_ms`. With less, a busy machine would close clients that do answer.
 pub const PONG_TIMEOUT_MS_MIN: u32 = 100;

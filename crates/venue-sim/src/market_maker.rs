@@ -8,9 +8,7 @@ use std::collections::BTreeMap;
 use rust_decimal::Decimal;
 
 use crate::amount::{PLACES, add, lots, mul, sub};
-use crate::engine::{
-    Command, HOUSE, MarketMarks, NewOrder, OrderType, SelfTradePrevention, Side, Symbol, Terms, TimeInForce,
-};
+use crate::engine::{Command, HOUSE, MarketMarks, NewOrder, OrderType, Side, Symbol};
 use crate::limits::REQUOTED_SYMBOLS_MAX;
 use crate::random::Random;
 
@@ -143,22 +141,8 @@ impl MarketMaker {
             return None;
         }
         self.orders += 1;
-        Some(NewOrder {
-            account: HOUSE.into(),
-            symbol: symbol.name.clone(),
-            client_order_id: format!("house-{}", self.orders),
-            side,
-            order_type: OrderType::Limit,
-            time_in_force: TimeInForce::Gtc,
-            price,
-            quantity,
-            quote_quantity: Decimal::ZERO,
-            stop_price: Decimal::ZERO,
-            self_trade_prevention: SelfTradePrevention::None,
-            strategy_id: None,
-            strategy_type: None,
-            terms: Terms::default(),
-        })
+        let client_order_id = format!("house-{}", self.orders);
+        Some(NewOrder { client_order_id, ..NewOrder::of_house(&symbol.name, side, price, quantity) })
     }
 }
 

@@ -10,7 +10,7 @@ use rust_decimal::Decimal;
 use serde_json::Value;
 
 use crate::amount::{self, PLACES};
-use crate::limits::AMOUNT_MAX;
+use crate::limits::{AMOUNT_MAX, CLIENT_ID_LENGTH_MAX};
 use crate::refusal::Refusal;
 
 const AMOUNT_RANGE: &str = r"^([0-9]{1,20})(\.[0-9]{1,20})?$";
@@ -106,7 +106,7 @@ impl Params {
     pub(crate) fn client_order_id(&self, name: &str) -> Result<Option<String>, Refusal> {
         let Some(text) = self.text(name)? else { return Ok(None) };
         let legal = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
-        if text.len() > 36 || !text.bytes().all(legal) {
+        if text.len() > CLIENT_ID_LENGTH_MAX || !text.bytes().all(legal) {
             return Err(Refusal::illegal(name, CLIENT_ID_RANGE));
         }
         Ok(Some(text.to_owned()))

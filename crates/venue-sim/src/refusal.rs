@@ -6,6 +6,12 @@ use serde_json::{Value, json};
 
 use crate::engine::{Product, Rejection};
 
+/// The message of -1008 on futures.
+pub(crate) const THROTTLED: &str = "Request throttled by system-level protection. Reduce-only/close-position orders are exempt. Please try again.";
+
+/// The message of -5028.
+pub(crate) const OUTSIDE_ENGINE_WINDOW: &str = "Timestamp for this request is outside of the ME recvWindow.";
+
 /// An error answer.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Refusal {
@@ -73,6 +79,14 @@ impl Refusal {
     pub(crate) fn overloaded() -> Refusal {
         let msg = "Server is currently overloaded with other requests. Please try again in a few minutes.";
         Refusal::new(503, -1008, msg)
+    }
+
+    pub(crate) fn throttled() -> Refusal {
+        Refusal::new(503, -1008, THROTTLED)
+    }
+
+    pub(crate) fn outside_engine_window() -> Refusal {
+        Refusal::bad(-5028, OUTSIDE_ENGINE_WINDOW)
     }
 
     pub(crate) fn shutting_down() -> Refusal {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::{Balance, Event, Execution, Fill, HOUSE, Order, OrderList, Position};
+use crate::engine::{AlgoOrder, Event, Execution, Fill, HOUSE, Holdings, Income, Order, OrderList};
 use crate::limits::HISTORY_ROWS_MAX;
 
 /// Orders, fills and balances of all accounts except the market maker.
@@ -21,9 +21,12 @@ pub(crate) struct View {
     /// Fills by symbol, trade id and order id: a self-trade has two fills.
     fills: BTreeMap<(String, u64, u64), Fill>,
     lists: BTreeMap<u64, OrderList>,
+    algo_orders: BTreeMap<u64, AlgoOrder>,
+    /// Oldest first.
+    income: VecDeque<Income>,
     accounts: BTreeMap<String, Holdings>,
     open: BTreeSet<(String, u64)>,
-    /// Maximum number of closed orders, of lists, and of fills.
+    /// Maximum number of closed orders, lists, algo orders, fills and rows of income, each.
     rows_max: usize,
     /// Keys of closed orders and of fills, oldest first.
     closed: VecDeque<(String, u64)>,
@@ -36,16 +39,6 @@ pub(crate) struct View {
 pub(crate) struct DroppedRows {
     pub(crate) orders: u64,
     pub(crate) fills: u64,
-}
-
-/// The balances and positions of an account. Stored in journals: a new field needs `#[serde(default)]`, and no field may be
-/// renamed.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Holdings {
-    pub(crate) updated_ms: i64,
-    pub(crate) balances: BTreeMap<String, Balance>,
-    /// Positions by symbol.
-    pub(crate) positions: BTreeMap<String, Position>,
 }
 
 impl View {
@@ -73,6 +66,11 @@ impl View {
                 let holdings = self.accounts.entry(account.clone()).or_default();
                 holdings.positions.entry(symbol.clone()).or_default().leverage = *leverage;
             }
+            Event::Modes { account, modes, .. } => {
+                self.accounts.entry(account.clone()).or_default().modes = *modes
+            }
+            Event::Algo(algo) => self.learn_algo(algo),
+            Event::Income(income) => self.learn_income(income),
             Event::Report(_) | Event::Transfer { .. } | Event::Trade(_) => {}
         }
     }
@@ -110,6 +108,21 @@ impl View {
         }
     }
 
+    pub(crate) fn learn_algo(&mut self, algo: &AlgoOrder) {
+        self.algo_orders.insert(algo.stop.id, algo.clone());
+        if self.algo_orders.len() > self.rows_max {
+            let oldest = self.algo_orders().find(|algo| algo.status.is_final()).map(|algo| algo.stop.id);
+            oldest.and_then(|id| self.algo_orders.remove(&id));
+        }
+    }
+
+    pub(crate) fn learn_income(&mut self, income: &Income) {
+        self.income.push_back(income.clone());
+        if self.income.len() > self.rows_max {
+            self.income.pop_front();
+        }
+    }
+
     pub(crate) fn learn_fill(&mut self, fill: &Fill) {
         let place = (fill.symbol.clone(), fill.trade_id, fill.order_id);
         self.fills.insert(place.clone(), fill.clone());
@@ -130,6 +143,14 @@ impl View {
         self.lists.retain(|_, list| stays(&list.symbol));
         self.fills.retain(|(symbol, ..), _| stays(symbol));
         self.filled.retain(|(symbol, ..)| stays(symbol));
+    }
+
+    /// Makes all orders, algo orders, fills and income older.
+    pub(crate) fn age(&mut self, ms: i64) {
+        self.orders.values_mut().for_each(|order| order.age(ms));
+        self.algo_orders.values_mut().for_each(|algo| algo.age(ms));
+        self.fills.values_mut().for_each(|fill| fill.at_ms -= ms);
+        self.income.iter_mut().for_each(|income| income.at_ms -= ms);
     }
 
     /// Restores the accounts from before a restart, and the number of rows dropped until then.
@@ -190,6 +211,16 @@ impl View {
         self.lists.values()
     }
 
+    /// Returns all algo orders, sorted by id.
+    pub(crate) fn algo_orders(&self) -> impl DoubleEndedIterator<Item = &AlgoOrder> {
+        self.algo_orders.values()
+    }
+
+    /// Returns all income, oldest first.
+    pub(crate) fn income(&self) -> impl DoubleEndedIterator<Item = &Income> {
+        self.income.iter()
+    }
+
     pub(crate) fn fills(&self) -> impl Iterator<Item = &Fill> {
         self.fills.values()
     }
@@ -236,6 +267,12 @@ impl LaggingView {
     pub(crate) fn wipe(&mut self, symbols: &BTreeSet<String>) {
         self.at(i64::MAX);
         self.view.wipe(symbols);
+    }
+
+    /// Catches up with the engine, then makes all rows older.
+    pub(crate) fn age(&mut self, ms: i64) {
+        self.at(i64::MAX);
+        self.view.age(ms);
     }
 
     /// Returns the state that is visible at `at_ms`.

@@ -1,5 +1,13 @@
 //! Tests the futures endpoints: refusals, faults, the countdown, the ledger and the limits.
 
+mod algo_orders;
+mod amendments;
+mod forced;
+mod history;
+mod market_data;
+mod modes;
+mod trader;
+
 use serde_json::{Value, json};
 use venue_sim::engine::Product;
 use venue_sim::identity::API_KEY;
@@ -30,11 +38,12 @@ fn invalid_order_gets_futures_error_code() {
     client.signed("POST", ORDER, &format!("{RESTS}&newClientOrderId=a"));
     let limit = "symbol=BTCUSDT&side=BUY&type=LIMIT&timeInForce=GTC";
     let market = "symbol=BTCUSDT&side=SELL&type=MARKET";
+    client.set(&json!({"futures": {"stops_at_order_route": true}}));
     let close = "symbol=BTCUSDT&side=SELL&type=STOP_MARKET&stopPrice=50000&closePosition=true";
     for (query, expected) in [
         (format!("{RESTS}&newClientOrderId=a"), -4116),
         (format!("{limit}&quantity=0.1&price=59000.05"), -4014),
-        (format!("{limit}&quantity=0.1&price=10"), -4024),
+        (format!("{}&quantity=0.1&price=50000", limit.replace("BUY", "SELL")), -4024),
         (format!("{limit}&quantity=0.1&price=90000"), -4016),
         (format!("{limit}&quantity=0.0005&price=59000"), -4004),
         (format!("{limit}&quantity=0.0015&price=59000"), -1111),
@@ -58,7 +67,7 @@ fn invalid_order_gets_futures_error_code() {
     }
     for (path, query, expected) in [
         ("/fapi/v1/leverage", "symbol=BTCUSDT&leverage=126", -4028),
-        ("/fapi/v1/positionSide/dual", "dualSidePosition=true", -4084),
+        ("/fapi/v1/positionSide/dual", "dualSidePosition=true", -4067),
         ("/fapi/v1/positionSide/dual", "dualSidePosition=false", -4059),
         ("/fapi/v1/marginType", "symbol=BTCUSDT&marginType=CROSSED", -4046),
     ] {

@@ -208,7 +208,7 @@ proptest! {
             prop_assert!(engine.crossed().is_empty(), "the best bid is not below the best ask");
             let supply = engine.supply();
             prop_assert_eq!(supply["USDT"].normalize(), Decimal::from(600), "the total balance has changed");
-            let held = |account: &str| engine.positions(account).next().map(|(_, position)| position.quantity);
+            let held = |account: &str| engine.positions(account).next().map(|(_, positions)| positions.net().quantity);
             let all: Decimal = ACCOUNTS.iter().filter_map(|account| held(account)).sum();
             prop_assert!(all.is_zero(), "positions must sum to zero");
             for account in ["sim", "other"] {

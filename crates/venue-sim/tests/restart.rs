@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use venue_sim::identity::{ACCOUNTS, Identity};
-use venue_sim::{Journal, JournalError, Options, Quoting, Storage};
+use venue_sim::{Journal, JournalError, Options, Quoting, Storage, Venue};
 
 use crate::client::{Client, NOON_MS, quiet};
 use crate::lists::{OCO, SELL};
@@ -137,6 +137,51 @@ fn acknowledged_orders_survive_a_kill() {
     assert_eq!(kept.client.venue.fill(resting).unwrap()["status"], "FILLED");
     let canceled = kept.client.signed("DELETE", ORDER, "symbol=BTCUSDT&origClientOrderId=stop");
     assert_eq!(canceled.1["status"], "CANCELED");
+}
+
+#[test]
+fn futures_state_survives_a_kill() {
+    let options = || quiet().with_hedge_account();
+    let mut kept = Kept::open(&Memory::default(), options(), NOON_MS);
+    let order = json!({"product": "futures", "account": "hedge", "symbol": "BTCUSDT", "side": "SELL", "positionSide": "SHORT"});
+    let with = |fields: Value| {
+        let mut order = order.clone();
+        order.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+        order
+    };
+    let stop = |id: &str, trigger: &str| {
+        with(
+            json!({"algoType": "CONDITIONAL", "type": "STOP", "clientAlgoId": id, "triggerPrice": trigger, "price": "59000", "quantity": "2", "workingType": "MARK_PRICE"}),
+        )
+    };
+    let fill = json!({"product": "futures", "account": "hedge", "symbol": "BTCUSDT", "client_order_id": "triggered", "quantity": "1"});
+    type Act = fn(&mut Venue, &str) -> Result<Value, String>;
+    let steps: [(Act, Value); 8] = [
+        (
+            Venue::change_futures_account,
+            json!({"account": "hedge", "margin_type": "ISOLATED", "multi_assets": true}),
+        ),
+        (Venue::place_manual_order, stop("triggered", "59500")),
+        (Venue::place_manual_order, stop("pending", "58000")),
+        (Venue::set_mark_price, json!({"symbol": "BTCUSDT", "price": "59500"})),
+        (Venue::fill, fill.clone()),
+        (Venue::age_records, json!({"ms": 5000})),
+        (Venue::pay_funding, json!({"symbol": "BTCUSDT", "rate": "0.001"})),
+        (Venue::set_mark_price, json!({"symbol": "BTCUSDT", "price": "59400"})),
+    ];
+    for (act, body) in steps {
+        kept.act(|client| act(&mut client.venue, &body.to_string())).unwrap();
+    }
+    let before = kept.client.venue.ledger()["futures"].clone();
+
+    let mut venue = kept.restart(options()).restart(options()).client.venue;
+    assert_eq!(venue.ledger()["futures"], before);
+    venue.fill(&fill.to_string()).unwrap();
+    venue.set_mark_price(r#"{"symbol": "BTCUSDT", "price": "58000"}"#).unwrap();
+    let stops = &venue.ledger()["futures"]["algo_orders"];
+    assert_eq!([&stops[0]["algoStatus"], &stops[1]["algoStatus"]], ["FINISHED", "TRIGGERED"]);
+    let next = venue.place_manual_order(&stop("next", "57000").to_string()).unwrap();
+    assert!(next["algoId"].as_u64() > stops[1]["algoId"].as_u64());
 }
 
 /// Reads a file written by the first build with journals. The file must never be regenerated.

@@ -23,8 +23,8 @@ use goldenscript::{ArgumentConsumer, Runner};
 use rust_decimal::Decimal;
 use venue_sim::amount;
 use venue_sim::engine::{
-    CancelRestriction, Command, Commission, Engine, Event, NewOrder, OrderSelector, OrderType, Product,
-    Report, SelfTradePrevention, Side, Symbol, SymbolStatus, Terms, TimeInForce,
+    CancelRestriction, Command, Commission, Engine, Event, NewOrder, OrderSelector, OrderType, Positions,
+    Product, Report, SelfTradePrevention, Side, Symbol, SymbolStatus, Terms, TimeInForce,
 };
 
 type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
@@ -149,10 +149,11 @@ impl Script {
 
     fn show_positions(&self, account: &str) -> Result<String> {
         let mut out = String::new();
-        for (symbol, position) in self.engine.positions(account) {
+        for (symbol, positions) in self.engine.positions(account) {
+            let position = positions.both;
             let margin = self.engine.margin(account, symbol);
             let (quantity, entry) = (position.quantity.normalize(), position.entry_price().normalize());
-            write!(out, "{symbol}: {quantity} @ {entry}, {}×", position.leverage)?;
+            write!(out, "{symbol}: {quantity} @ {entry}, {}×", positions.leverage)?;
             write!(out, ", realized {}", position.realized.normalize())?;
             write!(out, ", unrealized {}", margin.unrealized.normalize())?;
             writeln!(
@@ -272,7 +273,7 @@ fn write_event(out: &mut String, event: &Event) -> Result<()> {
                 let (free, locked) = (balance.free.normalize(), balance.locked.normalize());
                 writeln!(out, "{account} has {free} {asset} free, {locked} locked")?;
             }
-            for (symbol, position) in positions {
+            for (symbol, Positions { both: position, .. }) in positions {
                 let (quantity, entry) = (position.quantity.normalize(), position.entry_price().normalize());
                 writeln!(out, "{account} holds {quantity} {symbol} @ {entry}")?;
             }
@@ -281,6 +282,7 @@ fn write_event(out: &mut String, event: &Event) -> Result<()> {
         Event::Leverage { account, symbol, leverage, .. } => {
             Ok(writeln!(out, "{account} trades {symbol} at {leverage}×")?)
         }
+        Event::Modes { .. } | Event::Algo(_) | Event::Income(_) => Ok(()),
         Event::Transfer { account, asset, change, .. } => Ok(writeln!(out, "{account} {change:+} {asset}")?),
     }
 }

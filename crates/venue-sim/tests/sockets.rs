@@ -197,3 +197,22 @@ async fn shorter_pong_timeout_holds_for_open_connections() {
     frozen(Duration::from_millis(401)).await;
     assert_eq!(socket.next().await, None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn futures_streams_are_at_every_prefix() {
+    let running = run();
+    for prefix in ["/public", "/market", "/private", "/fstream", "/fstream/market"] {
+        let mut socket = Socket::open(&running, &format!("{prefix}/ws/btcusdt@markPrice")).await;
+        assert_eq!(socket.next().await.unwrap()["e"], "markPriceUpdate", "{prefix}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn futures_stream_is_pinged_every_three_minutes() {
+    let running = run();
+    running.operate("POST", "/settings", r#"{"quoting": false}"#).await;
+    let Socket(mut socket) = Socket::open(&running, "/private/ws?listenKey=unknown").await;
+    let opened_ms = running.now_ms();
+    assert!(socket.next().await.unwrap().unwrap().is_ping());
+    assert_eq!((running.now_ms() - opened_ms) / 1000, 180);
+}

@@ -1,5 +1,5 @@
 """ccxt at the simulated exchange: loads markets; places, queries and cancels orders; reads balances, trades and the reasons of
-refusals. The same for futures, with positions.
+refusals. The same for futures, with positions, stops, amendments and hedge mode.
 
 Arguments: the address of the exchange and of its control, as 127.0.0.1:7900 127.0.0.1:7901. Prints a line of JSON,
 {"library", "version", "did": [...]}, and ends with an error at the first wrong result.
@@ -80,10 +80,31 @@ too_much = (btc, "limit", "buy", 900, round(opened["average"] * 0.97, 1))
 deeds.did("margin_refused", refused(ccxt.ExchangeError, futures.create_order, *too_much))
 resting = futures.create_order(btc, "limit", "buy", 0.01, round(opened["average"] * 0.97, 1), {"clientOrderId": "ccxtf-1"})
 deeds.did("futures_open", [o["id"] for o in futures.fetch_open_orders(btc)] == [resting["id"]])
+amended = futures.edit_order(resting["id"], btc, "limit", "buy", 0.02, resting["price"])
+deeds.did("amended", amended["id"] == resting["id"] and amended["amount"] == 0.02)
+stop = futures.create_order(btc, "market", "sell", 0.02, None, {"stopLossPrice": resting["price"], "reduceOnly": True})
+TRIGGER = {"trigger": True}
+deeds.did("stop_open", [o["id"] for o in futures.fetch_open_orders(btc, params=TRIGGER)] == [stop["id"]])
+futures.cancel_order(stop["id"], btc, TRIGGER)
+deeds.did("stop_canceled", futures.fetch_order(stop["id"], btc, TRIGGER)["status"] == "canceled")
 deeds.did("futures_canceled", futures.cancel_order(resting["id"], btc)["status"] == "canceled")
 closed = futures.create_order(btc, "market", "sell", 0.02, None, {"reduceOnly": True})
 deeds.did("closed", closed["filled"] == 0.02 and futures.fetch_positions([btc]) == [])
 trades = [trade for trade in futures.fetch_my_trades(btc) if trade["order"] == closed["id"]]
 deeds.did("futures_fee", trades[0]["fee"]["currency"] == "USDT")
 deeds.did("futures_balance", 999_000 < futures.fetch_balance()["USDT"]["total"] < 1_001_000)
+deeds.did("income", {row["type"] for row in futures.fetch_ledger(params={"type": "swap"})} >= {"fee"})
+deeds.did("funding", futures.fetch_funding_rate(btc)["markPrice"] > 0 and len(futures.fetch_funding_rate_history(btc)) >= 90)
+deeds.did("mark_candles", len(futures.fetch_mark_ohlcv(btc, "1h", limit=24)) == 24)
+futures.set_position_mode(True)
+futures.set_margin_mode("isolated", btc)
+futures.set_leverage(5, btc)
+futures.create_order(btc, "market", "sell", 0.02, None, {"hedged": True})
+(position,) = futures.fetch_positions([btc])
+deeds.did("hedged", position["hedged"] and position["side"] == "short" and position["marginMode"] == "isolated")
+deeds.did("liquidation_price", 1.19 < position["liquidationPrice"] / position["entryPrice"] < 1.2)
+futures.create_order(btc, "market", "buy", 0.02, None, {"hedged": True, "reduceOnly": True})
+futures.set_margin_mode("cross", btc)
+futures.set_leverage(20, btc)
+futures.set_position_mode(False)
 deeds.print()

@@ -6,12 +6,17 @@ use serde_json::{Value, json};
 
 use super::trading::symbol;
 use crate::amount::show;
-use crate::candle::{Candle, Interval};
+use crate::candle::{Candle, Candles, Interval};
 use crate::limits::{CANDLES_BEFORE_START_MS, ROWS_DEFAULT, ROWS_MAX};
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
-pub(crate) fn candles(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+pub(crate) fn candles(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    rows(venue, visitor, venue.candles(visitor.product))
+}
+
+/// Returns those of `candles` that a request selects.
+pub(super) fn rows(venue: &Venue, visitor: &RequestContext<'_>, candles: &Candles) -> Result<Value, Refusal> {
     let symbol = symbol(venue, visitor)?;
     let interval = Interval::parse(visitor.params.need("interval")?).ok_or_else(Refusal::bad_interval)?;
     let limit = visitor.params.limit(ROWS_DEFAULT, ROWS_MAX)?;
@@ -33,9 +38,7 @@ pub(crate) fn candles(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result
     let begins =
         (0..).map(|place| first_ms + place * interval.length_ms).take_while(|at_ms| *at_ms <= last_ms);
     Ok(begins
-        .map(|begin_ms| {
-            row(begin_ms, interval, &venue.candles(visitor.product).at(&symbol, begin_ms, interval, opening))
-        })
+        .map(|begin_ms| row(begin_ms, interval, &candles.at(&symbol, begin_ms, interval, opening)))
         .collect())
 }
 

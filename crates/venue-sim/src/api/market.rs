@@ -131,43 +131,44 @@ pub(crate) fn ticker_book(venue: &mut Venue, visitor: &RequestContext<'_>) -> Re
 /// Returns the ticker of the last 24 hours, as far as trades are stored.
 pub(crate) fn ticker_day(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
     let now_ms = venue.now_ms();
-    each(venue, visitor, |engine, symbol| {
-        let recent: Vec<&Trade> =
-            engine.trades(symbol).filter(|trade| trade.at_ms >= now_ms - DAY_MS).collect();
-        let last = engine.last_price(symbol).unwrap_or_default();
-        let open = recent.first().map_or(last, |trade| trade.price);
-        let high = recent.iter().map(|trade| trade.price).max().unwrap_or(last);
-        let low = recent.iter().map(|trade| trade.price).min().unwrap_or(last);
-        let volume = recent.iter().map(|trade| trade.quantity).fold(Decimal::ZERO, add);
-        let quote_volume = recent.iter().map(|trade| trade.quote).fold(Decimal::ZERO, add);
-        let change = sub(last, open);
-        let percent = mul(change, Decimal::ONE_HUNDRED).checked_div(open).unwrap_or_default();
-        let depth = engine.depth(symbol, 1).unwrap_or_default();
-        let ((bid, bid_quantity), (ask, ask_quantity)) = (depth.best_bid(), depth.best_ask());
-        let id = |trade: Option<&&Trade>| trade.map_or(json!(-1), |trade| json!(trade.id));
-        json!({
-            "symbol": symbol,
-            "priceChange": show(change),
-            "priceChangePercent": percent.round_dp(3).to_string(),
-            "weightedAvgPrice": show(quote_volume.checked_div(volume).unwrap_or_default()),
-            "prevClosePrice": show(open),
-            "lastPrice": show(last),
-            "lastQty": show(recent.last().map(|trade| trade.quantity).unwrap_or_default()),
-            "bidPrice": show(bid),
-            "bidQty": show(bid_quantity),
-            "askPrice": show(ask),
-            "askQty": show(ask_quantity),
-            "openPrice": show(open),
-            "highPrice": show(high),
-            "lowPrice": show(low),
-            "volume": show(volume),
-            "quoteVolume": show(quote_volume),
-            "openTime": now_ms - DAY_MS,
-            "closeTime": now_ms,
-            "firstId": id(recent.first()),
-            "lastId": id(recent.last()),
-            "count": recent.len(),
-        })
+    each(venue, visitor, |engine, symbol| day_ticker(engine, symbol, now_ms))
+}
+
+pub(super) fn day_ticker(engine: &Engine, symbol: &str, now_ms: i64) -> Value {
+    let recent: Vec<&Trade> = engine.trades(symbol).filter(|trade| trade.at_ms >= now_ms - DAY_MS).collect();
+    let last = engine.last_price(symbol).unwrap_or_default();
+    let open = recent.first().map_or(last, |trade| trade.price);
+    let high = recent.iter().map(|trade| trade.price).max().unwrap_or(last);
+    let low = recent.iter().map(|trade| trade.price).min().unwrap_or(last);
+    let volume = recent.iter().map(|trade| trade.quantity).fold(Decimal::ZERO, add);
+    let quote_volume = recent.iter().map(|trade| trade.quote).fold(Decimal::ZERO, add);
+    let change = sub(last, open);
+    let percent = mul(change, Decimal::ONE_HUNDRED).checked_div(open).unwrap_or_default();
+    let depth = engine.depth(symbol, 1).unwrap_or_default();
+    let ((bid, bid_quantity), (ask, ask_quantity)) = (depth.best_bid(), depth.best_ask());
+    let id = |trade: Option<&&Trade>| trade.map_or(json!(-1), |trade| json!(trade.id));
+    json!({
+        "symbol": symbol,
+        "priceChange": show(change),
+        "priceChangePercent": percent.round_dp(3).to_string(),
+        "weightedAvgPrice": show(quote_volume.checked_div(volume).unwrap_or_default()),
+        "prevClosePrice": show(open),
+        "lastPrice": show(last),
+        "lastQty": show(recent.last().map(|trade| trade.quantity).unwrap_or_default()),
+        "bidPrice": show(bid),
+        "bidQty": show(bid_quantity),
+        "askPrice": show(ask),
+        "askQty": show(ask_quantity),
+        "openPrice": show(open),
+        "highPrice": show(high),
+        "lowPrice": show(low),
+        "volume": show(volume),
+        "quoteVolume": show(quote_volume),
+        "openTime": now_ms - DAY_MS,
+        "closeTime": now_ms,
+        "firstId": id(recent.first()),
+        "lastId": id(recent.last()),
+        "count": recent.len(),
     })
 }
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::trading::{symbol, which};
 use super::{lists, wire};
-use crate::engine::{Fill, Order, OrderSelector, Product};
+use crate::engine::{Order, OrderSelector, Product};
 use crate::limits::{LISTED_MS_MAX, ROWS_DEFAULT, ROWS_MAX};
 use crate::params::Params;
 use crate::refusal::Refusal;
@@ -15,19 +15,15 @@ use crate::venue::{RequestContext, Venue};
 use crate::view::View;
 
 /// Returns an order from the memory view, or else from the database view.
-pub(crate) fn order(
-    venue: &mut Venue,
-    visitor: &RequestContext<'_>,
-    shown: fn(&Order) -> Value,
-) -> Result<Value, Refusal> {
+pub(crate) fn order(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
     let symbol = symbol(venue, visitor)?;
     let which = which(visitor.params, "orderId", "origClientOrderId")?;
     let account = visitor.account();
     if let Some(order) = find(venue.memory(visitor.product), account, &symbol, &which) {
-        return Ok(shown(order));
+        return Ok(wire::order(order));
     }
     let order = find(venue.database(visitor.product), account, &symbol, &which);
-    order.map(shown).ok_or_else(Refusal::no_such_order)
+    order.map(wire::order).ok_or_else(Refusal::no_such_order)
 }
 
 /// Finds an order of an account by its ids.
@@ -64,11 +60,7 @@ pub(crate) fn open_orders(
     Ok(open.map(shown).collect())
 }
 
-pub(crate) fn all_orders(
-    venue: &mut Venue,
-    visitor: &RequestContext<'_>,
-    shown: fn(&Order) -> Value,
-) -> Result<Value, Refusal> {
+pub(crate) fn all_orders(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
     let symbol = symbol(venue, visitor)?;
     let span = Span::of(visitor.params, "orderId")?;
     let first = visitor.params.id("orderId")?;
@@ -76,7 +68,7 @@ pub(crate) fn all_orders(
     let own = orders.filter(|order| {
         order.account == visitor.account() && (first.is_some() || span.holds(order.created_ms))
     });
-    Ok(span.rows(own).iter().map(|order: &&Order| shown(order)).collect())
+    Ok(span.rows(own).into_iter().map(wire::order).collect())
 }
 
 /// Returns a list from the database view. Of several lists with one client id it returns the newest.
@@ -101,11 +93,7 @@ pub(crate) fn all_lists(venue: &mut Venue, visitor: &RequestContext<'_>) -> Resu
     Ok(span.rows(own).into_iter().map(wire::list).collect())
 }
 
-pub(crate) fn my_trades(
-    venue: &mut Venue,
-    visitor: &RequestContext<'_>,
-    shown: fn(&Fill) -> Value,
-) -> Result<Value, Refusal> {
+pub(crate) fn my_trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
     let params = visitor.params;
     let symbol = symbol(venue, visitor)?;
     let span = Span::of(params, "fromId")?;
@@ -116,7 +104,7 @@ pub(crate) fn my_trades(
         let of_order = order_id.is_none_or(|id| id == fill.order_id);
         fill.account == visitor.account() && of_order && span.holds(fill.at_ms)
     });
-    Ok(span.rows(own).iter().map(|fill: &&Fill| shown(fill)).collect())
+    Ok(span.rows(own).into_iter().map(wire::fill).collect())
 }
 
 /// Lists the fills by smart order routing (SOR), which `myTrades` leaves out.
@@ -168,11 +156,20 @@ impl Span {
 
     /// Returns at most `limit` rows, oldest first.
     fn rows<T>(&self, rows: impl DoubleEndedIterator<Item = T>) -> Vec<T> {
-        if self.from_oldest {
-            return rows.take(self.limit).collect();
-        }
-        let mut newest: Vec<T> = rows.rev().take(self.limit).collect();
-        newest.reverse();
-        newest
+        limited(rows, self.limit, self.from_oldest)
     }
+}
+
+/// Returns the oldest or the newest `limit` rows, oldest first.
+pub(super) fn limited<T>(
+    rows: impl DoubleEndedIterator<Item = T>,
+    limit: usize,
+    from_oldest: bool,
+) -> Vec<T> {
+    if from_oldest {
+        return rows.take(limit).collect();
+    }
+    let mut newest: Vec<T> = rows.rev().take(limit).collect();
+    newest.reverse();
+    newest
 }

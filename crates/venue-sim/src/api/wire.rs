@@ -227,7 +227,12 @@ pub(crate) fn event(event: &Event, at_ms: i64) -> Option<Value> {
             "d": show(*change),
             "T": changed_ms,
         })),
-        Event::Trailed(_) | Event::Leverage { .. } | Event::Trade(_) => None,
+        Event::Trailed(_)
+        | Event::Leverage { .. }
+        | Event::Modes { .. }
+        | Event::Algo(_)
+        | Event::Income(_)
+        | Event::Trade(_) => None,
     }
 }
 

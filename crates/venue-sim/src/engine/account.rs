@@ -9,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use rust_decimal::Decimal;
 
 use super::event::Balance;
+use super::position::Modes;
+use super::resume::Holdings;
 use crate::amount::{add, sub};
 
 /// The market maker's account. Its balances may be negative, because they are the other side of all trades.
@@ -23,6 +25,11 @@ pub(crate) struct Account {
     /// Assets whose balance has changed since the last [`Account::take_changed`].
     changed: BTreeSet<String>,
     may_owe: bool,
+    pub(super) modes: Modes,
+    /// Contracts in which the account has had a position, so that a check of its margin need not visit all.
+    contracts: BTreeSet<String>,
+    /// Contracts whose positions have changed since the last [`Account::take_moved`].
+    moved: BTreeSet<String>,
 }
 
 impl Account {
@@ -30,9 +37,26 @@ impl Account {
         Account { may_owe, ..Account::default() }
     }
 
-    /// Restores the balances from before a restart.
-    pub(crate) fn resume(&mut self, balances: BTreeMap<String, Balance>) {
-        self.balances = balances;
+    /// Restores the state from before a restart.
+    pub(crate) fn resume(&mut self, kept: &Holdings) {
+        self.balances = kept.balances.clone();
+        self.modes = kept.modes;
+        self.contracts = kept.positions.keys().cloned().collect();
+    }
+
+    pub(crate) fn contracts(&self) -> &BTreeSet<String> {
+        &self.contracts
+    }
+
+    /// Records a change of the account's positions in a contract.
+    pub(crate) fn note_position(&mut self, symbol: &str) {
+        self.contracts.insert(symbol.into());
+        self.moved.insert(symbol.into());
+    }
+
+    /// Returns the contracts whose positions have changed since the last call.
+    pub(crate) fn take_moved(&mut self) -> BTreeSet<String> {
+        std::mem::take(&mut self.moved)
     }
 
     pub(crate) fn balances(&self) -> &BTreeMap<String, Balance> {

@@ -4,7 +4,7 @@
 
 use rust_decimal::Decimal;
 
-use super::{Fill, ListSelector, NewList, NewOrder, Order, SymbolStatus};
+use super::{AlgoOrder, Fill, FuturesCommand, ListSelector, NewList, NewOrder, Order, SymbolStatus};
 use crate::wire_enum::words;
 
 words! {
@@ -114,6 +114,13 @@ pub enum Command {
         asset: String,
         change: Decimal,
     },
+    Futures(Box<FuturesCommand>),
+}
+
+impl From<FuturesCommand> for Command {
+    fn from(command: FuturesCommand) -> Command {
+        Command::Futures(Box::new(command))
+    }
 }
 
 /// The result of a command: the affected orders in their final state, and their fills during the command.
@@ -121,4 +128,6 @@ pub enum Command {
 pub struct Outcome {
     pub orders: Vec<Order>,
     pub fills: Vec<Fill>,
+    /// Every state that an algo order has entered during the command, in order.
+    pub algo_orders: Vec<AlgoOrder>,
 }

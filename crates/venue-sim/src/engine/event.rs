@@ -5,9 +5,11 @@
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
 
+use super::algo::AlgoOrder;
+use super::income::Income;
 use super::list::OrderList;
 use super::order::{Order, Side};
-use super::position::Position;
+use super::position::{Modes, PositionSide, Positions};
 use super::rejection::Rejection;
 use crate::amount::text;
 use crate::wire_enum::words;
@@ -18,6 +20,8 @@ words! {
         New = "NEW",
         Canceled = "CANCELED",
         Replaced = "REPLACED",
+        /// Futures: price or quantity have changed.
+        Amendment = "AMENDMENT",
         Rejected = "REJECTED",
         Trade = "TRADE",
         Expired = "EXPIRED",
@@ -40,7 +44,7 @@ pub enum Event {
         cause: Cause,
         balances: Vec<(String, Balance)>,
         /// Futures positions by symbol.
-        positions: Vec<(String, Position)>,
+        positions: Vec<(String, Positions)>,
     },
     /// A change of an account's leverage on a symbol.
     Leverage {
@@ -49,6 +53,16 @@ pub enum Event {
         symbol: String,
         leverage: u32,
     },
+    /// A change of an account's position mode or asset mode.
+    Modes {
+        account: String,
+        at_ms: i64,
+        before: Modes,
+        modes: Modes,
+    },
+    /// An algo order has a new status.
+    Algo(Box<AlgoOrder>),
+    Income(Box<Income>),
     /// A deposit into an account or a withdrawal from it.
     Transfer {
         account: String,
@@ -67,7 +81,10 @@ impl Event {
             Event::Report(report) => Some(&report.order.account),
             Event::List(list) => Some(&list.account),
             Event::Trailed(order) => Some(&order.account),
+            Event::Algo(algo) => Some(&algo.stop.account),
+            Event::Income(income) => Some(&income.account),
             Event::Account { account, .. }
+            | Event::Modes { account, .. }
             | Event::Leverage { account, .. }
             | Event::Transfer { account, .. } => Some(account),
             Event::Trade(_) => None,
@@ -81,6 +98,12 @@ pub enum Cause {
     Order,
     /// A deposit of this amount, or a withdrawal if it is negative.
     Transfer(Decimal),
+    Funding(Decimal),
+    /// The fee of a liquidation, or a payment of the insurance fund.
+    InsuranceClear(Decimal),
+    /// Income of any other type.
+    Adjustment(Decimal),
+    MarginType,
 }
 
 /// A report about one order.
@@ -98,6 +121,8 @@ pub struct Report {
     pub cancel_id: Option<String>,
     /// Set for an amendment.
     pub previous_client_order_id: Option<String>,
+    /// The label of a futures amendment, if it has one.
+    pub modify_id: Option<u64>,
     /// Set for a rejection.
     pub rejection: Option<Rejection>,
     /// Set for a prevented self-trade.
@@ -131,6 +156,11 @@ pub struct Fill {
     /// Realized profit of the position that this fill closed; futures only.
     #[serde(with = "text")]
     pub realized: Decimal,
+    #[serde(default, skip_serializing_if = "PositionSide::is_both")]
+    pub position_side: PositionSide,
+    /// Whether the exchange has placed the order.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_forced: bool,
     pub at_ms: i64,
     pub is_buyer: bool,
     pub is_maker: bool,
@@ -152,6 +182,8 @@ impl Fill {
             commission: Decimal::ZERO,
             commission_asset: String::new(),
             realized: Decimal::ZERO,
+            position_side: order.terms.position_side,
+            is_forced: order.forced.is_some(),
             at_ms: trade.at_ms,
             is_buyer: order.side == Side::Buy,
             is_maker,

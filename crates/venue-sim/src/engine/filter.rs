@@ -16,9 +16,19 @@ use crate::limits::{OPEN_LISTS_MAX, TRAILING_DELTA_MAX, TRAILING_DELTA_MIN};
 
 /// Checks a new order against every filter of its symbol.
 pub(crate) fn check(new: &NewOrder, market: &Market, at_ms: i64) -> Result<(), Rejection> {
+    check_amounts(new, market, at_ms)?;
+    if new.account != HOUSE { counts(&[new], market) } else { Ok(()) }
+}
+
+/// Checks the prices and the quantity of an order.
+pub(crate) fn check_amounts(new: &NewOrder, market: &Market, at_ms: i64) -> Result<(), Rejection> {
     let symbol = &market.symbol;
     let is_futures = market.product == Product::Futures;
-    let reference = if is_futures { market.last_price } else { market.average_price(at_ms) };
+    let reference = match market.product {
+        Product::Spot => market.average_price(at_ms),
+        Product::Futures if new.has_stop_price() => new.stop_price,
+        Product::Futures => market.mark_price(),
+    };
     if new.order_type.has_price() {
         within(new.price, &symbol.price, "PRICE_FILTER")?;
         // The market maker ignores the last price: an account that traded far from its quotes must not stop it from quoting.
@@ -36,14 +46,14 @@ pub(crate) fn check(new: &NewOrder, market: &Market, at_ms: i64) -> Result<(), R
     }
     if new.quote_quantity.is_zero() && !new.terms.close_position {
         within(new.quantity, &symbol.lot, "LOT_SIZE")?;
-        if new.order_type == OrderType::Market {
+        if new.order_type == OrderType::Market || (is_futures && !new.order_type.has_price()) {
             within(new.quantity, &symbol.market_lot, "MARKET_LOT_SIZE")?;
         }
     }
     if !new.terms.reduce_only && !new.terms.close_position {
         notional(new, market, reference)?;
     }
-    if new.account != HOUSE { counts(&[new], market) } else { Ok(()) }
+    Ok(())
 }
 
 /// Checks the limits that count both legs of a list, or the list itself.

@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rust_decimal::Decimal;
 
+use super::algo::AlgoOrder;
 use super::book::Book;
 use super::event::Trade;
 use super::list::OrderList;
-use super::order::{Order, Side};
-use super::position::Position;
+use super::order::{Order, Side, Terms, WorkingType};
+use super::position::Positions;
 use super::symbol::{Product, Symbol, SymbolStatus};
 use crate::amount::{Rounding, add, mul, sub};
 use crate::deviation::COARSE_PLACES;
@@ -42,9 +43,11 @@ pub(crate) struct Market {
     pub(crate) last_price: Decimal,
     pub(crate) trades: VecDeque<Trade>,
     /// Futures positions by account.
-    pub(crate) positions: BTreeMap<String, Position>,
-    /// Accounts whose position may have changed since the last account event.
-    pub(crate) moved: BTreeSet<String>,
+    pub(crate) positions: BTreeMap<String, Positions>,
+    /// Algo orders by id, until their status is final.
+    pub(crate) algos: BTreeMap<u64, AlgoOrder>,
+    /// The mark price, unless it follows the last price.
+    pub(crate) pinned_mark: Option<Decimal>,
     /// The time at which all open orders of an account are cancelled, unless the account renews its countdown.
     pub(crate) countdowns: BTreeMap<String, i64>,
     order_ids: u64,
@@ -68,7 +71,8 @@ impl Market {
             last_price: symbol.opening_price,
             trades: VecDeque::new(),
             positions: BTreeMap::new(),
-            moved: BTreeSet::new(),
+            algos: BTreeMap::new(),
+            pinned_mark: None,
             countdowns: BTreeMap::new(),
             order_ids: 0,
             trade_ids: 0,
@@ -140,6 +144,11 @@ impl Market {
         self.open.get(id)
     }
 
+    /// Returns the ids of an account's open orders, oldest first.
+    pub(crate) fn order_ids_of(&self, account: &str) -> Vec<u64> {
+        self.open.values().filter(|order| order.account == account).map(|order| order.id).collect()
+    }
+
     /// Returns the order ids of the open legs of a list.
     pub(crate) fn open_legs(&self, list_id: u64) -> Vec<u64> {
         let legs = self.lists.get(&list_id).into_iter().flat_map(|list| &list.legs);
@@ -179,9 +188,22 @@ impl Market {
         prices.map(|(price, _)| (price, self.quantity_at(side, price))).collect()
     }
 
-    /// Returns the oldest stop that triggers at the last price.
+    pub(crate) fn mark_price(&self) -> Decimal {
+        self.pinned_mark.unwrap_or(self.last_price)
+    }
+
+    /// Returns the price that triggers a stop with these terms.
+    pub(crate) fn working_price(&self, terms: &Terms) -> Decimal {
+        match terms.working_type {
+            WorkingType::ContractPrice => self.last_price,
+            WorkingType::MarkPrice => self.mark_price(),
+        }
+    }
+
+    /// Returns the oldest stop that triggers at the current prices.
     pub(crate) fn reached(&self) -> Option<u64> {
-        self.stops.iter().copied().find(|id| self.open[id].triggers_at(self.last_price))
+        let mut stops = self.stops.iter().map(|id| &self.open[id]);
+        stops.find(|stop| stop.triggers_at(self.working_price(&stop.terms))).map(|stop| stop.id)
     }
 
     /// Returns the first resting order that a move of the market to `price` fills.

@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 use rust_decimal::Decimal;
 
 use super::account::Account;
+use super::algo::AlgoStatus;
 use super::event::{Event, Execution, Fill, Prevention, Report, Trade};
 use super::filter;
 use super::market::Market;
-use super::order::{ExpiryReason, NewOrder, Order, OrderStatus, OrderType, SelfTradePrevention, TimeInForce};
+use super::order::{ExpiryReason, NewOrder, Order, OrderStatus, SelfTradePrevention, TimeInForce};
 use super::plan::{Plan, Step};
-use super::position::Margin;
 use super::rejection::Rejection;
 use super::stop;
 use super::symbol::{Product, SymbolStatus};
-use super::{Charges, Commission, HOUSE, Side, Terms};
+use super::{Charges, Commission, FuturesRules, Side};
 use crate::amount::{Rounding, add, mul, share, sub};
 use crate::deviation::HIDDEN_FEE_RATE;
 
@@ -33,6 +33,7 @@ pub(crate) struct MarketExecutor<'a> {
     pub(crate) fees: &'a mut BTreeMap<String, Decimal>,
     pub(crate) commission: Commission,
     pub(crate) charges: &'a Charges,
+    pub(crate) rules: &'a FuturesRules,
     /// Whether the deviation `hidden_fee` is active.
     pub(crate) hides_fee: bool,
     pub(crate) report_ids: &'a mut u64,
@@ -88,16 +89,26 @@ impl MarketExecutor<'_> {
     }
 
     pub(super) fn check(&self, new: &NewOrder) -> Result<(), Rejection> {
-        if self.market.status != SymbolStatus::Trading {
-            return Err(Rejection::MarketClosed);
-        }
+        self.check_market_and_mode(new)?;
         if self.market.find(&new.account, &new.client_order_id).is_some() {
             return Err(Rejection::DuplicateOrder);
         }
         filter::check(new, self.market, self.at_ms)?;
-        let last_price = self.market.last_price;
-        if new.has_stop_price() && stop::is_reached(new.order_type, new.side, new.stop_price, last_price) {
+        let price = self.market.working_price(&new.terms);
+        if new.has_stop_price() && stop::is_reached(new.order_type, new.side, new.stop_price, price) {
             return Err(Rejection::WouldTriggerImmediately);
+        }
+        Ok(())
+    }
+
+    /// Checks that the market trades, and that the position side fits the account's position mode.
+    pub(super) fn check_market_and_mode(&self, new: &NewOrder) -> Result<(), Rejection> {
+        if self.market.status != SymbolStatus::Trading {
+            return Err(Rejection::MarketClosed);
+        }
+        let modes = self.accounts.get(&new.account).map(|account| account.modes).unwrap_or_default();
+        if !modes.sides().contains(&new.terms.position_side) {
+            return Err(Rejection::WrongPositionSide);
         }
         Ok(())
     }
@@ -112,32 +123,6 @@ impl MarketExecutor<'_> {
             Product::Futures => (self.affords(order, planned_quote), Rejection::InsufficientMargin),
         };
         if can { Ok(()) } else { Err(otherwise) }
-    }
-
-    /// Returns whether the account has enough margin for the order. An order that does not increase the used margin is always
-    /// allowed.
-    fn affords(&self, order: &Order, planned_quote: Decimal) -> bool {
-        if order.account == HOUSE || order.terms.reduce_only {
-            return true;
-        }
-        let worth =
-            if order.order_type.has_price() { mul(order.price, order.remaining()) } else { planned_quote };
-        let elsewhere = self.others.values().map(|market| market.margin(&order.account, None));
-        let elsewhere = elsewhere.fold(Margin::default(), |sum, margin| sum.and(&margin));
-        let before = elsewhere.and(&self.market.margin(&order.account, None));
-        let after = elsewhere.and(&self.market.margin(&order.account, Some((order.side, worth))));
-        let wallet = self.accounts[&order.account].of(&self.market.symbol.quote).free;
-        after.initial() <= before.initial() || add(wallet, after.unrealized) >= after.initial()
-    }
-
-    /// Cuts a reduce-only order to the quantity that it can still reduce. Returns false if that is zero.
-    fn cut(&self, order: &mut Order) -> bool {
-        if !order.terms.reduce_only && !order.terms.close_position {
-            return true;
-        }
-        let most = self.market.reducible(&order.account, order.side);
-        order.quantity = if order.terms.close_position { most } else { order.quantity.min(most) };
-        !order.quantity.is_zero()
     }
 
     /// Raises or lowers the locked balance of an order to `total`. Returns false if the account does not have it.
@@ -170,7 +155,7 @@ impl MarketExecutor<'_> {
     }
 
     /// Executes the plan of an accepted order. The rest goes into the book or expires.
-    fn work(&mut self, id: u64, plan: Plan) {
+    pub(super) fn work(&mut self, id: u64, plan: Plan) {
         let order = &self.market.open[&id];
         let (time_in_force, has_price) = (order.time_in_force, order.order_type.has_price());
         if has_price && time_in_force == TimeInForce::Fok && plan.quantity < order.remaining() {
@@ -186,13 +171,6 @@ impl MarketExecutor<'_> {
             (false, _) => self.expire(id, ExpiryReason::InsufficientLiquidity),
             (true, TimeInForce::Gtc | TimeInForce::Gtx) => self.market.book.insert(order),
             (true, _) => self.expire(id, ExpiryReason::UnfilledIoc),
-        }
-    }
-
-    /// Expires reduce-only orders that exceed the position.
-    fn hold_to_positions(&mut self) {
-        for id in self.market.beyond_position() {
-            self.expire(id, ExpiryReason::NothingToReduce);
         }
     }
 
@@ -266,7 +244,7 @@ impl MarketExecutor<'_> {
     }
 
     /// Settles one side of a trade: updates the order and its account, and reports the fill.
-    fn settle(&mut self, id: u64, trade: &Trade, is_maker: bool) {
+    pub(super) fn settle(&mut self, id: u64, trade: &Trade, is_maker: bool) {
         let order = self.market.open.get_mut(&id).expect("only open orders trade");
         let used = Market::used(self.market.product, order, trade.quantity, trade.quote);
         order.executed = add(order.executed, trade.quantity);
@@ -292,6 +270,9 @@ impl MarketExecutor<'_> {
         self.report(order.clone(), Execution::Trade, |report| report.fill = Some(fill));
         self.expire_other_leg(&order);
         self.end_list(&order);
+        if is_filled {
+            self.finish_algo(&order);
+        }
     }
 
     fn pay(&mut self, order: &Order, trade: &Trade, used: Decimal, is_maker: bool) -> Fill {
@@ -325,21 +306,8 @@ impl MarketExecutor<'_> {
         Fill { commission, commission_asset: asset, ..Fill::of(order, trade, is_maker) }
     }
 
-    /// Applies a futures trade to the account's position, and books realized profit and commission.
-    fn reckon(&mut self, order: &Order, trade: &Trade, is_maker: bool) -> Fill {
-        let commission = share(trade.quote, self.commission.rate(&order.account, is_maker));
-        let position = self.market.position_mut(&order.account);
-        position.updated_ms = self.at_ms;
-        let realized = position.trade(order.side, trade.price, trade.quantity);
-        let asset = self.market.symbol.quote.clone();
-        let account = self.accounts.get_mut(&order.account).expect("an order has an account");
-        account.receive(&asset, sub(realized, commission));
-        self.keep(asset.clone(), commission);
-        Fill { commission, commission_asset: asset, realized, ..Fill::of(order, trade, is_maker) }
-    }
-
     /// Adds a commission to the exchange's fees.
-    fn keep(&mut self, asset: String, commission: Decimal) {
+    pub(super) fn keep(&mut self, asset: String, commission: Decimal) {
         let fees = self.fees.entry(asset).or_default();
         *fees = add(*fees, commission);
     }
@@ -398,8 +366,7 @@ impl MarketExecutor<'_> {
 
     /// Cancels all open orders of an account, oldest first.
     pub(crate) fn cancel_all(&mut self, account: &str, cancel_id: &str) -> Vec<u64> {
-        let own = self.market.open.values().filter(|order| order.account == account);
-        let ids: Vec<u64> = own.map(|order| order.id).collect();
+        let ids = self.market.order_ids_of(account);
         self.cancel(&ids, cancel_id);
         ids
     }
@@ -419,6 +386,9 @@ impl MarketExecutor<'_> {
         let ids = self.market.open.keys().copied().collect();
         while let Some(id) = self.market.open.keys().next().copied() {
             self.expire(id, ExpiryReason::ExchangeCanceled);
+        }
+        while let Some(id) = self.market.algos.keys().next().copied() {
+            self.set_algo_status(id, AlgoStatus::Expired);
         }
         ids
     }
@@ -441,56 +411,60 @@ impl MarketExecutor<'_> {
         order.updated_ms = self.at_ms;
         self.report(order.clone(), execution, with);
         self.end_list(&order);
+        self.finish_algo(&order);
         order
     }
 
-    /// Triggers every stop that the last price has reached. One stop can trigger the next.
+    /// Triggers every stop and algo order whose price is reached. One can trigger the next.
     pub(crate) fn trigger(&mut self) {
-        while let Some(id) = self.market.reached() {
-            self.market.stops.remove(&id);
-            let mut order = self.market.open[&id].clone();
-            self.expire_other_leg(&order);
-            let reduces = self.cut(&mut order);
-            let plan = Plan::of(&order, self.market);
-            let may_work = reduces && (!order.only_makes() || plan.steps.is_empty());
-            if !may_work || self.secure(&mut order, plan.quote).is_err() {
-                self.expire(id, ExpiryReason::Rejected);
-                continue;
+        loop {
+            if let Some(id) = self.market.reached() {
+                self.trigger_stop(id);
+            } else if let Some(id) = self.market.reached_algo() {
+                self.trigger_algo(id, self.rules.reject_triggers);
+            } else {
+                return;
             }
-            order.updated_ms = self.at_ms;
-            self.admit(order, true);
-            self.work(id, plan);
         }
+    }
+
+    fn trigger_stop(&mut self, id: u64) {
+        self.market.stops.remove(&id);
+        let mut order = self.market.open[&id].clone();
+        self.expire_other_leg(&order);
+        let reduces = self.cut(&mut order);
+        let plan = Plan::of(&order, self.market);
+        let may_work = reduces && (!order.only_makes() || plan.steps.is_empty());
+        if !may_work || self.secure(&mut order, plan.quote).is_err() {
+            self.expire(id, ExpiryReason::Rejected);
+            return;
+        }
+        order.updated_ms = self.at_ms;
+        self.admit(order, true);
+        self.work(id, plan);
     }
 
     /// Fills a resting order at its own price, with the market maker as the other side.
     pub(crate) fn fill(&mut self, id: u64, quantity: Decimal) {
-        let maker = &self.market.open[&id];
+        let maker = self.market.open[&id].clone();
         assert!(maker.is_working && quantity <= maker.remaining(), "the caller has checked the order");
-        let new = NewOrder {
-            account: HOUSE.into(),
-            symbol: maker.symbol.clone(),
-            client_order_id: format!("fill-{id}"),
-            side: maker.side.other(),
-            order_type: OrderType::Limit,
-            time_in_force: TimeInForce::Gtc,
-            price: maker.price,
-            quantity,
-            quote_quantity: Decimal::ZERO,
-            stop_price: Decimal::ZERO,
-            self_trade_prevention: SelfTradePrevention::None,
-            strategy_id: None,
-            strategy_type: None,
-            terms: Terms::default(),
-        };
-        let price = maker.price;
-        let mut taker = Order::new(self.market.next_order_id(), new, self.at_ms);
-        assert!(self.secure(&mut taker, Decimal::ZERO).is_ok(), "the house may owe");
-        let taker_id = taker.id;
-        self.admit(taker, true);
-        self.trade(taker_id, id, price, quantity);
+        let taker_id = self.admit_counterpart(&maker, quantity);
+        self.trade(taker_id, id, maker.price, quantity);
         self.hold_to_positions();
         self.trigger();
+    }
+
+    /// Admits an order of the market maker that matches `order` at its price, and returns its id.
+    pub(super) fn admit_counterpart(&mut self, order: &Order, quantity: Decimal) -> u64 {
+        let new = NewOrder {
+            client_order_id: format!("fill-{}", order.id),
+            ..NewOrder::of_house(&order.symbol, order.side.other(), order.price, quantity)
+        };
+        let mut counterpart = Order::new(self.market.next_order_id(), new, self.at_ms);
+        assert!(self.secure(&mut counterpart, Decimal::ZERO).is_ok(), "the house may owe");
+        let id = counterpart.id;
+        self.admit(counterpart, true);
+        id
     }
 
     /// Lets the market trade at `price`, after it has filled the resting orders on its way there.
@@ -513,7 +487,7 @@ impl MarketExecutor<'_> {
         self.trigger();
     }
 
-    fn report(&mut self, order: Order, execution: Execution, with: impl FnOnce(&mut Report)) {
+    pub(super) fn report(&mut self, order: Order, execution: Execution, with: impl FnOnce(&mut Report)) {
         *self.report_ids += 1;
         let mut report = Report {
             id: *self.report_ids,
@@ -523,6 +497,7 @@ impl MarketExecutor<'_> {
             fill: None,
             cancel_id: None,
             previous_client_order_id: None,
+            modify_id: None,
             rejection: None,
             prevention: None,
         };

@@ -5,11 +5,17 @@
 //! refuse returns a [`Rejection`]. [`Engine::take_events`] returns what has changed, in order.
 
 mod account;
+mod algo;
 mod book;
 mod command;
 mod event;
 mod filter;
+mod forced;
+mod futures;
+mod futures_executor;
+mod income;
 mod list;
+mod margin;
 mod market;
 mod market_executor;
 mod order;
@@ -18,6 +24,7 @@ mod position;
 mod queries;
 mod rejection;
 mod resume;
+mod rules;
 mod stop;
 mod symbol;
 
@@ -27,27 +34,30 @@ use rust_decimal::Decimal;
 
 pub use crate::amount::Rounding;
 pub use account::HOUSE;
+pub use algo::{AlgoOrder, AlgoStatus};
 pub use command::{CancelRestriction, Command, OrderSelector, Outcome};
 pub use event::{Balance, Cause, Event, Execution, Fill, Prevention, Report, Trade};
+pub use forced::{Forced, ForcedClose, LIQUIDATION_FEE_RATE};
+pub use futures::{Amendment, FuturesCommand};
+pub use income::{Income, NewIncome};
 pub use list::{Leg, ListSelector, NewList, OrderList};
+pub use margin::Margin;
 pub use order::{
     ExpiryReason, NewOrder, Order, OrderStatus, OrderType, SelfTradePrevention, Side, Terms, TimeInForce,
     WorkingType,
 };
-pub use position::{LEVERAGE_DEFAULT, LEVERAGE_MAX, Margin, Position};
+pub use position::{LEVERAGE_DEFAULT, LEVERAGE_MAX, MarginType, Modes, Position, PositionSide, Positions};
 pub use queries::Depth;
 pub use rejection::{Breach, Rejection};
 pub use resume::UnknownSymbol;
-pub(crate) use resume::{EngineMarks, MarketMarks};
-pub use symbol::{PercentBySide, Product, Range, Symbol, SymbolStatus};
+pub(crate) use resume::{EngineMarks, Holdings, MarketMarks};
+pub use rules::FuturesRules;
+pub use symbol::{MARGIN_ASSET, PercentBySide, Product, Range, Symbol, SymbolStatus};
 
 use crate::deviation::Deviation;
 use account::Account;
 use market::Market;
 use market_executor::MarketExecutor;
-
-/// The client id of cancels that a countdown causes.
-const COUNTDOWN: &str = "countdown";
 
 /// The commission rates: the part of a trade's proceeds that the exchange keeps.
 #[derive(Clone, Copy, Debug)]
@@ -98,16 +108,18 @@ pub struct Engine {
     fees: BTreeMap<String, Decimal>,
     commission: Commission,
     pub(crate) charges: Charges,
+    pub(crate) rules: FuturesRules,
     deviations: BTreeSet<Deviation>,
     report_ids: u64,
     /// Each list also uses report ids, so its id is never the highest.
     list_ids: u64,
+    algo_ids: u64,
     events: Vec<Event>,
 }
 
 impl Engine {
     pub fn new(product: Product, symbols: Vec<Symbol>, accounts: &[&str], commission: Commission) -> Engine {
-        // Futures accounts may owe, because a loss can exceed the balance and nobody is liquidated here.
+        // Futures accounts may owe, because a loss can exceed the balance before it is liquidated.
         let may_owe = |name: &str| name == HOUSE || product == Product::Futures;
         let named = |name: &&str| (name.to_string(), Account::new(may_owe(name)));
         let market = |symbol: Symbol| (symbol.name.clone(), Market::new(product, symbol));
@@ -118,9 +130,11 @@ impl Engine {
             fees: BTreeMap::new(),
             commission,
             charges: Charges::default(),
+            rules: FuturesRules::default(),
             deviations: BTreeSet::new(),
             report_ids: 0,
             list_ids: 0,
+            algo_ids: 0,
             events: Vec::new(),
         }
     }
@@ -213,15 +227,10 @@ impl Engine {
             }
             Command::Elapse => Ok(self.elapse(at_ms)),
             Command::SetLeverage { account, symbol, leverage } => {
-                let position = self.market_mut(&symbol)?.positions.entry(account.clone()).or_default();
-                let before = std::mem::replace(&mut position.leverage, leverage);
-                if leverage < before && self.available(&account).is_sign_negative() {
-                    self.market_mut(&symbol)?.positions.entry(account).or_default().leverage = before;
-                    return Err(Rejection::InsufficientMargin);
-                }
-                self.events.push(Event::Leverage { account, at_ms, symbol, leverage });
+                self.set_leverage(at_ms, account, symbol, leverage)?;
                 Ok(Vec::new())
             }
+            Command::Futures(command) => self.carry_out_futures(at_ms, *command),
             Command::Fill { symbol, order_id, quantity } => {
                 self.execute_on(&symbol, at_ms, |floor| floor.fill(order_id, quantity))?;
                 Ok(vec![order_id])
@@ -302,32 +311,11 @@ impl Engine {
         }
     }
 
-    /// Cancels the orders of every account whose countdown has ended.
-    fn elapse(&mut self, at_ms: i64) -> Vec<u64> {
-        let is_over = |until_ms: &i64| *until_ms <= at_ms;
-        let over = |market: &Market| -> Vec<String> {
-            let over = market.countdowns.iter().filter(|(_, until_ms)| is_over(until_ms));
-            over.map(|(account, _)| account.clone()).collect()
-        };
-        let names: Vec<String> = self.contracts().map(|(symbol, _)| symbol.clone()).collect();
-        let mut ids = Vec::new();
-        for symbol in names.iter().filter(|symbol| self.closable(symbol).is_ok()).cloned().collect::<Vec<_>>()
-        {
-            let ended = self.execute_on(&symbol, at_ms, |floor| {
-                let accounts = over(floor.market);
-                floor.market.countdowns.retain(|_, until_ms| !is_over(until_ms));
-                accounts.iter().flat_map(|account| floor.cancel_all(account, COUNTDOWN)).collect::<Vec<_>>()
-            });
-            ids.extend(ended.into_iter().flatten());
-        }
-        ids
-    }
-
     fn transfer(&mut self, at_ms: i64, account: &str, asset: &str, change: Decimal) -> Result<(), Rejection> {
         let name = account.to_owned();
         let is_there = match self.product {
             Product::Spot => true,
-            Product::Futures => self.available(account) >= -change,
+            Product::Futures => change.is_sign_positive() || self.available(account) >= -change,
         };
         let account = self.accounts.get_mut(account).ok_or(Rejection::InsufficientBalance)?;
         if change.is_sign_negative() && !(is_there && account.can_lock(asset, -change)) {
@@ -337,6 +325,9 @@ impl Engine {
             account.withdraw(asset, -change);
         } else {
             account.receive(asset, change);
+        }
+        if self.product == Product::Futures {
+            self.report_income(at_ms, NewIncome::new(&name, None, income::TRANSFER, change));
         }
         self.events.push(Event::Transfer { account: name, at_ms, asset: asset.into(), change });
         Ok(())
@@ -350,12 +341,6 @@ impl Engine {
             SymbolStatus::Halt | SymbolStatus::Break => Err(Rejection::MarketClosed),
             SymbolStatus::Delisted => Err(Rejection::NoSuchSymbol),
         }
-    }
-
-    /// Returns the markets that can have positions and countdowns. Spot has none, so its commands cost the same with any number of
-    /// symbols.
-    fn contracts(&mut self) -> impl Iterator<Item = (&String, &mut Market)> {
-        (self.product == Product::Futures).then_some(&mut self.markets).into_iter().flatten()
     }
 
     fn market_mut(&mut self, symbol: &str) -> Result<&mut Market, Rejection> {
@@ -377,6 +362,7 @@ impl Engine {
             fees: &mut self.fees,
             commission: self.commission,
             charges: &self.charges,
+            rules: &self.rules,
             hides_fee: self.deviations.contains(&Deviation::HiddenFee),
             report_ids: &mut self.report_ids,
             first_event: self.events.len(),
@@ -391,16 +377,13 @@ impl Engine {
 
     /// Emits an event for each account that has changed.
     fn tell_accounts(&mut self, at_ms: i64, cause: Cause) {
-        let mut moved: BTreeMap<String, Vec<(String, Position)>> = BTreeMap::new();
-        for (symbol, market) in self.contracts() {
-            for account in std::mem::take(&mut market.moved) {
-                let position = market.position(&account);
-                moved.entry(account).or_default().push((symbol.clone(), position));
-            }
-        }
         for (name, account) in &mut self.accounts {
             let balances = account.take_changed();
-            let positions = moved.remove(name).unwrap_or_default();
+            let with_positions = |symbol: String| {
+                let positions = self.markets[&symbol].positions_of(name);
+                (symbol, positions)
+            };
+            let positions: Vec<_> = account.take_moved().into_iter().map(with_positions).collect();
             if !balances.is_empty() || !positions.is_empty() {
                 self.events.push(Event::Account { account: name.clone(), at_ms, cause, balances, positions });
             }
@@ -411,15 +394,19 @@ impl Engine {
     fn outcome(&self, first: usize, ids: &[u64]) -> Outcome {
         let mut orders: BTreeMap<u64, Order> = BTreeMap::new();
         let mut fills = Vec::new();
+        let mut algo_orders = Vec::new();
         let wanted: BTreeSet<&u64> = ids.iter().collect();
         for event in &self.events[first..] {
+            if let Event::Algo(algo) = event {
+                algo_orders.push(AlgoOrder::clone(algo));
+            }
             let Event::Report(report) = event else { continue };
             if wanted.contains(&report.order.id) {
                 orders.insert(report.order.id, report.order.clone());
                 fills.extend(report.fill.clone());
             }
         }
-        Outcome { orders: orders.into_values().collect(), fills }
+        Outcome { orders: orders.into_values().collect(), fills, algo_orders }
     }
 
     /// Returns the events since the last call.

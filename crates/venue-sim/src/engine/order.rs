@@ -7,6 +7,9 @@
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
 
+use super::account::HOUSE;
+use super::forced::Forced;
+use super::position::PositionSide;
 use crate::amount::{add, sub, text};
 use crate::wire_enum::words;
 
@@ -113,11 +116,13 @@ words! {
         InsufficientLiquidity = "INSUFFICIENT_LIQUIDITY",
         /// Futures: a reduce-only order exceeded the position.
         NothingToReduce = "NOTHING_TO_REDUCE",
+        /// Futures: a position of the account was liquidated.
+        Liquidation = "LIQUIDATION",
     }
 }
 
 words! {
-    /// The price that triggers a futures stop. The mark price is the last price, so both are the same here.
+    /// The price that triggers a futures stop.
     WorkingType {
         ContractPrice = "CONTRACT_PRICE",
         MarkPrice = "MARK_PRICE",
@@ -127,16 +132,18 @@ words! {
 /// The fields that only some orders have: those of futures, and the trailing delta. Stored in journals, as [`Order`] is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {
-    /// The order may only reduce a position.
+    /// The order may only reduce a position. In hedge mode that is every order that closes.
     pub reduce_only: bool,
     /// The stop closes the whole position when it triggers. It has no quantity before.
     pub close_position: bool,
     pub working_type: WorkingType,
-    /// Without effect, because last price and mark price are the same here.
+    /// An algo order does not trigger while the last price is far from the mark price.
     pub price_protect: bool,
     /// Makes a spot stop trail the price at this distance, in basis points.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trailing_delta: Option<i64>,
+    #[serde(default, skip_serializing_if = "PositionSide::is_both")]
+    pub position_side: PositionSide,
 }
 
 impl Default for Terms {
@@ -147,6 +154,7 @@ impl Default for Terms {
             working_type: WorkingType::ContractPrice,
             price_protect: false,
             trailing_delta: None,
+            position_side: PositionSide::Both,
         }
     }
 }
@@ -178,6 +186,26 @@ pub struct NewOrder {
 }
 
 impl NewOrder {
+    /// Returns a limit order of the market maker, without a client id.
+    pub(crate) fn of_house(symbol: &str, side: Side, price: Decimal, quantity: Decimal) -> NewOrder {
+        NewOrder {
+            account: HOUSE.into(),
+            symbol: symbol.into(),
+            client_order_id: String::new(),
+            side,
+            order_type: OrderType::Limit,
+            time_in_force: TimeInForce::Gtc,
+            price,
+            quantity,
+            quote_quantity: Decimal::ZERO,
+            stop_price: Decimal::ZERO,
+            self_trade_prevention: SelfTradePrevention::None,
+            strategy_id: None,
+            strategy_type: None,
+            terms: Terms::default(),
+        }
+    }
+
     /// Returns whether the order has a stop price. A trailing stop needs none.
     pub(crate) fn has_stop_price(&self) -> bool {
         self.order_type.has_stop() && !(self.terms.trailing_delta.is_some() && self.stop_price.is_zero())
@@ -235,6 +263,12 @@ pub struct Order {
     /// The list of which the order is a leg.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub list_id: Option<u64>,
+    /// The algo order that has placed this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub algo_id: Option<u64>,
+    /// Set if the exchange has placed the order.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forced: Option<Forced>,
     /// The time since which a trailing stop tracks the price.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trailing_ms: Option<i64>,
@@ -275,12 +309,41 @@ impl Order {
             is_working: false,
             used_sor: false,
             list_id: None,
+            algo_id: None,
+            forced: None,
             trailing_ms: trails_at_once.then_some(at_ms),
             trailed_price: Decimal::ZERO,
             created_ms: at_ms,
             updated_ms: at_ms,
             working_ms: None,
         }
+    }
+
+    /// Returns a new order with the same terms.
+    pub(crate) fn as_new(&self) -> NewOrder {
+        NewOrder {
+            account: self.account.clone(),
+            symbol: self.symbol.clone(),
+            client_order_id: self.client_order_id.clone(),
+            side: self.side,
+            order_type: self.order_type,
+            time_in_force: self.time_in_force,
+            price: self.price,
+            quantity: self.quantity,
+            quote_quantity: self.quote_quantity,
+            stop_price: self.stop_price,
+            self_trade_prevention: self.self_trade_prevention,
+            strategy_id: self.strategy_id,
+            strategy_type: self.strategy_type,
+            terms: self.terms,
+        }
+    }
+
+    /// Moves all its times into the past.
+    pub(crate) fn age(&mut self, ms: i64) {
+        self.created_ms -= ms;
+        self.updated_ms -= ms;
+        self.working_ms = self.working_ms.map(|at_ms| at_ms - ms);
     }
 
     /// Returns whether the order is post-only.

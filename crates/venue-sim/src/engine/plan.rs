@@ -10,6 +10,7 @@ use rust_decimal::Decimal;
 use super::account::HOUSE;
 use super::market::Market;
 use super::order::{Order, SelfTradePrevention, Side};
+use super::position::PositionSide;
 use crate::amount::{add, lots, sub};
 
 /// One step of a taker order through the book.
@@ -46,8 +47,8 @@ pub(crate) struct Plan {
     pub(crate) prevented: Decimal,
     /// The value of the decremented quantity, in the quote asset.
     decremented_quote: Decimal,
-    /// The quantity that each maker account trades in this plan.
-    makers: BTreeMap<String, Decimal>,
+    /// The quantity that each position of a maker account trades in this plan.
+    makers: BTreeMap<(String, PositionSide), Decimal>,
 }
 
 impl Plan {
@@ -108,7 +109,7 @@ impl Plan {
         if quantity.is_zero() {
             return Some(());
         }
-        let traded = self.makers.entry(maker.account.clone()).or_default();
+        let traded = self.makers.entry((maker.account.clone(), maker.terms.position_side)).or_default();
         *traded = add(*traded, quantity);
         self.steps.push(Step::Trade { maker: maker.id, price, quantity });
         self.quantity = add(self.quantity, quantity);
@@ -121,8 +122,9 @@ impl Plan {
         if !maker.terms.reduce_only {
             return maker.remaining();
         }
-        let traded = self.makers.get(&maker.account).copied().unwrap_or_default();
-        let left = sub(market.position(&maker.account).closed_by(maker.side), traded);
+        let traded =
+            self.makers.get(&(maker.account.clone(), maker.terms.position_side)).copied().unwrap_or_default();
+        let left = sub(market.closable_by(maker), traded);
         maker.remaining().min(left.max(Decimal::ZERO))
     }
 }

@@ -1,32 +1,85 @@
-//! Futures positions and their margin.
+//! Futures positions, and the orders that may only reduce them.
 //!
-//! The engine updates a position with each trade. It rejects a new order that the margin does not cover, or that may only reduce
-//! a position and finds none. Example: with a leverage of 10, a long position worth 200 needs 20. A sell order worth 300 could
-//! turn it into a short position worth 100, which needs no more, so the order needs no margin.
+//! The engine updates a position with each trade. An account in one-way mode has one position in a contract, an account in hedge
+//! mode a long and a short one. The engine rejects a reduce-only order that finds no position.
 
-use rust_decimal::{Decimal, RoundingStrategy};
+use std::collections::BTreeMap;
+
+use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
 
 use super::account::HOUSE;
+use super::margin::initial_margin;
 use super::market::Market;
 use super::order::{Order, Side};
-use crate::amount::{PLACES, add, div, mul, sub, text};
+use crate::amount::{Rounding, add, div, mul, sub, text};
+use crate::wire_enum::words;
 
 /// The default leverage of a position. The maximum is [`LEVERAGE_MAX`].
 pub const LEVERAGE_DEFAULT: u32 = 20;
 /// The maximum leverage.
 pub const LEVERAGE_MAX: u32 = 125;
 
-/// The maintenance margin in basis points of the position's value. It is reported but never enforced.
-const MAINTENANCE: i64 = 40;
+words! {
+    /// The position that an order changes: `BOTH` in one-way mode, `LONG` or `SHORT` in hedge mode.
+    #[derive(Default)]
+    PositionSide {
+        #[default]
+        Both = "BOTH",
+        Long = "LONG",
+        Short = "SHORT",
+    }
+}
 
-/// A position in one-way mode: long or short, never both.
+impl PositionSide {
+    pub const ALL: [PositionSide; 3] = [PositionSide::Both, PositionSide::Long, PositionSide::Short];
+
+    pub(crate) fn is_both(&self) -> bool {
+        *self == PositionSide::Both
+    }
+
+    /// Returns whether an order on this side closes a position of hedge mode.
+    pub(crate) fn is_closed_by(self, side: Side) -> bool {
+        matches!((self, side), (PositionSide::Long, Side::Sell) | (PositionSide::Short, Side::Buy))
+    }
+}
+
+words! {
+    /// The money that covers the losses of a position: the whole wallet, or a part that is set aside for it.
+    #[derive(Default)]
+    MarginType {
+        #[default]
+        Crossed = "CROSSED",
+        Isolated = "ISOLATED",
+    }
+}
+
+/// The settings of a futures account that apply to all contracts. Stored in journals, as [`Position`] is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Modes {
+    pub hedge_mode: bool,
+    /// Only reported: the margin is always in one asset.
+    pub multi_assets: bool,
+}
+
+impl Modes {
+    /// Returns the position sides that the account's orders can have.
+    pub fn sides(self) -> &'static [PositionSide] {
+        if self.hedge_mode { &[PositionSide::Long, PositionSide::Short] } else { &[PositionSide::Both] }
+    }
+
+    pub(crate) fn are_default(&self) -> bool {
+        *self == Modes::default()
+    }
+}
+
+/// One position.
 ///
 /// Invariant: the quantities of a contract add up to zero over all accounts, and what one account has paid for them, others have
 /// received.
 ///
 /// Stored in journals: a new field needs `#[serde(default)]`, and no field may be renamed.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Position {
     /// Above zero for a long position, below zero for a short one.
     #[serde(with = "text")]
@@ -37,21 +90,10 @@ pub struct Position {
     /// Total realized profit, before commissions.
     #[serde(with = "text")]
     pub realized: Decimal,
-    pub leverage: u32,
+    /// The part of the account's wallet that is set aside for an isolated position.
+    #[serde(default, with = "text", skip_serializing_if = "Decimal::is_zero")]
+    pub isolated_wallet: Decimal,
     pub updated_ms: i64,
-}
-
-impl Default for Position {
-    fn default() -> Position {
-        let nothing = Decimal::ZERO;
-        Position {
-            quantity: nothing,
-            cost: nothing,
-            realized: nothing,
-            leverage: LEVERAGE_DEFAULT,
-            updated_ms: 0,
-        }
-    }
 }
 
 impl Position {
@@ -78,135 +120,164 @@ impl Position {
         let closed = self.closed_by(side).min(quantity);
         let opened = sub(quantity, closed);
         let sign = if side == Side::Buy { Decimal::ONE } else { Decimal::NEGATIVE_ONE };
-        let released = self.release(closed);
+        let released = self.part_of(self.cost, closed);
         // A closing sale earns its price; a closing purchase pays it.
         let realized = sub(mul(-sign, mul(price, closed)), released);
         self.quantity = add(self.quantity, mul(sign, quantity));
-        self.cost = add(self.cost, mul(sign, mul(price, opened)));
+        self.cost = add(sub(self.cost, released), mul(sign, mul(price, opened)));
         self.realized = add(self.realized, realized);
         realized
     }
 
-    /// Removes the cost of the closed part and returns it.
-    fn release(&mut self, closed: Decimal) -> Decimal {
-        let released = if closed == self.quantity.abs() {
-            self.cost
-        } else {
-            let part = div(mul(self.cost, closed), self.quantity.abs());
-            part.round_dp_with_strategy(PLACES, RoundingStrategy::ToZero)
-        };
-        self.cost = sub(self.cost, released);
-        released
-    }
-}
-
-/// The margin that an account needs for its positions and open orders.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Margin {
-    /// Profit from closing everything now.
-    pub unrealized: Decimal,
-    pub of_positions: Decimal,
-    /// Additional margin for open orders.
-    pub of_orders: Decimal,
-    pub maintenance: Decimal,
-}
-
-impl Margin {
-    pub fn initial(&self) -> Decimal {
-        add(self.of_positions, self.of_orders)
+    /// Moves margin for a trade that is about to happen: out of the isolated wallet for the part that closes, into it for the part
+    /// that opens.
+    fn isolate(&mut self, side: Side, price: Decimal, quantity: Decimal, leverage: u32) {
+        let closed = self.closed_by(side).min(quantity);
+        let released = self.part_of(self.isolated_wallet, closed);
+        let set_aside = initial_margin(mul(price, sub(quantity, closed)), leverage);
+        self.isolated_wallet = add(sub(self.isolated_wallet, released), set_aside);
     }
 
-    pub fn and(&self, other: &Margin) -> Margin {
-        Margin {
-            unrealized: add(self.unrealized, other.unrealized),
-            of_positions: add(self.of_positions, other.of_positions),
-            of_orders: add(self.of_orders, other.of_orders),
-            maintenance: add(self.maintenance, other.maintenance),
+    /// Returns the part of an amount that belongs to `closed` of the position's quantity.
+    pub(super) fn part_of(&self, amount: Decimal, closed: Decimal) -> Decimal {
+        if closed == self.quantity.abs() {
+            return amount;
         }
+        Rounding::Down.apply(div(mul(amount, closed), self.quantity.abs()))
     }
 
-    /// Returns the margin of a position at `price` with open buys worth `bids` and open sells worth `asks`. Only the side that
-    /// leads to the larger position counts; an order that closes needs no margin.
-    pub fn of(position: &Position, price: Decimal, bids: Decimal, asks: Decimal) -> Margin {
-        let worth = mul(position.quantity, price);
-        let most = add(worth, bids).abs().max(sub(worth, asks).abs()).max(worth.abs());
-        let leverage = Decimal::from(position.leverage);
-        let part =
-            |amount: Decimal| div(amount, leverage).round_dp_with_strategy(PLACES, RoundingStrategy::ToZero);
-        Margin {
-            unrealized: position.unrealized(price),
-            of_positions: part(worth.abs()),
-            of_orders: sub(part(most), part(worth.abs())),
-            maintenance: mul(worth.abs(), Decimal::new(MAINTENANCE, 4)),
+    fn is_unused(&self) -> bool {
+        *self == Position::default()
+    }
+}
+
+/// The positions of an account in one contract, with their settings. Stored in journals, as [`Position`] is.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Positions {
+    pub leverage: u32,
+    #[serde(default)]
+    pub margin_type: MarginType,
+    #[serde(flatten)]
+    pub both: Position,
+    #[serde(default, skip_serializing_if = "Position::is_unused")]
+    pub long: Position,
+    #[serde(default, skip_serializing_if = "Position::is_unused")]
+    pub short: Position,
+}
+
+impl Default for Positions {
+    fn default() -> Positions {
+        let none = Position::default();
+        Positions {
+            leverage: LEVERAGE_DEFAULT,
+            margin_type: MarginType::Crossed,
+            both: none,
+            long: none,
+            short: none,
         }
     }
 }
 
-impl Margin {
-    /// Returns the value of an account's open buys and open sells on one symbol. Pending stops and reduce-only orders do not
-    /// count.
-    pub fn worth_of<'a>(orders: impl Iterator<Item = &'a Order>) -> (Decimal, Decimal) {
-        let counted = orders.filter(|order| order.is_working && !order.terms.reduce_only);
-        counted.fold((Decimal::ZERO, Decimal::ZERO), |(bids, asks), order| {
-            let worth = mul(order.price, order.remaining());
-            match order.side {
-                Side::Buy => (add(bids, worth), asks),
-                Side::Sell => (bids, add(asks, worth)),
-            }
+impl Positions {
+    pub fn of(&self, side: PositionSide) -> &Position {
+        match side {
+            PositionSide::Both => &self.both,
+            PositionSide::Long => &self.long,
+            PositionSide::Short => &self.short,
+        }
+    }
+
+    pub(super) fn of_mut(&mut self, side: PositionSide) -> &mut Position {
+        match side {
+            PositionSide::Both => &mut self.both,
+            PositionSide::Long => &mut self.long,
+            PositionSide::Short => &mut self.short,
+        }
+    }
+
+    /// Returns the positions whose quantity is not zero.
+    pub fn open(&self) -> impl Iterator<Item = (PositionSide, &Position)> {
+        let all = PositionSide::ALL.into_iter().map(|side| (side, self.of(side)));
+        all.filter(|(_, position)| !position.quantity.is_zero())
+    }
+
+    pub fn is_flat(&self) -> bool {
+        self.open().next().is_none()
+    }
+
+    pub fn is_isolated(&self) -> bool {
+        self.margin_type == MarginType::Isolated
+    }
+
+    /// Returns the sum of all sides.
+    pub fn net(&self) -> Position {
+        [self.long, self.short].iter().fold(self.both, |sum, position| Position {
+            quantity: add(sum.quantity, position.quantity),
+            cost: add(sum.cost, position.cost),
+            realized: add(sum.realized, position.realized),
+            isolated_wallet: add(sum.isolated_wallet, position.isolated_wallet),
+            updated_ms: sum.updated_ms.max(position.updated_ms),
         })
+    }
+
+    /// Applies a fill of an order to its position. Returns the realized profit.
+    pub(super) fn trade(&mut self, order: &Order, price: Decimal, quantity: Decimal) -> Decimal {
+        let (leverage, is_isolated) = (self.leverage, self.is_isolated());
+        let position = self.of_mut(order.terms.position_side);
+        if is_isolated {
+            position.isolate(order.side, price, quantity, leverage);
+        }
+        position.updated_ms = order.updated_ms;
+        position.trade(order.side, price, quantity)
     }
 }
 
 impl Market {
-    pub(crate) fn position(&self, account: &str) -> Position {
+    pub(crate) fn positions_of(&self, account: &str) -> Positions {
         self.positions.get(account).copied().unwrap_or_default()
     }
 
-    /// Returns the position for a change, and marks it for the next account event.
-    pub(crate) fn position_mut(&mut self, account: &str) -> &mut Position {
-        self.moved.insert(account.to_owned());
-        self.positions.entry(account.to_owned()).or_default()
+    /// Returns the quantity of its position that an order can close.
+    pub(crate) fn closable_by(&self, order: &Order) -> Decimal {
+        self.positions_of(&order.account).of(order.terms.position_side).closed_by(order.side)
     }
 
-    /// Returns the account's margin on this market, optionally with one more order of the given side and value. The mark price is
-    /// the last price.
-    pub(crate) fn margin(&self, account: &str, more: Option<(Side, Decimal)>) -> Margin {
-        let own = self.open.values().filter(|order| order.account == account);
-        let (mut bids, mut asks) = Margin::worth_of(own);
-        match more {
-            Some((Side::Buy, worth)) => bids = add(bids, worth),
-            Some((Side::Sell, worth)) => asks = add(asks, worth),
-            None => {}
-        }
-        Margin::of(&self.position(account), self.last_price, bids, asks)
+    /// Returns the quantity that a reduce-only order can close, next to the others in the book.
+    pub(crate) fn reducible_by(&self, order: &Order) -> Decimal {
+        let others = self.reducing(&order.account, order.terms.position_side, order.side);
+        let others = others.filter(|other| other.id != order.id);
+        let taken = others.map(Order::remaining).fold(Decimal::ZERO, add);
+        sub(self.closable_by(order), taken).max(Decimal::ZERO)
     }
 
-    /// Returns the quantity that a new reduce-only order on this side can close, next to those already in the book.
-    pub(crate) fn reducible(&self, account: &str, side: Side) -> Decimal {
-        let taken = self.reducing(account, side).map(Order::remaining).fold(Decimal::ZERO, add);
-        sub(self.position(account).closed_by(side), taken).max(Decimal::ZERO)
-    }
-
-    /// Returns the active reduce-only orders of an account, oldest first.
-    fn reducing(&self, account: &str, side: Side) -> impl Iterator<Item = &Order> {
+    /// Returns the active reduce-only orders of a position, oldest first.
+    fn reducing(
+        &self,
+        account: &str,
+        position_side: PositionSide,
+        side: Side,
+    ) -> impl Iterator<Item = &Order> {
         self.open.values().filter(move |order| {
-            order.account == account && order.side == side && order.is_working && order.terms.reduce_only
+            let is_of_position = order.account == account && order.terms.position_side == position_side;
+            is_of_position && order.side == side && order.is_working && order.terms.reduce_only
         })
     }
 
-    /// Returns the reduce-only orders that exceed the position. The oldest orders have priority.
+    /// Returns the reduce-only orders that exceed their position. Triggered orders have priority, then the oldest.
     pub(crate) fn beyond_position(&self) -> Vec<u64> {
+        let reduces = |order: &&Order| order.is_working && order.terms.reduce_only && order.account != HOUSE;
+        let mut reducing: Vec<&Order> = self.open.values().filter(reduces).collect();
+        reducing.sort_by_key(|order| order.algo_id.is_none());
+
+        let mut left = BTreeMap::new();
         let mut beyond = Vec::new();
-        for account in self.positions.keys().filter(|account| *account != HOUSE) {
-            for side in [Side::Buy, Side::Sell] {
-                let mut left = self.position(account).closed_by(side);
-                for order in self.reducing(account, side) {
-                    if order.remaining() > left {
-                        beyond.push(order.id);
-                    } else {
-                        left = sub(left, order.remaining());
-                    }
-                }
+        for order in reducing {
+            let position = (&order.account, order.terms.position_side, order.side);
+            let left = left.entry(position).or_insert_with(|| self.closable_by(order));
+            if order.remaining() > *left {
+                beyond.push(order.id);
+            } else {
+                *left = sub(*left, order.remaining());
             }
         }
         beyond
@@ -250,19 +321,5 @@ mod tests {
             brought += position.trade(Side::Sell, amount("90.7"), amount("0.001"));
         }
         assert_eq!(brought, amount("90.7") * amount("0.003") - paid);
-    }
-
-    #[test]
-    fn only_larger_side_needs_margin() {
-        let mut position = Position { leverage: 10, ..Position::default() };
-        let margin = |position: &Position, bids: i64, asks: i64| {
-            let margin = Margin::of(position, 100.into(), bids.into(), asks.into());
-            (margin.of_positions, margin.of_orders)
-        };
-        assert_eq!(margin(&position, 200, 300), (0.into(), 30.into()));
-        position.trade(Side::Buy, 100.into(), 2.into());
-        assert_eq!(margin(&position, 0, 200), (20.into(), 0.into()));
-        assert_eq!(margin(&position, 100, 300), (20.into(), 10.into()));
-        assert_eq!(margin(&position, 0, 500), (20.into(), 10.into()));
     }
 }

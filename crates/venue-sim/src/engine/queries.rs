@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use rust_decimal::Decimal;
 
 use super::{
-    Balance, Commission, Engine, Margin, NewList, NewOrder, Order, Position, Rejection, Side, Symbol,
-    SymbolStatus, Trade, filter,
+    Balance, Commission, Engine, MARGIN_ASSET, Margin, Modes, NewList, NewOrder, Order, Positions, Rejection,
+    Side, Symbol, SymbolStatus, Trade, filter,
 };
 use crate::amount::{add, sub};
 
@@ -81,8 +81,17 @@ impl Engine {
     }
 
     /// Returns the futures positions of an account by symbol.
-    pub fn positions(&self, account: &str) -> impl Iterator<Item = (&str, Position)> {
-        self.markets.iter().map(move |(symbol, market)| (symbol.as_str(), market.position(account)))
+    pub fn positions(&self, account: &str) -> impl Iterator<Item = (&str, Positions)> {
+        self.markets.iter().map(move |(symbol, market)| (symbol.as_str(), market.positions_of(account)))
+    }
+
+    pub fn modes(&self, account: &str) -> Modes {
+        self.accounts.get(account).map(|account| account.modes).unwrap_or_default()
+    }
+
+    /// Returns the futures wallet of an account, with the parts that are set aside for isolated positions.
+    pub fn wallet(&self, account: &str) -> Decimal {
+        self.accounts.get(account).map(|account| account.of(MARGIN_ASSET).free).unwrap_or_default()
     }
 
     /// Returns the margin of an account's positions and orders on a symbol.
@@ -92,11 +101,12 @@ impl Engine {
 
     /// Returns the balance that an account can still use or withdraw.
     pub fn available(&self, account: &str) -> Decimal {
-        let margins = self.markets.values().map(|market| market.margin(account, None));
-        let all = margins.fold(Margin::default(), |sum, margin| sum.and(&margin));
-        let wallet = self.accounts.get(account).into_iter().flat_map(|account| account.balances().values());
-        let wallet = wallet.fold(Decimal::ZERO, |sum, balance| add(sum, balance.free));
-        sub(add(wallet, all.unrealized), all.initial())
+        let margin: Margin = self.markets.values().map(|market| market.margin(account, None)).sum();
+        margin.available(self.wallet(account))
+    }
+
+    pub fn mark_price(&self, symbol: &str) -> Option<Decimal> {
+        self.markets.get(symbol).map(|market| market.mark_price())
     }
 
     pub fn last_price(&self, symbol: &str) -> Option<Decimal> {
@@ -140,9 +150,9 @@ impl Engine {
     pub fn supply(&self) -> BTreeMap<String, Decimal> {
         let mut supply = self.fees.clone();
         for market in self.markets.values() {
-            for position in market.positions.values() {
+            for positions in market.positions.values() {
                 let sum = supply.entry(market.symbol.quote.clone()).or_default();
-                *sum = sub(*sum, position.cost);
+                *sum = sub(*sum, positions.net().cost);
             }
         }
         for (asset, balance) in self.accounts.values().flat_map(|account| account.balances()) {

@@ -48,4 +48,16 @@ pub enum Rejection {
     UnknownList,
     #[error("Order was not canceled due to cancel restrictions.")]
     CancelRestricted,
+    #[error("Order's position side does not match user's setting.")]
+    WrongPositionSide,
+    #[error("Only limit orders can be modified, and not their side.")]
+    NotAmendable,
+    #[error("The original order is not a reduce-only order")]
+    NotReduceOnly,
+    #[error("No need to change.")]
+    NoChange,
+    #[error("The account has open orders.")]
+    OpenOrders,
+    #[error("The account has an open position.")]
+    OpenPosition,
 }

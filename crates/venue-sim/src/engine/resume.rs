@@ -10,8 +10,20 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::account::Account;
-use super::{Balance, Engine, HOUSE, Market, Order, OrderList, Position, Product};
+use super::{AlgoOrder, Balance, Engine, HOUSE, Market, Modes, Order, OrderList, Positions, Product};
 use crate::amount::{sub, text};
+
+/// The balances, positions and modes of an account. Stored in journals: a new field needs `#[serde(default)]`, and no field may
+/// be renamed.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Holdings {
+    pub(crate) updated_ms: i64,
+    pub(crate) balances: BTreeMap<String, Balance>,
+    /// Positions by symbol.
+    pub(crate) positions: BTreeMap<String, Positions>,
+    #[serde(default, skip_serializing_if = "Modes::are_default")]
+    pub(crate) modes: Modes,
+}
 
 /// The journaled state of an engine apart from orders, balances and positions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -31,15 +43,19 @@ pub(crate) struct MarketMarks {
     /// Countdowns by account.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) countdowns: BTreeMap<String, i64>,
+    /// Zero while the mark price follows the last price.
+    #[serde(default, with = "text", skip_serializing_if = "Decimal::is_zero")]
+    pub(crate) pinned_mark: Decimal,
 }
 
 impl EngineMarks {
-    /// Returns whether both have the same countdowns.
-    pub(crate) fn counts_down_as(&self, other: &EngineMarks) -> bool {
-        let countdowns = |marks: &EngineMarks| -> Vec<BTreeMap<String, i64>> {
-            marks.markets.values().map(|market| market.countdowns.clone()).collect()
+    /// Returns whether both have the same countdowns and pinned mark prices.
+    pub(crate) fn is_set_as(&self, other: &EngineMarks) -> bool {
+        let is_same = |(one, other): (&MarketMarks, &MarketMarks)| {
+            one.countdowns == other.countdowns && one.pinned_mark == other.pinned_mark
         };
-        countdowns(self) == countdowns(other)
+        self.markets.len() == other.markets.len()
+            && self.markets.values().zip(other.markets.values()).all(is_same)
     }
 }
 
@@ -53,6 +69,7 @@ impl Engine {
         let of_market = |market: &Market| MarketMarks {
             last_price: market.last_price,
             countdowns: market.countdowns.clone(),
+            pinned_mark: market.pinned_mark.unwrap_or_default(),
         };
         EngineMarks {
             ids: self.highest_id(),
@@ -61,13 +78,17 @@ impl Engine {
     }
 
     pub(crate) fn highest_id(&self) -> u64 {
-        self.markets.values().map(|market| market.highest_id()).fold(self.report_ids, u64::max)
+        self.markets
+            .values()
+            .map(|market| market.highest_id())
+            .fold(self.report_ids.max(self.algo_ids), u64::max)
     }
 
     /// Continues with ids above the used ones, and with the earlier prices and countdowns.
     pub(crate) fn resume(&mut self, marks: &EngineMarks) -> Result<(), UnknownSymbol> {
         self.report_ids = marks.ids;
         self.list_ids = marks.ids;
+        self.algo_ids = marks.ids;
         for market in self.markets.values_mut() {
             market.skip_ids(marks.ids);
         }
@@ -75,6 +96,7 @@ impl Engine {
             let market = self.kept_market(symbol)?;
             market.last_price = marks.last_price;
             market.countdowns = marks.countdowns.clone();
+            market.pinned_mark = Some(marks.pinned_mark).filter(|price| !price.is_zero());
         }
         Ok(())
     }
@@ -91,6 +113,12 @@ impl Engine {
         Ok(())
     }
 
+    /// Restores an algo order whose status is not final.
+    pub(crate) fn resume_algo(&mut self, algo: &AlgoOrder) -> Result<(), UnknownSymbol> {
+        self.kept_market(&algo.stop.symbol)?.algos.insert(algo.stop.id, algo.clone());
+        Ok(())
+    }
+
     /// Restores a list that has an open leg.
     pub(crate) fn resume_list(&mut self, list: &OrderList) -> Result<(), UnknownSymbol> {
         self.kept_market(&list.symbol)?.lists.insert(list.id, list.clone());
@@ -98,21 +126,16 @@ impl Engine {
     }
 
     /// Restores an account. The market maker gets the other side of every position, but its balances start anew.
-    pub(crate) fn resume_account(
-        &mut self,
-        name: &str,
-        balances: &BTreeMap<String, Balance>,
-        positions: &BTreeMap<String, Position>,
-    ) -> Result<(), UnknownSymbol> {
+    pub(crate) fn resume_account(&mut self, name: &str, kept: &Holdings) -> Result<(), UnknownSymbol> {
         let may_owe = self.product == Product::Futures;
         let account = self.accounts.entry(name.to_owned()).or_insert_with(|| Account::new(may_owe));
-        account.resume(balances.clone());
-        for (symbol, position) in positions {
+        account.resume(kept);
+        for (symbol, positions) in &kept.positions {
             let market = self.kept_market(symbol)?;
-            market.positions.insert(name.to_owned(), *position);
-            let house = market.positions.entry(HOUSE.into()).or_default();
-            house.quantity = sub(house.quantity, position.quantity);
-            house.cost = sub(house.cost, position.cost);
+            market.positions.insert(name.to_owned(), *positions);
+            let (house, net) = (&mut market.positions.entry(HOUSE.into()).or_default().both, positions.net());
+            house.quantity = sub(house.quantity, net.quantity);
+            house.cost = sub(house.cost, net.cost);
         }
         Ok(())
     }

@@ -6,6 +6,9 @@ use rust_decimal::Decimal;
 
 use crate::wire_enum::words;
 
+/// The margin asset of all contracts.
+pub const MARGIN_ASSET: &str = "USDT";
+
 words! {
     /// The trading status of a symbol.
     SymbolStatus {
@@ -23,7 +26,7 @@ words! {
     Product {
         /// Assets, paid in full.
         Spot = "spot",
-        /// Perpetual contracts on margin, in one-way mode.
+        /// Contracts on margin.
         Futures = "futures",
     }
 }
@@ -52,6 +55,8 @@ pub struct Symbol {
     pub orders_max: usize,
     /// MAX_NUM_ALGO_ORDERS: pending stops of an account.
     pub algo_orders_max: usize,
+    /// The delivery time of a dated contract. It is only reported: nothing happens then.
+    pub delivery_ms: Option<i64>,
 }
 
 /// Inclusive bounds with a step.
@@ -110,13 +115,31 @@ impl Symbol {
         ]
     }
 
+    /// Returns `count` perpetual contracts with the names of [`Symbol::many`].
+    pub fn many_futures(count: usize) -> Vec<Symbol> {
+        let numbered = |number| Symbol::perpetual(&format!("A{number:04}"), 100, (1, 2), (1, 3), 900_000);
+        Symbol::futures().into_iter().chain((3..).map(numbered)).take(count).collect()
+    }
+
+    /// Returns BTCUSDT_991225, a quarterly contract that is delivered on 2099-12-25.
+    pub fn dated() -> Symbol {
+        let perpetual = Symbol::futures().swap_remove(0);
+        Symbol { name: "BTCUSDT_991225".into(), delivery_ms: Some(4_101_868_800_000), ..perpetual }
+    }
+
     fn perpetual(base: &str, opening: i64, tick: (i64, u32), step: (i64, u32), lot_max: i64) -> Symbol {
         let (up, down) = (Decimal::new(105, 2), Decimal::new(95, 2));
-        let spot = Symbol::spot(base, "USDT", opening, tick, step, lot_max);
+        let spot = Symbol::spot(base, MARGIN_ASSET, opening, tick, step, lot_max);
         Symbol {
             market_lot: Range { max: Decimal::from(lot_max / 8), ..spot.lot },
             notional_max: spot.price.max * spot.lot.max,
-            percent: PercentBySide { bid_up: up, bid_down: down, ask_up: up, ask_down: down },
+            // Only the direction in which an order would trade is limited.
+            percent: PercentBySide {
+                bid_up: up,
+                bid_down: Decimal::ZERO,
+                ask_up: spot.price.max,
+                ask_down: down,
+            },
             algo_orders_max: 10,
             ..spot
         }
@@ -151,6 +174,7 @@ impl Symbol {
             },
             orders_max: 200,
             algo_orders_max: 5,
+            delivery_ms: None,
         }
     }
 }

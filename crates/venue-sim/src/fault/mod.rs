@@ -50,7 +50,7 @@ pub(crate) struct RequestFacts<'a> {
     pub(crate) ws_method: Option<&'a str>,
     pub(crate) symbol: Option<&'a str>,
     pub(crate) client_order_id: Option<&'a str>,
-    pub(crate) leg_client_order_ids: [Option<&'a str>; 2],
+    pub(crate) leg_client_order_ids: &'a [String],
     pub(crate) params: Option<&'a Params>,
     pub(crate) account: Option<&'a str>,
     pub(crate) address: &'a str,
@@ -138,7 +138,7 @@ impl<M, A> Rule<M, A> {
 impl RequestMatch {
     fn matches(&self, facts: &RequestFacts<'_>) -> bool {
         let names_order = is(&self.client_order_id, facts.client_order_id)
-            || facts.leg_client_order_ids.iter().any(|id| is(&self.client_order_id, *id));
+            || facts.leg_client_order_ids.iter().any(|id| is(&self.client_order_id, Some(id)));
         let has_parameter = |name: &String| facts.params.is_some_and(|params| params.raw(name).is_some());
         is(&self.method, facts.method)
             && is(&self.path, facts.path)

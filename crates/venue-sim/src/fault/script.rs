@@ -51,7 +51,8 @@ pub struct RequestMatch {
     /// A method of the WebSocket API.
     pub ws_method: Option<String>,
     pub symbol: Option<String>,
-    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel or a query; the id of a list or of either leg.
+    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel or a query; the id of a list or of either leg;
+    /// `clientAlgoId`; any id in a batch.
     pub client_order_id: Option<String>,
     /// The name of a parameter that the request has.
     pub parameter: Option<String>,
@@ -66,9 +67,9 @@ pub struct RequestMatch {
 #[serde(default, deny_unknown_fields)]
 pub struct EventMatch {
     /// `executionReport`, `listStatus`, `outboundAccountPosition` or `balanceUpdate`; for futures `ORDER_TRADE_UPDATE`,
-    /// `ACCOUNT_UPDATE` or `ACCOUNT_CONFIG_UPDATE`.
+    /// `ALGO_UPDATE`, `ACCOUNT_UPDATE` or `ACCOUNT_CONFIG_UPDATE`.
     pub event: Option<String>,
-    /// The execution type of an order event: `NEW`, `TRADE`, `CANCELED` …
+    /// The execution type of an order event: `NEW`, `TRADE`, `CANCELED` …; the status of an algo order.
     pub execution: Option<String>,
     pub symbol: Option<String>,
     pub client_order_id: Option<String>,

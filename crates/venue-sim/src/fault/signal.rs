@@ -5,6 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::refusal::{OUTSIDE_ENGINE_WINDOW, THROTTLED};
+
 /// An error answer of the exchange, by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -33,6 +35,13 @@ pub enum Signal {
     BadGateway,
     ServiceUnavailable,
     GatewayTimeout,
+    /// Futures: a 503 whose outcome is unknown.
+    UnknownError,
+    /// Futures: a 503 for a request that has failed; so are the next two.
+    Unavailable,
+    InternalFailure,
+    Throttled,
+    OutsideEngineWindow,
 }
 
 /// The HTTP status, with code and message if the exchange itself answers and not a proxy in front of it. `%s` in a message stands
@@ -105,6 +114,15 @@ impl Signal {
             Signal::BadGateway => of_machine(502),
             Signal::ServiceUnavailable => of_machine(503),
             Signal::GatewayTimeout => of_machine(504),
+            Signal::UnknownError => {
+                of_exchange(503, -1000, "Unknown error, please check your request or try again later.")
+            }
+            Signal::Unavailable => of_exchange(503, -1000, "Service Unavailable."),
+            Signal::InternalFailure => {
+                of_exchange(503, -1001, "Internal error; unable to process your request. Please try again.")
+            }
+            Signal::Throttled => of_exchange(503, -1008, THROTTLED),
+            Signal::OutsideEngineWindow => of_exchange(400, -5028, OUTSIDE_ENGINE_WINDOW),
         }
     }
 }

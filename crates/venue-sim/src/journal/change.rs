@@ -7,9 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::{Engine, EngineMarks, Event, Execution, Fill, Order, OrderList};
+use crate::engine::{
+    AlgoOrder, Engine, EngineMarks, Event, Execution, Fill, Holdings, Income, Order, OrderList,
+};
 use crate::limits::{IDS_RESERVED, JOURNAL_ROWS_PER_LINE};
-use crate::view::{DroppedRows, Holdings, View};
+use crate::view::{DroppedRows, View};
 
 /// Orders, trades and accounts after a change. Everything that is missing here stays the same.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -24,6 +26,10 @@ pub(crate) struct Change {
     pub(crate) trades: Vec<Fill>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) lists: Vec<OrderList>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) algo_orders: Vec<AlgoOrder>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) income: Vec<Income>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) accounts: BTreeMap<String, Holdings>,
     /// The number of orders and trades that were already dropped when the journal was rewritten.
@@ -37,6 +43,8 @@ pub(crate) struct Recorder {
     orders: Vec<Order>,
     trades: Vec<Fill>,
     lists: Vec<OrderList>,
+    algo_orders: Vec<AlgoOrder>,
+    income: Vec<Income>,
     accounts: BTreeSet<String>,
     /// The last written marks. `ids` is ahead of the engine: the market maker's orders are not written, and without the reserve
     /// each of their ids would need a line.
@@ -54,7 +62,12 @@ impl Recorder {
             Event::Trailed(order) => self.learn_order(order),
             // A report of a leg comes with each event of a list.
             Event::List(list) => self.lists.push(OrderList::clone(list)),
-            Event::Account { account, .. } | Event::Leverage { account, .. } => {
+            Event::Algo(algo) => self.algo_orders.push(AlgoOrder::clone(algo)),
+            // An account event follows each row.
+            Event::Income(income) => self.income.push(Income::clone(income)),
+            Event::Account { account, .. }
+            | Event::Leverage { account, .. }
+            | Event::Modes { account, .. } => {
                 self.accounts.insert(account.clone());
             }
             // An account event follows each transfer.
@@ -70,8 +83,11 @@ impl Recorder {
     /// Returns the changes since the last call; `None` if there are none.
     pub(crate) fn take(&mut self, engine: &Engine, truth: &View) -> Option<Change> {
         let marks = engine.marks();
-        let is_idle = self.orders.is_empty() && self.trades.is_empty() && self.accounts.is_empty();
-        if is_idle && marks.ids <= self.written.ids && marks.counts_down_as(&self.written) {
+        let is_idle = self.orders.is_empty()
+            && self.trades.is_empty()
+            && self.algo_orders.is_empty()
+            && self.accounts.is_empty();
+        if is_idle && marks.ids <= self.written.ids && marks.is_set_as(&self.written) {
             return None;
         }
         let accounts = std::mem::take(&mut self.accounts);
@@ -80,6 +96,8 @@ impl Recorder {
             orders: std::mem::take(&mut self.orders),
             trades: std::mem::take(&mut self.trades),
             lists: std::mem::take(&mut self.lists),
+            algo_orders: std::mem::take(&mut self.algo_orders),
+            income: std::mem::take(&mut self.income),
             accounts: truth.all_holdings().filter(|(name, _)| accounts.contains(name)).collect(),
             forgotten: None,
         })
@@ -94,18 +112,11 @@ impl Recorder {
             forgotten: Some(truth.forgotten()),
             ..Change::default()
         });
-        let orders: Vec<&Order> = truth.orders_as_closed().collect();
-        for orders in orders.chunks(JOURNAL_ROWS_PER_LINE) {
-            write(Change { orders: orders.iter().copied().cloned().collect(), ..Change::default() });
-        }
-        let lists: Vec<&OrderList> = truth.lists().collect();
-        for lists in lists.chunks(JOURNAL_ROWS_PER_LINE) {
-            write(Change { lists: lists.iter().copied().cloned().collect(), ..Change::default() });
-        }
-        let trades: Vec<&Fill> = truth.fills_as_filled().collect();
-        for trades in trades.chunks(JOURNAL_ROWS_PER_LINE) {
-            write(Change { trades: trades.iter().copied().cloned().collect(), ..Change::default() });
-        }
+        in_lines(truth.orders_as_closed(), |orders| write(Change { orders, ..Change::default() }));
+        in_lines(truth.lists(), |lists| write(Change { lists, ..Change::default() }));
+        in_lines(truth.algo_orders(), |algo_orders| write(Change { algo_orders, ..Change::default() }));
+        in_lines(truth.fills_as_filled(), |trades| write(Change { trades, ..Change::default() }));
+        in_lines(truth.income(), |income| write(Change { income, ..Change::default() }));
     }
 
     fn reserve(&mut self, marks: EngineMarks) -> EngineMarks {
@@ -113,5 +124,13 @@ impl Recorder {
         let ids = if is_used_up { marks.ids + IDS_RESERVED } else { self.written.ids };
         self.written = EngineMarks { ids, ..marks };
         self.written.clone()
+    }
+}
+
+/// Passes the rows to `write`, at most [`JOURNAL_ROWS_PER_LINE`] at a time.
+fn in_lines<'a, T: Clone + 'a>(rows: impl Iterator<Item = &'a T>, mut write: impl FnMut(Vec<T>)) {
+    let mut rows = rows.cloned().peekable();
+    while rows.peek().is_some() {
+        write(rows.by_ref().take(JOURNAL_ROWS_PER_LINE).collect());
     }
 }

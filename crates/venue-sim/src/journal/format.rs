@@ -122,6 +122,12 @@ impl RestoredMarket {
         for list in &change.lists {
             self.view.learn_list(list);
         }
+        for algo in &change.algo_orders {
+            self.view.learn_algo(algo);
+        }
+        for income in &change.income {
+            self.view.learn_income(income);
+        }
         self.view.resume(change.accounts, change.forgotten);
         Ok(())
     }

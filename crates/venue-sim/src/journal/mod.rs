@@ -1,5 +1,5 @@
-//! The write-ahead log of the simulated exchange. After a restart it restores orders, trades, balances, positions and countdowns,
-//! and keeps ids unique.
+//! The write-ahead log of the simulated exchange. After a restart it restores orders, trades, income, balances, positions with their
+//! settings, and countdowns, and keeps ids unique.
 //!
 //! A journal is a file of JSON lines. The first line names the format; each further one contains the state that one command has
 //! changed. The line is appended before any client hears of the change, so that everything a client was told survives a killed
@@ -72,7 +72,7 @@ impl Journal {
 
     /// Writes the changes since the last call. Nobody may be told of them before it returns, nor after an error.
     pub fn append_changes(&mut self, venue: &mut Venue) -> io::Result<()> {
-        if venue.take_wiped() {
+        if venue.take_needs_rewrite() {
             return self.rewrite(venue);
         }
         let Some(line) = venue.take_changes() else { return Ok(()) };

@@ -9,7 +9,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use crate::limits::PING_INTERVAL;
+use crate::engine::Product;
+use crate::limits::{FUTURES_PING_INTERVAL, FUTURES_PONG_TIMEOUT, PING_INTERVAL, PONG_TIMEOUT_MS};
 
 /// The next action on the connection.
 pub(super) enum HeartbeatAction {
@@ -21,6 +22,7 @@ pub(super) enum HeartbeatAction {
 
 /// The state of the pings. As at Binance, a pong counts only if it has the payload of a ping.
 pub(super) struct Heartbeat {
+    product: Product,
     /// The timeout of a ping. It can change while the connection is open.
     timeout: watch::Receiver<Duration>,
     next: Instant,
@@ -30,33 +32,33 @@ pub(super) struct Heartbeat {
 }
 
 impl Heartbeat {
-    pub(super) fn new(timeout: watch::Receiver<Duration>) -> Heartbeat {
-        let next = Instant::now() + interval(*timeout.borrow());
-        Heartbeat { timeout, next, pings: 0, unanswered: VecDeque::new() }
+    pub(super) fn new(product: Product, timeout: watch::Receiver<Duration>) -> Heartbeat {
+        let next = Instant::now() + Pace::of(product, *timeout.borrow()).interval;
+        Heartbeat { product, timeout, next, pings: 0, unanswered: VecDeque::new() }
     }
 
     pub(super) fn timeout(&self) -> Duration {
-        *self.timeout.borrow()
+        Pace::of(self.product, *self.timeout.borrow()).timeout
     }
 
     /// Waits for the next action. Cancel-safe: dropping the future loses nothing.
     pub(super) async fn next(&mut self) -> HeartbeatAction {
         loop {
-            let timeout = *self.timeout.borrow_and_update();
-            self.next = self.next.min(Instant::now() + interval(timeout));
+            let Pace { interval, timeout } = Pace::of(self.product, *self.timeout.borrow_and_update());
+            self.next = self.next.min(Instant::now() + interval);
             let silent_at = self.unanswered.front().map(|(_, sent)| *sent + timeout);
             tokio::select! {
                 biased;
                 Ok(()) = self.timeout.changed() => {}
                 () = sleep_until(silent_at.unwrap_or(self.next)), if silent_at.is_some() => return HeartbeatAction::Silence,
-                () = sleep_until(self.next) => return HeartbeatAction::Ping(self.ping(timeout)),
+                () = sleep_until(self.next) => return HeartbeatAction::Ping(self.ping(interval)),
             }
         }
     }
 
-    fn ping(&mut self, timeout: Duration) -> String {
+    fn ping(&mut self, interval: Duration) -> String {
         let now = Instant::now();
-        self.next = now + interval(timeout);
+        self.next = now + interval;
         self.pings += 1;
         self.unanswered.push_back((self.pings, now));
         self.pings.to_string()
@@ -71,7 +73,19 @@ impl Heartbeat {
     }
 }
 
-/// Returns the interval of pings: three fit into the timeout, also if a test shortens it.
-fn interval(timeout: Duration) -> Duration {
-    PING_INTERVAL.min(timeout / 3)
+/// The interval and the timeout of pings.
+struct Pace {
+    interval: Duration,
+    timeout: Duration,
+}
+
+impl Pace {
+    /// Returns Binance's values for a product, unless a test has set another timeout. Three pings fit into every timeout.
+    fn of(product: Product, timeout: Duration) -> Pace {
+        let is_default = timeout == Duration::from_millis(PONG_TIMEOUT_MS.into());
+        if product == Product::Futures && is_default {
+            return Pace { interval: FUTURES_PING_INTERVAL, timeout: FUTURES_PONG_TIMEOUT };
+        }
+        Pace { interval: PING_INTERVAL.min(timeout / 3), timeout }
+    }
 }

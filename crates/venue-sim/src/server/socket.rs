@@ -39,20 +39,30 @@ pub(super) async fn api(
         let linked = hub.link(|venue, now_ms| venue.connect(now_ms, &address, returns_rate_limits));
         let Some((id, frames)) = linked else { return };
         let api = Api { hub: hub.clone(), address, id };
-        run_connection(&hub, &api.address, socket, frames, |text| tokio::spawn(api.clone().carry(text)))
-            .await;
+        run_connection(&hub, &api.address, Product::Spot, socket, frames, |text| {
+            tokio::spawn(api.clone().carry(text))
+        })
+        .await;
         hub.unlink(id);
     })
 }
 
-/// Path prefixes of futures streams, and of all streams. Futures clients use one prefix for each kind of stream; here every
-/// stream is available on each.
-const FUTURES: &str = "/fstream";
-pub(super) const PREFIXES: [&str; 5] =
-    ["", "/fstream", "/fstream/public", "/fstream/market", "/fstream/private"];
+/// The path prefixes of all streams: none for spot, the others for futures. Futures clients use one prefix for each kind of stream;
+/// here every stream is available on each.
+pub(super) const PREFIXES: [&str; 8] = [
+    "",
+    "/public",
+    "/market",
+    "/private",
+    "/fstream",
+    "/fstream/public",
+    "/fstream/market",
+    "/fstream/private",
+];
 
 fn product(uri: &Uri) -> Product {
-    if uri.path().starts_with(FUTURES) { Product::Futures } else { Product::Spot }
+    let is_spot = uri.path().starts_with("/ws") || uri.path().starts_with("/stream");
+    if is_spot { Product::Spot } else { Product::Futures }
 }
 
 /// Serves market streams by name, such as `/ws/btcusdt@trade`. Futures account streams are served too, also as `/ws?listenKey=…`.
@@ -78,7 +88,7 @@ pub(super) async fn combined(
     upgrade: WebSocketUpgrade,
 ) -> Response {
     let query = query.unwrap_or_default();
-    let streams = value(&query, "streams=");
+    let streams = value(&query, "streams=").or(value(&query, "listenKey="));
     listen(hub, address, product(&uri), true, streams.unwrap_or_default().to_owned(), upgrade)
 }
 
@@ -103,7 +113,7 @@ fn listen(
             let answer = instructed.with(|venue, _| venue.instruct(id, &text));
             tokio::spawn(async move { SocketAnswer::Text(answer.to_string()) })
         };
-        run_connection(&hub, &address, socket, frames, instruct).await;
+        run_connection(&hub, &address, product, socket, frames, instruct).await;
         hub.unlink(id);
     })
 }
@@ -123,12 +133,13 @@ enum SocketAnswer {
 async fn run_connection(
     hub: &Hub,
     address: &str,
+    product: Product,
     mut socket: WebSocket,
     mut frames: BoxStream<'static, Frame>,
     answer: impl Fn(String) -> Answering,
 ) {
     let mut answers = FuturesUnordered::new();
-    let mut heartbeat = Heartbeat::new(hub.pong_timeout());
+    let mut heartbeat = Heartbeat::new(product, hub.pong_timeout());
     let mut age = pin!(sleep(CONNECTION_AGE_MAX));
     let mut blocked = pin!(hub.blocked(address, |block| block != Block::Nothing));
     loop {

@@ -15,7 +15,8 @@ use crate::refusal::Refusal;
 use crate::signature::payload;
 
 /// The parameters that name the order or the list of a request. The first one that the request has counts.
-const CLIENT_ORDER_ID: &[&str] = &["origClientOrderId", "listClientOrderId", "newClientOrderId"];
+const CLIENT_ORDER_ID: &[&str] =
+    &["origClientOrderId", "listClientOrderId", "newClientOrderId", "clientAlgoId"];
 
 /// An accepted request, as the handlers see it.
 pub(crate) struct RequestContext<'a> {
@@ -53,6 +54,7 @@ pub struct Call {
     ws_method: Option<String>,
     pub(super) door: Option<&'static Endpoint>,
     pub(super) params: Result<Params, Refusal>,
+    leg_client_order_ids: Vec<String>,
     pub(super) api_key: Option<String>,
     pub(super) payload: String,
     pub(super) session: Option<u64>,
@@ -74,6 +76,7 @@ impl Call {
         body: &str,
         api_key: Option<&str>,
     ) -> Call {
+        let params = Params::from_form(query, body);
         let is_futures = path.starts_with(FUTURES_PATH);
         Call {
             product: if is_futures { Product::Futures } else { Product::Spot },
@@ -83,7 +86,8 @@ impl Call {
             path: Some(path.into()),
             ws_method: None,
             door: by_path(method, path),
-            params: Params::from_form(query, body),
+            leg_client_order_ids: params.as_ref().map(leg_client_order_ids).unwrap_or_default(),
+            params,
             api_key: api_key.map(str::to_owned),
             payload: payload(query, body),
             session: None,
@@ -104,6 +108,7 @@ impl Call {
             door: by_method(method),
             api_key: sent.and_then(|params| params.raw("apiKey")).map(str::to_owned),
             payload: sent.map(Params::payload).unwrap_or_default(),
+            leg_client_order_ids: sent.map(leg_client_order_ids).unwrap_or_default(),
             params,
             session: Some(session),
         }
@@ -112,13 +117,6 @@ impl Call {
     pub(super) fn raw(&self, names: &[&str]) -> Option<&str> {
         let params = self.params.as_ref().ok()?;
         names.iter().find_map(|name| params.raw(name))
-    }
-
-    fn leg_client_order_ids(&self) -> [Option<&str>; 2] {
-        [
-            self.raw(&["aboveClientOrderId", "stopClientOrderId"]),
-            self.raw(&["belowClientOrderId", "limitClientOrderId"]),
-        ]
     }
 
     /// Returns the request weight that Binance documents.
@@ -141,7 +139,7 @@ impl Call {
             ws_method: self.ws_method.as_deref(),
             symbol: self.raw(&["symbol"]),
             client_order_id: self.raw(CLIENT_ORDER_ID),
-            leg_client_order_ids: self.leg_client_order_ids(),
+            leg_client_order_ids: &self.leg_client_order_ids,
             params: self.params.as_ref().ok(),
             address: &self.address,
         }
@@ -162,13 +160,8 @@ impl Call {
             door: self.name.clone(),
             symbol: text(&["symbol"]),
             client_order_id: text(CLIENT_ORDER_ID),
-            leg_client_order_ids: self
-                .leg_client_order_ids()
-                .into_iter()
-                .flatten()
-                .map(str::to_owned)
-                .collect(),
-            order_id: text(&["orderId", "cancelOrderId"]),
+            leg_client_order_ids: self.leg_client_order_ids.clone(),
+            order_id: text(&["orderId", "cancelOrderId", "algoId"]),
             side: text(&["side"]),
             order_type: text(&["type"]),
             quantity: text(&["quantity", "quoteOrderQty"]),
@@ -181,4 +174,15 @@ impl Call {
             code: None,
         }
     }
+}
+
+/// Returns the client order ids of the legs of a list, or of the orders of a batch.
+fn leg_client_order_ids(params: &Params) -> Vec<String> {
+    let legs = ["aboveClientOrderId", "stopClientOrderId", "belowClientOrderId", "limitClientOrderId"];
+    let of_list = legs.into_iter().filter_map(|name| params.raw(name));
+
+    let batch = params.raw("batchOrders").or(params.raw("origClientOrderIdList"));
+    let batch: Vec<Value> = batch.and_then(|list| serde_json::from_str(list).ok()).unwrap_or_default();
+    let of_batch = batch.iter().filter_map(|order| order.as_str().or(order["newClientOrderId"].as_str()));
+    of_list.chain(of_batch).map(str::to_owned).collect()
 }

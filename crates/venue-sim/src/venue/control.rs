@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rust_decimal::Decimal;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::inspection::shown_balances;
 use super::segment::Segment;
@@ -105,6 +105,9 @@ struct Settings {
     futures_weight_per_minute: Option<u32>,
     futures_orders_per_10_seconds: Option<u32>,
     futures_orders_per_minute: Option<u32>,
+    /// Fields of [`FuturesRules`](crate::FuturesRules).
+    #[serde(default)]
+    futures: Map<String, Value>,
 }
 
 /// Parses the product; spot by default.
@@ -209,7 +212,7 @@ impl Venue {
         let shown = |segment: &Segment| {
             let symbols = segment.engine.all_symbols();
             let shown = symbols.map(|(symbol, status)| (symbol.name.clone(), json!(status.as_str())));
-            serde_json::Map::from_iter(shown)
+            Map::from_iter(shown)
         };
         Ok(json!({"symbols": shown(&self.spot), "futures_symbols": shown(&self.futures)}))
     }
@@ -258,6 +261,7 @@ impl Venue {
                 "pong_timeout_ms {pong_timeout_ms} is below the minimum of {PONG_TIMEOUT_MS_MIN}"
             ));
         }
+        self.futures.engine.rules = self.changed_rules(settings.futures.clone())?;
         self.pong_timeout_ms = pong_timeout_ms;
         self.network.send_modify(|network| {
             network.round_trip_ms = settings.round_trip_ms.unwrap_or(network.round_trip_ms);
@@ -346,6 +350,7 @@ impl Venue {
             "futures_weight_per_minute": futures.weight_per_minute,
             "futures_orders_per_10_seconds": futures.orders_per_10_seconds,
             "futures_orders_per_minute": futures.orders_per_longer,
+            "futures": self.futures_rules(),
         })
     }
 }

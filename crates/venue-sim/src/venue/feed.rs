@@ -15,6 +15,9 @@ use crate::engine::{Depth, Engine, Product, Trade};
 /// Interval between two messages of a depth stream, as at Binance by default.
 const DEPTH_INTERVAL_MS: i64 = 1000;
 
+/// The suffixes with which futures clients ask for faster depth streams. All have the same interval here.
+const FUTURES_DEPTH_SPEEDS: &[&str] = &["", "@0ms", "@100ms", "@250ms", "@500ms"];
+
 /// A connection that is subscribed to market streams.
 #[derive(Clone, Debug)]
 pub(crate) struct Listener {
@@ -84,6 +87,9 @@ impl Feed {
                 Product::Futures => futures::quote_message(&symbol.name, &depth, now_ms),
             };
             self.tell(&format!("{}@bookTicker", symbol.name.to_lowercase()), &message);
+            if self.product == Product::Futures {
+                self.tell("!bookTicker", &message);
+            }
         }
     }
 
@@ -105,8 +111,16 @@ impl Feed {
                 Product::Spot => wire::depth_message(&change, now_ms),
                 Product::Futures => futures::depth_message(&change, now_ms),
             };
-            self.tell(&format!("{}@depth", symbol.to_lowercase()), &message);
+            let speeds = if self.product == Product::Futures { FUTURES_DEPTH_SPEEDS } else { &[""] };
+            for speed in speeds {
+                self.tell(&format!("{}@depth{speed}", symbol.to_lowercase()), &message);
+            }
         }
+    }
+
+    /// Returns the streams that have a subscriber.
+    pub(crate) fn subscribed(&self) -> BTreeSet<String> {
+        self.listeners.values().flat_map(|listener| &listener.streams).cloned().collect()
     }
 
     /// Sends a message to all subscribers of a stream.

@@ -9,8 +9,10 @@ use serde_json::{Map, Value, json};
 use super::Venue;
 use super::segment::Segment;
 use crate::amount::show;
-use crate::api::{extend, shown_fill, shown_order, wire};
-use crate::engine::{Balance, Engine, Fill, Order, Position, Product};
+use crate::api::{extend, futures, shown_fill, shown_order, wire};
+use crate::engine::{
+    AlgoOrder, Balance, Engine, Fill, Income, Order, Position, PositionSide, Positions, Product,
+};
 use crate::identity::{ACCOUNT, ACCOUNTS, Identity};
 
 impl Venue {
@@ -47,13 +49,24 @@ impl Venue {
         let lists = self.spot.truth.lists();
         ledger["lists"] = lists.map(|list| with_account(wire::list(list), &list.account)).collect();
         ledger["wallet"] = self.wallet.movements().map(|movement| json!(movement)).collect();
-        let mut futures = self.truth(Product::Futures);
-        futures["positions"] = json!({ACCOUNT: shown_positions(&self.futures.engine, ACCOUNT)});
-        for identity in &self.accounts {
-            futures["accounts"][identity.account]["positions"] =
-                shown_positions(&self.futures.engine, identity.account);
+        ledger["futures"] = self.futures_ledger();
+        ledger
+    }
+
+    fn futures_ledger(&self) -> Value {
+        let Segment { truth, engine, .. } = &self.futures;
+        let algo_order = |algo: &AlgoOrder| with_account(futures::algo_order(algo), &algo.stop.account);
+        let income = |income: &Income| with_account(futures::income(income), &income.account);
+        let mark = |name: &String| (name.clone(), json!(engine.mark_price(name).map(show)));
+
+        let mut ledger = self.truth(Product::Futures);
+        ledger["algo_orders"] = truth.algo_orders().map(algo_order).collect();
+        ledger["income"] = truth.income().map(income).collect();
+        ledger["mark_prices"] = engine.symbols().map(|(symbol, _)| mark(&symbol.name)).collect();
+        for Identity { account, .. } in &self.accounts {
+            extend(&mut ledger["accounts"][account], shown_futures_account(engine, account));
         }
-        ledger["futures"] = futures;
+        ledger["positions"] = json!({ACCOUNT: ledger["accounts"][ACCOUNT]["positions"]});
         ledger
     }
 
@@ -99,16 +112,33 @@ pub(super) fn shown_balances(engine: &Engine, account: &str) -> BTreeMap<String,
     engine.balances(account).into_iter().map(|(asset, balance)| (asset, shown(balance))).collect()
 }
 
-/// Returns the positions of an account by symbol.
-fn shown_positions(engine: &Engine, account: &str) -> Value {
-    let shown = |position: &Position| {
-        json!({
-            "quantity": show(position.quantity),
-            "entry_price": show(position.entry_price()),
-            "realized": show(position.realized),
-            "leverage": position.leverage,
-        })
-    };
-    let positions = engine.positions(account);
-    Value::Object(positions.map(|(symbol, position)| (symbol.to_owned(), shown(&position))).collect())
+/// Returns the wallet, the modes and the positions of a futures account.
+pub(super) fn shown_futures_account(engine: &Engine, account: &str) -> Value {
+    let modes = engine.modes(account);
+    let positions =
+        engine.positions(account).map(|(symbol, positions)| (symbol, shown_positions(&positions)));
+    json!({
+        "wallet": show(engine.wallet(account)),
+        "hedge_mode": modes.hedge_mode,
+        "multi_assets": modes.multi_assets,
+        "positions": positions.collect::<Value>(),
+    })
+}
+
+/// Returns the net position in a contract with its settings, and each side.
+fn shown_positions(positions: &Positions) -> Value {
+    let sides = PositionSide::ALL.map(|side| (side.as_str(), shown_position(positions.of(side))));
+    let mut shown = shown_position(&positions.net());
+    let rest = json!({"leverage": positions.leverage, "margin_type": positions.margin_type, "sides": Value::from_iter(sides)});
+    extend(&mut shown, rest);
+    shown
+}
+
+fn shown_position(position: &Position) -> Value {
+    json!({
+        "quantity": show(position.quantity),
+        "entry_price": show(position.entry_price()),
+        "realized": show(position.realized),
+        "isolated_wallet": show(position.isolated_wallet),
+    })
 }

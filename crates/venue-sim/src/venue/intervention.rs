@@ -41,6 +41,7 @@ struct Fill {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Price {
+    product: Option<String>,
     symbol: String,
     price: String,
 }
@@ -87,6 +88,7 @@ impl Venue {
         let operation = match product {
             Product::Spot if params.raw("aboveType").is_some() => Operation::PlaceList,
             Product::Spot => Operation::PlaceOrder,
+            Product::Futures if params.raw("algoType").is_some() => Operation::Futures(Act::PlaceAlgoOrder),
             Product::Futures => Operation::Futures(Act::PlaceOrder),
         };
         let handled = run(self, operation, &visitor);
@@ -110,10 +112,11 @@ impl Venue {
         self.change_order(product, command)
     }
 
-    /// Lets a spot market trade at a price. Resting orders on the way fill, and stops trigger.
+    /// Lets a market trade at a price. Resting orders on the way fill, and stops trigger.
     pub fn move_price(&mut self, body: &str) -> Result<Value, String> {
-        let Price { symbol: name, price: text } = read(body)?;
-        let listed = self.spot.engine.symbols().find(|(symbol, _)| symbol.name == name);
+        let Price { product: word, symbol: name, price: text } = read(body)?;
+        let product = product(word.as_deref())?;
+        let listed = self.engine(product).symbols().find(|(symbol, _)| symbol.name == name);
         let symbol = match listed {
             Some((symbol, SymbolStatus::Trading)) => symbol.clone(),
             Some((_, status)) => return Err(format!("symbol {name} does not trade: its status is {status}")),
@@ -128,9 +131,11 @@ impl Venue {
             return Err(format!("price {text:?} must be a multiple of {tick} from {lowest} to {highest}"));
         };
 
-        self.spot.move_price(self.now_ms, &symbol, price);
-        self.spread(Product::Spot);
-        Ok(json!({"last_price": self.spot.engine.last_price(&name).map(show)}))
+        let now_ms = self.now_ms;
+        self.segment_mut(product).move_price(now_ms, &symbol, price);
+        self.spread(product);
+        self.liquidate_uncovered();
+        Ok(json!({"last_price": self.engine(product).last_price(&name).map(show)}))
     }
 
     /// Reduces a resting spot order and gives it a new client order id, as `order/amend/keepPriority` does at Binance.
@@ -164,7 +169,7 @@ impl Venue {
         let Wipe { symbol, restart_ids } = read(body)?;
         let symbols = self.symbols_named(Product::Spot, symbol.as_deref())?;
         self.spot.wipe(self.now_ms, &symbols);
-        self.is_wiped = true;
+        self.needs_rewrite = true;
         if restart_ids {
             for symbol in symbols.iter().cloned() {
                 self.command(Product::Spot, Command::RestartIds { symbol }).expect("the symbol exists");

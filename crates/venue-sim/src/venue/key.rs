@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::Venue;
 use super::call::Call;
 use super::control::read;
-use crate::api::{Endpoint, Operation};
+use crate::api::{Act, Endpoint, Operation};
 use crate::deviation::Deviation;
 use crate::identity::{ACCOUNT, Identity};
 use crate::limits::{AHEAD_MS_MAX, RECEIVE_WINDOW_MS_DEFAULT, RECEIVE_WINDOW_MS_MAX};
@@ -107,14 +107,29 @@ impl Venue {
         if timestamp_ms >= arrived_ms + AHEAD_MS_MAX {
             return Err(Refusal::ahead_of_time());
         }
-        let is_late = arrived_ms - timestamp_ms > window_ms || self.now_ms - timestamp_ms > window_ms;
-        if is_late && !self.deviates(Deviation::IgnoreRecvWindow) {
-            return Err(Refusal::outside_window());
+        if !self.deviates(Deviation::IgnoreRecvWindow) {
+            if arrived_ms - timestamp_ms > window_ms {
+                return Err(Refusal::outside_window());
+            }
+            if self.now_ms - timestamp_ms > window_ms {
+                self.refuse_late(door.operation)?;
+            }
         }
         if by_logon.is_none() && !key.scheme.verify(&call.payload, params.need("signature")?) {
             return Err(Refusal::bad_signature());
         }
         Ok(key)
+    }
+
+    /// Refuses a request whose window has closed between its arrival and the engine.
+    fn refuse_late(&self, operation: Operation) -> Result<(), Refusal> {
+        match operation {
+            Operation::Futures(Act::PlaceAlgoOrder) if !self.futures_rules().window_checked_for_stops => {
+                Ok(())
+            }
+            Operation::Futures(act) if act.counts_orders() => Err(Refusal::outside_engine_window()),
+            _ => Err(Refusal::outside_window()),
+        }
     }
 
     /// Returns the key of the session's logon, if the request itself has no key and no signature.

@@ -51,8 +51,9 @@ impl ListenKeys {
         Some(kept.key.clone())
     }
 
-    pub(crate) fn end(&mut self, account: &str) {
-        self.keys.remove(account);
+    /// Removes the account's key and returns it.
+    pub(crate) fn end(&mut self, account: &str) -> Option<String> {
+        self.keys.remove(account).map(|ended| ended.key)
     }
 
     /// Removes the expired keys and returns them.

@@ -8,6 +8,8 @@ mod call;
 mod control;
 mod execute;
 mod feed;
+mod futures;
+mod futures_control;
 mod inspection;
 mod intervention;
 mod key;
@@ -29,6 +31,8 @@ pub use call::Call;
 pub(crate) use call::RequestContext;
 pub use execute::Arrival;
 pub(crate) use feed::DepthChange;
+pub(crate) use futures::Funding;
+pub use futures::FuturesAccount;
 pub(crate) use reply::BANNED;
 pub use reply::{Body, Reply};
 pub use segment::MarketConfig;
@@ -38,10 +42,11 @@ pub(crate) use session::{Logon, Subscription};
 use crate::candle::Candles;
 use crate::deviation::Deviation;
 use crate::engine::{
-    Command, Engine, NewOrder, Order, OrderList, Outcome, Product, Rejection, Rounding, UnknownSymbol,
+    Command, Engine, FuturesRules, NewOrder, Order, OrderList, Outcome, Product, Rejection, Rounding,
+    UnknownSymbol,
 };
 use crate::fault::Faults;
-use crate::identity::{ACCOUNTS, DEPOSITS, FUTURES_DEPOSITS, Identity};
+use crate::identity::{ACCOUNTS, DEPOSITS, FUTURES_DEPOSITS, HEDGE, Identity};
 use crate::journal::RestoredState;
 use crate::ledger::Ledger;
 use crate::limits::PONG_TIMEOUT_MS;
@@ -68,6 +73,9 @@ pub struct Options {
     pub round_trip_ms: u32,
     pub spot: MarketConfig,
     pub futures: MarketConfig,
+    /// The settings of futures accounts by name. An account without an entry has the default ones.
+    pub futures_accounts: BTreeMap<String, FuturesAccount>,
+    pub futures_rules: FuturesRules,
     /// The market maker's parameters; `None` for no market maker.
     pub quoting: Option<Quoting>,
     /// Delay with which queries of an order, of open orders and of the account show a change.
@@ -90,6 +98,8 @@ impl Default for Options {
             round_trip_ms: 0,
             spot: MarketConfig::spot(),
             futures: MarketConfig::futures(),
+            futures_accounts: BTreeMap::new(),
+            futures_rules: FuturesRules::default(),
             quoting: Some(Quoting::default()),
             memory_lag_ms: 0,
             database_lag_ms: 0,
@@ -97,6 +107,17 @@ impl Default for Options {
             quote_rounding: Rounding::Down,
             test_network: false,
         }
+    }
+}
+
+impl Options {
+    /// Adds the account [`HEDGE`], in hedge mode.
+    pub fn with_hedge_account(mut self) -> Options {
+        if !self.accounts.contains(&HEDGE) {
+            self.accounts.push(HEDGE);
+        }
+        self.futures_accounts.entry(HEDGE.account.into()).or_default().hedge_mode = true;
+        self
     }
 }
 
@@ -135,8 +156,8 @@ pub struct Venue {
     accounts: Vec<Identity>,
     keys: Vec<Key>,
     network: watch::Sender<Network>,
-    /// Whether the journal still has orders that were wiped.
-    is_wiped: bool,
+    /// Whether the journal still has rows that were wiped or aged.
+    needs_rewrite: bool,
     in_maintenance: bool,
     allows_self_trades: bool,
     is_test_network: bool,
@@ -153,6 +174,7 @@ pub struct Venue {
     /// The subscribers of spot accounts. Those of futures accounts have listen keys.
     sessions: session::Sessions,
     listen_keys: ListenKeys,
+    schedule: futures::Schedule,
     late: LateRequests,
 }
 
@@ -177,7 +199,7 @@ impl Venue {
             accounts: options.accounts.clone(),
             keys: options.accounts.iter().flat_map(Key::both).collect(),
             network: watch::Sender::new(Network::new(options.round_trip_ms)),
-            is_wiped: false,
+            needs_rewrite: false,
             in_maintenance: false,
             allows_self_trades: options.allow_self_trades,
             is_test_network: options.test_network,
@@ -192,13 +214,15 @@ impl Venue {
             futures: Segment::new(Product::Futures, options.futures, &options.accounts, lags_ms),
             sessions: session::Sessions::default(),
             listen_keys: ListenKeys::new(Stream::ListenKeys.chance(seed)),
+            schedule: futures::Schedule::new(now_ms),
             late: LateRequests::default(),
         };
         venue.spot.engine.set_rounding(options.quote_rounding);
+        venue.futures.engine.rules = options.futures_rules;
         venue.spot.resume(&kept.spot)?;
         venue.futures.resume(&kept.futures)?;
-        venue.spot.endow(now_ms, &options.accounts, &DEPOSITS);
-        venue.futures.endow(now_ms, &options.accounts, &FUTURES_DEPOSITS);
+        venue.spot.endow(now_ms, &options.accounts, &DEPOSITS, &BTreeMap::new());
+        venue.futures.endow(now_ms, &options.accounts, &FUTURES_DEPOSITS, &options.futures_accounts);
         if let Some(quoting) = options.quoting {
             venue.quote(quoting);
             venue.spot.resume_house(&kept.spot);
@@ -214,14 +238,14 @@ impl Venue {
         self.now_ms = self.now_ms.max(now_ms + self.skew_ms);
         self.carry_out_late();
         for key in self.listen_keys.take_ended(self.now_ms) {
-            let event = json!({"e": "listenKeyExpired", "E": self.now_ms, "listenKey": key});
-            self.futures.feed.tell(&key, &event);
+            self.announce_expiry(&key);
         }
         for product in PRODUCTS {
             let own_ms = self.now_ms;
             self.segment_mut(product).advance(now_ms, own_ms);
             self.spread(product);
         }
+        self.advance_futures();
         self.spot.tell_due(self.now_ms, Audience::Sessions(&mut self.sessions));
         self.futures.tell_due(self.now_ms, Audience::KeyHolders(&self.listen_keys));
         for product in PRODUCTS {
@@ -229,6 +253,11 @@ impl Venue {
             let Segment { feed, engine, .. } = self.segment_mut(product);
             feed.tell_depths(own_ms, engine);
         }
+    }
+
+    fn announce_expiry(&mut self, listen_key: &str) {
+        let event = json!({"e": "listenKeyExpired", "E": self.now_ms, "listenKey": listen_key});
+        self.futures.feed.tell(listen_key, &event);
     }
 
     /// Returns the network in front of the exchange, which the control API can change.

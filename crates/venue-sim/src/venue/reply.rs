@@ -76,7 +76,10 @@ impl Venue {
         }
     }
 
-    fn retry_after(&self, retry_at_ms: Option<i64>) -> Option<(&'static str, String)> {
+    fn retry_after(&self, call: &Call, retry_at_ms: Option<i64>) -> Option<(&'static str, String)> {
+        if call.product == Product::Futures && !self.futures_rules().retry_after {
+            return None;
+        }
         let wait_ms = retry_at_ms?.saturating_sub(self.now_ms).max(0);
         Some(("retry-after", (wait_ms.saturating_add(999) / 1000).to_string()))
     }
@@ -95,7 +98,7 @@ impl Venue {
             RawAnswer::Exchange(result) => result,
             RawAnswer::Machine { status, text, retry_at_ms } => {
                 self.close_if_banned(status, call);
-                let headers = self.retry_after(retry_at_ms).into_iter().collect();
+                let headers = self.retry_after(call, retry_at_ms).into_iter().collect();
                 let body = Body::Html(format!("<html><body><h1>{status}</h1>{text}</body></html>\n"));
                 return Reply { status, headers, body };
             }
@@ -105,7 +108,7 @@ impl Venue {
             Ok(body) => Reply { status: 200, headers, body: Body::Json(body) },
             Err(refusal) => {
                 self.close_if_banned(refusal.status, call);
-                headers.extend(self.retry_after(refusal.retry_at_ms));
+                headers.extend(self.retry_after(call, refusal.retry_at_ms));
                 Reply { status: refusal.status, headers, body: Body::Json(refusal.body()) }
             }
         }

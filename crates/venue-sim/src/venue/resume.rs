@@ -14,9 +14,9 @@ impl Venue {
         }
     }
 
-    /// Returns whether orders were wiped since the last call. No line can remove an order, so the journal must be rewritten.
-    pub(crate) fn take_wiped(&mut self) -> bool {
-        std::mem::take(&mut self.is_wiped)
+    /// Returns whether rows were wiped or aged since the last call. No line can do that, so the journal must be rewritten.
+    pub(crate) fn take_needs_rewrite(&mut self) -> bool {
+        std::mem::take(&mut self.needs_rewrite)
     }
 
     /// Returns the changes since the last call; `None` if there are none.

@@ -3,12 +3,13 @@
 //! A segment runs for each of its commands, and whenever the time advances. Each has its own accounts, prices and limits. The
 //! clock, the faults and the API keys are shared. If a journal names an unknown symbol, the exchange does not start.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
 use super::feed::Feed;
+use super::futures::FuturesAccount;
 use super::listen_key::ListenKeys;
 use super::session::Sessions;
 use super::stream::UserStream;
@@ -59,10 +60,13 @@ pub(crate) enum Audience<'a> {
 
 #[derive(Debug)]
 pub(crate) struct Segment {
+    product: Product,
     pub(crate) engine: Engine,
     pub(crate) house: Option<MarketMaker>,
     pub(crate) usage: Usage,
     pub(crate) candles: Candles,
+    /// The candles of the mark price; empty for spot.
+    pub(crate) mark_candles: Candles,
     pub(crate) truth: View,
     pub(crate) memory: LaggingView,
     pub(crate) database: LaggingView,
@@ -82,10 +86,12 @@ impl Segment {
         let [memory_lag_ms, database_lag_ms] = lags_ms;
         let accounts: Vec<&str> = accounts.iter().map(|identity| identity.account).collect();
         Segment {
+            product,
             engine: Engine::new(product, listing.symbols, &accounts, listing.commission),
             house: None,
             usage: Usage::new(listing.allowance),
             candles: Candles::default(),
+            mark_candles: Candles::default(),
             truth: View::new(),
             memory: LaggingView::new(memory_lag_ms),
             database: LaggingView::new(database_lag_ms),
@@ -100,7 +106,7 @@ impl Segment {
         let RestoredMarket { view, marks } = kept;
         self.engine.resume(marks)?;
         for (name, held) in view.all_holdings() {
-            self.engine.resume_account(&name, &held.balances, &held.positions)?;
+            self.engine.resume_account(&name, &held)?;
         }
         let mut open: Vec<&Order> = view.open_orders().collect();
         open.sort_by_key(|order| (order.working_ms, order.id));
@@ -110,14 +116,23 @@ impl Segment {
         for list in view.lists().filter(|list| !list.is_done) {
             self.engine.resume_list(list)?;
         }
+        for algo in view.algo_orders().filter(|algo| !algo.status.is_final()) {
+            self.engine.resume_algo(algo)?;
+        }
         self.truth = view.clone();
         self.memory.resume(view.clone());
         self.database.resume(view.clone());
         Ok(())
     }
 
-    /// Pays the initial deposits into each new account. Queries show them at once, whatever their lag.
-    pub(crate) fn endow(&mut self, now_ms: i64, accounts: &[Identity], deposits: &[(&str, i64)]) {
+    /// Gives each new account its initial deposits and settings. Queries show them at once, whatever their lag.
+    pub(crate) fn endow(
+        &mut self,
+        now_ms: i64,
+        accounts: &[Identity],
+        deposits: &[(&str, i64)],
+        settings: &BTreeMap<String, FuturesAccount>,
+    ) {
         for identity in accounts {
             if self.truth.holdings(identity.account).is_some() {
                 continue;
@@ -127,6 +142,10 @@ impl Segment {
                 let change = Decimal::from(*amount);
                 let deposit = Command::Transfer { account, asset: (*asset).into(), change };
                 self.engine.apply(now_ms, deposit).expect("deposits are always accepted");
+            }
+            let Some(settings) = settings.get(identity.account) else { continue };
+            for command in settings.commands(identity.account, &self.symbols()) {
+                self.engine.apply(now_ms, command).expect("a new account accepts every setting");
             }
         }
         self.learn_silently();
@@ -145,9 +164,25 @@ impl Segment {
         self.database.wipe(symbols);
     }
 
-    /// Publishes the engine's events to queries without their lag, and to no stream.
+    /// Makes all orders, algo orders, trades and income older.
+    pub(crate) fn age(&mut self, ms: i64) {
+        self.engine.age(ms);
+        self.truth.age(ms);
+        self.memory.age(ms);
+        self.database.age(ms);
+    }
+
+    /// Records the current mark price of a contract in its candles.
+    pub(crate) fn note_mark(&mut self, symbol: &str, at_ms: i64) {
+        if self.product == Product::Futures {
+            self.mark_candles.learn_price(symbol, at_ms, self.engine.mark_price(symbol).unwrap_or_default());
+        }
+    }
+
+    /// Publishes the engine's events to queries without their lag, and to no stream. The initial deposits are no income.
     fn learn_silently(&mut self) {
-        for event in self.engine.take_events().into_iter().filter(|event| !is_of_house(event)) {
+        let is_shown = |event: &Event| !is_of_house(event) && !matches!(event, Event::Income(_));
+        for event in self.engine.take_events().into_iter().filter(is_shown) {
             let event = Arc::new(event);
             self.truth.learn(&event);
             self.memory.tell(i64::MIN / 2, &event);
@@ -210,6 +245,7 @@ impl Segment {
         for event in self.engine.take_events() {
             if let Event::Trade(trade) = &event {
                 self.candles.learn(trade);
+                self.note_mark(&trade.symbol, trade.at_ms);
                 self.feed.tell_trade(trade, now_ms);
                 continue;
             }
@@ -247,9 +283,10 @@ impl Segment {
         }
     }
 
-    /// Takes an order out of the count of unfilled orders after its first fill.
+    /// Takes a spot order out of the count of unfilled orders after its first fill. Futures count every order.
     fn count_fill(&mut self, now_ms: i64, event: &Event) {
-        if let Event::Report(report) = event
+        if self.product == Product::Spot
+            && let Event::Report(report) = event
             && let Some(fill) = &report.fill
             && fill.quantity == report.order.executed
         {

@@ -93,11 +93,12 @@ fn facts<'a>(event: &'a Event, value: &'a Value) -> EventFacts<'a> {
     let (symbol, client_order_id) = match event {
         Event::Report(report) => (&report.order.symbol, &report.order.client_order_id),
         Event::List(list) => (&list.symbol, &list.client_id),
+        Event::Algo(algo) => (&algo.stop.symbol, &algo.stop.client_order_id),
         _ => return EventFacts { event: kind, ..EventFacts::default() },
     };
     EventFacts {
         event: kind,
-        execution: value["x"].as_str().or(value["o"]["x"].as_str()),
+        execution: value["x"].as_str().or(value["o"]["x"].as_str()).or(value["o"]["X"].as_str()),
         symbol: Some(symbol),
         client_order_id: Some(client_order_id),
     }

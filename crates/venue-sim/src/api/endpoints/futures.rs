@@ -27,6 +27,44 @@ const ORDER: &[&str] = &[
     "selfTradePreventionMode",
     "goodTillDate",
 ];
+const ALGO_ORDER: &[&str] = &[
+    "algoType",
+    "symbol",
+    "side",
+    "positionSide",
+    "type",
+    "timeInForce",
+    "quantity",
+    "price",
+    "triggerPrice",
+    "workingType",
+    "priceMatch",
+    "closePosition",
+    "priceProtect",
+    "reduceOnly",
+    "activatePrice",
+    "callbackRate",
+    "clientAlgoId",
+    "newOrderRespType",
+    "selfTradePreventionMode",
+    "goodTillDate",
+];
+const AMENDMENT: &[&str] = &[
+    "symbol",
+    "orderId",
+    "origClientOrderId",
+    "side",
+    "quantity",
+    "price",
+    "priceMatch",
+    "modifyId",
+    "reduceOnly",
+];
+/// Binance ignores the symbol, which ccxt sends.
+const WHICH_ALGO: &[&str] = &["algoId", "clientAlgoId", "symbol"];
+const ALGO_ROWS: &[&str] = &["symbol", "algoId", "startTime", "endTime", "limit"];
+const INCOME: &[&str] = &["symbol", "incomeType", "startTime", "endTime", "page", "limit"];
+const FUNDINGS: &[&str] = &["symbol", "startTime", "endTime", "limit"];
 const WHICH: &[&str] = &["symbol", "orderId", "origClientOrderId"];
 const WHICH_OF_SEVERAL: &[&str] = &["symbol", "orderIdList", "origClientOrderIdList"];
 const SYMBOL: &[&str] = &["symbol"];
@@ -60,8 +98,13 @@ pub(super) const DOORS: &[Endpoint] = &[
     rest(Act::TickerBook, "GET", "/fapi/v1/ticker/bookTicker", Anybody, 2, SYMBOL),
     rest(Act::TickerDay, "GET", "/fapi/v1/ticker/24hr", Anybody, 1, SYMBOL),
     rest(Act::MarkPrice, "GET", "/fapi/v1/premiumIndex", Anybody, 1, SYMBOL),
-    // It counts towards the order limits and has no request weight.
+    rest(Act::MarkCandles, "GET", "/fapi/v1/markPriceKlines", Anybody, 5, CANDLES),
+    rest(Act::FundingRates, "GET", "/fapi/v1/fundingRate", Anybody, 1, FUNDINGS),
+    rest(Act::FundingInfo, "GET", "/fapi/v1/fundingInfo", Anybody, 0, &[]),
+    // These three count towards the order limits and have no request weight.
     rest(Act::PlaceOrder, "POST", "/fapi/v1/order", Signed, 0, ORDER),
+    rest(Act::AmendOrder, "PUT", "/fapi/v1/order", Signed, 0, AMENDMENT),
+    rest(Act::PlaceAlgoOrder, "POST", "/fapi/v1/algoOrder", Signed, 0, ALGO_ORDER),
     rest(Act::TestOrder, "POST", "/fapi/v1/order/test", Signed, 1, ORDER),
     rest(Act::PlaceBatch, "POST", "/fapi/v1/batchOrders", Signed, 5, &["batchOrders"]),
     rest(Act::CancelOrder, "DELETE", "/fapi/v1/order", Signed, 1, WHICH),
@@ -73,6 +116,12 @@ pub(super) const DOORS: &[Endpoint] = &[
     rest(Act::OpenOrders, "GET", "/fapi/v1/openOrders", Signed, 1, SYMBOL),
     rest(Act::AllOrders, "GET", "/fapi/v1/allOrders", Signed, 5, ROWS),
     rest(Act::UserTrades, "GET", "/fapi/v1/userTrades", Signed, 5, ROWS),
+    rest(Act::CancelAlgoOrder, "DELETE", "/fapi/v1/algoOrder", Signed, 1, WHICH_ALGO),
+    rest(Act::CancelAlgoOrders, "DELETE", "/fapi/v1/algoOpenOrders", Signed, 1, SYMBOL),
+    rest(Act::QueryAlgoOrder, "GET", "/fapi/v1/algoOrder", Signed, 1, WHICH_ALGO),
+    rest(Act::OpenAlgoOrders, "GET", "/fapi/v1/openAlgoOrders", Signed, 1, &["algoType", "symbol", "algoId"]),
+    rest(Act::AllAlgoOrders, "GET", "/fapi/v1/allAlgoOrders", Signed, 5, ALGO_ROWS),
+    rest(Act::Income, "GET", "/fapi/v1/income", Signed, 30, INCOME),
     rest(Act::AccountV2, "GET", "/fapi/v2/account", Signed, 5, &[]),
     rest(Act::AccountV3, "GET", "/fapi/v3/account", Signed, 5, &[]),
     rest(Act::BalanceV2, "GET", "/fapi/v2/balance", Signed, 5, &[]),
@@ -84,6 +133,7 @@ pub(super) const DOORS: &[Endpoint] = &[
     rest(Act::PositionMode, "GET", "/fapi/v1/positionSide/dual", Signed, 30, &[]),
     rest(Act::SetPositionMode, "POST", "/fapi/v1/positionSide/dual", Signed, 1, &["dualSidePosition"]),
     rest(Act::AssetsMode, "GET", "/fapi/v1/multiAssetsMargin", Signed, 30, &[]),
+    rest(Act::SetAssetsMode, "POST", "/fapi/v1/multiAssetsMargin", Signed, 1, &["multiAssetsMargin"]),
     rest(Act::AccountConfig, "GET", "/fapi/v1/accountConfig", Signed, 5, &[]),
     rest(Act::SymbolConfig, "GET", "/fapi/v1/symbolConfig", Signed, 5, SYMBOL),
     rest(Act::Brackets, "GET", "/fapi/v1/leverageBracket", Signed, 1, SYMBOL),

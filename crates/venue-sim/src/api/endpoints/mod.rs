@@ -78,7 +78,9 @@ impl Operation {
 
     /// Returns whether a read-only key is refused.
     pub(crate) fn needs_trade_permission(self) -> bool {
-        self.is_of_orders() || matches!(self, Operation::TestOrder | Operation::Futures(Act::TestOrder))
+        self.is_of_orders()
+            || self == Operation::TestOrder
+            || matches!(self, Operation::Futures(act) if act.is_closed_to_readers())
     }
 
     /// Returns whether the operation reads one of the wallet's histories.
@@ -108,8 +110,7 @@ impl Operation {
                 | Operation::CancelReplace
                 | Operation::PlaceList
                 | Operation::PlaceOlderList
-                | Operation::Futures(Act::PlaceOrder | Act::PlaceBatch)
-        )
+        ) || matches!(self, Operation::Futures(act) if act.counts_orders())
     }
 
     /// Returns whether the operation works during maintenance.

@@ -8,27 +8,26 @@ use serde_json::{Value, json};
 
 use super::super::symbols::named;
 use super::settings::NOTIONAL_MAX;
-use super::wire::{BOTH, plain};
-use crate::amount::{add, mul, show, sub};
-use crate::engine::{Margin, Order, Position};
+use super::wire::{margin_word, plain};
+use crate::amount::{PLACES, add, mul, show, sub};
+use crate::engine::{MARGIN_ASSET, Margin, Modes, Order, Position, PositionSide, Positions};
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
-
-/// The margin asset of all contracts.
-const ASSET: &str = "USDT";
 
 /// The balances, positions and margin of an account at one moment.
 struct Statement {
     updated_ms: i64,
     wallet: Decimal,
+    modes: Modes,
     holdings: Vec<Holding>,
     total: Margin,
 }
 
-/// An account's position and open orders on one contract.
+/// One position of an account, with its open orders.
 struct Holding {
     symbol: String,
-    position: Position,
+    side: PositionSide,
+    positions: Positions,
     mark: Decimal,
     margin: Margin,
     /// Value of the open buys; `asks` has that of the open sells.
@@ -43,22 +42,30 @@ impl Statement {
         let engine = venue.engine(visitor.product);
         let marks: Vec<(String, Decimal)> = engine
             .symbols()
-            .map(|(symbol, _)| (symbol.name.clone(), engine.last_price(&symbol.name).unwrap_or_default()))
+            .map(|(symbol, _)| (symbol.name.clone(), engine.mark_price(&symbol.name).unwrap_or_default()))
             .collect();
         let memory = venue.memory(visitor.product);
         let held = memory.holdings(account).cloned().unwrap_or_default();
-        let holding = |(symbol, mark): (String, Decimal)| {
-            let own = |order: &&Order| order.account == account && order.symbol == symbol;
-            let orders: Vec<&Order> = memory.open_orders().filter(own).collect();
-            let position = held.positions.get(&symbol).copied().unwrap_or_default();
-            let (bids, asks) = Margin::worth_of(orders.iter().copied());
-            let margin = Margin::of(&position, mark, bids, asks);
-            Holding { position, mark, margin, bids, asks, has_orders: !orders.is_empty(), symbol }
-        };
-        let holdings: Vec<Holding> = marks.into_iter().map(holding).collect();
-        let total = holdings.iter().fold(Margin::default(), |sum, holding| sum.and(&holding.margin));
-        let wallet = held.balances.get(ASSET).map(|balance| balance.free).unwrap_or_default();
-        Statement { updated_ms: held.updated_ms, wallet, holdings, total }
+        let orders: Vec<&Order> = memory.open_orders().filter(|order| order.account == account).collect();
+
+        let mut holdings = Vec::new();
+        for (symbol, mark) in &marks {
+            let positions = held.positions.get(symbol).copied().unwrap_or_default();
+            let of_side = |side: &PositionSide| Holding::of(symbol, *side, positions, *mark, &orders);
+            holdings.extend(held.modes.sides().iter().map(of_side));
+        }
+        let total = holdings.iter().map(|holding| holding.margin).sum();
+        let wallet = held.balances.get(MARGIN_ASSET).map(|balance| balance.free).unwrap_or_default();
+        Statement { updated_ms: held.updated_ms, wallet, modes: held.modes, holdings, total }
+    }
+
+    fn liquidation_price(&self, holding: &Holding) -> String {
+        let cross_surplus = sub(self.total.cross_balance(self.wallet), self.total.cross_maintenance);
+        plain(holding.positions.liquidation_price(holding.side, holding.mark, cross_surplus).round_dp(PLACES))
+    }
+
+    fn cross_wallet(&self) -> Decimal {
+        self.total.cross_wallet(self.wallet)
     }
 
     fn margin_balance(&self) -> Decimal {
@@ -66,7 +73,7 @@ impl Statement {
     }
 
     fn available(&self) -> Decimal {
-        sub(self.margin_balance(), self.total.initial()).max(Decimal::ZERO)
+        self.total.available(self.wallet).max(Decimal::ZERO)
     }
 
     /// Returns the fields that both versions of the endpoint have in common.
@@ -79,8 +86,8 @@ impl Statement {
             "totalMarginBalance": show(self.margin_balance()),
             "totalPositionInitialMargin": show(self.total.of_positions),
             "totalOpenOrderInitialMargin": show(self.total.of_orders),
-            "totalCrossWalletBalance": show(self.wallet),
-            "totalCrossUnPnl": show(self.total.unrealized),
+            "totalCrossWalletBalance": show(self.cross_wallet()),
+            "totalCrossUnPnl": show(self.total.cross_unrealized),
             "availableBalance": show(self.available()),
             "maxWithdrawAmount": show(self.available()),
         })
@@ -88,7 +95,7 @@ impl Statement {
 
     fn asset(&self) -> Value {
         json!({
-            "asset": ASSET,
+            "asset": MARGIN_ASSET,
             "walletBalance": show(self.wallet),
             "unrealizedProfit": show(self.total.unrealized),
             "marginBalance": show(self.margin_balance()),
@@ -96,8 +103,8 @@ impl Statement {
             "initialMargin": show(self.total.initial()),
             "positionInitialMargin": show(self.total.of_positions),
             "openOrderInitialMargin": show(self.total.of_orders),
-            "crossWalletBalance": show(self.wallet),
-            "crossUnPnl": show(self.total.unrealized),
+            "crossWalletBalance": show(self.cross_wallet()),
+            "crossUnPnl": show(self.total.cross_unrealized),
             "availableBalance": show(self.available()),
             "maxWithdrawAmount": show(self.available()),
             "updateTime": self.updated_ms,
@@ -106,13 +113,47 @@ impl Statement {
 }
 
 impl Holding {
+    fn of(
+        symbol: &str,
+        side: PositionSide,
+        positions: Positions,
+        mark: Decimal,
+        orders: &[&Order],
+    ) -> Holding {
+        let own = || {
+            orders.iter().copied().filter(|order| order.symbol == symbol && order.terms.position_side == side)
+        };
+        let (bids, asks) = Margin::worth_of(own());
+        let margin = Margin::of(&positions, side, mark, (bids, asks));
+        Holding {
+            symbol: symbol.into(),
+            side,
+            positions,
+            mark,
+            margin,
+            bids,
+            asks,
+            has_orders: own().next().is_some(),
+        }
+    }
+
+    fn position(&self) -> &Position {
+        self.positions.of(self.side)
+    }
+
     fn notional(&self) -> Decimal {
-        mul(self.position.quantity, self.mark)
+        mul(self.position().quantity, self.mark)
+    }
+
+    /// Returns the isolated wallet with the unrealized profit; zero for a cross position.
+    fn isolated_margin(&self) -> Decimal {
+        let Margin { isolated_wallet, unrealized, cross_unrealized, .. } = self.margin;
+        add(isolated_wallet, sub(unrealized, cross_unrealized))
     }
 
     /// Returns whether there is a position or an open order. Some endpoints list only such contracts.
     fn is_there(&self) -> bool {
-        !self.position.quantity.is_zero() || self.has_orders
+        !self.position().quantity.is_zero() || self.has_orders
     }
 }
 
@@ -125,7 +166,7 @@ pub(super) fn account_v2(venue: &mut Venue, visitor: &RequestContext<'_>) -> Val
         "canDeposit": true,
         "canWithdraw": true,
         "updateTime": 0,
-        "multiAssetsMargin": false,
+        "multiAssetsMargin": statement.modes.multi_assets,
         "tradeGroupId": -1,
     });
     super::super::extend(&mut value, statement.totals());
@@ -137,7 +178,7 @@ pub(super) fn account_v2(venue: &mut Venue, visitor: &RequestContext<'_>) -> Val
 }
 
 fn position_of_account_v2(holding: &Holding) -> Value {
-    let Holding { symbol, position, margin, .. } = holding;
+    let (Holding { symbol, margin, .. }, position) = (holding, holding.position());
     json!({
         "symbol": symbol,
         "initialMargin": show(margin.initial()),
@@ -145,13 +186,13 @@ fn position_of_account_v2(holding: &Holding) -> Value {
         "unrealizedProfit": show(margin.unrealized),
         "positionInitialMargin": show(margin.of_positions),
         "openOrderInitialMargin": show(margin.of_orders),
-        "leverage": position.leverage.to_string(),
-        "isolated": false,
+        "leverage": holding.positions.leverage.to_string(),
+        "isolated": holding.positions.is_isolated(),
         "entryPrice": plain(position.entry_price()),
         "maxNotional": NOTIONAL_MAX,
         "bidNotional": plain(holding.bids),
         "askNotional": plain(holding.asks),
-        "positionSide": BOTH,
+        "positionSide": holding.side.as_str(),
         "positionAmt": plain(position.quantity),
         "updateTime": position.updated_ms,
     })
@@ -168,15 +209,15 @@ pub(super) fn account_v3(venue: &mut Venue, visitor: &RequestContext<'_>) -> Val
 }
 
 fn position_of_account_v3(holding: &Holding) -> Value {
-    let Holding { symbol, position, margin, .. } = holding;
+    let (Holding { symbol, margin, .. }, position) = (holding, holding.position());
     json!({
         "symbol": symbol,
-        "positionSide": BOTH,
+        "positionSide": holding.side.as_str(),
         "positionAmt": plain(position.quantity),
         "unrealizedProfit": show(margin.unrealized),
-        "isolatedMargin": "0.00000000",
+        "isolatedMargin": show(holding.isolated_margin()),
         "notional": show(holding.notional()),
-        "isolatedWallet": "0",
+        "isolatedWallet": plain(position.isolated_wallet),
         "initialMargin": show(margin.initial()),
         "maintMargin": show(margin.maintenance),
         "updateTime": position.updated_ms,
@@ -186,11 +227,11 @@ fn position_of_account_v3(holding: &Holding) -> Value {
 pub(super) fn balance(venue: &mut Venue, visitor: &RequestContext<'_>) -> Value {
     let statement = Statement::of(venue, visitor);
     json!([{
-        "accountAlias": "SimU",
-        "asset": ASSET,
+        "accountAlias": format!("SimU{}", visitor.uid()),
+        "asset": MARGIN_ASSET,
         "balance": show(statement.wallet),
-        "crossWalletBalance": show(statement.wallet),
-        "crossUnPnl": show(statement.total.unrealized),
+        "crossWalletBalance": show(statement.cross_wallet()),
+        "crossUnPnl": show(statement.total.cross_unrealized),
         "availableBalance": show(statement.available()),
         "maxWithdrawAmount": show(statement.available()),
         "marginAvailable": true,
@@ -200,8 +241,8 @@ pub(super) fn balance(venue: &mut Venue, visitor: &RequestContext<'_>) -> Value 
 
 /// Returns the positions on all contracts, or on the requested one.
 pub(super) fn position_risk_v2(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    risks(venue, visitor, |holding| {
-        let position = &holding.position;
+    risks(venue, visitor, |statement, holding| {
+        let position = holding.position();
         Some(json!({
             "symbol": holding.symbol,
             "positionAmt": plain(position.quantity),
@@ -209,15 +250,15 @@ pub(super) fn position_risk_v2(venue: &mut Venue, visitor: &RequestContext<'_>) 
             "breakEvenPrice": plain(position.entry_price()),
             "markPrice": show(holding.mark),
             "unRealizedProfit": show(holding.margin.unrealized),
-            "liquidationPrice": "0",
-            "leverage": position.leverage.to_string(),
+            "liquidationPrice": statement.liquidation_price(holding),
+            "leverage": holding.positions.leverage.to_string(),
             "maxNotionalValue": NOTIONAL_MAX,
-            "marginType": "cross",
-            "isolatedMargin": "0.00000000",
+            "marginType": margin_word(&holding.positions),
+            "isolatedMargin": show(holding.isolated_margin()),
             "isAutoAddMargin": "false",
-            "positionSide": BOTH,
+            "positionSide": holding.side.as_str(),
             "notional": show(holding.notional()),
-            "isolatedWallet": "0",
+            "isolatedWallet": plain(position.isolated_wallet),
             "updateTime": position.updated_ms,
         }))
     })
@@ -225,21 +266,21 @@ pub(super) fn position_risk_v2(venue: &mut Venue, visitor: &RequestContext<'_>) 
 
 /// Returns only contracts with a position or an open order.
 pub(super) fn position_risk_v3(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    risks(venue, visitor, |holding| {
-        let (position, margin) = (&holding.position, &holding.margin);
+    risks(venue, visitor, |statement, holding| {
+        let (position, margin) = (holding.position(), &holding.margin);
         let value = json!({
             "symbol": holding.symbol,
-            "positionSide": BOTH,
+            "positionSide": holding.side.as_str(),
             "positionAmt": plain(position.quantity),
             "entryPrice": plain(position.entry_price()),
             "breakEvenPrice": plain(position.entry_price()),
             "markPrice": show(holding.mark),
             "unRealizedProfit": show(margin.unrealized),
-            "liquidationPrice": "0",
-            "isolatedMargin": "0",
+            "liquidationPrice": statement.liquidation_price(holding),
+            "isolatedMargin": show(holding.isolated_margin()),
             "notional": show(holding.notional()),
-            "marginAsset": ASSET,
-            "isolatedWallet": "0",
+            "marginAsset": MARGIN_ASSET,
+            "isolatedWallet": plain(position.isolated_wallet),
             "initialMargin": show(margin.initial()),
             "maintMargin": show(margin.maintenance),
             "positionInitialMargin": show(margin.of_positions),
@@ -256,10 +297,10 @@ pub(super) fn position_risk_v3(venue: &mut Venue, visitor: &RequestContext<'_>) 
 fn risks(
     venue: &mut Venue,
     visitor: &RequestContext<'_>,
-    row: impl Fn(&Holding) -> Option<Value>,
+    row: impl Fn(&Statement, &Holding) -> Option<Value>,
 ) -> Result<Value, Refusal> {
     let wanted = named(venue, visitor)?;
     let statement = Statement::of(venue, visitor);
     let named = |holding: &&Holding| wanted.as_ref().is_none_or(|names| names.contains(&holding.symbol));
-    Ok(statement.holdings.iter().filter(named).filter_map(row).collect())
+    Ok(statement.holdings.iter().filter(named).filter_map(|holding| row(&statement, holding)).collect())
 }

@@ -2,12 +2,19 @@
 //!
 //! The handlers build on those of spot. A refusal there is the answer here too.
 
+use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
-use super::super::market;
+use super::super::query::limited;
+use super::super::symbols::named;
+use super::super::{candles, market};
 use crate::amount::show;
+use crate::candle::Interval;
+use crate::engine::{Product, Symbol};
+use crate::limits::{CANDLES_BEFORE_START_MS, FUNDING_INTERVAL_MS, FUNDING_ROWS_DEFAULT, ROWS_MAX};
+use crate::rate;
 use crate::refusal::Refusal;
-use crate::venue::{RequestContext, Venue};
+use crate::venue::{Funding, RequestContext, Venue};
 
 pub(super) fn depth(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
     let now_ms = venue.now_ms();
@@ -51,22 +58,70 @@ pub(super) fn ticker_day(venue: &mut Venue, visitor: &RequestContext<'_>) -> Res
     Ok(otherwise(market::ticker_day(venue, visitor)?, &of_spot, &json!({})))
 }
 
-/// Returns the mark price and the index price, which are both the last price. There is no funding.
+/// Returns the mark price, which is also the index price, and the next funding.
 pub(super) fn mark_price(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
     let now_ms = venue.now_ms();
     market::each(venue, visitor, |engine, symbol| {
-        let price = show(engine.last_price(symbol).unwrap_or_default());
+        let price = show(engine.mark_price(symbol).unwrap_or_default());
         json!({
             "symbol": symbol,
             "markPrice": price,
             "indexPrice": price,
             "estimatedSettlePrice": price,
-            "lastFundingRate": "0.00000000",
+            "lastFundingRate": show(venue.futures_rules().funding_rate),
             "interestRate": "0.00000000",
-            "nextFundingTime": 0,
+            "nextFundingTime": next_funding_ms(now_ms),
             "time": now_ms,
         })
     })
+}
+
+pub(crate) fn next_funding_ms(now_ms: i64) -> i64 {
+    rate::next(now_ms, FUNDING_INTERVAL_MS)
+}
+
+pub(super) fn mark_candles(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    candles::rows(venue, visitor, &venue.segment(Product::Futures).mark_candles)
+}
+
+/// Returns the history of funding, from 30 days before the start of the exchange on.
+pub(super) fn funding_rates(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let params = visitor.params;
+    let names = named(venue, visitor)?;
+    let (from_ms, to_ms) = (params.time_ms("startTime")?, params.time_ms("endTime")?);
+    let limit = params.limit(FUNDING_ROWS_DEFAULT, ROWS_MAX)?;
+
+    let symbols = venue.engine(Product::Futures).symbols().map(|(symbol, _)| symbol);
+    let symbols = symbols.filter(|symbol| names.as_ref().is_none_or(|names| names.contains(&symbol.name)));
+    let mut fundings: Vec<Funding> = symbols.flat_map(|symbol| fundings(venue, symbol)).collect();
+    fundings.retain(|funding| (from_ms.unwrap_or(0)..=to_ms.unwrap_or(i64::MAX)).contains(&funding.at_ms));
+    fundings.sort_by_key(|funding| funding.at_ms);
+
+    let row = |funding: Funding| {
+        json!({
+            "symbol": funding.symbol,
+            "fundingTime": funding.at_ms,
+            "fundingRate": show(funding.rate),
+            "markPrice": show(funding.mark),
+        })
+    };
+    Ok(limited(fundings.into_iter(), limit, from_ms.is_some()).into_iter().map(row).collect())
+}
+
+/// Returns the fundings that were paid on a symbol, and one with a rate of zero for every other funding time.
+fn fundings(venue: &Venue, symbol: &Symbol) -> Vec<Funding> {
+    let mut fundings: Vec<Funding> =
+        venue.fundings().filter(|paid| paid.symbol == symbol.name).cloned().collect();
+    let marks = &venue.segment(Product::Futures).mark_candles;
+    let mut at_ms = next_funding_ms(venue.begun_ms() - CANDLES_BEFORE_START_MS);
+    while at_ms <= venue.now_ms() {
+        if fundings.iter().all(|paid| paid.at_ms != at_ms) {
+            let mark = marks.at(&symbol.name, at_ms, Interval::MINUTE, symbol.opening_price).open;
+            fundings.push(Funding { symbol: symbol.name.clone(), at_ms, rate: Decimal::ZERO, mark });
+        }
+        at_ms += FUNDING_INTERVAL_MS;
+    }
+    fundings
 }
 
 /// Removes and adds fields in an object, or in each object of a list.

@@ -1,16 +1,26 @@
 //! The handlers of the futures endpoints, with the fields and messages of Binance's USD-M contracts.
 //!
-//! Queries share their code with spot; what differs is in the modules here.
+//! Market data shares its code with spot; what differs is in the modules here.
 
 mod account;
+mod algo;
+mod events;
+mod history;
 mod market;
+mod order_fields;
 mod refusal;
 mod rules;
 mod settings;
+mod streams;
 mod trading;
 mod wire;
 
-pub(crate) use wire::{aggregate_message, depth_message, event, fill, order, quote_message, trade_message};
+pub(crate) use algo::algo_order;
+pub(crate) use events::event;
+pub(crate) use history::income;
+pub(crate) use market::next_funding_ms;
+pub(crate) use streams::{aggregate_message, depth_message, quote_message, snapshots, trade_message};
+pub(crate) use wire::{fill, order};
 
 use serde_json::json;
 
@@ -34,9 +44,13 @@ pub(crate) enum Act {
     TickerBook,
     TickerDay,
     MarkPrice,
+    MarkCandles,
+    FundingRates,
+    FundingInfo,
     PlaceOrder,
     TestOrder,
     PlaceBatch,
+    AmendOrder,
     CancelOrder,
     CancelBatch,
     CancelOpenOrders,
@@ -46,6 +60,13 @@ pub(crate) enum Act {
     OpenOrders,
     AllOrders,
     UserTrades,
+    PlaceAlgoOrder,
+    CancelAlgoOrder,
+    CancelAlgoOrders,
+    QueryAlgoOrder,
+    OpenAlgoOrders,
+    AllAlgoOrders,
+    Income,
     AccountV2,
     AccountV3,
     BalanceV2,
@@ -57,6 +78,7 @@ pub(crate) enum Act {
     PositionMode,
     SetPositionMode,
     AssetsMode,
+    SetAssetsMode,
     AccountConfig,
     SymbolConfig,
     Brackets,
@@ -70,14 +92,32 @@ pub(crate) enum Act {
 impl Act {
     /// See [`super::Operation::is_of_orders`].
     pub(crate) fn is_of_orders(self) -> bool {
-        matches!(
+        let cancels = matches!(
             self,
-            Act::PlaceOrder
-                | Act::PlaceBatch
-                | Act::CancelOrder
+            Act::CancelOrder
                 | Act::CancelBatch
                 | Act::CancelOpenOrders
+                | Act::CancelAlgoOrder
+                | Act::CancelAlgoOrders
                 | Act::Countdown
+        );
+        self.counts_orders() || cancels
+    }
+
+    /// Returns whether a request counts towards the order limits.
+    pub(crate) fn counts_orders(self) -> bool {
+        matches!(self, Act::PlaceOrder | Act::PlaceBatch | Act::AmendOrder | Act::PlaceAlgoOrder)
+    }
+
+    /// Returns whether a read-only key is refused, although the operation changes no order.
+    pub(crate) fn is_closed_to_readers(self) -> bool {
+        matches!(
+            self,
+            Act::TestOrder
+                | Act::SetLeverage
+                | Act::SetMarginType
+                | Act::SetPositionMode
+                | Act::SetAssetsMode
         )
     }
 
@@ -85,7 +125,7 @@ impl Act {
     pub(crate) fn weight(self, params: &Params) -> Option<u32> {
         let has_symbol = params.raw("symbol").is_some();
         match self {
-            Act::OpenOrders | Act::TickerDay if !has_symbol => Some(40),
+            Act::OpenOrders | Act::OpenAlgoOrders | Act::TickerDay if !has_symbol => Some(40),
             Act::TickerPrice if !has_symbol => Some(2),
             Act::TickerBook if !has_symbol => Some(5),
             Act::MarkPrice if !has_symbol => Some(10),
@@ -94,6 +134,13 @@ impl Act {
                 Some(51..=100) => Some(5),
                 None | Some(101..=500) => Some(10),
                 Some(_) => Some(20),
+            },
+            Act::Candles | Act::MarkCandles => match params.raw("limit").and_then(|limit| limit.parse().ok())
+            {
+                Some(0..=99_u64) => Some(1),
+                Some(100..=499) => Some(2),
+                None | Some(500..=1000) => Some(5),
+                Some(_) => Some(10),
             },
             _ => None,
         }
@@ -115,18 +162,30 @@ pub(super) fn run(venue: &mut Venue, act: Act, visitor: &RequestContext<'_>) -> 
         Act::TickerBook => market::ticker_book(venue, visitor),
         Act::TickerDay => market::ticker_day(venue, visitor),
         Act::MarkPrice => market::mark_price(venue, visitor),
+        Act::MarkCandles => market::mark_candles(venue, visitor),
+        Act::FundingRates => market::funding_rates(venue, visitor),
+        // It lists only contracts whose interval or limits differ from the default.
+        Act::FundingInfo => Ok(json!([])),
         Act::PlaceOrder => return trading::place(venue, visitor).map(Handled::ForEngine),
         Act::TestOrder => trading::test(venue, visitor),
         Act::PlaceBatch => return trading::place_batch(venue, visitor).map(Handled::ForEngine),
+        Act::AmendOrder => return trading::amend(venue, visitor).map(Handled::ForEngine),
         Act::CancelOrder => return trading::cancel(venue, visitor).map(Handled::ForEngine),
         Act::CancelBatch => return trading::cancel_batch(venue, visitor).map(Handled::ForEngine),
         Act::CancelOpenOrders => return trading::cancel_all(venue, visitor).map(Handled::ForEngine),
         Act::Countdown => return trading::countdown(venue, visitor).map(Handled::ForEngine),
-        Act::QueryOrder => query::order(venue, visitor, order),
+        Act::QueryOrder => history::order(venue, visitor),
         Act::QueryOpenOrder => trading::open_order(venue, visitor),
         Act::OpenOrders => query::open_orders(venue, visitor, order),
-        Act::AllOrders => query::all_orders(venue, visitor, wire::order_of_listing),
-        Act::UserTrades => query::my_trades(venue, visitor, fill),
+        Act::AllOrders => history::all_orders(venue, visitor),
+        Act::UserTrades => history::trades(venue, visitor),
+        Act::PlaceAlgoOrder => return algo::place(venue, visitor).map(Handled::ForEngine),
+        Act::CancelAlgoOrder => return algo::cancel(visitor).map(Handled::ForEngine),
+        Act::CancelAlgoOrders => return algo::cancel_all(venue, visitor).map(Handled::ForEngine),
+        Act::QueryAlgoOrder => algo::query(venue, visitor),
+        Act::OpenAlgoOrders => algo::open(venue, visitor),
+        Act::AllAlgoOrders => algo::all(venue, visitor),
+        Act::Income => history::incomes(venue, visitor),
         Act::AccountV2 => Ok(account::account_v2(venue, visitor)),
         Act::AccountV3 => Ok(account::account_v3(venue, visitor)),
         Act::BalanceV2 => Ok(account::balance(venue, visitor)),
@@ -135,10 +194,11 @@ pub(super) fn run(venue: &mut Venue, act: Act, visitor: &RequestContext<'_>) -> 
         Act::PositionRiskV3 => account::position_risk_v3(venue, visitor),
         Act::SetLeverage => settings::set_leverage(venue, visitor),
         Act::SetMarginType => settings::set_margin_type(venue, visitor),
-        Act::PositionMode => Ok(json!({"dualSidePosition": false})),
-        Act::SetPositionMode => settings::set_position_mode(visitor),
-        Act::AssetsMode => Ok(json!({"multiAssetsMargin": false})),
-        Act::AccountConfig => Ok(settings::account_config()),
+        Act::PositionMode => Ok(json!({"dualSidePosition": settings::modes(venue, visitor).hedge_mode})),
+        Act::SetPositionMode => settings::set_position_mode(venue, visitor),
+        Act::AssetsMode => Ok(json!({"multiAssetsMargin": settings::modes(venue, visitor).multi_assets})),
+        Act::SetAssetsMode => settings::set_assets_mode(venue, visitor),
+        Act::AccountConfig => Ok(settings::account_config(venue, visitor)),
         Act::SymbolConfig => settings::symbol_config(venue, visitor),
         Act::Brackets => settings::brackets(venue, visitor),
         Act::Commission => settings::commission(venue, visitor),

@@ -25,9 +25,58 @@ pub(super) fn of_order(rejection: Rejection) -> Refusal {
              will not be recorded in the order history"
                 .into(),
         ),
-        Rejection::LiquidityTooLow | Rejection::BadListPrices | Rejection::UnknownList | Rejection::UnknownOrder | Rejection::CancelRestricted => {
-            (-2010, rejection.to_string())
+        Rejection::WrongPositionSide => (-4061, rejection.to_string()),
+        Rejection::NotReduceOnly => (-5047, rejection.to_string()),
+        Rejection::NotAmendable => (-1116, rejection.to_string()),
+        Rejection::LiquidityTooLow
+        | Rejection::BadListPrices
+        | Rejection::UnknownList
+        | Rejection::UnknownOrder
+        | Rejection::CancelRestricted
+        | Rejection::NoChange
+        | Rejection::OpenOrders
+        | Rejection::OpenPosition => (-2010, rejection.to_string()),
+    };
+    Refusal::new(400, code, msg)
+}
+
+pub(super) fn of_amendment(rejection: Rejection) -> Refusal {
+    match rejection {
+        Rejection::UnknownOrder => Refusal::no_such_order(),
+        Rejection::NoChange => Refusal::new(400, -5027, "No need to modify the order."),
+        _ => of_order(rejection),
+    }
+}
+
+pub(super) fn of_leverage(rejection: Rejection) -> Refusal {
+    let (code, msg) = match rejection {
+        Rejection::InsufficientMargin => {
+            (-2028, "Leverage is smaller than permitted: insufficient margin balance.")
         }
+        Rejection::OpenPosition => {
+            (-4161, "Leverage reduction is not supported in Isolated Margin Mode with open positions.")
+        }
+        _ => return of_order(rejection),
+    };
+    Refusal::new(400, code, msg)
+}
+
+pub(super) fn of_margin_type(rejection: Rejection) -> Refusal {
+    let (code, msg) = match rejection {
+        Rejection::NoChange => (-4046, "No need to change margin type."),
+        Rejection::OpenOrders => (-4047, "Margin type cannot be changed if there exists open orders."),
+        Rejection::OpenPosition => (-4048, "Margin type cannot be changed if there exists position."),
+        _ => return of_order(rejection),
+    };
+    Refusal::new(400, code, msg)
+}
+
+pub(super) fn of_position_mode(rejection: Rejection) -> Refusal {
+    let (code, msg) = match rejection {
+        Rejection::NoChange => (-4059, "No need to change position side."),
+        Rejection::OpenOrders => (-4067, "Position side cannot be changed if there exists open orders."),
+        Rejection::OpenPosition => (-4068, "Position side cannot be changed if there exists position."),
+        _ => return of_order(rejection),
     };
     Refusal::new(400, code, msg)
 }

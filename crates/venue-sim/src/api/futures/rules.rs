@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::super::symbols::rate_limits;
 use super::wire::plain;
-use crate::engine::{Product, Range, Symbol, SymbolStatus};
+use crate::engine::{LIQUIDATION_FEE_RATE, MARGIN_ASSET, Product, Range, Symbol, SymbolStatus};
 use crate::venue::Venue;
 
 /// The delivery date of a perpetual contract: it is never delivered.
@@ -21,7 +21,7 @@ pub(super) fn exchange_info(venue: &Venue) -> Value {
         "futuresType": "U_MARGINED",
         "rateLimits": rate_limits(venue, Product::Futures),
         "exchangeFilters": [],
-        "assets": [{"asset": "USDT", "marginAvailable": true, "autoAssetExchange": "0"}],
+        "assets": [{"asset": MARGIN_ASSET, "marginAvailable": true, "autoAssetExchange": "0"}],
         "symbols": symbols,
     })
 }
@@ -29,9 +29,9 @@ pub(super) fn exchange_info(venue: &Venue) -> Value {
 fn rules(symbol: &Symbol, status: SymbolStatus, begun_ms: i64) -> Value {
     json!({
         "symbol": symbol.name,
-        "pair": symbol.name,
-        "contractType": "PERPETUAL",
-        "deliveryDate": NEVER_MS,
+        "pair": format!("{}{}", symbol.base, symbol.quote),
+        "contractType": if symbol.delivery_ms.is_some() { "CURRENT_QUARTER" } else { "PERPETUAL" },
+        "deliveryDate": symbol.delivery_ms.unwrap_or(NEVER_MS),
         "onboardDate": begun_ms,
         "status": status.as_str(),
         "maintMarginPercent": "2.5000",
@@ -50,7 +50,7 @@ fn rules(symbol: &Symbol, status: SymbolStatus, begun_ms: i64) -> Value {
         "filters": filters(symbol),
         "orderTypes": ["LIMIT", "MARKET", "STOP", "STOP_MARKET", "TAKE_PROFIT", "TAKE_PROFIT_MARKET"],
         "timeInForce": ["GTC", "IOC", "FOK", "GTX"],
-        "liquidationFee": "0.000000",
+        "liquidationFee": format!("{LIQUIDATION_FEE_RATE:.6}"),
         "marketTakeBound": "0.05",
     })
 }
@@ -75,12 +75,11 @@ fn filters(symbol: &Symbol) -> Value {
         lot("LOT_SIZE", &symbol.lot),
         lot("MARKET_LOT_SIZE", &symbol.market_lot),
         {"filterType": "MAX_NUM_ORDERS", "limit": symbol.orders_max},
-        {"filterType": "MAX_NUM_ALGO_ORDERS", "limit": symbol.algo_orders_max},
         {"filterType": "MIN_NOTIONAL", "notional": plain(symbol.notional_min)},
         {
             "filterType": "PERCENT_PRICE",
             "multiplierUp": factor(symbol.percent.bid_up),
-            "multiplierDown": factor(symbol.percent.bid_down),
+            "multiplierDown": factor(symbol.percent.ask_down),
             "multiplierDecimal": "4",
         },
     ])

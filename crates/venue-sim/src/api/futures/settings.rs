@@ -1,14 +1,15 @@
 //! Endpoints for leverage, margin type, position mode, commission rates and listen keys.
 //!
-//! Only the leverage can be changed. Other values than shared margin and one-way mode are refused with -4084, and a leverage that
-//! the margin does not cover with -2028. A refused request changes nothing.
+//! The position mode and the margin type cannot change while there are open orders or positions. A refused request changes
+//! nothing.
 
 use serde_json::{Value, json};
 
 use super::super::symbols::named;
 use super::super::trading::symbol;
+use super::refusal::{of_leverage, of_margin_type, of_position_mode};
 use crate::amount::show;
-use crate::engine::{Command, LEVERAGE_MAX, Position, Rejection, Symbol};
+use crate::engine::{Command, FuturesCommand, LEVERAGE_MAX, MarginType, Modes, Positions, Symbol};
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
@@ -23,58 +24,67 @@ pub(super) fn set_leverage(venue: &mut Venue, visitor: &RequestContext<'_>) -> R
     let leverage = known.ok_or_else(not_valid)?;
     let account = visitor.account().into();
     let command = Command::SetLeverage { account, symbol: symbol.clone(), leverage };
-    venue.command(visitor.product, command).map_err(|rejection| match rejection {
-        Rejection::InsufficientMargin => {
-            Refusal::new(400, -2028, "Leverage is smaller than permitted: insufficient margin balance.")
-        }
-        _ => super::refusal::of_order(rejection),
-    })?;
+    venue.command(visitor.product, command).map_err(of_leverage)?;
     Ok(json!({"symbol": symbol, "leverage": leverage, "maxNotionalValue": NOTIONAL_MAX}))
 }
 
-/// Refuses any change of the margin type: margin is always shared.
 pub(super) fn set_margin_type(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    symbol(venue, visitor)?;
-    match visitor.params.need("marginType")? {
-        "CROSSED" => Err(Refusal::new(400, -4046, "No need to change margin type.")),
-        "ISOLATED" => Err(not_allowed()),
-        _ => Err(Refusal::invalid("marginType")),
-    }
+    let symbol = symbol(venue, visitor)?;
+    let word = visitor.params.need("marginType")?;
+    let margin_type = MarginType::parse(word).ok_or_else(|| Refusal::invalid("marginType"))?;
+    let command = FuturesCommand::SetMarginType { account: visitor.account().into(), symbol, margin_type };
+    venue.futures_command(command).map_err(of_margin_type)?;
+    Ok(success())
 }
 
-/// Refuses any change of the position mode: it is always one-way.
-pub(super) fn set_position_mode(visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    let wanted = visitor.params.flag("dualSidePosition")?;
-    match wanted.ok_or_else(|| Refusal::missing("dualSidePosition"))? {
-        false => Err(Refusal::new(400, -4059, "No need to change position side.")),
-        true => Err(not_allowed()),
-    }
+pub(super) fn set_position_mode(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let hedge_mode =
+        visitor.params.flag("dualSidePosition")?.ok_or_else(|| Refusal::missing("dualSidePosition"))?;
+    let modes = Modes { hedge_mode, ..modes(venue, visitor) };
+    let command = FuturesCommand::SetModes { account: visitor.account().into(), modes };
+    venue.futures_command(command).map_err(of_position_mode)?;
+    Ok(success())
 }
 
-fn not_allowed() -> Refusal {
-    Refusal::new(400, -4084, "Method is not allowed currently. Coming soon.")
+pub(super) fn set_assets_mode(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let wanted = visitor.params.flag("multiAssetsMargin")?;
+    let multi_assets = wanted.ok_or_else(|| Refusal::missing("multiAssetsMargin"))?;
+    let modes = Modes { multi_assets, ..modes(venue, visitor) };
+    let command = FuturesCommand::SetModes { account: visitor.account().into(), modes };
+    let msg = "Adjusted asset mode is currently set and does not need to be adjusted repeatedly.";
+    venue.futures_command(command).map_err(|_| Refusal::new(400, -4171, msg))?;
+    Ok(success())
 }
 
-pub(super) fn account_config() -> Value {
+fn success() -> Value {
+    json!({"code": 200, "msg": "success"})
+}
+
+pub(super) fn modes(venue: &Venue, visitor: &RequestContext<'_>) -> Modes {
+    venue.engine(visitor.product).modes(visitor.account())
+}
+
+pub(super) fn account_config(venue: &Venue, visitor: &RequestContext<'_>) -> Value {
+    let modes = modes(venue, visitor);
     json!({
         "feeTier": 0,
         "canTrade": true,
         "canDeposit": true,
         "canWithdraw": true,
-        "dualSidePosition": false,
+        "dualSidePosition": modes.hedge_mode,
         "updateTime": 0,
-        "multiAssetsMargin": false,
+        "multiAssetsMargin": modes.multi_assets,
         "tradeGroupId": -1,
     })
 }
 
 pub(super) fn symbol_config(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
-    each(venue, visitor, |symbol, position| {
+    each(venue, visitor, |symbol, positions| {
         json!({
             "symbol": symbol.name,
-            "marginType": "CROSSED",
+            "marginType": positions.margin_type.as_str(),
             "isAutoAddMargin": false,
-            "leverage": position.leverage,
+            "leverage": positions.leverage,
             "maxNotionalValue": NOTIONAL_MAX,
         })
     })
@@ -101,7 +111,7 @@ pub(super) fn brackets(venue: &mut Venue, visitor: &RequestContext<'_>) -> Resul
 fn each(
     venue: &mut Venue,
     visitor: &RequestContext<'_>,
-    row: impl Fn(&Symbol, &Position) -> Value,
+    row: impl Fn(&Symbol, &Positions) -> Value,
 ) -> Result<Value, Refusal> {
     let wanted = named(venue, visitor)?;
     let held = venue.memory(visitor.product).holdings(visitor.account()).cloned().unwrap_or_default();

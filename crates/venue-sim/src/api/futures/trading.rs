@@ -1,21 +1,18 @@
-//! Endpoints that place and cancel futures orders, and the countdown.
+//! Endpoints that place, amend and cancel futures orders, and the countdown.
 //!
 //! Parameters, order limits and filters are checked here. Margin, duplicates and matching are the engine's: it runs the
 //! [`EngineStep`] that a handler returns. A refused request changes no order. The orders of a batch succeed or fail
 //! independently.
 
-use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
 use super::super::EngineStep;
 use super::super::query::find;
 use super::super::trading::{symbol, which};
-use super::refusal::of_order;
-use super::wire::{self, BOTH};
-use crate::engine::{
-    Command, NewOrder, Order, OrderSelector, OrderType, Rejection, SelfTradePrevention, Side, Terms,
-    TimeInForce, WorkingType,
-};
+use super::order_fields::{self, OF_ORDER};
+use super::refusal::{of_amendment, of_order};
+use super::wire;
+use crate::engine::{Amendment, Command, FuturesCommand, NewOrder, Order, OrderSelector, Rejection};
 use crate::limits::{BATCH_MAX, COUNTDOWN_MS_MAX};
 use crate::params::Params;
 use crate::refusal::Refusal;
@@ -28,13 +25,62 @@ pub(super) fn place(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<E
         Some("RESULT") => true,
         Some(_) => return Err(Refusal::invalid("newOrderRespType")),
     };
-    venue.count_orders(visitor, 1)?;
+    count_order(venue, visitor, order.terms.reduce_only || order.terms.close_position)?;
     let product = visitor.product;
     venue.examine(product, &order).map_err(of_order)?;
     Ok(Box::new(move |venue| {
         let outcome = venue.command(product, Command::Place(order)).map_err(of_order)?;
         let order = &outcome.orders[0];
         Ok(if tells_result { wire::changed(order) } else { wire::accepted(order) })
+    }))
+}
+
+fn new_order(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<NewOrder, Refusal> {
+    let word = visitor.params.raw("type").unwrap_or_default();
+    let is_stop =
+        word == "TRAILING_STOP_MARKET" || wire::order_type(word).is_some_and(|known| known.has_stop());
+    if is_stop && !venue.futures_rules().stops_at_order_route {
+        let msg =
+            "Order type not supported for this endpoint. Please use the Algo Order API endpoints instead.";
+        return Err(Refusal::new(400, -4120, msg));
+    }
+    order_fields::new_order(venue, visitor, &OF_ORDER)
+}
+
+/// Counts an order, algo order or amendment towards the order limits. A throttled exchange accepts only those that reduce.
+pub(super) fn count_order(
+    venue: &mut Venue,
+    visitor: &RequestContext<'_>,
+    reduces: bool,
+) -> Result<(), Refusal> {
+    if venue.futures_rules().throttled && !reduces {
+        return Err(Refusal::throttled());
+    }
+    venue.count_orders(visitor, 1)
+}
+
+/// Changes the price and the quantity of a limit order. The answer is the order, which the amendment may have cancelled.
+pub(super) fn amend(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
+    let params = visitor.params;
+    order_fields::refuse_unsupported(params)?;
+    let mut which = which(params, "orderId", "origClientOrderId")?;
+    which.client_order_id.take_if(|_| which.order_id.is_some());
+    let modify_id = params.id("modifyId")?;
+    let amendment = Amendment {
+        account: visitor.account().into(),
+        symbol: symbol(venue, visitor)?,
+        which,
+        side: order_fields::side(params)?,
+        price: order_fields::price(params, true)?,
+        quantity: order_fields::quantity(params, true)?,
+        reduce_only: params.flag("reduceOnly")?.unwrap_or(false),
+        modify_id,
+    };
+    count_order(venue, visitor, amendment.reduce_only)?;
+
+    Ok(Box::new(move |venue| {
+        let outcome = venue.futures_command(FuturesCommand::Amend(amendment)).map_err(of_amendment)?;
+        Ok(wire::amended(&outcome.orders[0], modify_id))
     }))
 }
 
@@ -125,11 +171,13 @@ pub(super) fn cancel_all(venue: &mut Venue, visitor: &RequestContext<'_>) -> Res
     let command = Command::CancelAll { account, symbol, cancel_id: String::new() };
     let product = visitor.product;
     Ok(Box::new(move |venue| match venue.command(product, command) {
-        Ok(_) | Err(Rejection::UnknownOrder) => {
-            Ok(json!({"code": 200, "msg": "The operation of cancel all open order is done."}))
-        }
+        Ok(_) | Err(Rejection::UnknownOrder) => Ok(cancelled_all()),
         Err(rejection) => Err(Refusal::of_cancel(rejection)),
     }))
+}
+
+pub(super) fn cancelled_all() -> Value {
+    json!({"code": 200, "msg": "The operation of cancel all open order is done."})
 }
 
 /// Starts a countdown after which all orders of the account on the symbol are cancelled. A new request restarts it; 0 stops it.
@@ -154,120 +202,4 @@ pub(super) fn open_order(venue: &mut Venue, visitor: &RequestContext<'_>) -> Res
     let found = find(venue.memory(visitor.product), visitor.account(), &symbol, &which);
     let open = found.filter(|order| order.status.is_open());
     open.map(wire::order).ok_or_else(Refusal::no_such_order)
-}
-
-/// Parses a new order. The required and the forbidden parameters depend on its type.
-fn new_order(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<NewOrder, Refusal> {
-    let params = visitor.params;
-    let symbol = symbol(venue, visitor)?;
-    let side = Side::parse(params.need("side")?).ok_or_else(Refusal::bad_side)?;
-    let order_type = wire::order_type(params.need("type")?).ok_or_else(Refusal::bad_order_type)?;
-    refuse_unsupported(params)?;
-    let terms = terms(params, order_type)?;
-    Ok(NewOrder {
-        account: visitor.account().into(),
-        symbol,
-        client_order_id: params
-            .client_order_id("newClientOrderId")?
-            .unwrap_or_else(|| venue.draw_client_order_id()),
-        side,
-        order_type,
-        time_in_force: time_in_force(params, order_type)?,
-        price: amount(params, "price", order_type.has_price(), (-4001, "Price less than 0."))?,
-        quantity: amount(
-            params,
-            "quantity",
-            !terms.close_position,
-            (-4003, "Quantity less than or equal to zero."),
-        )?,
-        quote_quantity: Decimal::ZERO,
-        stop_price: amount(
-            params,
-            "stopPrice",
-            order_type.has_stop(),
-            (-4006, "Stop price less than zero."),
-        )?,
-        self_trade_prevention: self_trade_prevention(params)?,
-        strategy_id: None,
-        strategy_type: None,
-        terms,
-    })
-}
-
-fn refuse_unsupported(params: &Params) -> Result<(), Refusal> {
-    if params.raw("positionSide").is_some_and(|side| side != BOTH) {
-        let msg = "Order's position side does not match user's setting.";
-        return Err(Refusal::new(400, -4061, msg));
-    }
-    if params.raw("priceMatch").is_some_and(|mode| mode != "NONE") {
-        return Err(Refusal::invalid("priceMatch"));
-    }
-    let unsupported = ["activationPrice", "callbackRate", "goodTillDate"];
-    match unsupported.into_iter().find(|name| params.raw(name).is_some()) {
-        Some(name) => Err(Refusal::not_required(name)),
-        None => Ok(()),
-    }
-}
-
-fn terms(params: &Params, order_type: OrderType) -> Result<Terms, Refusal> {
-    let reduce_only = params.flag("reduceOnly")?.unwrap_or(false);
-    let close_position = params.flag("closePosition")?.unwrap_or(false);
-    if close_position {
-        if !order_type.has_stop() || order_type.has_price() {
-            let of_type = wire::word(order_type);
-            let msg = format!("Target strategy invalid for orderType {of_type},closePosition true");
-            return Err(Refusal::new(400, -4136, msg));
-        }
-        if params.raw("quantity").is_some() {
-            return Err(Refusal::new(400, -4137, "Quantity must be zero with closePosition equals true"));
-        }
-        if params.raw("reduceOnly").is_some() {
-            return Err(Refusal::not_required("reduceOnly"));
-        }
-    }
-    let working_type = match params.text("workingType")? {
-        None => WorkingType::ContractPrice,
-        Some(word) => WorkingType::parse(word).ok_or_else(|| Refusal::invalid("workingType"))?,
-    };
-    Ok(Terms {
-        reduce_only,
-        close_position,
-        working_type,
-        price_protect: params.flag("priceProtect")?.unwrap_or(false),
-        trailing_delta: None,
-    })
-}
-
-/// Returns the time in force. It is required for a limit order, forbidden for a market order and optional for a stop.
-fn time_in_force(params: &Params, order_type: OrderType) -> Result<TimeInForce, Refusal> {
-    let word = match (params.text("timeInForce")?, order_type) {
-        (Some(_), OrderType::Market) => return Err(Refusal::not_required("timeInForce")),
-        (None, OrderType::Limit) => return Err(Refusal::missing("timeInForce")),
-        (None, _) => return Ok(TimeInForce::Gtc),
-        (Some(word), _) => word,
-    };
-    let known = TimeInForce::parse(word).ok_or_else(Refusal::bad_time_in_force)?;
-    Ok(if order_type.has_price() { known } else { TimeInForce::Gtc })
-}
-
-/// Returns an amount that is either required or forbidden. `zero` is the error for an amount of zero.
-fn amount(params: &Params, name: &str, is_wanted: bool, zero: (i64, &str)) -> Result<Decimal, Refusal> {
-    match (params.amount(name)?, is_wanted) {
-        (Some(amount), true) if amount.is_zero() => Err(Refusal::new(400, zero.0, zero.1)),
-        (Some(amount), true) => Ok(amount),
-        (None, true) => Err(Refusal::missing(name)),
-        (Some(_), false) => Err(Refusal::not_required(name)),
-        (None, false) => Ok(Decimal::ZERO),
-    }
-}
-
-fn self_trade_prevention(params: &Params) -> Result<SelfTradePrevention, Refusal> {
-    match params.text("selfTradePreventionMode")? {
-        None => Ok(SelfTradePrevention::ExpireMaker),
-        Some(word) => {
-            let mode =
-                SelfTradePrevention::parse(word).filter(|mode| *mode != SelfTradePrevention::Decrement);
-            mode.ok_or_else(|| Refusal::invalid("selfTradePreventionMode"))
-        }
-    }
 }

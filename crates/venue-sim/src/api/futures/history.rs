@@ -1,0 +1,170 @@
+//! Queries of futures orders, trades and income, within the limits of Binance's memory.
+//!
+//! They read from the lagging views. A closed order without fills is not found three days after its creation, and no closed order,
+//! trade or income after three months. A listing covers at most seven days, by default the last seven.
+
+use std::ops::RangeInclusive;
+
+use serde_json::{Value, json};
+
+use super::super::query::{find, limited};
+use super::super::symbols::named;
+use super::super::trading::{symbol, which};
+use super::wire;
+use crate::amount::show;
+use crate::engine::{Fill, Income, MARGIN_ASSET, Order, Product};
+use crate::limits::{
+    FUTURES_HISTORY_MS_MAX, FUTURES_LISTED_MS_MAX, INCOME_ROWS_DEFAULT, ROWS_DEFAULT, ROWS_MAX,
+    UNFILLED_ORDER_AGE_MS_MAX,
+};
+use crate::params::Params;
+use crate::refusal::Refusal;
+use crate::venue::{RequestContext, Venue};
+use crate::view::View;
+
+/// Returns an order from the memory view, or else from the database view.
+pub(super) fn order(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, visitor)?;
+    let which = which(visitor.params, "orderId", "origClientOrderId")?;
+    let now_ms = venue.now_ms();
+    let find = |view: &View| {
+        let found = find(view, visitor.account(), &symbol, &which);
+        found.filter(|order| is_order_remembered(order, now_ms)).map(wire::order)
+    };
+    let found = find(venue.memory(Product::Futures));
+    found.or_else(|| find(venue.database(Product::Futures))).ok_or_else(Refusal::no_such_order)
+}
+
+pub(super) fn all_orders(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let symbol = symbol(venue, visitor)?;
+    let first = visitor.params.id("orderId")?;
+    let now_ms = venue.now_ms();
+    let listing = Listing::of(visitor.params, now_ms, first.is_some(), ROWS_DEFAULT)?;
+    let orders = venue.database(Product::Futures).orders_from(&symbol, first.unwrap_or(0));
+    let listed = orders.filter(|order| {
+        order.account == visitor.account()
+            && listing.holds(order.created_ms)
+            && is_order_remembered(order, now_ms)
+    });
+    Ok(listing.rows(listed).into_iter().map(wire::order_of_listing).collect())
+}
+
+pub(super) fn trades(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let params = visitor.params;
+    let symbol = symbol(venue, visitor)?;
+    let (first, order_id) = (params.id("fromId")?, params.id("orderId")?);
+    if first.is_some() && (params.raw("startTime").is_some() || params.raw("endTime").is_some()) {
+        return Err(Refusal::bad_combination());
+    }
+    let (now_ms, rules) = (venue.now_ms(), venue.futures_rules());
+    let listing = Listing::of(params, now_ms, first.or(order_id).is_some(), ROWS_DEFAULT)?;
+
+    let fills = venue.database(Product::Futures).fills_from(&symbol, first.unwrap_or(0));
+    let listed = fills.filter(|fill| {
+        let is_named = fill.account == visitor.account() && order_id.is_none_or(|id| id == fill.order_id);
+        let is_kept =
+            is_remembered(fill.at_ms, true, now_ms) && (rules.forced_trades_listed || !fill.is_forced);
+        is_named && is_kept && listing.holds(fill.at_ms)
+    });
+    let row = |fill: &Fill| {
+        let mut row = wire::fill(fill);
+        if rules.negative_fees && !fill.commission.is_zero() {
+            row["commission"] = json!(show(-fill.commission));
+        }
+        row
+    };
+    Ok(listing.rows(listed).into_iter().map(row).collect())
+}
+
+pub(super) fn incomes(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let params = visitor.params;
+    let symbol = named(venue, visitor)?.and_then(|mut names| names.pop());
+    let kind = params.text("incomeType")?;
+    let now_ms = venue.now_ms();
+    let mut listing = Listing::of(params, now_ms, false, INCOME_ROWS_DEFAULT)?;
+    // Unlike orders and trades, income without an end is listed up to the present.
+    if params.raw("endTime").is_none() {
+        listing.times_ms = *listing.times_ms.start()..=i64::MAX;
+    }
+
+    let page = params.id("page")?.filter(|_| venue.futures_rules().income_pages);
+    let pages_before = usize::try_from(page.unwrap_or(1).saturating_sub(1)).unwrap_or(usize::MAX);
+    listing.from_oldest |= page.is_some();
+
+    let listed = venue.database(Product::Futures).income().filter(|income| {
+        let is_named =
+            (symbol.is_none() || income.symbol == symbol) && kind.is_none_or(|kind| kind == income.kind);
+        let is_in_time = listing.holds(income.at_ms) && is_remembered(income.at_ms, true, now_ms);
+        income.account == visitor.account() && is_named && is_in_time
+    });
+    let listed: Vec<&Income> = listed.skip(pages_before.saturating_mul(listing.limit)).collect();
+    Ok(listing.rows(listed.into_iter()).into_iter().map(income).collect())
+}
+
+/// Formats income as a query returns it.
+pub(crate) fn income(income: &Income) -> Value {
+    let trade_id = income.trade_id.map(|id| id.to_string());
+    json!({
+        "symbol": income.symbol.as_deref().unwrap_or_default(),
+        "incomeType": income.kind,
+        "income": show(income.amount),
+        "asset": MARGIN_ASSET,
+        "info": trade_id.as_ref().unwrap_or(&income.kind),
+        "time": income.at_ms,
+        "tranId": income.id,
+        "tradeId": trade_id.as_deref().unwrap_or_default(),
+    })
+}
+
+fn is_order_remembered(order: &Order, now_ms: i64) -> bool {
+    order.status.is_open() || is_remembered(order.created_ms, !order.executed.is_zero(), now_ms)
+}
+
+/// Returns whether queries still find a closed record.
+pub(super) fn is_remembered(created_ms: i64, has_fills: bool, now_ms: i64) -> bool {
+    let age_ms_max = if has_fills { FUTURES_HISTORY_MS_MAX } else { UNFILLED_ORDER_AGE_MS_MAX };
+    now_ms - created_ms <= age_ms_max
+}
+
+/// The time range and the row limit of a listing.
+pub(super) struct Listing {
+    times_ms: RangeInclusive<i64>,
+    limit: usize,
+    /// Whether the limit keeps the oldest rows instead of the newest.
+    from_oldest: bool,
+}
+
+impl Listing {
+    /// Reads `startTime`, `endTime` and `limit`. A request that names an id has no default time range.
+    pub(super) fn of(
+        params: &Params,
+        now_ms: i64,
+        names_id: bool,
+        rows_default: usize,
+    ) -> Result<Listing, Refusal> {
+        let (from_ms, to_ms) = (params.time_ms("startTime")?, params.time_ms("endTime")?);
+        let times_ms = match (from_ms, to_ms) {
+            (Some(from_ms), Some(to_ms)) if from_ms > to_ms => {
+                return Err(Refusal::new(400, -1023, "Start time is greater than end time."));
+            }
+            (Some(from_ms), Some(to_ms)) if to_ms - from_ms > FUTURES_LISTED_MS_MAX => {
+                return Err(Refusal::new(400, -4165, "Maximum time interval is 7 days"));
+            }
+            (Some(from_ms), Some(to_ms)) => from_ms..=to_ms,
+            (Some(from_ms), None) => from_ms..=from_ms + FUTURES_LISTED_MS_MAX,
+            (None, Some(to_ms)) => to_ms - FUTURES_LISTED_MS_MAX..=to_ms,
+            (None, None) if names_id => i64::MIN..=i64::MAX,
+            (None, None) => now_ms - FUTURES_LISTED_MS_MAX..=i64::MAX,
+        };
+        let limit = params.limit(rows_default, ROWS_MAX)?;
+        Ok(Listing { times_ms, limit, from_oldest: names_id || from_ms.is_some() })
+    }
+
+    pub(super) fn holds(&self, at_ms: i64) -> bool {
+        self.times_ms.contains(&at_ms)
+    }
+
+    pub(super) fn rows<T>(&self, rows: impl DoubleEndedIterator<Item = T>) -> Vec<T> {
+        limited(rows, self.limit, self.from_oldest)
+    }
+}

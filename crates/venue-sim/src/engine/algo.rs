@@ -1,0 +1,215 @@
+//! Algo orders: the stops of futures, which wait outside the order book and place an order when they trigger.
+//!
+//! An algo order locks no margin, so its trigger can fail. It goes from `NEW` over `TRIGGERING` to `TRIGGERED`, and is `FINISHED`
+//! when the triggered order has closed, filled or not. That order has an id of the ordinary series, and the same client id.
+
+use rust_decimal::Decimal;
+use serde::{Deserialize, Serialize};
+
+use super::event::Event;
+use super::market::Market;
+use super::market_executor::MarketExecutor;
+use super::order::{NewOrder, Order, OrderType};
+use super::plan::Plan;
+use super::rejection::{Breach, Rejection};
+use super::symbol::SymbolStatus;
+use super::{OrderSelector, filter};
+use crate::amount::{mul, sub};
+use crate::limits::OPEN_ALGO_ORDERS_MAX;
+use crate::wire_enum::words;
+
+/// The number above which algo ids begin, so that none is also an order id.
+pub(super) const ALGO_IDS_BASE: u64 = 1_000_000_000_000;
+
+/// The largest distance of the last price from the mark price at which a stop with `priceProtect` triggers: 5 %.
+const TRIGGER_PROTECT: Decimal = Decimal::from_parts(5, 0, 0, false, 2);
+
+words! {
+    /// The status of an algo order.
+    AlgoStatus {
+        New = "NEW",
+        Canceled = "CANCELED",
+        Triggering = "TRIGGERING",
+        Triggered = "TRIGGERED",
+        Finished = "FINISHED",
+        Rejected = "REJECTED",
+        Expired = "EXPIRED",
+    }
+}
+
+impl AlgoStatus {
+    /// Returns whether the status can no longer change.
+    pub fn is_final(self) -> bool {
+        !matches!(self, AlgoStatus::New | AlgoStatus::Triggering | AlgoStatus::Triggered)
+    }
+}
+
+/// An algo order. Stored in journals: a new field needs `#[serde(default)]`, and no field may be renamed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AlgoOrder {
+    /// The terms and times. Its id is the algo id, which is unique over all symbols.
+    pub stop: Order,
+    pub status: AlgoStatus,
+    pub triggered_ms: Option<i64>,
+    /// The triggered order, as it was at the last change of `status`.
+    pub triggered: Option<Order>,
+    /// The reason why the trigger failed.
+    pub reject_reason: Option<String>,
+}
+
+impl AlgoOrder {
+    /// Returns whether it waits for its trigger.
+    pub fn is_pending(&self) -> bool {
+        self.status == AlgoStatus::New
+    }
+
+    /// Moves all its times into the past.
+    pub(crate) fn age(&mut self, ms: i64) {
+        self.stop.age(ms);
+        self.triggered_ms = self.triggered_ms.map(|at_ms| at_ms - ms);
+    }
+
+    /// Returns whether it belongs to the account and has the selected ids.
+    pub(crate) fn is_selected(&self, account: &str, which: &OrderSelector) -> bool {
+        self.stop.account == account
+            && which.order_id.is_none_or(|id| id == self.stop.id)
+            && which.client_order_id.as_ref().is_none_or(|id| *id == self.stop.client_order_id)
+    }
+}
+
+impl Market {
+    /// Returns the algo orders of an account that wait for their trigger, oldest first.
+    pub(crate) fn pending_algos(&self, account: &str) -> impl Iterator<Item = &AlgoOrder> {
+        self.algos.values().filter(move |algo| algo.is_pending() && algo.stop.account == account)
+    }
+
+    /// Returns the oldest algo order that triggers at the current prices.
+    pub(crate) fn reached_algo(&self) -> Option<u64> {
+        if self.algos.is_empty() || self.status != SymbolStatus::Trading {
+            return None;
+        }
+        let mark = self.mark_price();
+        let prices_diverge = sub(self.last_price, mark).abs() > mul(mark, TRIGGER_PROTECT);
+        let pending = self.algos.values().filter(|algo| algo.is_pending()).map(|algo| &algo.stop);
+        let mut unprotected = pending.filter(|stop| !(stop.terms.price_protect && prices_diverge));
+        unprotected.find(|stop| stop.triggers_at(self.working_price(&stop.terms))).map(|stop| stop.id)
+    }
+}
+
+impl MarketExecutor<'_> {
+    /// Accepts a new algo order.
+    pub(super) fn place_algo(&mut self, id: u64, new: NewOrder) -> Result<(), Rejection> {
+        self.check_market_and_mode(&new)?;
+        filter::check_amounts(&new, self.market, self.at_ms)?;
+
+        // Queries name no symbol, so both the client id and the limit apply to the whole account.
+        let markets = self.others.values().chain([&*self.market]);
+        let pending: Vec<&AlgoOrder> =
+            markets.flat_map(|market| market.pending_algos(&new.account)).collect();
+        if pending.iter().any(|algo| algo.stop.client_order_id == new.client_order_id) {
+            return Err(Rejection::DuplicateOrder);
+        }
+        if pending.len() >= OPEN_ALGO_ORDERS_MAX {
+            return Err(Rejection::Filter("MAX_NUM_ALGO_ORDERS", Breach::Above(OPEN_ALGO_ORDERS_MAX.into())));
+        }
+
+        let stop = Order::new(id, new, self.at_ms);
+        if stop.triggers_at(self.market.working_price(&stop.terms)) {
+            return Err(Rejection::WouldTriggerImmediately);
+        }
+        let algo = AlgoOrder {
+            stop,
+            status: AlgoStatus::New,
+            triggered_ms: None,
+            triggered: None,
+            reject_reason: None,
+        };
+        self.market.algos.insert(id, algo);
+        self.set_algo_status(id, AlgoStatus::New);
+        Ok(())
+    }
+
+    /// Cancels or expires all pending algo orders of an account.
+    pub(super) fn close_algos(&mut self, account: &str, status: AlgoStatus) {
+        let ids: Vec<u64> = self.market.pending_algos(account).map(|algo| algo.stop.id).collect();
+        for id in ids {
+            self.set_algo_status(id, status);
+        }
+    }
+
+    /// Places the order of an algo order. With `fails`, the trigger is rejected as for a lack of margin.
+    pub(super) fn trigger_algo(&mut self, id: u64, fails: bool) {
+        let first_event = self.events.len();
+        self.algo_mut(id).triggered_ms = Some(self.at_ms);
+        self.set_algo_status(id, AlgoStatus::Triggering);
+
+        let prepared = if fails { Err(Rejection::InsufficientMargin) } else { self.prepare_triggered(id) };
+        match prepared {
+            Ok((order, plan)) => {
+                let order_id = order.id;
+                self.algo_mut(id).triggered = Some(order.clone());
+                self.set_algo_status(id, AlgoStatus::Triggered);
+                self.admit(order, true);
+                self.work(order_id, plan);
+            }
+            Err(rejection) => {
+                self.algo_mut(id).reject_reason = Some(rejection.to_string());
+                self.set_algo_status(id, AlgoStatus::Rejected);
+            }
+        }
+
+        if self.rules.fill_before_trigger_event {
+            self.events[first_event..].sort_by_key(|event| matches!(event, Event::Algo(_)));
+        }
+    }
+
+    /// Creates the order of an algo order, and checks it as a new one.
+    fn prepare_triggered(&mut self, algo_id: u64) -> Result<(Order, Plan), Rejection> {
+        let stop = self.market.algos[&algo_id].stop.as_new();
+        if self.market.find(&stop.account, &stop.client_order_id).is_some() {
+            return Err(Rejection::DuplicateOrder);
+        }
+
+        let order_type = if stop.order_type.has_price() { OrderType::Limit } else { OrderType::Market };
+        let mut new = NewOrder { order_type, stop_price: Decimal::ZERO, ..stop };
+        new.terms.reduce_only |= new.terms.close_position;
+        let mut order = Order::new(self.market.next_order_id(), new, self.at_ms);
+        order.algo_id = Some(algo_id);
+        if !self.cut(&mut order) {
+            return Err(Rejection::NothingToReduce);
+        }
+
+        let plan = Plan::of(&order, self.market);
+        if order.only_makes() && !plan.steps.is_empty() {
+            return Err(Rejection::WouldMatchImmediately);
+        }
+        if !self.affords(&order, plan.quote) {
+            return Err(Rejection::InsufficientMargin);
+        }
+        Ok((order, plan))
+    }
+
+    /// Finishes the algo order of a triggered order that has closed.
+    pub(super) fn finish_algo(&mut self, order: &Order) {
+        let Some(id) = order.algo_id else { return };
+        self.algo_mut(id).triggered = Some(order.clone());
+        self.set_algo_status(id, AlgoStatus::Finished);
+    }
+
+    /// Changes the status and reports it. An algo order with a final status leaves the market.
+    pub(super) fn set_algo_status(&mut self, id: u64, status: AlgoStatus) {
+        let at_ms = self.at_ms;
+        let algo = self.algo_mut(id);
+        algo.status = status;
+        algo.stop.updated_ms = at_ms;
+        let event = Event::Algo(Box::new(algo.clone()));
+        self.events.push(event);
+        if status.is_final() {
+            self.market.algos.remove(&id);
+        }
+    }
+
+    fn algo_mut(&mut self, id: u64) -> &mut AlgoOrder {
+        self.market.algos.get_mut(&id).expect("an algo order stays until its status is final")
+    }
+}

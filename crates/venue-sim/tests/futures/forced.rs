@@ -1,0 +1,123 @@
+//! Tests what the exchange does to a position: funding, liquidation and auto-deleveraging.
+
+use serde_json::{Value, json};
+use venue_sim::engine::MarginType;
+use venue_sim::limits::FUNDING_INTERVAL_MS;
+use venue_sim::{FuturesAccount, Venue};
+
+use super::trader::Trader;
+
+fn income(trader: &mut Trader, kind: &str) -> Value {
+    trader.column("/fapi/v1/income", &format!("incomeType={kind}"), "income")
+}
+
+#[test]
+fn long_pays_funding_and_short_receives() {
+    let mut trader = Trader::with(FuturesAccount { hedge_mode: true, ..FuturesAccount::default() });
+    trader.trade("side=BUY&positionSide=LONG&quantity=1");
+    trader.trade("side=SELL&positionSide=SHORT&quantity=2");
+    trader.mark("50000");
+    trader.events();
+    trader.control(Venue::pay_funding, json!({"symbol": "BTCUSDT", "rate": "0.0001"}));
+    assert_eq!(trader.events(), ["FUNDING_FEE", "FUNDING_FEE"]);
+    assert_eq!(income(&mut trader, "FUNDING_FEE"), json!(["-5.00000000", "10.00000000"]));
+}
+
+#[test]
+fn funding_recurs_every_eight_hours() {
+    let mut trader = Trader::new();
+    trader.trade("side=BUY&quantity=1");
+    trader.rule("funding_rate", "-0.0001");
+    trader.wait(FUNDING_INTERVAL_MS);
+    trader.wait(FUNDING_INTERVAL_MS);
+    assert_eq!(income(&mut trader, "FUNDING_FEE"), json!(["6.00000000", "6.00000000"]));
+    let rates = trader.column("/fapi/v1/fundingRate", "symbol=BTCUSDT&limit=3", "fundingRate");
+    assert_eq!(rates, json!(["0.00000000", "-0.00010000", "-0.00010000"]));
+}
+
+#[test]
+fn cross_position_falls_at_liquidation_price() {
+    let mut trader = Trader::new();
+    trader.keep_only(4_236);
+    trader.trade("side=BUY&quantity=1");
+    trader.rest("side=SELL&quantity=1&price=70000&reduceOnly=true");
+    trader.stop("side=SELL&type=STOP_MARKET&triggerPrice=50000&closePosition=true");
+    assert_eq!(trader.column("/fapi/v3/positionRisk", "", "liquidationPrice"), json!(["56000"]));
+    trader.mark("56000.1");
+    trader.events();
+
+    trader.mark("56000");
+    assert_eq!(trader.events(), ["EXPIRED", "algo EXPIRED", "NEW", "CALCULATED", "ORDER", "INSURANCE_CLEAR"]);
+    assert_eq!(
+        income(&mut trader, "INSURANCE_CLEAR"),
+        json!(["-224.00000000"]),
+        "the fee takes what is left"
+    );
+    assert_eq!(trader.account()["wallet"], "0.00000000");
+}
+
+#[test]
+fn isolated_loss_ends_at_its_margin() {
+    let mut trader =
+        Trader::with(FuturesAccount { margin_type: MarginType::Isolated, ..FuturesAccount::default() });
+    trader.trade("side=SELL&quantity=1");
+    trader.rule("liquidates", false);
+    trader.mark("70000");
+    assert_eq!(trader.position("BOTH")["quantity"], "-1.00000000");
+
+    trader.rule("liquidates", true);
+    trader.wait(1);
+    assert_eq!(income(&mut trader, "INSURANCE_CLEAR"), json!(["7000.00000000"]));
+    assert_eq!(trader.account()["wallet"], "996988.00000000", "a margin of 3,000 and a commission of 12");
+}
+
+#[test]
+fn forced_order_has_client_id_of_its_kind() {
+    for (kind, prefix, fees) in [
+        ("liquidation", "autoclose-", json!(["-750.00000000"])),
+        ("adl", "adl_autoclose", json!([])),
+        ("settlement", "settlement_autoclose-", json!([])),
+    ] {
+        let mut trader = Trader::new();
+        trader.trade("side=BUY&quantity=3");
+        let order =
+            trader.control(Venue::liquidate, json!({"symbol": "BTCUSDT", "kind": kind, "quantity": "1"}));
+        assert!(order["clientOrderId"].as_str().unwrap().starts_with(prefix), "{order}");
+        assert_eq!(trader.position("BOTH")["quantity"], "2.00000000");
+        assert_eq!(income(&mut trader, "INSURANCE_CLEAR"), fees);
+    }
+}
+
+#[test]
+fn forced_trade_is_listed_by_setting() {
+    let mut trader = Trader::new();
+    trader.trade("side=BUY&quantity=1");
+    trader.control(Venue::liquidate, json!({"symbol": "BTCUSDT", "price": "59000"}));
+    for (is_listed, profits) in
+        [(true, json!(["0.00000000", "-1000.00000000"])), (false, json!(["0.00000000"]))]
+    {
+        trader.rule("forced_trades_listed", is_listed);
+        assert_eq!(trader.column("/fapi/v1/userTrades", "symbol=BTCUSDT", "realizedPnl"), profits);
+    }
+}
+
+#[test]
+fn invalid_intervention_names_its_fault() {
+    let mut trader = Trader::new();
+    trader.trade("side=BUY&quantity=1");
+    let venue = &mut trader.venue;
+    for (result, words) in [
+        (venue.liquidate(r#"{"symbol": "ETHUSDT"}"#), "no position"),
+        (venue.liquidate(r#"{"symbol": "BTCUSDT", "quantity": "2"}"#), "from 0.001 to 1"),
+        (venue.set_mark_price(r#"{"symbol": "BTCUSDT", "price": "0"}"#), "multiple of 0.1"),
+        (venue.pay_funding(r#"{"symbol": "BTCUSDT", "rate": "2"}"#), "from -1 to 1"),
+        (venue.trigger(r#"{"algo_id": 1}"#), "no such pending"),
+        (venue.book_income(r#"{"type": "gift", "amount": "1"}"#), "upper case"),
+        (venue.age_records(r#"{"ms": -1}"#), "must be from 0"),
+        (venue.change_futures_account(r#"{"leverage": 0}"#), "from 1 to 125"),
+        (venue.change_settings(r#"{"futures": {"throttle": true}}"#), "unknown field"),
+    ] {
+        let error = result.unwrap_err();
+        assert!(error.contains(words), "{error}");
+    }
+}

@@ -1,0 +1,62 @@
+//! Tests the public data that only futures have: contracts, the mark price, and streams that repeat a state.
+
+use serde_json::{Value, json};
+use venue_sim::Venue;
+use venue_sim::engine::{Product, Symbol};
+
+use super::trader::Trader;
+use crate::client::{Client, quiet};
+
+#[test]
+fn contracts_can_be_many_and_dated() {
+    let mut options = quiet();
+    options.futures.symbols = [Symbol::many_futures(50), vec![Symbol::dated()]].concat();
+    let (_, info) = Client::new(options).ask("GET", "/fapi/v1/exchangeInfo", "");
+    let symbols = info["symbols"].as_array().unwrap();
+    let dated: Vec<&Value> = symbols.iter().filter(|symbol| symbol["contractType"] != "PERPETUAL").collect();
+    assert_eq!((symbols.len(), dated.len(), &dated[0]["pair"]), (51, 1, &json!("BTCUSDT")));
+}
+
+#[test]
+fn mark_follows_last_price_unless_pinned() {
+    let mut trader = Trader::new();
+    let mark = |trader: &mut Trader| {
+        trader.ask("GET", "/fapi/v1/premiumIndex", "symbol=BTCUSDT").1["markPrice"].clone()
+    };
+    trader.mark("61000");
+    trader.price("59000");
+    assert_eq!(mark(&mut trader), "61000.00000000");
+    let (_, candles) = trader.ask("GET", "/fapi/v1/markPriceKlines", "symbol=BTCUSDT&interval=1m&limit=1");
+    assert_eq!(candles[0][4], "61000.00000000");
+    trader.control(Venue::set_mark_price, json!({"symbol": "BTCUSDT", "price": null}));
+    assert_eq!(mark(&mut trader), "59000.00000000");
+}
+
+#[test]
+fn streams_repeat_the_state_each_second() {
+    for (stream, pointer, expected) in [
+        ("btcusdt@markPrice@1s", "/p", json!("60000.00000000")),
+        ("!markPrice@arr", "/1/s", json!("ETHUSDT")),
+        ("btcusdt@ticker", "/c", json!("60000.00000000")),
+        ("btcusdt@miniTicker", "/e", json!("24hrMiniTicker")),
+        ("btcusdt@depth5@100ms", "/b/0/0", json!("59400.00000000")),
+        ("btcusdt@kline_1m", "/k/x", json!(false)),
+    ] {
+        let mut trader = Trader::new();
+        let now_ms = trader.now_ms;
+        trader.venue.listen(now_ms, Product::Futures, false, &[stream]);
+        trader.wait(1000);
+        assert_eq!(trader.heard().unwrap().pointer(pointer), Some(&expected), "{stream}");
+    }
+}
+
+#[test]
+fn candle_stream_closes_each_candle() {
+    let mut trader = Trader::new();
+    let now_ms = trader.now_ms;
+    trader.venue.listen(now_ms, Product::Futures, false, &["btcusdt@kline_1m"]);
+    trader.wait(60_000);
+    let closed: Vec<Value> =
+        std::iter::from_fn(|| trader.heard()).map(|message| message["k"]["x"].clone()).collect();
+    assert_eq!(closed, [true, false]);
+}
