@@ -101,7 +101,7 @@
 //! | `POST /keys` | `{"account"?, "api_key"?, "permission"?, "wallet"?, "withdrawals"?}`: `trade`, `read_only` or `revoked`; whether the key reads the histories; whether `apiRestrictions` shows withdrawals | `{"api_keys"}` |
 //! | `POST /order-count` | `{"account"?, "per_10_seconds"?, "per_day"?}`: sets the spot order counts of the current intervals | both counts |
 //! | `POST /firewall` | `{"address"?, "block"}`: `nothing`, `websockets` (403), `location` (451) or `connections` | `{"block"}` |
-//! | `GET /usage` | | the spot `weight` of all addresses, and `requests` by endpoint, since the start |
+//! | `GET /usage` | | the spot `weight` and the `futures_weight` of all addresses, and `requests` by endpoint, since the start |
 //! | `POST /orders` | `{"product"?, "account"?, …}` with the parameters of `POST /api/v3/order`, `/api/v3/orderList/oco`, `/fapi/v1/order` or `/fapi/v1/algoOrder`: places an order for the account without a client | as there |
 //! | `POST /deposit` | `{"product"?, "account"?, "asset", "amount"}`; a negative amount withdraws. It is a transfer between wallets: in no history of spot, and `TRANSFER` in the income of futures | `{"balances"}` |
 //! | `POST /wallet` | `{"account"?, "events"?, "kind", …}`, see below | `{"balances", "id"?}` |

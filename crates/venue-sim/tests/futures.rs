@@ -6,6 +6,7 @@ mod forced;
 mod history;
 mod market_data;
 mod modes;
+mod properties;
 mod trader;
 
 use serde_json::{Value, json};

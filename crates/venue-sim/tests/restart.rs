@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use venue_sim::identity::{ACCOUNTS, Identity};
-use venue_sim::{Journal, JournalError, Options, Quoting, Storage, Venue};
+use venue_sim::{FuturesAccount, Journal, JournalError, Options, Quoting, Storage, Venue};
 
 use crate::client::{Client, NOON_MS, quiet};
 use crate::lists::{OCO, SELL};
@@ -182,6 +182,18 @@ fn futures_state_survives_a_kill() {
     assert_eq!([&stops[0]["algoStatus"], &stops[1]["algoStatus"]], ["FINISHED", "TRIGGERED"]);
     let next = venue.place_manual_order(&stop("next", "57000").to_string()).unwrap();
     assert!(next["algoId"].as_u64() > stops[1]["algoId"].as_u64());
+}
+
+#[test]
+fn settings_of_options_apply_only_to_new_accounts() {
+    let mut options = quiet().with_hedge_account();
+    options
+        .futures_accounts
+        .insert("sim".into(), FuturesAccount { leverage: 5, ..FuturesAccount::default() });
+    let kept = Kept::open(&Memory::default(), quiet(), NOON_MS).restart(options);
+    let accounts = &kept.client.venue.ledger()["futures"]["accounts"];
+    assert_eq!(accounts["sim"]["positions"]["BTCUSDT"]["leverage"], 20);
+    assert_eq!(accounts["hedge"]["hedge_mode"], true);
 }
 
 /// Reads a file written by the first build with journals. The file must never be regenerated.

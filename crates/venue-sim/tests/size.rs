@@ -31,7 +31,7 @@ fn last_account_trades_any_symbol() {
         assert_eq!(account["balances"].as_array().unwrap().len(), assets);
     }
     let requests = json!({"GET /api/v3/account": 2, "POST /api/v3/order": 2});
-    assert_eq!(client.venue.usage(), json!({"weight": 40, "requests": requests}));
+    assert_eq!(client.venue.usage(), json!({"weight": 40, "futures_weight": 0, "requests": requests}));
 }
 
 #[test]

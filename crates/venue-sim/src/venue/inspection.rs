@@ -30,9 +30,9 @@ impl Venue {
         identity
     }
 
-    /// Returns the spot request weight of all addresses and the number of requests by endpoint, both since the start.
+    /// Returns the request weight of all addresses and the number of requests by endpoint, both since the start.
     pub fn usage(&self) -> Value {
-        json!({"weight": self.spot.usage.weight_total, "requests": self.ledger.counts})
+        json!({"weight": self.spot.usage.weight_total, "futures_weight": self.futures.usage.weight_total, "requests": self.ledger.counts})
     }
 
     /// Returns every order request, order, trade and balance, whatever the callers were told.

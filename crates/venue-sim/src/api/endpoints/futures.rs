@@ -66,7 +66,9 @@ const ALGO_ROWS: &[&str] = &["symbol", "algoId", "startTime", "endTime", "limit"
 const INCOME: &[&str] = &["symbol", "incomeType", "startTime", "endTime", "page", "limit"];
 const FUNDINGS: &[&str] = &["symbol", "startTime", "endTime", "limit"];
 const WHICH: &[&str] = &["symbol", "orderId", "origClientOrderId"];
-const WHICH_OF_SEVERAL: &[&str] = &["symbol", "orderIdList", "origClientOrderIdList"];
+/// Binance also reads both lists in lower case, as ccxt sends them.
+const WHICH_OF_SEVERAL: &[&str] =
+    &["symbol", "orderIdList", "origClientOrderIdList", "orderidlist", "origclientorderidlist"];
 const SYMBOL: &[&str] = &["symbol"];
 const LISTED: &[&str] = &["symbol", "limit"];
 const TRADES: &[&str] = &["symbol", "fromId", "startTime", "endTime", "limit"];

@@ -1,14 +1,13 @@
 //! The messages of the futures market streams, field by field as in Binance's own SDK.
 //!
 //! Trades, best quotes and changes of the book are sent when they happen. The other streams repeat the current state, which
-//! [`snapshots`] returns.
+//! [`snapshots`] returns. All amounts have eight decimal places, because clients take the precision from them.
 
 use serde_json::{Value, json};
 
 use super::super::levels;
 use super::super::market::day_ticker;
 use super::market::next_funding_ms;
-use super::wire::plain;
 use crate::amount::show;
 use crate::candle::Interval;
 use crate::engine::{Depth, Engine, Product, Symbol, Trade};
@@ -22,8 +21,8 @@ pub(crate) fn trade_message(trade: &Trade, now_ms: i64) -> Value {
         "T": trade.at_ms,
         "s": trade.symbol,
         "t": trade.id,
-        "p": plain(trade.price),
-        "q": plain(trade.quantity),
+        "p": show(trade.price),
+        "q": show(trade.quantity),
         "X": "MARKET",
         "m": trade.is_buyer_maker,
     })
@@ -36,9 +35,9 @@ pub(crate) fn aggregate_message(trade: &Trade, now_ms: i64) -> Value {
         "E": now_ms,
         "s": trade.symbol,
         "a": trade.id,
-        "p": plain(trade.price),
-        "q": plain(trade.quantity),
-        "nq": plain(trade.quantity),
+        "p": show(trade.price),
+        "q": show(trade.quantity),
+        "nq": show(trade.quantity),
         "f": trade.id,
         "l": trade.id,
         "T": trade.at_ms,
@@ -60,10 +59,10 @@ pub(crate) fn quote_message(symbol: &str, depth: &Depth, now_ms: i64) -> Value {
         "T": now_ms,
         "s": symbol,
         "ps": symbol,
-        "b": plain(bid),
-        "B": plain(bid_quantity),
-        "a": plain(ask),
-        "A": plain(ask_quantity),
+        "b": show(bid),
+        "B": show(bid_quantity),
+        "a": show(ask),
+        "A": show(ask_quantity),
         "st": USD_M,
     })
 }
@@ -180,16 +179,16 @@ fn candles(venue: &Venue, symbol: &Symbol, word: &str, previous_ms: i64) -> Vec<
             // The ids of the first and the last trade, which are not stored.
             "f": -1,
             "L": -1,
-            "o": plain(candle.open),
-            "c": plain(candle.close),
-            "h": plain(candle.high),
-            "l": plain(candle.low),
-            "v": plain(candle.volume),
+            "o": show(candle.open),
+            "c": show(candle.close),
+            "h": show(candle.high),
+            "l": show(candle.low),
+            "v": show(candle.volume),
             "n": candle.trades,
             "x": begin_ms < current_ms,
-            "q": plain(candle.quote_volume),
-            "V": plain(candle.taker_volume),
-            "Q": plain(candle.taker_quote_volume),
+            "q": show(candle.quote_volume),
+            "V": show(candle.taker_volume),
+            "Q": show(candle.taker_quote_volume),
             "B": "0",
         }})
     };

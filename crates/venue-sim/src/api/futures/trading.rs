@@ -155,7 +155,7 @@ pub(super) fn cancel_batch(venue: &mut Venue, visitor: &RequestContext<'_>) -> R
 }
 
 fn list<T>(params: &Params, name: &str, read: impl Fn(&Value) -> Option<T>) -> Result<Vec<T>, Refusal> {
-    let Some(text) = params.text(name)? else { return Ok(Vec::new()) };
+    let Some(text) = params.text(name)?.or(params.text(&name.to_lowercase())?) else { return Ok(Vec::new()) };
     let values: Vec<Value> = serde_json::from_str(text).map_err(|_| Refusal::invalid(name))?;
     values.iter().map(read).collect::<Option<Vec<T>>>().ok_or_else(|| Refusal::invalid(name))
 }
