@@ -24,12 +24,14 @@ use domain::Audit;
 use domain::limits::{
     ELEMENT_BYTES, KEYS_MAX, ORDERS_MAX, OUTCOMES_MAX, SETTLED_MS, TOMBSTONES_MAX, VALUE_BYTES_MAX,
 };
+use domain::orders::PositionSide;
 use domain::orders::command::{OrderAction, OrderAnswer, Submit};
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::order::Sender;
 use domain::orders::report::{OrderName, Report, ReportSource, Terms, Weight};
 use domain::orders::{Fact, Intent, OrderId, OrderType, Side as OrderSide, Tag, TimeInForce};
 use domain::trading::Draft;
+use domain::trading::Market;
 use domain::trading::account::{Account, AccountMode};
 use domain::trading::command::TradingAction;
 use domain::trading::limits::Limits;
@@ -212,8 +214,14 @@ fn records(symbols: usize) {
     let others = ["second", "third"].map(|id| Account { id: name(id), ..draft.accounts[0].clone() });
     draft.accounts.extend(others);
     let mut driver = StateDriver::open(draft.clone());
-    let terms =
-        Terms { side: OrderSide::Buy, order_type: None, time_in_force: None, quantity: None, price: None };
+    let terms = Terms {
+        side: OrderSide::Buy,
+        order_type: None,
+        time_in_force: None,
+        quantity: None,
+        price: None,
+        position_side: PositionSide::Both,
+    };
     let ours = filled(0, OrderId(driver.state.serial()));
     let order = OrderName::Venue(ours.trades()[0].0.venue_order_id.clone());
     let external = Report { order, by: ReportSource::Venue, terms: Some(terms), ..ours };
@@ -335,6 +343,7 @@ fn filled(number: usize, order: OrderId) -> Report {
         commission: Some(Commission { amount: name("0.0001"), asset: name("BNB") }),
         maker: Some(true),
         venue_ms: Some(0),
+        realized_profit: None,
     };
     let venue_order_id = name(&format!("{}", 9_000_000_000 + number));
     let key = FillKey { trade: name(&format!("{}", 7_000_000_000 + number)), venue_order_id };
@@ -362,6 +371,7 @@ fn draft() -> Draft {
         order_types: OrderType::ALL.into_iter().collect(),
         reference_price: Some(name("100")),
         contract_size: name("1"),
+        market: Market::Spot,
     };
     let account = Account {
         id: name("main-account"),
@@ -376,6 +386,7 @@ fn draft() -> Draft {
         close_on_unknown: false,
         limits: Limits::default(),
         symbol_limits: Default::default(),
+        futures: None,
     };
     let strategy = Strategy {
         id: name("market-maker"),

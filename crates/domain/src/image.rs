@@ -18,6 +18,7 @@ use crate::trading::balance::Balances;
 use crate::trading::breaker::Breaker;
 use crate::trading::configuration::Configuration;
 use crate::trading::counters::Counters;
+use crate::trading::futures::books::FuturesBooks;
 use crate::trading::incident::Incidents;
 use crate::trading::lease_loss::LeaseLoss;
 use crate::trading::ledger::Ledgers;
@@ -84,6 +85,7 @@ pub struct TradingRecords {
     pub market_prices: MarketPrices,
     pub profits: Profits,
     pub balances: BTreeMap<AccountId, Balances>,
+    pub futures: BTreeMap<AccountId, FuturesBooks>,
     pub incidents: BTreeMap<PositionKey, Incidents>,
     pub reserves: Reserves,
     pub lease_losses: BTreeMap<StrategyId, LeaseLoss>,

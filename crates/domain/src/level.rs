@@ -152,6 +152,9 @@ pub const FINGERPRINTS: FeatureLevel = FeatureLevel(6);
 /// A transaction that has room for its keys at its start has it for each of its actions.
 pub const TRANSACTIONS_RESERVE_ROOM: FeatureLevel = FeatureLevel(6);
 
+/// From this level on, an account can trade futures, an order can be amended, and a kill switch can close positions.
+pub const FUTURES: FeatureLevel = FeatureLevel(6);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

@@ -82,8 +82,8 @@ pub use lease::Lease;
 pub use level::FeatureLevel;
 pub use membership::Members;
 pub use names::{
-    AccountId, AccountNumber, AlgorithmId, Asset, LeaseName, OrderKey, StrategyId, Symbol, TradeId, TraderId,
-    UserName, VenueId, VenueKind, VenueOrderId,
+    AccountId, AccountNumber, AlgorithmId, Asset, IncomeId, LeaseName, OrderKey, StrategyId, Symbol,
+    TradeCursor, TradeId, TraderId, UserName, VenueId, VenueKind, VenueOrderId,
 };
 pub use outcome::{Answer, Made, Outcome};
 pub use refusal::Refusal;

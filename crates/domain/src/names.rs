@@ -84,6 +84,10 @@ names! {
     VenueOrderId;
     /// Trade id assigned by the venue.
     TradeId;
+    /// Place in a venue's list of trades, in the words of its adapter.
+    TradeCursor;
+    /// Id of a row in the income history of a futures account, unique in that account.
+    IncomeId;
     /// Idempotency key of an order, chosen by the bot and unique in its strategy. Submitting the same key again refers to the
     /// same order.
     OrderKey;
@@ -154,6 +158,21 @@ impl Symbol {
 impl Asset {
     pub fn is_ascii(&self) -> bool {
         self.0.is_ascii()
+    }
+}
+
+impl VenueOrderId {
+    /// Marks the ids of stops. A futures exchange numbers them apart from its orders, so the same number can occur in both series.
+    const STOP_PREFIX: &str = "stop:";
+
+    /// Returns the id of a stop that has this id in the venue's series of stops; `None` if that is no valid name.
+    pub fn of_stop(id: &str) -> Option<Self> {
+        format!("{}{id}", Self::STOP_PREFIX).parse().ok().filter(|_| !id.is_empty())
+    }
+
+    /// Returns the id in the venue's series of stops; `None` for the id of an ordinary order.
+    pub fn as_stop(&self) -> Option<&str> {
+        self.0.strip_prefix(Self::STOP_PREFIX)
     }
 }
 

@@ -7,6 +7,9 @@ mod access;
 mod accounting;
 mod activity;
 mod advice;
+mod amend;
+mod flatten;
+mod futures;
 mod gateway;
 mod incidents;
 mod key_store;
@@ -244,6 +247,8 @@ impl State {
                 OrderAction::SubmitOco(oco) => self.submit_oco(at, &oco)?,
                 OrderAction::Cancel(cancel) => self.cancel_order(at, cancel)?,
                 OrderAction::Replace(replace) => self.replace_order(at, replace)?,
+                OrderAction::Amend(amend) => self.amend_order(at, amend)?,
+                OrderAction::Close(close) => self.close_position(at, close)?,
                 OrderAction::Report(report) => self.report_order(&report)?,
                 OrderAction::Resolve { order, audit } => self.resolve_order(at, order, *audit)?,
             },

@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use domain::orders::PositionSide;
 use domain::orders::id::OrderId;
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::orders::reason::Reason;
 use domain::orders::report::Weight;
+use domain::trading::Market;
 use domain::trading::account::{Account, AccountMode};
 use domain::trading::counters::LastTrade;
 use domain::trading::limits::Limits;
@@ -211,7 +213,7 @@ impl TestDesk {
 impl Order {
     fn key(&self) -> PositionKey {
         let Intent { account, symbol, strategy, .. } = self.intent.clone();
-        PositionKey { account, symbol, holder: Holder::Strategy(strategy) }
+        PositionKey { account, symbol, holder: Holder::Strategy(strategy), position_side: PositionSide::Both }
     }
 
     fn working(&self) -> Option<OrderExposure<'_>> {
@@ -223,6 +225,7 @@ impl Order {
             is_open: true,
             valuation: self.valuation.as_ref(),
             amount: None,
+            is_reducing: false,
         })
     }
 }
@@ -239,6 +242,7 @@ pub(crate) fn instrument() -> Instrument {
         order_types: OrderType::ALL.into(),
         reference_price: Some(decimal("100")),
         contract_size: Decimal::ONE,
+        market: Market::Spot,
     }
 }
 
@@ -256,6 +260,7 @@ pub(crate) fn account(id: &str, venue: &str) -> Account {
         close_on_unknown: false,
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
+        futures: None,
     }
 }
 

@@ -9,6 +9,7 @@
 //! | `day N` | sets the trading day as an operator |
 //! | `show positions\|balances\|cancels\|orphans\|problems\|day` | prints the records |
 
+use domain::orders::PositionSide;
 use domain::state::{RiskProblem, Stranded};
 use domain::trading::balance::{BalanceEntry, Difference, Transfer};
 use domain::trading::command::{Adjustment, TradingAction};
@@ -38,6 +39,7 @@ pub(crate) fn action(
                 from: args.take_key("from").map(holder),
                 to: args.take_key("to").map(name),
                 price: args.take_key("price").map(str::parse).transpose()?,
+                position_side: PositionSide::Both,
             };
             TradingAction::AdjustPosition { adjustment, audit }
         }
@@ -45,7 +47,12 @@ pub(crate) fn action(
         "accept" => TradingAction::AcceptFinding { id: Serial(next(args)?.parse()?), audit },
         "empty" => {
             let subject = trading::subject(args)?;
-            TradingAction::KillAndCancel { subject, keep_stops: args.next_pos() == Some("keep_stops"), audit }
+            TradingAction::KillAndCancel {
+                subject,
+                keep_stops: args.next_pos() == Some("keep_stops"),
+                audit,
+                flatten: false,
+            }
         }
         "day" => TradingAction::SetDay { day: Day(next(args)?.parse()?), audit },
         "stage" => {
@@ -166,6 +173,15 @@ fn problem(problem: &RiskProblem) -> String {
             format!("price {} ignored for {}", price.reported, price.exchange)
         }
         RiskProblem::StopCanceled { order, .. } => format!("stop {order} canceled"),
+        RiskProblem::StopFailed { order, .. } => format!("stop {order} failed"),
+        RiskProblem::NearLiquidation {
+            position_side, mark_price, liquidation_price, distance_bps, ..
+        } => {
+            format!(
+                "{position_side} is {distance_bps} bps from liquidation: {mark_price} to {liquidation_price}"
+            )
+        }
+        RiskProblem::Restricted { block, .. } => block.to_string(),
         RiskProblem::Unassigned { quantity, .. } => format!("{quantity} by hand is unassigned"),
         RiskProblem::CoinsMissing { asset, positions, balance, .. } => {
             format!("long {positions} {asset}, balance {balance}")

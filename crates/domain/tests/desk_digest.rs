@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain::image::{Configured, TradingRecords};
+use domain::orders::PositionSide;
 use domain::orders::command::{OrderAnswer, Signing};
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::order::{Authorization, Denial, Sender};
@@ -52,6 +53,7 @@ pub(crate) fn fill(image: &mut Image) {
         incidents: Default::default(),
         lease_losses: Default::default(),
         reserves: Default::default(),
+        futures: BTreeMap::new(),
     };
     image.orders = [authorized(), held(), settled()].map(Arc::new).into();
     let tombstone = |order, until| Tombstone {
@@ -118,7 +120,12 @@ fn market_prices() -> MarketPrices {
 }
 
 fn by_hand() -> PositionKey {
-    PositionKey { account: name("main"), symbol: name("BTCUSDT"), holder: Holder::ByHand }
+    PositionKey {
+        account: name("main"),
+        symbol: name("BTCUSDT"),
+        holder: Holder::ByHand,
+        position_side: PositionSide::Both,
+    }
 }
 
 fn incidents(image: &mut Image) -> &mut Incidents {
@@ -188,7 +195,12 @@ fn limit_key() -> LimitKey {
 }
 
 fn position_key() -> PositionKey {
-    PositionKey { account: name("main"), symbol: name("BTCUSDT"), holder: Holder::Strategy(name("mm")) }
+    PositionKey {
+        account: name("main"),
+        symbol: name("BTCUSDT"),
+        holder: Holder::Strategy(name("mm")),
+        position_side: PositionSide::Both,
+    }
 }
 
 fn last_trade() -> LastTrade {
@@ -611,14 +623,15 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
         market_prices,
         profits,
         balances,
+        futures: _,
         incidents,
         reserves: Reserves { orders: _, keys: _ },
         lease_losses,
     } = trading;
-    for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _ }) in incidents {}
+    for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _, failed_stop: _ }) in incidents {}
     for (_, LeaseLoss { since: _, grant: _ }) in lease_losses {}
     let Profits { sums, today, unpriced_fees: _, former_bases: _ } = profits;
-    for (_, PositionSums { cost: _, fees: _, price: _ }) in sums {}
+    for (_, PositionSums { cost: _, fees: _, price: _, income: _ }) in sums {}
     for (_, DayProfit { now: _, lowest: _ }) in today {}
     for (_, Balances { opened_ms: _, is_provisional: _, assets: _, findings: _, transfers: _ }) in balances {}
     for (_, MarketPrice { price: _, venue_ms: _ }) in market_prices.0 {}
@@ -635,13 +648,14 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
             never_placed: _,
             kept_stops: _,
             canceled_stops: _,
+            flatten: _,
         },
     ) in mass_cancels
     {}
     for (_, SwitchNote { actor: _, reason: _, serial: _, wall_ms: _ }) in kills {}
     let Reconciled { terms: _, blocks: _ } = reconciled;
     let Counters { positions, clocks, day: Day(_), notionals, last_trades, reported_trades: _ } = counters;
-    for (PositionKey { account: _, symbol: _, holder: _ }, _) in positions {}
+    for (PositionKey { account: _, symbol: _, position_side: _, holder: _ }, _) in positions {}
     for (LimitKey { owner: _, symbol: _ }, _) in clocks {}
     for (NotionalKey { limit: _, quote: _ }, _) in notionals {}
     for (_, LastTrade { venue_ms: _, trade: _, price: _ }) in last_trades {}
@@ -649,6 +663,9 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
         let Order {
             id: _,
             origin: _,
+            market: _,
+            is_closing: _,
+            amendment: _,
             authorization: _,
             denial: _,
             cancels: _,

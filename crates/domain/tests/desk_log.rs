@@ -37,6 +37,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use domain::Audit;
+use domain::orders::PositionSide;
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit, SubmitOco};
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::oco::{Oco, Target};
@@ -498,7 +499,7 @@ impl Script {
                 let account = name(next(args)?);
                 let entry = match next(args)? {
                     "number" => LedgerEntry::Number(name(next(args)?)),
-                    "read" => LedgerEntry::ReadTo { symbol: name(next(args)?), trade: name(next(args)?) },
+                    "read" => LedgerEntry::ReadTo { symbol: name(next(args)?), cursor: name(next(args)?) },
                     other => return Err(format!("unknown argument: {other}").into()),
                 };
                 TradingAction::RecordLedger { account, entry }
@@ -604,6 +605,9 @@ impl Script {
             OrderAnswer::Existing { order } => format!("existing order {order}"),
             OrderAnswer::Canceling { order, attempt, signing } => {
                 format!("cancel {attempt} of order {order} is authorized: {}", signed(signing))
+            }
+            OrderAnswer::Amending { order, attempt, signing } => {
+                format!("amendment {attempt} of order {order} is authorized: {}", signed(signing))
             }
             OrderAnswer::Withdrawn { order } => format!("order {order} is withdrawn"),
             OrderAnswer::Replacing { canceled, order, signing } => {
@@ -733,7 +737,12 @@ impl Script {
                 open.buy, open.sell
             ));
         }
-        let own = PositionKey { account: name("main"), symbol: name("BTCUSDT"), holder: Holder::ByHand };
+        let own = PositionKey {
+            account: name("main"),
+            symbol: name("BTCUSDT"),
+            holder: Holder::ByHand,
+            position_side: PositionSide::Both,
+        };
         let external = exposures.own(&own);
         lines.push(format!(
             "external: {} orders, buy {}, sell {}",

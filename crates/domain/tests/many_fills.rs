@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use domain::limits::{FILLS_PER_ORDER_MAX, FILLS_PER_ORDER_MAX_BEFORE, TRADES_PER_REPORT_MAX};
+use domain::orders::PositionSide;
 use domain::orders::command::OrderAction;
 use domain::orders::report::{OrderName, ReportSource, Terms, VenueStatus};
 use domain::orders::{Contradiction, Fact, Fill, FillKey, Order, Report, Side};
@@ -66,7 +67,14 @@ fn audit() -> Box<Audit> {
 }
 
 fn report(fact: Fact) -> Report {
-    let terms = Terms { side: Side::Buy, order_type: None, time_in_force: None, quantity: None, price: None };
+    let terms = Terms {
+        side: Side::Buy,
+        order_type: None,
+        time_in_force: None,
+        quantity: None,
+        price: None,
+        position_side: PositionSide::Both,
+    };
     Report {
         account: name("main"),
         symbol: name("BTCUSDT"),
@@ -92,6 +100,7 @@ fn trade(number: u64) -> (FillKey, Fill) {
             commission: None,
             maker: None,
             venue_ms: None,
+            realized_profit: None,
         },
     )
 }

@@ -1,5 +1,6 @@
 //! Property tests of an order's reports: the result must not depend on their order or on repetitions.
 
+use domain::orders::PositionSide;
 use domain::orders::fill::Commission;
 use domain::orders::fills::JoinedFills;
 use domain::orders::order::Sender;
@@ -102,6 +103,7 @@ impl Choices {
             commission: self.of(&[None, fee("0.1"), fee("0.1"), fee("0.2")]),
             maker: self.of(&[None, Some(true), Some(true), Some(false)]),
             venue_ms: self.of(&[None, Some(0), Some(1)]),
+            realized_profit: None,
         };
         (key, fill)
     }
@@ -148,7 +150,14 @@ impl Choices {
         let side =
             self.of(&[None, None, None, None, None, Some(Side::Buy), Some(Side::Buy), Some(Side::Sell)])?;
         let quantity = self.of(&[false, true]).then(|| self.quantity());
-        Some(Terms { side, order_type: None, time_in_force: None, quantity, price: None })
+        Some(Terms {
+            side,
+            order_type: None,
+            time_in_force: None,
+            quantity,
+            price: None,
+            position_side: PositionSide::Both,
+        })
     }
 
     fn report(mut self, by: &[ReportSource]) -> Report {

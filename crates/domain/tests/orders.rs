@@ -20,6 +20,7 @@
 
 use std::fmt::Write as _;
 
+use domain::orders::PositionSide;
 use domain::orders::fill::Commission;
 use domain::orders::order::{Denial, Origin, Sender};
 use domain::orders::reason::Scope;
@@ -223,7 +224,7 @@ impl Script {
         let mut text = String::new();
         let origin = match &order.origin {
             Origin::Intent(intent) => format!("{} {}", intent.side.as_str(), intent.quantity),
-            Origin::External { account, .. } => format!("external on {account}"),
+            Origin::External(external) => format!("external on {}", external.account),
         };
         writeln!(text, "order {}: {origin} {}, {}", order.id, order.symbol(), self.summary())?;
         writeln!(text, "changed by {} at {}", order.revision, seconds(order.updated_at))?;
@@ -368,7 +369,19 @@ fn trade(
         Some(word) => return Err(format!("unknown argument: {word}").into()),
     };
     let key = FillKey { trade, venue_order_id };
-    Ok((key, Fill { quantity, price, quote_quantity, is_bust, commission, maker, venue_ms: None }))
+    Ok((
+        key,
+        Fill {
+            quantity,
+            price,
+            quote_quantity,
+            is_bust,
+            commission,
+            maker,
+            venue_ms: None,
+            realized_profit: None,
+        },
+    ))
 }
 
 fn commission(text: &str) -> Result<Commission> {
@@ -382,7 +395,7 @@ pub(crate) fn terms(text: &str) -> Result<Terms> {
     let mut next = || parts.next().map(str::parse::<Decimal>).transpose();
     let (quantity, price) = (next()?, next()?);
     let order_type = price.map(|_| OrderType::Limit);
-    Ok(Terms { side, order_type, time_in_force: None, quantity, price })
+    Ok(Terms { side, order_type, time_in_force: None, quantity, price, position_side: PositionSide::Both })
 }
 
 fn quantity(args: &mut ArgumentConsumer<'_>) -> Result<Decimal> {

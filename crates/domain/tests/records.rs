@@ -7,6 +7,7 @@ use domain::limits::{
     ACCOUNTS_MAX, INSTRUMENTS_MAX, PERMISSIONS_MAX, PROBLEMS_MAX, STRATEGIES_MAX, SYMBOL_LIMITS_MAX,
     VENUES_MAX,
 };
+use domain::orders::PositionSide;
 use domain::orders::intent::{OrderType, Side};
 use domain::orders::reason::Mode;
 use domain::orders::report::Weight;
@@ -245,6 +246,7 @@ fn execution(number: u64) -> Execution {
             account: name("main"),
             symbol: name("BTCUSDT"),
             holder: Holder::Strategy(name("mm")),
+            position_side: PositionSide::Both,
         },
         commission: None,
         side: if number.is_multiple_of(3) { Side::Sell } else { Side::Buy },

@@ -123,6 +123,14 @@ bugs! {
     ForwardedUnderNewId = "forwarded-under-new-id",
     /// An attempt without an answer is reported as refused.
     UnknownToldAsRefused = "unknown-told-as-refused",
+
+    // Futures.
+    /// A limit on a position nets LONG against SHORT.
+    HedgeSidesNetted = "hedge-sides-netted",
+    /// A row of income counts each time that it is reported.
+    FundingCountedTwice = "funding-counted-twice",
+    /// The order that a stop has triggered is booked as an external order beside the stop.
+    TriggeredStopBookedTwice = "triggered-stop-booked-twice",
     ;
 
     // Risk rules, one for each section of docs/risk.md.

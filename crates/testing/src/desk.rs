@@ -8,6 +8,7 @@ use std::str::FromStr;
 use domain::orders::OrderType;
 use domain::orders::report::Weight;
 use domain::trading::Draft;
+use domain::trading::Market;
 use domain::trading::account::{Account, AccountMode};
 use domain::trading::limits::Limits;
 use domain::trading::strategy::Strategy;
@@ -32,6 +33,7 @@ pub fn draft(lease: &str) -> Draft {
         order_types: OrderType::ALL.into_iter().collect(),
         reference_price: Some(name("100")),
         contract_size: name("1"),
+        market: Market::Spot,
     };
     let symbols = [(name("BTCUSDT"), instrument)].into();
     let account = |id: &str, mode: AccountMode| Account {
@@ -47,6 +49,7 @@ pub fn draft(lease: &str) -> Draft {
         close_on_unknown: false,
         limits: Limits::default(),
         symbol_limits: Default::default(),
+        futures: None,
     };
     let strategy = Strategy {
         id: name("mm"),

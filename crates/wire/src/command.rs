@@ -270,6 +270,8 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::SubmitOco(oco) => order(OrderAction::SubmitOco(oco.try_into()?)),
             kind::Action::CancelOrder(cancel) => order(OrderAction::Cancel(cancel.try_into()?)),
             kind::Action::ReplaceOrder(replace) => order(OrderAction::Replace(replace.try_into()?)),
+            kind::Action::AmendOrder(amend) => order(OrderAction::Amend(amend.try_into()?)),
+            kind::Action::ClosePosition(close) => order(OrderAction::Close(close.try_into()?)),
             kind::Action::ReportOrder(report) => order(OrderAction::Report(report.try_into()?)),
             kind::Action::ResolveOrder(resolve) => order(resolve.try_into()?),
 
@@ -315,6 +317,8 @@ impl TryFrom<kind::Action> for Action {
                 let account = parse_stored("RecordReconciled.account", &account)?;
                 trading(TradingAction::RecordReconciled { account, term })
             }
+            kind::Action::EndFlatten(end) => trading(crate::trading::flatten::end_of(end)?),
+            kind::Action::RecordFutures(record) => trading(crate::trading::futures::action_of(record)?),
             kind::Action::RollDay(log::RollDay { day }) => trading(TradingAction::RollDay(Day(day))),
             kind::Action::SetDay(log::SetDay { day, audit }) => {
                 trading(TradingAction::SetDay { day: Day(day), audit: audit_of("SetDay.audit", audit)? })
@@ -383,6 +387,8 @@ fn order_kind(action: &OrderAction) -> kind::Action {
         OrderAction::SubmitOco(oco) => kind::Action::SubmitOco(oco.into()),
         OrderAction::Cancel(cancel) => kind::Action::CancelOrder(cancel.into()),
         OrderAction::Replace(replace) => kind::Action::ReplaceOrder(replace.into()),
+        OrderAction::Amend(amend) => kind::Action::AmendOrder(amend.into()),
+        OrderAction::Close(close) => kind::Action::ClosePosition(close.into()),
         OrderAction::Report(report) => kind::Action::ReportOrder(report.into()),
         OrderAction::Resolve { order, audit } => {
             kind::Action::ResolveOrder(log::ResolveOrder { order: order.0.0, audit: Some((&**audit).into()) })

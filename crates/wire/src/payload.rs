@@ -4,8 +4,8 @@
 //! node cannot decode must stop the node: it must never be skipped.
 
 use bytes::Bytes;
-use domain::orders::Fact;
 use domain::orders::command::{Authority, Cancel, OrderAction};
+use domain::orders::{Fact, PositionSide, Report};
 use domain::trading::BlockCause;
 use domain::trading::Draft;
 use domain::trading::account::OnDifference;
@@ -27,8 +27,8 @@ use crate::{DecodeError, level, log};
 /// | 2 | transactions, copies of keys, element changes, Pub/Sub messages, scripts | |
 /// | 3 | orders, desk configuration, trading controls | 0.1.0 |
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
-/// | 5 | resolved orders, closed symbols and accounts, futures accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
-/// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests | 0.4.0 |
+/// | 5 | resolved orders, closed symbols and accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
+/// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -92,16 +92,27 @@ fn is_order_of_level_5(action: &OrderAction) -> bool {
         OrderAction::Submit(_)
         | OrderAction::SubmitOco(_)
         | OrderAction::Cancel(_)
-        | OrderAction::Replace(_) => false,
+        | OrderAction::Replace(_)
+        | OrderAction::Amend(_)
+        | OrderAction::Close(_) => false,
     }
 }
 
 fn is_order_of_level_6(action: &OrderAction) -> bool {
     match action {
-        OrderAction::SubmitOco(_) => true,
-        OrderAction::Report(report) => report.trades().iter().any(|(_, fill)| fill.quote_quantity.is_some()),
+        OrderAction::SubmitOco(_) | OrderAction::Amend(_) | OrderAction::Close(_) => true,
+        OrderAction::Report(report) => is_report_of_level_6(report),
         _ => action.submit().is_some_and(|submit| !submit.intent.options.is_empty()),
     }
+}
+
+fn is_report_of_level_6(report: &Report) -> bool {
+    use Fact::{Amend, Ended, Forced, TriggerFailed, Triggered};
+    let mut fills = report.trades().iter().map(|(_, fill)| fill);
+
+    matches!(report.fact, Amend { .. } | Triggered | TriggerFailed(_) | Ended | Forced(_))
+        || report.terms.as_ref().is_some_and(|terms| terms.position_side != PositionSide::Both)
+        || fills.any(|fill| fill.quote_quantity.is_some() || fill.realized_profit.is_some())
 }
 
 fn is_of_level_4(action: &TradingAction) -> bool {
@@ -138,12 +149,16 @@ fn is_of_level_6(action: &TradingAction) -> bool {
     match action {
         TradingAction::Configure { draft, .. } => {
             all_limits(draft).any(|limits| limits.limit_exits.is_some() || limits.long_only)
-                || draft.accounts.iter().any(|account| account.close_on_unknown)
+                || draft.accounts.iter().any(|account| account.close_on_unknown || account.futures.is_some())
                 || draft.strategies.iter().any(|strategy| strategy.keep_stops || strategy.standbys_min > 0)
         }
-        TradingAction::KillAndCancel { keep_stops, .. } => *keep_stops,
-        TradingAction::SetBlock { block: Some(block), .. } => block.cause == BlockCause::TooLate,
-        _ => matches!(action, TradingAction::SetDay { .. }),
+        TradingAction::KillAndCancel { keep_stops, flatten, .. } => *keep_stops || *flatten,
+        TradingAction::SetBlock { block: Some(block), .. } => block.cause >= BlockCause::TooLate,
+        TradingAction::AdjustPosition { adjustment, .. } => adjustment.position_side != PositionSide::Both,
+        TradingAction::SetDay { .. }
+        | TradingAction::EndFlatten { .. }
+        | TradingAction::RecordFutures { .. } => true,
+        _ => false,
     }
 }
 

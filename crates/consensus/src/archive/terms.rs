@@ -46,10 +46,8 @@ pub(super) fn describe(order: &Order) -> RecordKeys {
         term(SYMBOL, order.symbol().as_str()),
         status(order.status(ENDED)),
     ];
-    if let Some(intent) = order.intent() {
-        terms.push(term(STRATEGY, intent.strategy.as_str()));
-        terms.push(key(&intent.strategy_key()));
-    }
+    terms.extend(order.strategy().map(|strategy| term(STRATEGY, strategy.as_str())));
+    terms.extend(order.strategy_key().as_ref().map(key));
     RecordKeys { id: order.id.0.0, time_ms: order.submitted_ms().unwrap_or(NO_TIME), terms }
 }
 

@@ -1,4 +1,4 @@
-//! Passes authorised orders, cancels and replacements to the controller, which sends them to the exchange.
+//! Passes authorised orders, cancels, replacements and amendments to the controller, which sends them to the exchange.
 //!
 //! A request must never be passed on twice, because the controller would send it twice. So it is passed on only if it was
 //! proposed by this process, committed in the term in which it was proposed, and answered for the first time. Nothing else
@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, watch};
 
 use crate::limits::AUTHORIZED_WAITING_MAX;
 
-/// The first answer to an order, a cancel or a replacement.
+/// The first answer to an order, a cancel, a replacement or an amendment.
 #[derive(Debug)]
 pub struct Authorized {
     /// The term in which it was authorised. It may be sent only while this node leads in that term.
@@ -97,6 +97,9 @@ impl OrderSink {
 fn is_to_be_sent(answer: &OrderAnswer) -> bool {
     matches!(
         answer,
-        OrderAnswer::Authorized { .. } | OrderAnswer::Canceling { .. } | OrderAnswer::Replacing { .. }
+        OrderAnswer::Authorized { .. }
+            | OrderAnswer::Canceling { .. }
+            | OrderAnswer::Replacing { .. }
+            | OrderAnswer::Amending { .. }
     )
 }

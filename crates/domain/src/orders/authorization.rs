@@ -1,5 +1,6 @@
 //! Authorisation of an order: who may send it to its venue, and until when.
 
+use crate::digest::Hasher;
 use crate::{LogTime, Serial};
 
 /// Authorisation to send an order to its venue, once.
@@ -28,5 +29,11 @@ impl Authorization {
     /// Returns the time by the venue's clock after which the venue no longer accepts the order, in milliseconds since 1970.
     pub fn not_after_ms(&self) -> i64 {
         self.wall_ms.saturating_add_unsigned(self.window_ms)
+    }
+
+    pub(super) fn feed(&self, hasher: &mut Hasher) {
+        let Self { serial, term, at, sender, wall_ms, window_ms } = *self;
+        hasher.u64(serial.0).u64(term).u64(at.as_ns()).u64(sender as u64);
+        hasher.i64(wall_ms).u64(window_ms);
     }
 }

@@ -49,6 +49,7 @@ impl Order {
             side: self.side()?,
             remaining,
             is_open,
+            is_reducing: self.is_reducing(),
             valuation: self.valuation.as_ref(),
             amount: self.intent().and_then(|intent| intent.amount_for(remaining)),
         };
@@ -93,7 +94,8 @@ impl Order {
         let Some(confirmed) = self.venue.fills.get(key) else { return joined.clone() };
 
         let commission = confirmed.commission.as_ref().or(joined.commission.as_ref()).cloned();
-        Fill { price: confirmed.price, quote_quantity: confirmed.quote_quantity, commission, ..*joined }
+        let Fill { price, quote_quantity, realized_profit, .. } = *confirmed;
+        Fill { price, quote_quantity, realized_profit, commission, ..*joined }
     }
 
     /// Returns the booking for fills that are beyond the limit of the order, or that an operator has given up on.

@@ -15,7 +15,7 @@ use crate::{Serial, Symbol};
 /// Orders of an account in memory that were authorised, or that the venue has shown.
 #[derive(Clone, Debug, Default)]
 pub struct AccountOrders {
-    /// Orders that are unresolved, that can become so without a report, or that are being canceled.
+    /// Orders that are unresolved, that can become so without a report, or that are being canceled or amended.
     pub(super) pending: BTreeSet<OrderId>,
     pub(super) symbols: BTreeMap<Symbol, SymbolOrders>,
 }
@@ -43,8 +43,9 @@ impl AccountOrders {
         let is_open = status::end(order, &order.venue).is_none();
         let is_resting = is_open && order.venue.is_alive();
 
-        // An open order awaits an answer until the venue shows it, and again once a cancel was authorised.
-        let awaits_answer = is_open && (!is_resting || !order.cancels.is_empty());
+        // An open order awaits an answer until the venue shows it, and again once a cancel or an amendment was authorised.
+        let has_request = !order.cancels.is_empty() || order.pending_amendment().is_some();
+        let awaits_answer = is_open && (!is_resting || has_request);
         // Term and time matter only for orders that the venue has neither shown nor closed, and those await an answer.
         let any_time = TermAndTime { term: 0, now: order.updated_at };
         if awaits_answer || is_unresolved(order, &order.venue, any_time) {

@@ -1,6 +1,6 @@
 //! Commands on orders, and their answers.
 //!
-//! Bots and operators submit, cancel and replace orders; bots and the elected node report what became of them. Every command
+//! Bots and operators submit, cancel, replace and amend orders; bots and the elected node report what became of them. Every command
 //! goes through the log. A refused command returns all its reasons in the answer.
 //!
 //! The sender signs a timestamp into each request, and the venue accepts the request only for a *window* after it. The state
@@ -8,15 +8,17 @@
 
 use crate::Audit;
 use crate::digest::Hasher;
-use crate::limits::{ORDER_ANSWER_BYTES_MAX, REASON_BYTES, REPORT_ANSWER_BYTES_MAX};
+use crate::limits::{NAME_BYTES_MAX, ORDER_ANSWER_BYTES_MAX, REASON_BYTES, REPORT_ANSWER_BYTES_MAX};
+use crate::orders::amendment::Size;
 use crate::orders::id::{ClientOrderId, OrderId};
-use crate::orders::intent::Intent;
+use crate::orders::intent::{Intent, Side};
 use crate::orders::oco::Target;
 use crate::orders::order::Sender;
 use crate::orders::reason::Reason;
 use crate::orders::reason_digest::feed_reasons;
 use crate::orders::report::Report;
-use crate::{AccountId, LeaseName, OrderKey, Serial, Token};
+use crate::trading::scope::{PositionKey, Subject};
+use crate::{AccountId, Decimal, LeaseName, OrderKey, Serial, Token};
 
 /// Command on an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +27,8 @@ pub enum OrderAction {
     SubmitOco(SubmitOco),
     Cancel(Cancel),
     Replace(Replace),
+    Amend(Amend),
+    Close(Close),
     /// Adds a report to the evidence of an order. A repetition is harmless.
     Report(Report),
     /// Applies an operator's decision about an order that the reports leave unresolved.
@@ -97,6 +101,34 @@ pub struct Replace {
     pub submit: Submit,
 }
 
+/// Changes the quantity and the price of a resting limit order of a futures account. The cluster sends it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Amend {
+    pub order: OrderId,
+    /// Account of the order, whose exchange's clock dates the request.
+    pub account: AccountId,
+    pub size: Size,
+    /// Lease of the current holder, who may amend the orders of its predecessors.
+    pub lease: LeaseName,
+    pub token: Token,
+    /// Same as in [`Submit`].
+    pub wall_ms: Option<i64>,
+}
+
+/// Records and authorises a market order that makes a position smaller, for a kill switch that flattens. Sent by the elected node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Close {
+    /// Scope of the kill switch.
+    pub subject: Subject,
+    pub position: PositionKey,
+    pub side: Side,
+    pub quantity: Decimal,
+    /// Number of the attempt to close this position, from 1. A large position takes several orders in one round.
+    pub round: u32,
+    /// Same as in [`Submit`].
+    pub wall_ms: Option<i64>,
+}
+
 /// Answer to a command on an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OrderAnswer {
@@ -108,6 +140,8 @@ pub enum OrderAnswer {
     Existing { order: OrderId },
     /// The cancel may be sent.
     Canceling { order: OrderId, attempt: Serial, signing: Signing },
+    /// The amendment may be sent, once, until the window expires.
+    Amending { order: OrderId, attempt: Serial, signing: Signing },
     /// The order was never authorised, and never will be.
     Withdrawn { order: OrderId },
     /// Both may be sent, the cancel first. If the replaced order was held, the answer is [`OrderAnswer::Authorized`].
@@ -137,7 +171,9 @@ impl OrderAction {
             Self::Submit(submit)
             | Self::SubmitOco(SubmitOco { stop: submit, .. })
             | Self::Replace(Replace { submit, .. }) => Some(submit),
-            Self::Cancel(_) | Self::Report(_) | Self::Resolve { .. } => None,
+            Self::Cancel(_) | Self::Amend(_) | Self::Close(_) | Self::Report(_) | Self::Resolve { .. } => {
+                None
+            }
         }
     }
 
@@ -147,27 +183,33 @@ impl OrderAction {
             Self::Submit(Submit { wall_ms, .. })
             | Self::SubmitOco(SubmitOco { stop: Submit { wall_ms, .. }, .. })
             | Self::Cancel(Cancel { wall_ms, .. })
+            | Self::Amend(Amend { wall_ms, .. })
+            | Self::Close(Close { wall_ms, .. })
             | Self::Replace(Replace { submit: Submit { wall_ms, .. }, .. }) => *wall_ms = Some(now_ms),
             Self::Report(_) | Self::Resolve { .. } => {}
         }
     }
 
-    /// Sets the timestamp that the sender signs. A new order that the cluster sends gets the exchange's time, if `exchange_ms`
-    /// knows it. Any other request gets `majority_ms`, the time of a majority of the nodes.
+    /// Sets the timestamp that the sender signs. An order or an amendment that the cluster sends gets the exchange's time, if
+    /// `exchange_ms` knows it. Any other request gets `majority_ms`, the time of a majority of the nodes.
     pub fn resolve_signing_clock(
         &mut self,
         majority_ms: i64,
         exchange_ms: &dyn Fn(&AccountId) -> Option<i64>,
     ) {
-        self.resolve_wall_clock(majority_ms);
+        let now_ms = self.gateway_account().and_then(exchange_ms).unwrap_or(majority_ms);
+        self.resolve_wall_clock(now_ms);
+    }
 
-        if let Self::Submit(submit)
-        | Self::SubmitOco(SubmitOco { stop: submit, .. })
-        | Self::Replace(Replace { submit, .. }) = self
-            && submit.sender == Sender::Cluster
-            && let Some(now_ms) = exchange_ms(&submit.intent.account)
-        {
-            submit.wall_ms = Some(now_ms);
+    /// Returns the account of a request that the cluster sends at most once: a new order or an amendment.
+    pub fn gateway_account(&self) -> Option<&AccountId> {
+        match self {
+            Self::Amend(amend) => Some(&amend.account),
+            Self::Close(close) => Some(&close.position.account),
+            _ => self
+                .submit()
+                .filter(|submit| submit.sender == Sender::Cluster)
+                .map(|submit| &submit.intent.account),
         }
     }
 
@@ -175,8 +217,8 @@ impl OrderAction {
     pub fn bytes(&self) -> usize {
         // Three decimals, a token, a time, and their framing.
         const FIXED_BYTES: usize = 224;
-        // A decimal, four numbers, and their framing.
-        const OPTIONS_BYTES: usize = 96;
+        // A decimal, seven numbers, and their framing.
+        const OPTIONS_BYTES: usize = 104;
 
         let intent_bytes = |intent: &Intent| {
             intent.text_bytes() + FIXED_BYTES + if intent.options.is_empty() { 0 } else { OPTIONS_BYTES }
@@ -193,6 +235,8 @@ impl OrderAction {
                 audit.bytes() + FIXED_BYTES
             }
             Self::Cancel(Cancel { by: Authority::Cluster, .. }) => FIXED_BYTES,
+            Self::Amend(amend) => amend.lease.as_str().len() + NAME_BYTES_MAX + FIXED_BYTES,
+            Self::Close(_) => 4 * NAME_BYTES_MAX + FIXED_BYTES,
             Self::Report(report) => report.bytes(),
         }
     }
@@ -200,15 +244,17 @@ impl OrderAction {
     /// Returns an upper bound of the memory that the stored answer takes.
     pub(crate) fn answer_bytes_max(&self) -> usize {
         match self {
-            Self::Submit(_) | Self::Cancel(_) | Self::Replace(_) => ORDER_ANSWER_BYTES_MAX,
+            Self::Submit(_) | Self::Cancel(_) | Self::Replace(_) | Self::Amend(_) | Self::Close(_) => {
+                ORDER_ANSWER_BYTES_MAX
+            }
             Self::SubmitOco(_) => 2 * ORDER_ANSWER_BYTES_MAX,
             Self::Report(_) | Self::Resolve { .. } => REPORT_ANSWER_BYTES_MAX,
         }
     }
 
-    /// Returns whether the command frees space rather than uses it.
+    /// Returns whether the command runs even if disk space is low: it frees space, or closes a position for a kill switch.
     pub fn frees_space(&self) -> bool {
-        matches!(self, Self::Cancel(_) | Self::Report(_) | Self::Resolve { .. })
+        matches!(self, Self::Cancel(_) | Self::Close(_) | Self::Report(_) | Self::Resolve { .. })
     }
 }
 
@@ -254,6 +300,10 @@ impl OrderAnswer {
                 feed_reasons(reasons, hasher);
             }
             Self::Reported { order } => _ = hasher.u64(8).u64(order.0.0),
+            Self::Amending { order, attempt, signing } => {
+                hasher.u64(9).u64(order.0.0).u64(attempt.0);
+                signing.feed(hasher);
+            }
         }
     }
 }

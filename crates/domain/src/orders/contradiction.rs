@@ -7,6 +7,7 @@
 
 use crate::Decimal;
 use crate::orders::evidence::Evidence;
+use crate::orders::intent::PositionSide;
 use crate::orders::order::Order;
 use crate::orders::report::UnknownCause;
 use crate::words::words;
@@ -32,7 +33,7 @@ pub enum Contradiction {
     FillsDiffer,
     /// More was busted than was traded.
     BustedBeyondFilled,
-    /// The venue has the order on the other side.
+    /// The venue has the order on the other side, or for the other position.
     OtherSide,
     /// There are more fills than an order keeps.
     TooManyFills,
@@ -125,12 +126,20 @@ impl Contradiction {
                     && (ends.canceled || ends.expired.is_some())
                     && order.quantity(evidence).is_none_or(|quantity| evidence.filled() < quantity)
             }
-            Self::TwoVenueOrderIds => evidence.venue_order_ids.len() > 1,
+            Self::TwoVenueOrderIds => {
+                let ids = &evidence.venue_order_ids;
+                let stops = ids.iter().filter(|id| order.is_stop_id(id)).count();
+                stops > 1 || ids.len() - stops > 1
+            }
             Self::FillsDiffer => fills.conflict,
             Self::TooManyFills => fills.overflow.is_some(),
             Self::BustedBeyondFilled => fills.busted() > evidence.filled_ever().max(Decimal::ZERO),
             Self::OtherSide => match (order.intent(), &evidence.terms) {
-                (Some(intent), Some((_, terms))) => terms.side != intent.side,
+                (Some(intent), Some((_, terms))) => {
+                    // A bot need not report the position side.
+                    let possible = [PositionSide::Both, intent.options.position_side];
+                    terms.side != intent.side || !possible.contains(&terms.position_side)
+                }
                 _ => false,
             },
         }

@@ -25,7 +25,8 @@ use crate::{Decimal, Digest, FeatureLevel, Serial, VenueOrderId};
 pub struct Evidence {
     /// The venue accepted the order, or showed it alive.
     pub acknowledged: bool,
-    /// Ids of the order at the venue, the [`VENUE_ORDER_IDS_MAX`] least. There should be one.
+    /// Ids of the order at the venue, the [`VENUE_ORDER_IDS_MAX`] least. There should be one, and for a stop on futures one
+    /// more in the series of stops.
     pub venue_order_ids: BTreeSet<VenueOrderId>,
     /// The venue refused the submission. The least of its reasons.
     pub refused: Option<Rejection>,
@@ -93,7 +94,9 @@ impl Evidence {
     /// Writes a fact into evidence that has none yet. It overwrites fields: only [`Self::join`] combines reports.
     fn set_fact(&mut self, fact: &Fact, level: FeatureLevel) {
         match fact {
-            Fact::Acknowledged => self.acknowledged = true,
+            Fact::Acknowledged | Fact::Triggered | Fact::Forced(_) => self.acknowledged = true,
+            // The venue had accepted the stop, so this is no rejection of it.
+            Fact::TriggerFailed(reason) => self.expire_unfilled(reason.clone()),
             Fact::Status { status, cumulative } => {
                 self.cumulative = Some(*cumulative);
                 self.set_status(status, *cumulative);
@@ -115,9 +118,11 @@ impl Evidence {
                 self.withheld = Some(cause.clone());
             }
             // A later report takes it back, so it is not evidence: the order keeps it as its `Presence`.
-            Fact::Forgotten => {}
+            Fact::Forgotten | Fact::Ended => {}
             // The order keeps its order list as a part of its origin.
             Fact::Listed(_) => {}
+            // The amendment keeps its own outcome.
+            Fact::Amend { .. } => {}
             Fact::Cancel { cancel, outcome } => {
                 self.ends.canceled = *outcome == CancelOutcome::Done;
                 self.cancels = BTreeMap::from([(*cancel, CancelEvidence::of(outcome))]);
@@ -139,6 +144,12 @@ impl Evidence {
         if self.ends.is_closed_after_acceptance() {
             self.final_quantity = Some(cumulative);
         }
+    }
+
+    /// Closes the order as expired without any fill.
+    pub(super) fn expire_unfilled(&mut self, reason: Text) {
+        self.cumulative = Some(Decimal::ZERO);
+        self.set_status(&VenueStatus::Expired(reason), Decimal::ZERO);
     }
 
     /// Makes the filled quantity of one report the order's quantity for good, if the report shows it as filled with less than
@@ -306,7 +317,7 @@ impl Evidence {
 
 impl Ends {
     /// Returns whether the order was filled, canceled or expired. Unlike a rejection, each proves that the venue had it.
-    fn is_closed_after_acceptance(&self) -> bool {
+    pub(super) fn is_closed_after_acceptance(&self) -> bool {
         self.filled || self.canceled || self.expired.is_some()
     }
 
@@ -347,12 +358,13 @@ impl CancelEvidence {
 impl Terms {
     /// Adds every field to a digest.
     fn feed(&self, hasher: &mut Hasher) {
-        let Self { side, order_type, time_in_force, quantity, price } = self;
+        let Self { side, order_type, time_in_force, quantity, price, position_side } = self;
         hasher.u64(*side as u64).option(order_type.map(|order_type| order_type as u64));
         hasher.option(time_in_force.map(|time_in_force| time_in_force as u64));
         for number in [*quantity, *price] {
             Decimal::feed_option(number, hasher);
         }
+        position_side.feed(hasher);
     }
 }
 

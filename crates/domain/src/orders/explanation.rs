@@ -6,6 +6,7 @@ use crate::orders::evidence::Evidence;
 use crate::orders::order::{Denial, Order};
 use crate::orders::reason::Reason;
 use crate::orders::report::{Rejection, Text};
+use crate::orders::resolution::Presence;
 use crate::orders::status::{self, Flags};
 
 /// Returns why the order was denied, refused or closed, why it is unresolved, or why an operator resolved it.
@@ -33,6 +34,16 @@ fn first_explanation(order: &Order, evidence: &Evidence) -> Option<String> {
     }
     if let Some(reason) = &evidence.ends.expired {
         return Some(reason.to_string());
+    }
+
+    if order.presence == Presence::Ended {
+        return Some(
+            "the order has left the book; the exchange no longer keeps whether it was canceled or expired"
+                .to_owned(),
+        );
+    }
+    if let Some(cause) = order.forced() {
+        return Some(format!("placed by the exchange: {cause}"));
     }
 
     // Reports of the sender.

@@ -24,6 +24,9 @@ pub struct Fill {
     pub price: Decimal,
     /// Amount that the venue has booked in the quote asset: quantity × price, as it has rounded that. `None`: not reported yet.
     pub quote_quantity: Option<Decimal>,
+    /// Profit that the venue has booked to the wallet of a futures account, before fees. It depends on the order of the fills,
+    /// which the log does not know, so it is never computed here.
+    pub realized_profit: Option<Decimal>,
     /// Whether the venue has busted a trade of this quantity and price.
     pub is_bust: bool,
     /// `None`: not reported yet.
@@ -52,7 +55,7 @@ impl Fill {
     /// Joins another report of the same fill. Returns true if the two contradict each other.
     pub(super) fn join(&mut self, other: &Self) -> bool {
         // Different times are no contradiction: the answers and the event streams of a venue report different ones. Nor are
-        // different quote amounts: the comparison of balances shows whether the kept one is right.
+        // different quote amounts or profits: the comparison of balances shows whether the kept one is right.
         let conflict = self.is_bust != other.is_bust
             || self.quantity != other.quantity
             || self.price != other.price
@@ -64,6 +67,7 @@ impl Fill {
         self.quantity = self.quantity.min(other.quantity);
         self.price = self.price.min(other.price);
         least(&mut self.quote_quantity, &other.quote_quantity);
+        least(&mut self.realized_profit, &other.realized_profit);
         least(&mut self.commission, &other.commission);
         least(&mut self.maker, &other.maker);
         least(&mut self.venue_ms, &other.venue_ms);
@@ -73,8 +77,9 @@ impl Fill {
 
     /// Returns an upper bound of the encoded size of the fill in a report.
     pub(super) fn encoded_bytes(&self, key: &FillKey) -> usize {
-        // Three decimals, a time, and their framing; and a fourth decimal.
-        self.text_bytes(key) + 176 + self.quote_quantity.map_or(0, |_| 40)
+        // Three decimals, a time, and their framing; and each optional decimal.
+        let optional = self.quote_quantity.iter().chain(&self.realized_profit).count();
+        self.text_bytes(key) + 176 + 40 * optional
     }
 
     /// Returns an estimate of the memory that the fill takes.
@@ -99,9 +104,12 @@ impl Fill {
         }
         hasher.option(self.maker.map(u64::from)).option(self.venue_ms.map(i64::cast_unsigned));
 
-        // A fill from before this field existed keeps its digest.
+        // A fill from before these fields existed keeps its digest.
         if let Some(amount) = self.quote_quantity {
             amount.feed(hasher.bytes(b"quote quantity"));
+        }
+        if let Some(profit) = self.realized_profit {
+            profit.feed(hasher.bytes(b"realized profit"));
         }
     }
 }

@@ -342,6 +342,7 @@ mod tests {
             commission: None,
             maker: None,
             venue_ms: None,
+            realized_profit: None,
         }
     }
 

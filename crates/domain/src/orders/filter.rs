@@ -24,13 +24,12 @@ impl Filter {
     /// Returns whether an order meets every condition. Its status depends on the present term and time.
     pub fn meets(&self, order: &Order, present: TermAndTime) -> bool {
         let Self { account, strategy, symbol, statuses, from_ms: _, to_ms: _ } = self;
-        let order_strategy = || order.intent().map(|intent| &intent.strategy);
 
         // The cheap conditions come first. The status is last, because it is computed from the evidence.
         self.is_in_time_range(order)
             && account.as_ref().is_none_or(|account| order.account() == account)
             && symbol.as_ref().is_none_or(|symbol| order.symbol() == symbol)
-            && strategy.as_ref().is_none_or(|strategy| order_strategy() == Some(strategy))
+            && strategy.as_ref().is_none_or(|strategy| order.strategy() == Some(strategy))
             && (statuses.is_empty() || statuses.contains(&order.status(present)))
     }
 

@@ -11,6 +11,8 @@ use crate::digest::Hasher;
 use crate::orders::options::Options;
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::orders::tombstone::StrategyKey;
+use crate::trading::venue::Market;
+use crate::words::words;
 use crate::{AccountId, AlgorithmId, Decimal, LeaseName, OrderKey, StrategyId, Symbol, Token, TraderId};
 
 /// Side of an order.
@@ -18,6 +20,26 @@ use crate::{AccountId, AlgorithmId, Decimal, LeaseName, OrderKey, StrategyId, Sy
 pub enum Side {
     Buy,
     Sell,
+}
+
+/// Position that an order trades. A futures account in hedge mode has two in each symbol, and any other account has one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PositionSide {
+    /// The only position, which can be long or short.
+    #[default]
+    Both,
+    /// Never below zero.
+    Long,
+    /// Never above zero.
+    Short,
+}
+
+words! {
+    PositionSide {
+        Both => "BOTH",
+        Long => "LONG",
+        Short => "SHORT",
+    }
 }
 
 /// Type of an order.
@@ -63,7 +85,8 @@ pub struct Intent {
     pub order_type: OrderType,
     /// Set for types that can rest; `None` for the others.
     pub time_in_force: Option<TimeInForce>,
-    /// For an order by amount an estimate, or zero. The state raises it before it checks and records the order.
+    /// For an order by amount an estimate, or zero. The state raises it before it checks and records the order. Zero for a stop
+    /// that closes the whole position.
     pub quantity: Decimal,
     pub price: Option<Decimal>,
     pub stop_price: Option<Decimal>,
@@ -157,6 +180,18 @@ impl Intent {
         self.options.quote_quantity.is_some()
     }
 
+    /// Returns whether the venue chooses the quantity. No sum of fills completes such an order, and none is too much.
+    pub fn has_open_size(&self) -> bool {
+        self.is_by_amount() || self.options.close_position
+    }
+
+    /// Returns whether the order is *reducing*: the venue itself keeps it from opening or enlarging a position. No spot market does.
+    pub fn is_reducing(&self, market: Market) -> bool {
+        let Options { position_side, close_position, .. } = self.options;
+        let closes_its_side = position_side.closing_side() == Some(self.side);
+        market == Market::Linear && (self.reduce_only || close_position || closes_its_side)
+    }
+
     /// Returns the share of its amount that a part of its estimated quantity stands for; `None` unless it is by amount.
     pub(crate) fn amount_for(&self, quantity: Decimal) -> Option<Decimal> {
         let amount = self.options.quote_quantity?;
@@ -222,6 +257,7 @@ impl Intent {
         let mut add_fault = |field, fault| faults.push(Reason::Invalid(field, fault));
 
         match options.quote_quantity {
+            None if options.close_position => {}
             None if !quantity.is_positive() => add_fault(Field::Quantity, Fault::NotPositive),
             Some(_) if *order_type != OrderType::Market => {
                 add_fault(Field::QuoteQuantity, Fault::NotOfThisType)
@@ -254,7 +290,47 @@ impl Intent {
             _ => {}
         }
 
+        if options.working_type.is_some() && !order_type.has_stop() {
+            add_fault(Field::WorkingType, Fault::NotOfThisType);
+        }
+        if options.close_position {
+            faults.extend(self.close_position_faults());
+        }
         faults
+    }
+
+    /// Returns the faults of a stop that closes the whole position. It triggers a market order, whose quantity the venue sets.
+    fn close_position_faults(&self) -> impl Iterator<Item = Reason> {
+        let is_market_stop = self.order_type.has_stop() && !self.order_type.has_price();
+        let opens_its_side = self.options.position_side.closing_side() == Some(self.side.opposite());
+
+        let checks = [
+            (!is_market_stop, Field::ClosePosition, Fault::NotOfThisType),
+            (opens_its_side, Field::ClosePosition, Fault::WouldNotReduce),
+            (!self.quantity.is_zero(), Field::Quantity, Fault::NotWithClosePosition),
+            (self.reduce_only, Field::ReduceOnly, Fault::NotWithClosePosition),
+        ];
+        checks
+            .into_iter()
+            .filter_map(|(is_wrong, field, fault)| is_wrong.then_some(Reason::Invalid(field, fault)))
+    }
+}
+
+impl PositionSide {
+    /// Returns the side of the orders that make this position smaller; `None` if that depends on its sign.
+    pub fn closing_side(self) -> Option<Side> {
+        match self {
+            Self::Both => None,
+            Self::Long => Some(Side::Sell),
+            Self::Short => Some(Side::Buy),
+        }
+    }
+
+    /// Adds the position side to a digest. A record from before there were two sides keeps its digest.
+    pub(crate) fn feed(self, hasher: &mut Hasher) {
+        if self != Self::Both {
+            hasher.bytes(b"position side").u64(self as u64);
+        }
     }
 }
 

@@ -2,17 +2,18 @@
 //!
 //! * Requests: [`id`] names an order, [`intent`] is the order as a bot requested it, [`command`] carries it through the log,
 //!   [`options`] has its rare fields, [`oco`] joins two orders to a list, [`reason`] has the reasons for rejecting it,
-//!   [`transition`] lists the requests that each status allows.
+//!   [`transition`] lists the requests that each status allows, [`amendment`] changes the size of a resting order.
 //! * Reports: [`report`] is one fact from a venue or a bot, [`fill`] one trade, [`fills`] all trades of an order, [`evidence`]
 //!   the sum of all reports.
 //! * Orders: [`order`] is the record, [`status`] derives its status from the evidence, [`explanation`] puts that into words,
 //!   [`contradiction`] finds reports that cannot all be true, [`resolution`] is an operator's decision about the order,
-//!   [`booking`] its share in limits.
+//!   [`booking`] its share in limits, [`external`] the origin of one that was not submitted here.
 //! * Storage: [`table`] holds the orders in memory, [`by_account`] indexes them, [`tombstone`] keeps the keys of archived ones,
 //!   [`filter`] selects orders for a list.
 //!
 //! Requests may be rejected. A report about a known order must never be rejected because it comes late.
 
+pub mod amendment;
 mod authorization;
 pub mod booking;
 pub mod by_account;
@@ -20,7 +21,7 @@ pub mod command;
 pub mod contradiction;
 pub mod evidence;
 pub mod explanation;
-mod external;
+pub mod external;
 pub mod fill;
 mod fill_map;
 pub mod fills;
@@ -32,6 +33,7 @@ pub mod oco;
 pub mod options;
 pub mod order;
 mod order_digest;
+mod quantities;
 pub mod reason;
 mod reason_digest;
 mod reason_message;
@@ -47,7 +49,7 @@ pub use evidence::Evidence;
 pub use fill::{Fill, FillKey};
 pub use filter::Filter;
 pub use id::{ClientOrderId, OrderId, Tag};
-pub use intent::{Intent, OrderType, Side, TimeInForce};
+pub use intent::{Intent, OrderType, PositionSide, Side, TimeInForce};
 pub use order::{Authorization, Order, TermAndTime};
 pub use reason::Reason;
 pub use report::{Fact, Report};

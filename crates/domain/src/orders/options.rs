@@ -3,6 +3,7 @@
 //! An order without options must keep the hashes that it had before they existed.
 
 use crate::digest::Hasher;
+use crate::orders::intent::PositionSide;
 use crate::words::words;
 use crate::{Decimal, OrderKey};
 
@@ -22,6 +23,21 @@ pub struct Options {
     pub quote_quantity: Option<Decimal>,
     /// Bot's name for the list of which the order is a leg. It is never sent.
     pub list_name: Option<OrderKey>,
+    /// `Long` or `Short` on a futures account in hedge mode.
+    pub position_side: PositionSide,
+    /// Price that triggers a stop on futures. `None`: the default of the venue.
+    pub working_type: Option<WorkingType>,
+    /// Makes a stop on futures close the whole position, whatever that is when it triggers.
+    pub close_position: bool,
+}
+
+/// Price that triggers a stop on futures. Digests contain its position: add new ones at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WorkingType {
+    /// Price of the last trade.
+    ContractPrice,
+    /// Price at which the venue values and liquidates positions.
+    MarkPrice,
 }
 
 /// Action of the venue when the order would trade with another one of the same owner. Digests contain its position: add new ones
@@ -40,6 +56,10 @@ pub enum SelfTradePrevention {
 }
 
 words! {
+    WorkingType {
+        ContractPrice => "CONTRACT_PRICE",
+        MarkPrice => "MARK_PRICE",
+    }
     SelfTradePrevention {
         None => "NONE",
         ExpireMaker => "EXPIRE_MAKER",
@@ -62,6 +82,9 @@ impl Options {
             self_trade_prevention,
             quote_quantity,
             list_name,
+            position_side,
+            working_type,
+            close_position,
             venue_strategy_id: _,
             venue_strategy_type: _,
         } = self;
@@ -77,6 +100,14 @@ impl Options {
         }
         if list_name.is_some() {
             hasher.bytes(b"leg");
+        }
+
+        position_side.feed(hasher);
+        if let Some(working_type) = working_type {
+            hasher.bytes(b"working type").u64(*working_type as u64);
+        }
+        if *close_position {
+            hasher.bytes(b"close position");
         }
     }
 

@@ -16,21 +16,23 @@ use std::collections::BTreeSet;
 use planted::Bug;
 
 use crate::limits::{CANCEL_BYTES, CANCELS_PER_ORDER_MAX, ORDER_BYTES};
+use crate::orders::amendment::Amendment;
 pub use crate::orders::authorization::{Authorization, Sender};
 use crate::orders::contradiction::Contradiction;
 use crate::orders::evidence::{CancelEvidence, Evidence};
+use crate::orders::external::External;
 use crate::orders::fills::JoinedFills;
-use crate::orders::id::{ClientOrderId, OrderId};
-use crate::orders::intent::{Intent, Side};
+use crate::orders::id::OrderId;
+use crate::orders::intent::{Intent, PositionSide, Side};
 use crate::orders::oco::Oco;
 use crate::orders::reason::Reason;
-use crate::orders::report::{Report, Weight};
+use crate::orders::report::{Fact, Report, Text, Weight};
 use crate::orders::resolution::{Presence, Resolution};
 use crate::orders::status::{self, Flags, Status};
 use crate::orders::tombstone::StrategyKey;
 use crate::orders::transition::{self, OrderRequest};
-use crate::trading::venue::Valuation;
-use crate::{AccountId, Decimal, Epoch, FeatureLevel, LogTime, Serial, Symbol, VenueOrderId};
+use crate::trading::venue::{Market, Valuation};
+use crate::{AccountId, Epoch, FeatureLevel, LogTime, Serial, Symbol, VenueOrderId};
 
 /// Record of one order, with these invariants:
 ///
@@ -42,10 +44,16 @@ use crate::{AccountId, Decimal, Epoch, FeatureLevel, LogTime, Serial, Symbol, Ve
 pub struct Order {
     pub id: OrderId,
     pub origin: Origin,
+    /// Market of its account when it was recorded or authorised. It decides how the order counts, whatever is configured later.
+    pub market: Market,
+    /// Whether the cluster itself has made the order, to close a position for a kill switch.
+    pub is_closing: bool,
     pub authorization: Option<Authorization>,
     pub denial: Option<Denial>,
     /// Serials under which its cancels were authorised, the [`CANCELS_PER_ORDER_MAX`] last.
     pub cancels: BTreeSet<Serial>,
+    /// Last amendment, pending or not.
+    pub amendment: Option<Box<Amendment>>,
     /// Place among conditional replacements, if it is one or was the object of one.
     pub chain: Option<Box<Chain>>,
     /// List of which it is a leg, if it was submitted as one.
@@ -81,14 +89,7 @@ pub struct Order {
 pub enum Origin {
     Intent(Box<Intent>),
     /// An external order: the venue showed it, and it was not submitted here.
-    External {
-        account: AccountId,
-        symbol: Symbol,
-        /// Client order id, if this cluster placed the order after the backup from which it was restored.
-        restored: Option<ClientOrderId>,
-        /// Venue's id of its order list, such as an OCO.
-        list: Option<VenueOrderId>,
-    },
+    External(External),
 }
 
 /// Reason why an order was never authorised and never will be.
@@ -127,9 +128,7 @@ impl Order {
     /// Creates an external order from a venue's report. Returns `None` unless the report shows that the order exists or existed:
     /// one that was refused, or is not found, need not be remembered.
     pub fn external(id: OrderId, report: &Report, at: LogTime, level: FeatureLevel) -> Option<Self> {
-        let Report { account, symbol, .. } = report;
-        let origin =
-            Origin::External { account: account.clone(), symbol: symbol.clone(), restored: None, list: None };
+        let origin = Origin::External(External::new(report.account.clone(), report.symbol.clone()));
         let mut order = Self { recorded_ms: report.venue_ms, ..Self::new(id, origin, at) };
 
         order.report(report, Weight::Evidence, id.0, at, level);
@@ -140,9 +139,12 @@ impl Order {
         Self {
             id,
             origin,
+            market: Market::default(),
+            is_closing: false,
             authorization: None,
             denial: None,
             cancels: BTreeSet::new(),
+            amendment: None,
             chain: None,
             oco: None,
             venue: Evidence::default(),
@@ -237,9 +239,12 @@ impl Order {
 
         let reported = self.evidence_in(report, level);
         let changed = match report.weight(bots) {
-            // `|`, because all three must run. The presence comes first: it depends on the evidence before this report.
+            // `|`, because all must run. The presence comes first: it depends on the evidence before this report.
             Weight::Evidence => {
-                self.update_presence(&report.fact) | self.join_list(&report.fact) | self.venue.join(&reported)
+                self.update_presence(&report.fact)
+                    | self.join_origin(&report.fact)
+                    | self.join_amendment(report)
+                    | self.venue.join(&reported)
             }
             Weight::Hint => self.hints.join(&reported),
         };
@@ -255,7 +260,8 @@ impl Order {
     /// Returns whether a report of the venue would change the order, so that known facts need not be logged again.
     pub fn is_news(&self, report: &Report, level: FeatureLevel) -> bool {
         self.presence_after(&report.fact) != self.presence
-            || self.lacks_list(&report.fact)
+            || self.extends_origin(&report.fact)
+            || self.amendment_after(report).is_some()
             || self.venue.clone().join(&self.evidence_in(report, level))
     }
 
@@ -265,9 +271,13 @@ impl Order {
         let mut reported = Evidence::of(report, level);
         reported.cancels.retain(|cancel, _| self.cancels.contains(cancel));
 
-        let is_by_amount = self.intent().is_some_and(Intent::is_by_amount);
-        if level >= crate::level::FILLED_WITH_LESS && !is_by_amount {
-            reported.keep_reduced_quantity(self.intent().map(|intent| intent.quantity));
+        // No client order id links an external stop to the order that it triggers, which is an external order of its own.
+        if report.fact == Fact::Triggered && self.is_external() {
+            reported.expire_unfilled(Text::new("triggered: its order is listed by itself"));
+        }
+
+        if level >= crate::level::FILLED_WITH_LESS && !self.intent().is_some_and(Intent::has_open_size) {
+            reported.keep_reduced_quantity(self.greatest_ordered());
         }
         reported
     }
@@ -358,7 +368,7 @@ impl Order {
     pub fn intent(&self) -> Option<&Intent> {
         match &self.origin {
             Origin::Intent(intent) => Some(intent),
-            Origin::External { .. } => None,
+            Origin::External(_) => None,
         }
     }
 
@@ -416,14 +426,14 @@ impl Order {
     pub fn account(&self) -> &AccountId {
         match &self.origin {
             Origin::Intent(intent) => &intent.account,
-            Origin::External { account, .. } => account,
+            Origin::External(external) => &external.account,
         }
     }
 
     pub fn symbol(&self) -> &Symbol {
         match &self.origin {
             Origin::Intent(intent) => &intent.symbol,
-            Origin::External { symbol, .. } => symbol,
+            Origin::External(external) => &external.symbol,
         }
     }
 
@@ -435,55 +445,35 @@ impl Order {
         }
     }
 
-    /// Returns the quantity at the venue, or else that of the intent; `None` if neither is known.
-    pub fn quantity(&self, evidence: &Evidence) -> Option<Decimal> {
-        // No quantity completes an order by amount, and none is too much.
-        if self.intent().is_some_and(Intent::is_by_amount) {
-            return None;
-        }
-
-        let reported = evidence.terms.as_ref().and_then(|(_, terms)| terms.quantity);
-        match reported {
-            Some(quantity) if quantity.is_positive() => Some(quantity),
-            _ => self.intent().map(|intent| intent.quantity),
+    /// Returns the position side of the intent, or else the one that the venue reported.
+    pub fn position_side(&self) -> PositionSide {
+        match self.intent() {
+            Some(intent) => intent.options.position_side,
+            None => self.venue.terms.as_ref().map(|(_, terms)| terms.position_side).unwrap_or_default(),
         }
     }
 
-    /// Returns the quantity that may still be filled. Until the venue reports the order as closed, or it is denied, that is all
-    /// that is not filled; `None` if the quantity is unknown.
-    pub fn open_quantity(&self) -> Option<Decimal> {
-        if status::end(self, &self.venue).is_some() {
-            return Some(Decimal::ZERO);
+    /// Returns whether the venue keeps the order from opening or enlarging a position.
+    pub fn is_reducing(&self) -> bool {
+        match self.intent() {
+            Some(intent) => intent.is_reducing(self.market),
+            None => self.position_side().closing_side().is_some_and(|side| self.side() == Some(side)),
         }
-
-        let evidence = self.evidence();
-        let estimate = self.intent().map(|intent| intent.quantity);
-        let open = self.quantity(&evidence).or(estimate)?.saturating_minus(evidence.filled());
-        Some(open.max(Decimal::ZERO))
     }
 
-    /// Returns the filled quantity less busted trades, by the reports of the venue and of bots.
-    pub fn filled_quantity(&self) -> Decimal {
-        self.evidence().filled()
-    }
-
-    /// Returns the change of the position: above zero is bought. `None` if the side is unknown.
-    pub fn net_filled(&self) -> Option<Decimal> {
-        let filled = self.filled_quantity();
-        Some(match self.side()? {
-            Side::Buy => filled,
-            Side::Sell => filled.negated(),
-        })
-    }
-
-    /// Returns the average price of the known fills; `None` without any.
-    pub fn average_price(&self) -> Option<Decimal> {
-        self.evidence().fills.average_price()
-    }
-
-    /// Returns the order's id at the venue; the least, if there are two.
+    /// Returns the order's id at the venue; the least, if there are two. A stop on futures has one only after its trigger.
     pub fn venue_order_id(&self) -> Option<VenueOrderId> {
-        self.evidence().venue_order_ids.first().cloned()
+        self.evidence().venue_order_ids.iter().find(|id| !self.is_stop_id(id)).cloned()
+    }
+
+    /// Returns the id of a stop on futures in the venue's series of stops.
+    pub fn venue_stop_id(&self) -> Option<VenueOrderId> {
+        self.evidence().venue_order_ids.iter().find(|id| self.is_stop_id(id)).cloned()
+    }
+
+    /// Returns whether an id is in the series of stops. A spot market has none, whatever the id looks like.
+    pub(super) fn is_stop_id(&self, id: &VenueOrderId) -> bool {
+        self.market == Market::Linear && id.as_stop().is_some()
     }
 
     /// Returns whether its last cancel may still be carried out.
@@ -502,14 +492,12 @@ impl Order {
     pub fn bytes(&self) -> usize {
         let texts = match &self.origin {
             Origin::Intent(intent) => intent.text_bytes(),
-            Origin::External { account, symbol, list, .. } => {
-                let list_id = list.as_ref().map_or(0, |id| id.as_str().len());
-                account.as_str().len() + symbol.as_str().len() + list_id
-            }
+            Origin::External(external) => external.text_bytes(),
         };
         let evidence = self.venue.bytes() + self.hints.bytes();
         let reason = self.resolution.as_ref().map_or(0, |resolution| resolution.reason.as_str().len());
+        let amendment = self.amendment.as_deref().map_or(0, Amendment::bytes);
 
-        ORDER_BYTES + texts + reason + self.cancels.len() * CANCEL_BYTES + evidence
+        ORDER_BYTES + texts + reason + amendment + self.cancels.len() * CANCEL_BYTES + evidence
     }
 }

@@ -5,10 +5,11 @@
 //! fixed, and a new field is hashed only if it is set.
 
 use crate::digest::{Digest, Hasher};
-use crate::orders::order::{Authorization, Chain, Denial, Order, Origin};
+use crate::orders::order::{Chain, Denial, Order, Origin};
 use crate::orders::reason_digest::feed_reasons;
 use crate::orders::resolution::Presence;
 use crate::time::LogTime;
+use crate::trading::venue::Market;
 
 impl Order {
     /// Returns the digest of every field.
@@ -17,6 +18,9 @@ impl Order {
         let Self {
             id,
             origin,
+            market,
+            is_closing,
+            amendment,
             authorization,
             denial,
             cancels,
@@ -43,9 +47,8 @@ impl Order {
         feed_origin(origin, &mut hasher);
 
         hasher.u64(authorization.is_some().into());
-        if let Some(Authorization { serial, term, at, sender, wall_ms, window_ms }) = *authorization {
-            hasher.u64(serial.0).u64(term).u64(at.as_ns()).u64(sender as u64);
-            hasher.i64(wall_ms).u64(window_ms);
+        if let Some(authorization) = authorization {
+            authorization.feed(&mut hasher);
         }
         feed_denial(denial.as_ref(), &mut hasher);
 
@@ -79,6 +82,15 @@ impl Order {
         if let Some(oco) = oco {
             hasher.bytes(b"oco").u64(oco.stop.0.0);
         }
+        if *market != Market::Spot {
+            hasher.bytes(b"market").u64(*market as u64);
+        }
+        if *is_closing {
+            hasher.bytes(b"closing");
+        }
+        if let Some(amendment) = amendment {
+            amendment.feed(&mut hasher);
+        }
 
         Digest(hasher.u128(venue.digest().0).u128(hints.digest().0).finish())
     }
@@ -98,15 +110,7 @@ fn feed_origin(origin: &Origin, hasher: &mut Hasher) {
                 intent.quantity.feed(hasher);
             }
         }
-        Origin::External { account, symbol, restored, list } => {
-            hasher.u64(1).bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
-            if let Some(id) = restored {
-                hasher.bytes(b"restored").bytes(id.to_string().as_bytes());
-            }
-            if let Some(id) = list {
-                hasher.bytes(b"list").bytes(id.as_str().as_bytes());
-            }
-        }
+        Origin::External(external) => external.feed(hasher.u64(1)),
     }
 }
 
@@ -125,15 +129,18 @@ fn feed_denial(denial: Option<&Denial>, hasher: &mut Hasher) {
 
 #[cfg(test)]
 mod tests {
+    use crate::orders::PositionSide;
     use std::collections::BTreeSet;
 
     use super::*;
     use crate::limits::{CANCEL_BYTES, FILL_BYTES, ORDER_BYTES};
     use crate::orders::evidence::CancelEvidence;
+    use crate::orders::external::External;
     use crate::orders::fill::{Commission, Fill, FillKey};
     use crate::orders::fills::{KeptFill, Layout, Overflow};
     use crate::orders::oco::Oco;
     use crate::orders::options::Options;
+    use crate::orders::order::Authorization;
     use crate::orders::order::Sender;
     use crate::orders::report::{Rejection, Terms, Text, UnknownCause};
     use crate::orders::resolution::Resolution;
@@ -141,12 +148,14 @@ mod tests {
     use crate::{Decimal, Serial};
 
     fn external() -> Order {
-        let origin = Origin::External {
+        let origin = Origin::External(External {
             account: "a".parse().unwrap(),
             symbol: "BTCUSDT".parse().unwrap(),
             restored: None,
             list: None,
-        };
+            owner: None,
+            forced: None,
+        });
         Order::new(OrderId(Serial(1)), origin, LogTime::ZERO)
     }
 
@@ -159,7 +168,14 @@ mod tests {
     }
 
     fn terms() -> Terms {
-        Terms { side: Side::Buy, order_type: None, time_in_force: None, quantity: None, price: None }
+        Terms {
+            side: Side::Buy,
+            order_type: None,
+            time_in_force: None,
+            quantity: None,
+            price: None,
+            position_side: PositionSide::Both,
+        }
     }
 
     fn fill(order: &mut Order, layout: Layout, change: fn(&mut KeptFill)) {
@@ -174,6 +190,7 @@ mod tests {
             commission: None,
             maker: None,
             venue_ms: None,
+            realized_profit: None,
         }
         .into();
         change(&mut kept);

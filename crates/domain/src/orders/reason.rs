@@ -87,6 +87,13 @@ pub enum Field {
     Commission,
     TrailingDelta,
     QuoteQuantity,
+    PositionSide,
+    WorkingType,
+    ClosePosition,
+    /// Order list of which the order is a leg.
+    List,
+    /// Labels that the venue keeps with the order.
+    Label,
 }
 
 /// Fault of a field.
@@ -121,6 +128,12 @@ pub enum Fault {
     NotOfThisLeg,
     /// Equals that of the other leg of its list, and must not.
     AsOtherLeg,
+    /// Contradicts the position mode of the futures account.
+    NotInPositionMode,
+    /// A stop that closes the whole position cannot have this field.
+    NotWithClosePosition,
+    /// The order is no limit order of a futures account.
+    NotAmendable,
 }
 
 /// Kind of scope that a switch or a mode covers.
@@ -346,6 +359,11 @@ words! {
         Commission => "commission",
         TrailingDelta => "trailing_delta_bps",
         QuoteQuantity => "quote_quantity",
+        PositionSide => "position_side",
+        WorkingType => "working_type",
+        ClosePosition => "close_position",
+        List => "list",
+        Label => "venue_strategy_id",
     }
     Scope {
         All => "all",

@@ -102,6 +102,9 @@ fn write_fault(fault: &Fault, f: &mut String) -> fmt::Result {
         Fault::OnlyForBuys => f.write_str("is only for buys"),
         Fault::NotOfThisLeg => f.write_str("is not for this leg"),
         Fault::AsOtherLeg => f.write_str("is that of the other leg"),
+        Fault::NotInPositionMode => f.write_str("is not for this position mode"),
+        Fault::NotWithClosePosition => f.write_str("is not for an order that closes the position"),
+        Fault::NotAmendable => f.write_str("cannot be amended"),
         Fault::WouldNotReduce => f.write_str(
             "needs a position that the order makes smaller, also after all else that is open on its side",
         ),

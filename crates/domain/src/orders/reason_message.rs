@@ -12,6 +12,9 @@ use crate::orders::reason::{Fault, Field, Limit, LimitScope, PriceSource, Reason
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Invalid(field @ (Field::PositionSide | Field::WorkingType | Field::ClosePosition), Fault::NotOfThisVenue) => {
+                write!(f, "{field} is only for futures accounts: those with a position_mode in the desk file")
+            }
             Self::Invalid(field, fault) => write!(f, "{field} {fault}"),
             Self::Unknown(Field::Order) => f.write_str("unknown order"),
             Self::Unknown(field) => write!(f, "unknown {field}: it is not in the desk's configuration"),
@@ -130,6 +133,11 @@ impl fmt::Display for Fault {
                 "is not allowed for this leg: the stop is STOP_LOSS or STOP_LOSS_LIMIT, the target LIMIT_MAKER, TAKE_PROFIT or TAKE_PROFIT_LIMIT",
             ),
             Self::AsOtherLeg => f.write_str("is the same in both legs: give each its own"),
+            Self::NotInPositionMode => f.write_str(
+                "contradicts the account's position mode: in hedge mode give position_side LONG or SHORT and no reduce_only, because a SELL on LONG and a BUY on SHORT reduce; in one-way mode give no position_side",
+            ),
+            Self::NotWithClosePosition => f.write_str("is not allowed with close_position, which closes the whole position"),
+            Self::NotAmendable => f.write_str("cannot be amended: only a limit order of a futures account can; replace it instead"),
             Self::WouldNotReduce => f.write_str(
                 "is set, but the order would not reduce the position, counting all open orders on its side",
             ),

@@ -10,9 +10,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::limits::{NAME_BYTES_MAX, REPORT_TEXT_BYTES_MAX, TRADES_PER_REPORT_MAX};
+use crate::orders::amendment::AmendOutcome;
+use crate::orders::external::ForcedCause;
 use crate::orders::fill::{Fill, FillKey};
 use crate::orders::id::{ClientOrderId, OrderId};
-use crate::orders::intent::{OrderType, Side, TimeInForce};
+use crate::orders::intent::{OrderType, PositionSide, Side, TimeInForce};
 use crate::orders::order::Order;
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::words::words;
@@ -70,6 +72,7 @@ pub struct Terms {
     pub time_in_force: Option<TimeInForce>,
     pub quantity: Option<Decimal>,
     pub price: Option<Decimal>,
+    pub position_side: PositionSide,
 }
 
 /// Fact about an order.
@@ -97,6 +100,17 @@ pub enum Fact {
     Listed(VenueOrderId),
     /// Outcome of the cancel that was authorised under this serial.
     Cancel { cancel: Serial, outcome: CancelOutcome },
+    /// Outcome of the amendment that was authorised under this serial.
+    Amend { amendment: Serial, outcome: AmendOutcome },
+    /// The stop has triggered, and the venue has placed an order for it under another id.
+    Triggered,
+    /// The stop has triggered, and the venue has refused its order for this reason, such as a lack of margin.
+    TriggerFailed(Text),
+    /// The order has left the book, all its trades are logged, and the venue no longer keeps how it was closed. Holds until the
+    /// venue shows the order again.
+    Ended,
+    /// The venue itself has placed this external order, to close a position.
+    Forced(ForcedCause),
 }
 
 /// Status of an order at its venue.
@@ -215,9 +229,10 @@ impl Report {
     pub fn bytes(&self) -> usize {
         let fact = match &self.fact {
             Fact::Trades(trades) => trades.iter().map(|(key, fill)| fill.encoded_bytes(key)).sum(),
-            Fact::Status { status: VenueStatus::Expired(reason), .. } | Fact::Withheld(reason) => {
-                reason.as_str().len()
-            }
+            Fact::Status { status: VenueStatus::Expired(reason), .. }
+            | Fact::Withheld(reason)
+            | Fact::TriggerFailed(reason)
+            | Fact::Amend { outcome: AmendOutcome::NotApplied(reason), .. } => reason.as_str().len(),
             Fact::Status { status: VenueStatus::Rejected(rejection), .. }
             | Fact::Refused(rejection)
             | Fact::Cancel { outcome: CancelOutcome::Refused(rejection), .. } => rejection.text_bytes(),
@@ -349,6 +364,7 @@ mod tests {
                 commission: None,
                 maker: None,
                 venue_ms: None,
+                realized_profit: None,
             };
             (key, fill)
         };
@@ -359,6 +375,7 @@ mod tests {
             time_in_force: None,
             quantity: Some(Decimal::ZERO),
             price: Some(number("-1")),
+            position_side: PositionSide::Both,
         });
 
         for (report, expected) in [

@@ -32,6 +32,8 @@ pub enum Presence {
     Forgotten,
     /// An operator has confirmed that the venue no longer has it.
     Gone,
+    /// The venue no longer has it, and all its trades are logged.
+    Ended,
 }
 
 /// Differences that an operator has accepted.
@@ -167,10 +169,13 @@ impl Order {
     pub(super) fn presence_after(&self, fact: &Fact) -> Presence {
         match fact {
             Fact::Forgotten if self.venue.is_alive() && !self.is_closed_by_venue() => Presence::Forgotten,
-            // The venue shows the order again. That overrules `Forgotten`, and an operator's `Gone`.
-            Fact::Acknowledged | Fact::Status { .. } | Fact::Cancel { outcome: CancelOutcome::Done, .. } => {
-                Presence::AsReported
-            }
+            Fact::Ended if self.venue.is_alive() && !self.is_closed_by_venue() => Presence::Ended,
+            // The venue shows the order again. That overrules `Forgotten`, `Ended`, and an operator's `Gone`.
+            Fact::Acknowledged
+            | Fact::Status { .. }
+            | Fact::Triggered
+            | Fact::TriggerFailed(_)
+            | Fact::Cancel { outcome: CancelOutcome::Done, .. } => Presence::AsReported,
             // A venue can list the trades of an order that it has forgotten, but not of one that it never had.
             Fact::Trades(_) if !self.venue.is_alive() => Presence::AsReported,
             _ => self.presence,

@@ -188,9 +188,9 @@ pub(super) fn end(order: &Order, evidence: &Evidence) -> Option<Status> {
     }
 
     // An order that the venue has shown can still trade, whatever else was reported. It stays open unless an operator has
-    // confirmed that it is gone.
+    // confirmed that it is gone, or the venue's lists have proven that.
     if evidence.is_alive() {
-        return (order.presence == Presence::Gone).then_some(Status::Canceled);
+        return matches!(order.presence, Presence::Gone | Presence::Ended).then_some(Status::Canceled);
     }
 
     // The venue has never shown the order.
@@ -235,8 +235,10 @@ fn are_fills_pending(order: &Order, evidence: &Evidence) -> bool {
         Some(Status::Filled) => {
             evidence.ends.filled && order.quantity(evidence).is_some_and(|quantity| filled_ever < quantity)
         }
-        // Closed, and no report has the quantity that was filled until then.
-        Some(Status::Canceled | Status::Expired) => evidence.final_quantity.is_none(),
+        // Closed, and no report has the quantity that was filled until then. An ended order will never get one.
+        Some(Status::Canceled | Status::Expired) => {
+            evidence.final_quantity.is_none() && order.presence != Presence::Ended
+        }
         _ => false,
     };
 
@@ -253,7 +255,7 @@ fn are_fills_pending(order: &Order, evidence: &Evidence) -> bool {
 impl Authorization {
     /// Returns whether the sender's report is overdue: the node that was to send the order no longer leads in that term, or the
     /// window has expired, so that the exchange would refuse the order now.
-    fn is_overdue(&self, present: TermAndTime) -> bool {
+    pub(super) fn is_overdue(&self, present: TermAndTime) -> bool {
         let has_lost_sender = self.sender == Sender::Cluster && self.term != present.term;
         has_lost_sender || present.now > self.at.plus_ms(self.window_ms)
     }

@@ -104,7 +104,7 @@ impl Orders {
         rows.take_while(move |row| row.updated_at >= time)
     }
 
-    /// Returns the orders of an account that are unresolved, that wait for the venue's answer, or that are being canceled.
+    /// Returns the orders of an account that are unresolved, that wait for the venue's answer, or that are being canceled or amended.
     pub fn pending(&self, account: &AccountId) -> impl Iterator<Item = &Row> {
         let ids = self.by_account.get(account).into_iter().flat_map(|orders| &orders.pending);
         ids.filter_map(|id| self.rows.get(id))

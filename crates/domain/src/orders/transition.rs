@@ -99,6 +99,7 @@ mod tests {
             commission: None,
             maker: None,
             venue_ms: None,
+            realized_profit: None,
         };
         Fact::Trades(vec![(key, fill)])
     }

@@ -6,7 +6,7 @@ use super::State;
 use crate::trading::balance::BalanceEntry;
 use crate::trading::command::{Adjustment, TradingAnswer};
 use crate::trading::desk::DeskView;
-use crate::trading::scope::{Holder, PositionKey};
+use crate::trading::scope::PositionKey;
 use crate::trading::switch::SwitchResult;
 use crate::trading::total::Total;
 use crate::{AccountId, Audit, Position, Refusal, Serial, level};
@@ -26,12 +26,14 @@ impl State {
         adjustment: &Adjustment,
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
-        let Adjustment { account, symbol, from, to, quantity, .. } = adjustment;
-        let key = |holder| PositionKey { account: account.clone(), symbol: symbol.clone(), holder };
-        let source = from.map(|holder| key(holder.into()));
-        let target = to.clone().map(|strategy| key(Holder::Strategy(strategy)));
+        let Adjustment { account, symbol, position_side, to, quantity, .. } = adjustment;
+        let (source, target) = (adjustment.source(), adjustment.target());
 
-        let has_account = self.trading.configuration.account(account).is_some();
+        let has_account = self
+            .trading
+            .configuration
+            .account(account)
+            .is_some_and(|it| it.has_position_side(*position_side));
         let is_configured =
             has_account && to.as_ref().is_none_or(|id| self.trading.configuration.strategy(id).is_some());
         if !is_configured && !target.as_ref().or(source.as_ref()).is_some_and(|key| self.is_left_behind(key))
@@ -81,14 +83,23 @@ impl State {
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
         audit.check()?;
-        let accepted =
-            self.trading.balances.iter_mut().find_map(|(account, it)| Some((account, it.accept(id)?)));
-        let Some((account, (asset, finding))) = accepted else { return Ok(TradingAnswer::Unknown) };
-        let (expected, actual) = (finding.difference.expected, finding.difference.actual);
-        let subject =
-            format!("finding {id}: {asset} of account {account}, expected {expected}, actual {actual}");
+        let accepted = self.accept_balance_finding(id).or_else(|| self.accept_symbol_finding(id));
+        let Some(subject) = accepted else { return Ok(TradingAnswer::Unknown) };
+
         self.audit(at, Audit { subject, ..audit })?;
         Ok(CHANGED)
+    }
+
+    /// Books the finding of a balance with an id. Returns the subject for the audit history.
+    fn accept_balance_finding(&mut self, id: Serial) -> Option<String> {
+        let (account, (asset, finding)) = self
+            .trading
+            .balances
+            .iter_mut()
+            .find_map(|(account, balances)| Some((account, balances.accept(id)?)))?;
+
+        let (expected, actual) = (finding.difference.expected, finding.difference.actual);
+        Some(format!("finding {id}: {asset} of account {account}, expected {expected}, actual {actual}"))
     }
 
     /// Returns the leader's wall clock at the present log time; `None` until a leader has logged it.

@@ -10,8 +10,8 @@ use crate::limits::ADVISED_ORDERS_MAX;
 use crate::orders::id::OrderId;
 use crate::orders::intent::Intent;
 use crate::orders::order::Order;
-use crate::orders::reason::{LimitScope, Reason};
-use crate::trading::{Overlap, PositionKey, Total, Unassigned};
+use crate::orders::reason::{Limit, LimitScope, Reason};
+use crate::trading::{Market, Overlap, PositionKey, Total, Unassigned};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Advice {
@@ -25,6 +25,8 @@ pub enum Advice {
     OpenOrder(OrderId),
     /// An order uses up the position although its bot has reported its end, because the bot is not trusted.
     UnconfirmedEnd(OrderId),
+    /// The order is against a futures position, but the venue would not keep it from reversing that.
+    SetReduceOnly,
 }
 
 impl State {
@@ -48,7 +50,18 @@ impl State {
         }
 
         let key = PositionKey::of(intent);
-        if desk.closing_side(&key) == intent.side && !self.trading.quantity(&key).is_zero() {
+        let is_against_position =
+            desk.closing_side(&key) == intent.side && !self.trading.quantity(&key).is_zero();
+        if self.trading.configuration.market_of(&intent.account) == Market::Linear {
+            advice.extend(is_against_position.then_some(Advice::SetReduceOnly));
+            advice.extend(
+                old.filter(|old| !old.is_reducing() && reasons.iter().any(is_position_limit))
+                    .map(|_| Advice::CancelFirst),
+            );
+            return advice;
+        }
+
+        if is_against_position {
             for holder in Unassigned::ALL {
                 let quantity = desk.unassigned_against(&key, intent.side, holder);
                 advice.extend((!quantity.is_zero()).then_some(Advice::Unassigned { holder, quantity }));
@@ -85,6 +98,10 @@ impl State {
     }
 }
 
+fn is_position_limit(reason: &Reason) -> bool {
+    matches!(reason, Reason::Limit { limit: Limit::Position, .. })
+}
+
 impl fmt::Display for Advice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -106,6 +123,9 @@ impl fmt::Display for Advice {
             }
             Self::CancelFirst => f.write_str(
                 "the old order counts until it is canceled: cancel it first, then place the new one",
+            ),
+            Self::SetReduceOnly => f.write_str(
+                "on futures an order is an exit only with reduce_only, which the exchange enforces",
             ),
             Self::OpenOrder(order) => {
                 write!(f, "open order {order} counts against the position: cancel or replace it")

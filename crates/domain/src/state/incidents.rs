@@ -7,7 +7,7 @@ use crate::orders::intent::Intent;
 use crate::orders::order::Order;
 use crate::orders::reason::{Limit, LimitScope, Reason};
 use crate::trading::exposure::update_or_remove;
-use crate::trading::incident::Incidents;
+use crate::trading::incident::{FailedStop, Incidents};
 use crate::trading::{Class, LimitKey, Overlap, PositionKey, Total};
 
 impl State {
@@ -53,6 +53,16 @@ impl State {
         }
     }
 
+    /// Records that the venue has refused the order of a stop at its trigger.
+    pub(super) fn note_failed_stop(&mut self, order: OrderId) {
+        let stop = self.orders.get(order).expect("the order was just reported");
+        let key = stop.position_key();
+
+        let failed =
+            FailedStop { order, at: self.now, is_protective: stop.is_reducing() && self.is_tradable(&key) };
+        self.change_incidents(key, |incidents| incidents.failed_stop = Some(failed));
+    }
+
     /// Drops the incidents that a newly authorised order ends.
     pub(super) fn note_authorized(&mut self, order: OrderId) {
         let intent =
@@ -66,6 +76,7 @@ impl State {
         self.change_incidents(key, |incidents| {
             incidents.refused_exit = incidents.refused_exit.filter(|_| !class.is_exit());
             incidents.canceled_stop = incidents.canceled_stop.filter(|_| class != Class::ProtectiveStop);
+            incidents.failed_stop = incidents.failed_stop.filter(|_| class != Class::ProtectiveStop);
         });
     }
 
@@ -73,15 +84,15 @@ impl State {
     pub(super) fn note_position(&mut self, key: &PositionKey) {
         if self.trading.incidents.contains_key(key) && !self.is_tradable(key) {
             self.change_incidents(key.clone(), |incidents| {
-                (incidents.refused_exit, incidents.canceled_stop) = (None, None)
+                (incidents.refused_exit, incidents.canceled_stop) = (None, None);
+                incidents.failed_stop = incidents.failed_stop.filter(|failed| !failed.is_protective);
             });
         }
     }
 
     /// Returns whether a position is more than dust: fees leave rests that no order can close.
     pub(super) fn is_tradable(&self, key: &PositionKey) -> bool {
-        let quantity = self.trading.quantity(key);
-        let size = quantity.max(quantity.negated());
+        let size = self.trading.quantity(key).absolute();
         let instrument = self.trading.configuration.instrument_of(&key.account, &key.symbol);
         !size.is_zero() && instrument.is_none_or(|instrument| size >= instrument.quantity_min.into())
     }

@@ -3,10 +3,9 @@
 //! Any command on keys can grant or free such a lease, so the keyspace notes each change, and `apply` looks at it afterwards.
 
 use super::State;
+use super::mass_cancel::cancels_stop;
 use crate::level;
 use crate::orders::order::Order;
-use crate::trading::Class;
-use crate::trading::controls::{Choices, Control};
 use crate::trading::lease_loss::{GrantEnd, LeaseLoss};
 use crate::trading::strategy::Strategy;
 
@@ -62,7 +61,6 @@ impl State {
             order.intent().and_then(|intent| self.trading.configuration.strategy(&intent.strategy));
         let Some(strategy) = strategy.filter(|strategy| self.has_lost_lease(strategy)) else { return false };
 
-        let choices = Choices { keep_stops: strategy.keep_stops, ..Choices::default() };
-        Control::MassCancel.applies_to(Class::ProtectiveStop, choices) || !self.is_protective_stop(order)
+        !order.is_closing && (cancels_stop(order, strategy.keep_stops) || !self.is_protective_stop(order))
     }
 }

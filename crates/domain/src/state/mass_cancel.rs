@@ -13,35 +13,40 @@ use crate::orders::order::{Order, Sender};
 use crate::orders::table::{Orders, Row};
 use crate::trading::account::AccountMode;
 use crate::trading::controls::{Choices, Control};
-use crate::trading::mass_cancel::{MassCancel, Stage};
+use crate::trading::mass_cancel::MassCancel;
 use crate::trading::scope::Subject;
-use crate::trading::{Class, Configuration};
+use crate::trading::{Class, Configuration, Market};
 use crate::{AccountId, Serial, Symbol, level};
 
 impl State {
-    /// Begins the mass cancel of an engaged kill switch. One that is under way goes on with its counts, and loses the stops that it
-    /// has kept unless `keep_stops` is given again.
-    pub(super) fn begin_mass_cancel(&mut self, subject: Subject, keep_stops: bool) {
-        let choices = Choices { keep_stops, ..Choices::default() };
-        let cancels_stops = Control::MassCancel.applies_to(Class::ProtectiveStop, choices);
+    /// Begins the mass cancel of an engaged kill switch. One that is under way goes on with its counts, and loses the spot stops that
+    /// it has kept unless `keep_stops` is given again. A flatten begins anew.
+    pub(super) fn begin_mass_cancel(&mut self, subject: Subject, keep_stops: bool, flatten: bool) {
+        // A flatten sells the coins that a spot stop would lock.
+        let keep_stops = keep_stops && !flatten;
+        let flatten = flatten.then(|| self.new_flatten(&subject));
+
+        let orders = &self.orders;
+        let is_canceled =
+            |stop: &OrderId| orders.get(*stop).is_some_and(|stop| cancels_stop(stop, keep_stops));
 
         let mass_cancels = &mut self.trading.switches.mass_cancels;
-        if let Some(running) =
-            mass_cancels.get_mut(&subject).filter(|running| running.stage != Stage::Canceled)
-        {
-            for stop in running.kept_stops.clone().into_iter().filter(|_| cancels_stops) {
-                give_up_stop(running, &self.orders, stop);
+        if let Some(running) = mass_cancels.get_mut(&subject).filter(|running| !running.is_finished()) {
+            for stop in running.kept_stops.clone().into_iter().filter(is_canceled) {
+                give_up_stop(running, orders, stop);
             }
+            running.flatten = flatten.or(running.flatten.take());
             return;
         }
 
-        let mut mass_cancel = MassCancel::default();
-        let stops = self.protective_stops_in(&subject);
-        if cancels_stops {
-            mass_cancel.canceled_stops = stops.len() as u64;
-        } else {
-            mass_cancel.kept_stops = stops;
-        }
+        let (canceled, kept_stops): (BTreeSet<_>, _) =
+            self.protective_stops_in(&subject).into_iter().partition(is_canceled);
+        let mut mass_cancel = MassCancel {
+            kept_stops,
+            canceled_stops: canceled.len() as u64,
+            flatten,
+            ..MassCancel::default()
+        };
 
         for order in self.unsettled_in(&subject).filter(|order| self.is_gateway_order(order)) {
             note(&mut mass_cancel, &self.orders, order);
@@ -134,6 +139,12 @@ impl State {
     }
 }
 
+/// Returns whether a mass cancel takes a protective stop. It never takes one of futures: a leveraged position would be unprotected.
+pub(super) fn cancels_stop(stop: &Order, keep_stops: bool) -> bool {
+    let choices = Choices { keep_stops: keep_stops || stop.market == Market::Linear, ..Choices::default() };
+    Control::MassCancel.applies_to(Class::ProtectiveStop, choices)
+}
+
 /// Records the state of an order in a mass cancel. The target leg of a list stays for as long as its stop leg is kept.
 fn note(mass_cancel: &mut MassCancel, orders: &Orders, order: &Order) {
     let was_kept = mass_cancel.kept_stops.contains(&order.stop_leg());
@@ -148,7 +159,7 @@ fn note(mass_cancel: &mut MassCancel, orders: &Orders, order: &Order) {
 }
 
 /// Adds a kept stop to the orders to cancel, with the other leg of its list.
-fn give_up_stop(mass_cancel: &mut MassCancel, orders: &Orders, stop: OrderId) {
+pub(super) fn give_up_stop(mass_cancel: &mut MassCancel, orders: &Orders, stop: OrderId) {
     let stop = orders.get(stop).expect("a kept stop is open");
     mass_cancel.give_up_stop(stop.account(), stop.id);
     note_other_leg(mass_cancel, orders, stop);
@@ -160,14 +171,16 @@ fn note_other_leg(mass_cancel: &mut MassCancel, orders: &Orders, stop: &Order) {
     }
 }
 
-/// Returns whether an order is of this cluster and in a scope. A restored order is of no strategy and no trader.
+/// Returns whether an order is of this cluster and in a scope. A restored order is of no trader, and on a spot account of no
+/// strategy. A closing order is in no scope: it is what a kill switch has asked for.
 fn covers(configuration: &Configuration, subject: &Subject, order: &Order) -> bool {
     (order.authorization.is_some() || order.restored_id().is_some())
+        && !order.is_closing
         && match subject {
             Subject::All => true,
             Subject::Venue(id) => configuration.account(order.account()).is_some_and(|it| it.venue == *id),
             Subject::Account(id) => order.account() == id,
-            Subject::Strategy(id) => order.intent().is_some_and(|it| it.strategy == *id),
+            Subject::Strategy(id) => order.strategy() == Some(id),
             Subject::Trader(id) => order.intent().is_some_and(|it| it.trader == *id),
             Subject::Symbol(id) => order.symbol() == id,
         }

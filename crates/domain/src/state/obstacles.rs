@@ -20,6 +20,7 @@ impl State {
 
         let difference = self.trading.difference_stop(&account.id, self.level);
         obstacles.extend(difference.map(|(mode, block)| Obstacle::Difference(mode, block)));
+        obstacles.extend(self.restrictions_of(&account.id, None));
         obstacles.extend(self.store_obstacle());
         obstacles.extend(self.is_disk_low().then_some(Obstacle::DiskLow));
         obstacles
@@ -28,7 +29,14 @@ impl State {
     /// Returns the obstacles to one symbol, without those of its whole account.
     pub fn symbol_obstacles(&self, account: &AccountId, symbol: &Symbol) -> Vec<Obstacle<'_>> {
         let block = self.symbol_block(account, symbol).cloned().map(Obstacle::TradingBlock);
-        self.switch_obstacles(&Subject::Symbol(symbol.clone())).chain(block).collect()
+        let restrictions = self.restrictions_of(account, Some(symbol));
+        self.switch_obstacles(&Subject::Symbol(symbol.clone())).chain(block).chain(restrictions).collect()
+    }
+
+    /// Returns the limits to reducing orders that are set for exactly this symbol, or without one for the whole account.
+    fn restrictions_of(&self, account: &AccountId, symbol: Option<&Symbol>) -> Vec<Obstacle<'static>> {
+        let restrictions = self.trading.restrictions(account).filter(|(restricted, _)| *restricted == symbol);
+        restrictions.map(|(_, block)| Obstacle::Restriction(block)).collect()
     }
 
     /// Returns the kill switch and the mode that are set for exactly this subject.

@@ -37,17 +37,22 @@ impl State {
     }
 
     pub(super) fn new_order(&self, intent: Intent, wall_ms: i64) -> Order {
-        let recorded_ms = Some(wall_ms);
-        Order { epoch: self.epoch, recorded_ms, ..Order::recorded(OrderId(self.serial), intent, self.now) }
+        let market = self.trading.configuration.market_of(&intent.account);
+        let recorded = Order::recorded(OrderId(self.serial), intent, self.now);
+        Order { market, epoch: self.epoch, recorded_ms: Some(wall_ms), ..recorded }
     }
 
-    /// Rejects the order while the digests of nodes differ and no majority decides: nobody knows then what is authorised.
+    /// Returns a reason while the digests of nodes differ and no majority decides: nobody knows then what is authorised.
+    pub(super) fn disagreement(&self) -> Option<Reason> {
+        self.checkpoint.is_undecided(&self.members).then_some(Reason::NodesDiffer)
+    }
+
+    /// Rejects an order during such a disagreement.
     pub(super) fn with_agreement(&self, checked: Checked) -> Checked {
-        if !self.checkpoint.is_undecided(&self.members) {
-            return checked;
-        }
+        let Some(reason) = self.disagreement() else { return checked };
+
         let mut reasons = checked.err().unwrap_or_default();
-        reasons.push(Reason::NodesDiffer);
+        reasons.push(reason);
         Err(reasons)
     }
 
@@ -78,6 +83,8 @@ impl State {
             Authorization { serial: self.serial, term: at.term, at: self.now, sender, wall_ms, window_ms };
         order.authorize(authorization).expect("a held or new order can be authorised");
         order.valuation = valuation;
+        // The desk can have changed while the order was held.
+        order.market = self.trading.configuration.market_of(order.account());
         self.count_messages(&order, 1);
         // A list is one request, and so one trial of a circuit breaker.
         if sender == Sender::Cluster && !order.is_target() {
@@ -284,7 +291,7 @@ impl State {
         tag.map(|tag| ClientOrderId { tag, epoch: order.epoch, order: order.id }).or(order.restored_id())
     }
 
-    fn signing(&self, order: &Order, wall_ms: i64) -> Signing {
+    pub(super) fn signing(&self, order: &Order, wall_ms: i64) -> Signing {
         Signing { client_order_id: self.client_order_id(order), wall_ms, window_ms: self.window_ms(order) }
     }
 

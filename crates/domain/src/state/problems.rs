@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::State;
-use crate::limits::{DAY_AHEAD_MS_MAX, IGNORED_PRICE_SHOWN_MS};
+use crate::limits::{DAY_AHEAD_MS_MAX, FAILED_STOP_SHOWN_MS, IGNORED_PRICE_SHOWN_MS};
 use crate::orders::id::OrderId;
+use crate::orders::intent::PositionSide;
 use crate::orders::reason::{Field, Limit, LimitScope};
-use crate::trading::incident::{IgnoredPrice, Incidents};
-use crate::trading::{Configuration, Day, Holder, LimitKey, PositionKey, Total, Unassigned};
-use crate::{AccountId, Asset, level};
+use crate::trading::incident::{FailedStop, IgnoredPrice, Incidents};
+use crate::trading::{Configuration, Day, Holder, LimitKey, PositionKey, Total, TradingBlock, Unassigned};
+use crate::{AccountId, Asset, Decimal, Symbol, level};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RiskProblem {
@@ -26,6 +27,26 @@ pub enum RiskProblem {
     StopCanceled {
         position: PositionKey,
         order: OrderId,
+    },
+    /// The venue has refused the order of a stop at its trigger.
+    StopFailed {
+        position: PositionKey,
+        order: OrderId,
+    },
+    /// The mark price is nearer to a liquidation price than the account's `liquidation_distance_min_bps`.
+    NearLiquidation {
+        account: AccountId,
+        symbol: Symbol,
+        position_side: PositionSide,
+        mark_price: Decimal,
+        liquidation_price: Decimal,
+        distance_bps: u32,
+    },
+    /// A symbol of a futures account, or without one the whole account, takes only reducing orders.
+    Restricted {
+        account: AccountId,
+        symbol: Option<Symbol>,
+        block: TradingBlock,
     },
     /// Trades by hand lower what a strategy may reduce. `position` is theirs.
     Unassigned {
@@ -57,7 +78,7 @@ pub enum RiskProblem {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stranded {
     pub position: PositionKey,
-    /// Account, strategy or symbol that is missing.
+    /// Account, strategy, symbol or position side that is missing.
     pub missing: Field,
     pub quantity: Total,
     pub open_orders: u64,
@@ -73,6 +94,10 @@ impl State {
         let mut problems = Vec::new();
         for (position, incidents) in &self.trading.incidents {
             problems.extend(self.lasting_incidents(position, incidents));
+        }
+        for account in self.trading.futures.keys() {
+            problems.extend(self.near_liquidation(account));
+            problems.extend(self.restricted(account));
         }
         problems.extend(self.unassigned_against_strategies());
         problems.extend(self.missing_coins());
@@ -105,7 +130,7 @@ impl State {
     }
 
     fn lasting_incidents(&self, position: &PositionKey, incidents: &Incidents) -> Vec<RiskProblem> {
-        let Incidents { refused_exit, ignored_price, canceled_stop } = *incidents;
+        let Incidents { refused_exit, ignored_price, canceled_stop, failed_stop } = *incidents;
         let mut problems = Vec::new();
 
         if let Some((limit, scope)) = refused_exit
@@ -123,7 +148,52 @@ impl State {
         {
             problems.push(RiskProblem::StopCanceled { position: position.clone(), order });
         }
+
+        // A protective stop is missed until the position is closed, or has a stop again.
+        let is_missed = |failed: &FailedStop| match failed.is_protective {
+            true => !self.is_protected(position),
+            false => self.now < failed.at.plus_ms(FAILED_STOP_SHOWN_MS),
+        };
+        if let Some(FailedStop { order, .. }) = failed_stop.filter(is_missed) {
+            problems.push(RiskProblem::StopFailed { position: position.clone(), order });
+        }
         problems
+    }
+
+    fn near_liquidation(&self, account: &AccountId) -> Vec<RiskProblem> {
+        let settings =
+            self.trading.configuration.account(account).and_then(|account| account.futures.as_ref());
+        let Some((settings, books)) = settings.zip(self.trading.futures.get(account)) else {
+            return Vec::new();
+        };
+
+        let mut problems = Vec::new();
+        for name in books.margins.positions.keys() {
+            if let Some(margin) = self.trading.margin_of(account, name)
+                && let Some((distance_bps, liquidation_price)) =
+                    margin.liquidation_distance_bps.zip(margin.figures.liquidation_price)
+                && distance_bps < settings.liquidation_distance_min_bps
+            {
+                problems.push(RiskProblem::NearLiquidation {
+                    account: account.clone(),
+                    symbol: name.0.clone(),
+                    position_side: name.1,
+                    mark_price: margin.figures.mark_price,
+                    liquidation_price,
+                    distance_bps,
+                });
+            }
+        }
+        problems
+    }
+
+    fn restricted(&self, account: &AccountId) -> impl Iterator<Item = RiskProblem> {
+        let problem = |(symbol, block): (Option<&Symbol>, _)| RiskProblem::Restricted {
+            account: account.clone(),
+            symbol: symbol.cloned(),
+            block,
+        };
+        self.trading.restrictions(account).map(problem)
     }
 
     /// Returns the limits of a scope if they still hold exits back.
@@ -141,12 +211,22 @@ impl State {
 
     /// Returns whether stops cover a position up to a rest that is too small for an order.
     fn is_protected(&self, position: &PositionKey) -> bool {
-        let stops = self.protective_stops(position);
-        let covered =
-            stops.iter().filter_map(|id| self.orders.get(*id)?.open_quantity()).map(Total::from).sum();
-        let quantity = self.trading.quantity(position);
+        let side = self.desk().closing_side(position);
+        let mut covered = Total::ZERO;
+        for stop in self.protective_stops(position).iter().filter_map(|id| self.orders.get(*id)) {
+            let Some(intent) = stop.intent().filter(|intent| intent.side == side) else { continue };
 
-        let rest = quantity.max(quantity.negated()).minus(covered);
+            // A take-profit over the whole position is the usual partner of a futures stop, and limits no loss.
+            if stop.is_reducing() && intent.order_type.is_take_profit() {
+                continue;
+            }
+            if intent.options.close_position {
+                return true;
+            }
+            covered = covered.plus(stop.open_quantity().unwrap_or_default().into());
+        }
+
+        let rest = self.trading.quantity(position).absolute().minus(covered);
         let instrument = self.trading.configuration.instrument_of(&position.account, &position.symbol);
         instrument.is_some_and(|instrument| rest < instrument.quantity_min.into())
     }
@@ -210,6 +290,12 @@ fn missing_name(configuration: &Configuration, key: &PositionKey) -> Option<Fiel
     let Some(strategy) = configuration.strategy(key.holder.strategy()?) else { return Some(Field::Strategy) };
     if !strategy.accounts.contains(&key.account) {
         return Some(Field::Account);
+    }
+    if configuration
+        .account(&key.account)
+        .is_some_and(|account| !account.has_position_side(key.position_side))
+    {
+        return Some(Field::PositionSide);
     }
 
     let has_symbol =

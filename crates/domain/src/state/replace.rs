@@ -14,8 +14,8 @@ use crate::orders::reason::{Field, Reason};
 use crate::orders::status::Status;
 use crate::orders::table::Row;
 use crate::orders::transition::OrderRequest;
-use crate::trading::Overlap;
 use crate::trading::check::Checked;
+use crate::trading::{Market, Overlap};
 use crate::{Answer, Position, Refusal, Serial, level};
 
 impl State {
@@ -103,9 +103,10 @@ impl State {
     }
 
     /// Returns how a conditional replacement would count; `None` if the order cannot have one. The cluster must send it itself, to
-    /// be sure of the condition.
+    /// be sure of the condition, and only a spot market has it.
     pub(super) fn conditional_overlap(&self, old: &Order, intent: &Intent) -> Option<Overlap> {
         let is_possible = self.level >= level::RISK_RULES
+            && old.market == Market::Spot
             && old.is_sent_by(Sender::Cluster)
             && self.is_gateway_order(old)
             && old.side() == Some(intent.side)

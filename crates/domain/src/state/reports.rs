@@ -6,6 +6,8 @@
 //! `State::apply` calls it for each report, which the API proposes for bots and the elected node for venues. An external order
 //! beyond the limit of orders is refused.
 
+use planted::Bug;
+
 use super::State;
 use super::orders::refused;
 use crate::limits::REPORTED_FEE_BPS_MAX;
@@ -36,7 +38,11 @@ impl State {
 
         let (id, weight) = (order.id, report.weight(self.weight_of_bots(&order)));
         let screened = self.screen_prices(&order, report);
+        let is_first_of_kind = weight == Weight::Evidence && order.lacks_futures_fact(&report.fact);
         let is_news = self.add_evidence(order, &screened);
+        if is_first_of_kind {
+            self.note_futures_fact(id, report);
+        }
         self.take_prices(id, report, &screened, weight, is_news);
         Ok(Answer::Order(Box::new(OrderAnswer::Reported { order: id })))
     }
@@ -56,7 +62,7 @@ impl State {
         }
 
         let position = order.position_key();
-        let base = self.trading.base_of(&position)?;
+        let base = self.trading.base_of(&position);
         let instrument = self.trading.configuration.instrument_of(&position.account, &position.symbol);
         let quote = instrument.map(|instrument| &instrument.quote);
 
@@ -124,16 +130,27 @@ impl State {
             }
             Some(mut order) => {
                 let id = order.id;
-                if let (Origin::External { restored, .. }, OrderName::Client(client)) =
-                    (&mut order.origin, &report.order)
-                {
-                    *restored = Some(*client)
-                        .filter(|it| self.tag == Some(it.tag) && self.level >= level::EXTERNAL_ORIGINS);
-                }
+                self.attribute(&mut order, report);
                 self.put_order_with(order, report.trades());
+                self.note_futures_fact(id, report);
                 self.take_prices(id, report, report, Weight::Evidence, true);
                 OrderAnswer::Reported { order: id }
             }
+        }
+    }
+
+    /// Gives a new external order what the state knows about it: its market, its owner, and whether it is a restored order.
+    fn attribute(&self, order: &mut Order, report: &Report) {
+        let configuration = &self.trading.configuration;
+        order.market = configuration.market_of(&report.account);
+
+        let Origin::External(external) = &mut order.origin else { return };
+        external.owner = configuration.owner_of(&report.account, &report.symbol).cloned();
+        if let OrderName::Client(client) = report.order
+            && self.tag == Some(client.tag)
+            && self.level >= level::EXTERNAL_ORIGINS
+        {
+            external.restored = Some(client);
         }
     }
 
@@ -142,6 +159,7 @@ impl State {
     fn may_be_external(&self, report: &Report) -> bool {
         let is_ours = match &report.order {
             OrderName::Id(_) => true,
+            OrderName::Client(_) if planted::is_active(Bug::TriggeredStopBookedTwice) => false,
             OrderName::Client(client) => self.tag == Some(client.tag) && client.epoch == self.epoch,
             OrderName::Venue(_) => false,
         };
@@ -155,6 +173,10 @@ impl State {
             OrderName::Client(client) => self.by_client_order_id(*client),
             OrderName::Venue(_) => None,
         };
+        let named = named.filter(|row| {
+            !planted::is_active(Bug::TriggeredStopBookedTwice) || !is_triggered_by(row, report)
+        });
+
         let by_venue = |id: &VenueOrderId| {
             let name = (report.account.clone(), report.symbol.clone(), id.clone());
             self.orders.by_venue_order_id(&name)
@@ -169,13 +191,23 @@ impl State {
     }
 }
 
+/// Returns whether a report is about the order that a stop has triggered, and not about the stop itself.
+fn is_triggered_by(stop: &Order, report: &Report) -> bool {
+    stop.venue_stop_id().is_some() && report.venue_order_ids().any(|id| id.as_stop().is_none())
+}
+
 /// Returns the fault of a fee that would loosen a limit by more than any exchange's fee can.
 ///
 /// A fee in the base asset moves the position like a fill, but no authorisation bounds it. A rebate in the base or the quote
 /// asset lowers the loss of the day.
-fn implausible_fee(fill: &Fill, price: Decimal, base: &Asset, quote: Option<&Asset>) -> Option<Fault> {
-    let fee = fill.commission.as_ref().filter(|fee| fee.asset == *base || Some(&fee.asset) == quote)?;
-    let is_in_base = fee.asset == *base;
+fn implausible_fee(
+    fill: &Fill,
+    price: Decimal,
+    base: Option<&Asset>,
+    quote: Option<&Asset>,
+) -> Option<Fault> {
+    let fee = fill.commission.as_ref().filter(|fee| [base, quote].contains(&Some(&fee.asset)))?;
+    let is_in_base = Some(&fee.asset) == base;
     let traded = if is_in_base { fill.quantity } else { fill.quantity.times(price)? };
     let maximum = traded.basis_points(REPORTED_FEE_BPS_MAX)?;
 

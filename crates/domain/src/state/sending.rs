@@ -4,11 +4,10 @@
 
 use super::State;
 use crate::level;
-use crate::orders::order::{Order, Sender, TermAndTime};
+use crate::orders::intent::Intent;
+use crate::orders::order::{Authorization, Order, TermAndTime};
 use crate::orders::reason::Reason;
 use crate::orders::report::{Fact, Report};
-use crate::trading::account::AccountMode;
-use crate::trading::check;
 
 impl State {
     /// Returns the reasons against an authorised order that have come up since: a lost lease, a kill switch, a mode, a breaker, a
@@ -17,18 +16,24 @@ impl State {
         let Some((intent, authorization)) = order.intent().zip(order.authorization) else {
             return vec![Reason::NotInState];
         };
-        let mode = match authorization.sender {
-            Sender::Cluster => AccountMode::Gateway,
-            Sender::Bot => AccountMode::Direct,
-        };
-        let lease = self.lease_of(&intent.lease);
-        let TermAndTime { term, now } = present;
-        let request =
-            check::CheckContext { mode, lease: lease.as_ref(), now, term, wall_ms: authorization.wall_ms };
-        let mut reasons = self.desk().send(intent, &request);
-        if self.checkpoint.is_undecided(&self.members) {
-            reasons.push(Reason::NodesDiffer);
+        if order.is_closing {
+            return self.reasons_against_closing_order(order, intent, present);
         }
+        self.reasons_since(intent, &authorization, present)
+    }
+
+    /// Returns the reasons against a request of a bot that have come up since its authorisation.
+    pub(super) fn reasons_since(
+        &self,
+        intent: &Intent,
+        authorization: &Authorization,
+        present: TermAndTime,
+    ) -> Vec<Reason> {
+        let lease = self.lease_of(&intent.lease);
+        let request = self.request(present, authorization.sender, lease.as_ref(), authorization.wall_ms);
+
+        let mut reasons = self.desk().send(intent, &request);
+        reasons.extend(self.disagreement());
         reasons
     }
 

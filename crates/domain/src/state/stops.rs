@@ -1,13 +1,15 @@
 //! Protective stops: finds the stops that cover a position, for the cancels that must leave them or say that they do not.
 //!
-//! A stop that stays must never sell more than the position, so the choice is made again whenever the position shrinks.
+//! A stop that stays must never sell more than the position, so the choice is made again whenever the position shrinks. On
+//! futures the venue enforces that, so every reducing stop is a protective one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::State;
 use crate::orders::id::OrderId;
 use crate::orders::order::Order;
-use crate::trading::{Class, PositionKey, Total};
+use crate::orders::table::Row;
+use crate::trading::{Class, Market, PositionKey, Total};
 
 impl State {
     /// Returns the oldest stops against a position that together do not exceed it, if all its other orders are canceled.
@@ -22,15 +24,33 @@ impl State {
         key: &PositionKey,
         is_covered: impl Fn(&Order) -> bool,
     ) -> BTreeSet<OrderId> {
-        let desk = self.desk();
-        let side = desk.closing_side(key);
-        let protectable = desk.protectable(key, side);
-
         let mut open = self.orders.open_in(&key.account, &key.symbol);
         open.retain(|order| {
             let is_leaving = self.has_firm_cancel(order) || self.is_in_mass_cancel(order);
-            order.position_key() == *key && order.side() == Some(side) && !is_leaving
+            order.position_key() == *key && !is_leaving
         });
+
+        let (spot, futures): (Vec<_>, Vec<_>) =
+            open.into_iter().partition(|order| order.market == Market::Spot);
+        let reducing =
+            futures.into_iter().filter(|order| order.is_stop() && order.is_reducing() && is_covered(order));
+
+        let mut stops = self.stops_within_position(key, spot, &is_covered);
+        stops.extend(reducing.map(|order| order.id));
+        stops
+    }
+
+    /// Returns the covered stops among the `open` orders of a spot position that together do not exceed it.
+    fn stops_within_position(
+        &self,
+        key: &PositionKey,
+        mut open: Vec<&Row>,
+        is_covered: impl Fn(&Order) -> bool,
+    ) -> BTreeSet<OrderId> {
+        let desk = self.desk();
+        let side = desk.closing_side(key);
+        let protectable = desk.protectable(key, side);
+        open.retain(|order| order.side() == Some(side));
 
         // A list counts with its stop leg. That is the greater one until it trades, and then the venue ends the target.
         let open_ids: BTreeSet<_> = open.iter().map(|order| order.id).collect();

@@ -29,20 +29,24 @@ impl State {
             TradingAction::SetKillSwitch { subject, engaged, audit } => {
                 self.set_kill_switch(at, subject, engaged, *audit)?
             }
-            TradingAction::KillAndCancel { subject, keep_stops, audit } => {
+            TradingAction::KillAndCancel { subject, keep_stops, flatten, audit } => {
                 let answer = self.set_kill_switch(at, subject.clone(), true, *audit)?;
                 if self.trading.switches.kills.contains_key(&subject) {
-                    self.begin_mass_cancel(subject, keep_stops);
+                    self.begin_mass_cancel(subject, keep_stops, flatten);
                 }
                 answer
             }
             TradingAction::AdvanceMassCancel { subject, stage, audit } => {
                 self.advance_mass_cancel(at, &subject, stage, *audit)?
             }
+            TradingAction::EndFlatten { subject, account, rests, audit } => {
+                self.end_flatten(at, (&subject, account), rests, *audit)?
+            }
             TradingAction::AdjustPosition { adjustment, audit } => {
                 self.adjust_position(at, &adjustment, *audit)?
             }
             TradingAction::RecordBalance { account, entry } => self.record_balance(account, entry),
+            TradingAction::RecordFutures { account, entry } => self.record_futures(&account, entry),
             TradingAction::AcceptFinding { id, audit } => self.accept_finding(at, id, *audit)?,
             TradingAction::SetMode { subject, mode, audit } => self.set_mode(at, subject, mode, *audit)?,
             TradingAction::SetBreaker { venue, forced_open, audit } => {
@@ -144,6 +148,7 @@ impl State {
         self.trading.renumber_day(before, wall_ms);
         self.trading.keep_former_bases(before, self.exposures.positions());
         self.trading.correct_asset_names(before);
+        self.drop_unconfigured_flattens();
         self.name_desk_leases();
         self.update_lease_timers(GrantEnd::Ordinary);
     }

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 use crate::digest::Hasher;
 use crate::orders::report::Weight;
+use crate::trading::futures::settings::FuturesSettings;
 use crate::trading::limits::{Limits, feed_limits};
+use crate::trading::venue::Market;
 use crate::words::words;
 use crate::{AccountId, LeaseName, Symbol, VenueId};
 
@@ -30,6 +32,8 @@ pub struct Account {
     pub on_difference: OnDifference,
     /// Whether an order that is unknown after a failover closes its symbol until it is resolved.
     pub close_on_unknown: bool,
+    /// Set for a futures account. Any other account counts as a spot account, whatever the kind of its venue.
+    pub futures: Option<FuturesSettings>,
     pub limits: Limits,
     pub symbol_limits: BTreeMap<Symbol, Limits>,
 }
@@ -78,6 +82,10 @@ impl Account {
         self.mode == AccountMode::Gateway || self.watch
     }
 
+    pub fn market(&self) -> Market {
+        if self.futures.is_some() { Market::Linear } else { Market::Spot }
+    }
+
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self {
             id,
@@ -90,6 +98,7 @@ impl Account {
             watch,
             on_difference,
             close_on_unknown,
+            futures,
             limits,
             symbol_limits,
         } = self;
@@ -105,6 +114,9 @@ impl Account {
         }
         if *close_on_unknown {
             hasher.bytes(b"close on unknown");
+        }
+        if let Some(futures) = futures {
+            futures.feed(hasher);
         }
     }
 }

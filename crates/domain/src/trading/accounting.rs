@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 
 use crate::limits::FEE_ASSETS_MAX;
 use crate::orders::fill::{Fill, FillKey};
+use crate::orders::intent::PositionSide;
 use crate::orders::order::Order;
 use crate::trading::command::Adjustment;
 use crate::trading::configuration::Configuration;
@@ -21,7 +22,7 @@ use crate::trading::profit::PositionSums;
 use crate::trading::records::Trading;
 use crate::trading::scope::{Holder, Owner, PositionKey};
 use crate::trading::total::Total;
-use crate::trading::venue::Instrument;
+use crate::trading::venue::{Instrument, Market};
 use crate::{AccountId, Asset, Decimal, FeatureLevel, Symbol, VenueId, level};
 
 impl Trading {
@@ -182,13 +183,11 @@ impl Trading {
     /// Moves a quantity from the holdings or from unassigned trades to a strategy or to the holdings, together with its cost. The
     /// profit of the day stays as it is.
     pub(crate) fn adjust(&mut self, adjustment: &Adjustment, market_price: Option<Decimal>) {
-        let Adjustment { account, symbol, from, to, quantity, price } = adjustment;
+        let Adjustment { quantity, price, .. } = adjustment;
         let quantity = Total::from(*quantity);
 
         // `None` is the holdings. They are in no position, so nothing is booked for them.
-        let key_of = |holder| PositionKey { account: account.clone(), symbol: symbol.clone(), holder };
-        let source = from.map(Holder::from).map(key_of);
-        let target = to.clone().map(Holder::Strategy).map(key_of);
+        let (source, target) = (adjustment.source(), adjustment.target());
 
         // Without a market price, the price at which the source or else the target was last valued takes its place.
         let market_price =
@@ -196,19 +195,30 @@ impl Trading {
         let unit_cost = price.or(market_price);
 
         for (key, change) in [(source, quantity.negated()), (target, quantity)] {
-            let Some(key) = key else { continue };
-
-            // Without any price only the quantity moves. A position that has no sums gets its cost from its first price.
-            if let Some(unit_cost) = unit_cost {
-                let sums = self.sums_to_adjust(&key, unit_cost, market_price);
-                sums.cost = sums.cost.plus(change.times(unit_cost));
+            if let Some(key) = key {
+                self.change_position(key, change, unit_cost, market_price);
             }
-            self.counters.adjust(key, change);
         }
     }
 
+    /// Changes a position without a fill, at a cost for each unit. The profit of the day stays as it is.
+    pub(crate) fn change_position(
+        &mut self,
+        key: PositionKey,
+        change: Total,
+        unit_cost: Option<Decimal>,
+        market_price: Option<Decimal>,
+    ) {
+        // Without any price only the quantity moves. A position that has no sums gets its cost from its first price.
+        if let Some(unit_cost) = unit_cost {
+            let sums = self.sums_to_adjust(&key, unit_cost, market_price);
+            sums.cost = sums.cost.plus(change.times(unit_cost));
+        }
+        self.counters.adjust(key, change);
+    }
+
     /// Returns the price at which a position was last valued; `None` if it never was.
-    fn valued_at(&self, key: &PositionKey) -> Option<Decimal> {
+    pub(crate) fn valued_at(&self, key: &PositionKey) -> Option<Decimal> {
         let price = self.profits.sums.get(key)?.price;
         price.is_positive().then_some(price)
     }
@@ -235,10 +245,16 @@ impl Trading {
         self.profits.sums.get(key).map_or(Total::ZERO, |sums| sums.fee(asset))
     }
 
-    /// Returns the fees that all positions of an account or a strategy in a symbol have paid in an asset.
-    pub fn fee_of(&self, owner: &Owner, symbol: &Symbol, asset: &Asset) -> Total {
-        let positions = self.configuration.rows_of(&self.profits.sums, owner, symbol);
-        positions.iter().map(|sums| sums.fee(asset)).sum()
+    /// Returns the fees in a base asset that have made the positions of an account or a strategy in a symbol smaller. A fee never
+    /// changes a futures position.
+    pub fn fee_of(&self, owner: &Owner, name: (&Symbol, PositionSide), base: &Asset) -> Total {
+        let is_linear = |key: &PositionKey| {
+            let instrument = self.configuration.instrument_of(&key.account, &key.symbol);
+            instrument.is_some_and(|instrument| instrument.market == Market::Linear)
+        };
+
+        let positions = self.configuration.rows_of(&self.profits.sums, owner, name);
+        positions.into_iter().filter(|(key, _)| !is_linear(key)).map(|(_, sums)| sums.fee(base)).sum()
     }
 
     /// Returns the quantity of a position after its fees in the base asset.
@@ -251,10 +267,10 @@ impl Trading {
         self.base_of(key).map_or(Total::ZERO, |base| self.fee(key, base))
     }
 
-    /// Returns the base asset of a position, also after its symbol or its account has left the desk.
+    /// Returns the base asset of a spot position, also after its symbol or its account has left the desk.
     pub fn base_of(&self, key: &PositionKey) -> Option<&Asset> {
         match self.configuration.instrument_of(&key.account, &key.symbol) {
-            Some(instrument) => Some(&instrument.base),
+            Some(instrument) => instrument.held_asset(),
             None => self.profits.former_bases.get(&(key.account.clone(), key.symbol.clone())),
         }
     }
@@ -269,8 +285,8 @@ impl Trading {
         let mut bases = std::mem::take(&mut self.profits.former_bases);
 
         let mut keep = |PositionKey { account, symbol, .. }: &PositionKey| {
-            if let Some(instrument) = before.instrument_of(account, symbol) {
-                bases.insert((account.clone(), symbol.clone()), instrument.base.clone());
+            if let Some(base) = before.instrument_of(account, symbol).and_then(Instrument::held_asset) {
+                bases.insert((account.clone(), symbol.clone()), base.clone());
             }
         };
         self.position_keys().for_each(&mut keep);

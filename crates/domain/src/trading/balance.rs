@@ -30,8 +30,10 @@ pub struct Balances {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Balance {
     pub opening: Total,
+    /// On a futures account, the realised profit.
     pub fills: Total,
     pub fees: Total,
+    /// On a futures account, all other income, such as funding.
     pub transfers: Total,
     /// Sum of the accepted findings.
     pub adjustments: Total,

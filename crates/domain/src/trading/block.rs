@@ -14,7 +14,10 @@
 //! | the exchange rejects order after order for its timestamp | that account, for 5 s | [`BlockCause::TooLate`] |
 //! | the order count is used up | that account | [`BlockCause::OrderCount`] |
 //! | a key is missing, refused, read-only, or of another account | that account | [`BlockCause::Key`] |
-//! | the venue's kind names futures | its gateway accounts | [`BlockCause::Futures`] |
+//! | the desk file and the node's adapter disagree about spot or futures | that account | [`BlockCause::Futures`] |
+//! | the exchange has closed a futures position by force | that symbol, except orders that reduce | [`BlockCause::Liquidation`] |
+//! | a futures position differs from the log | the same | [`BlockCause::PositionDifference`] |
+//! | leverage, margin type or position mode differ from the desk file | the same | [`BlockCause::Settings`] |
 //! | a balance differs from the log | nothing, or that account by its `on_difference` | [`BlockCause::Difference`] |
 //! | the event stream is refused | nothing | a warning, and polling |
 //! | a node has no route to the exchange | that node | a leadership transfer |
@@ -59,6 +62,9 @@ pub enum BlockCause {
     Futures,
     Difference,
     TooLate,
+    Liquidation,
+    PositionDifference,
+    Settings,
 }
 
 words! {
@@ -73,13 +79,16 @@ words! {
         Futures => "futures",
         Difference => "difference",
         TooLate => "too_late",
+        Liquidation => "liquidation",
+        PositionDifference => "position_difference",
+        Settings => "settings",
     }
 }
 
 impl BlockCause {
     /// Returns whether an order passes that reduces the position even if every unknown order was filled.
     pub fn allows_reducing(self) -> bool {
-        self == Self::UnresolvedOrder
+        matches!(self, Self::UnresolvedOrder | Self::Liquidation | Self::PositionDifference | Self::Settings)
     }
 
     /// Returns whether it is a pause, which ends at its time or by a reset of the venue's breaker.
@@ -96,9 +105,18 @@ impl BlockCause {
             Self::TakeOver => "the account is not reconciled yet",
             Self::OrderCount => "the account has reached its order count at the exchange",
             Self::Key => "the leader has no API key that can trade on the account",
-            Self::Futures => "the venue's kind names futures, and the only adapter trades on Spot",
+            Self::Futures => "the account and its venue are not set up for the same market, spot or futures",
             Self::Difference => "a balance of the account differs from the exchange's",
             Self::TooLate => "the exchange rejects the account's orders for their timestamps",
+            Self::Liquidation => {
+                "only reducing orders pass, because the exchange has closed a position by force"
+            }
+            Self::PositionDifference => {
+                "only reducing orders pass, because the log may not have the exchange's position"
+            }
+            Self::Settings => {
+                "only reducing orders pass, because the exchange's settings differ from the desk file"
+            }
         }
     }
 
@@ -113,9 +131,18 @@ impl BlockCause {
             Self::Halted => "wait for the exchange, or remove the symbol from the desk file",
             Self::OrderCount => "wait, or end the pause with `tenure breaker reset VENUE`",
             Self::Key => "store a key that may trade, and send SIGHUP to each node",
-            Self::Futures => "set the account's mode to direct, or correct the kind in the desk file",
+            Self::Futures => {
+                "a futures account needs position_mode in the desk file, and the kind binance-usdm there and in each node's config file; a spot account needs the kind binance-spot"
+            }
             Self::Difference => "see `tenure reconcile findings`, then `tenure reconcile accept`",
             Self::TooLate => "raise the account's window_ms above the round trip; see `tenure venue check`",
+            Self::Liquidation => {
+                "check the account's margin, then end the limit with `tenure reconcile accept ID`"
+            }
+            Self::PositionDifference => "see `tenure reconcile findings`, then `tenure reconcile accept ID`",
+            Self::Settings => {
+                "correct the desk file, or change the exchange with `tenure venue configure VENUE --account ACCOUNT`"
+            }
         }
     }
 }

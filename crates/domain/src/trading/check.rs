@@ -12,8 +12,9 @@ use crate::limits::{KEY_AGE_MS_MAX, KEY_AHEAD_MS_MAX};
 use crate::orders::intent::Intent;
 use crate::orders::reason::{Fault, Field, Mode, Reason, Scope};
 use crate::trading::account::Account;
+use crate::trading::block::BlockCause;
 use crate::trading::breaker::Breaker;
-use crate::trading::controls::Control;
+use crate::trading::controls::{Class, Control};
 use crate::trading::desk::DeskView;
 use crate::trading::total::Total;
 use crate::trading::venue::Valuation;
@@ -71,6 +72,38 @@ impl DeskView<'_> {
             }
         }
         Err(reasons)
+    }
+
+    /// Checks an order with the size that an amendment would give it. `present` is the quantity and the notional that it has now.
+    pub(crate) fn amend(
+        &self,
+        amended: &Intent,
+        (quantity, notional): (Total, Total),
+        request: &CheckContext<'_>,
+    ) -> Checked {
+        self.check_order(amended, Overlap::Amendment { quantity, notional }, request)
+    }
+
+    /// Returns the reasons against an order that closes a position for a kill switch. An operator has asked for it, so no lease,
+    /// switch, mode or limit holds it back. Only the state of the exchange does.
+    pub(crate) fn close(
+        &self,
+        intent: &Intent,
+        request: &CheckContext<'_>,
+        breaker_stops: impl Fn(&Breaker) -> bool,
+    ) -> Vec<Reason> {
+        let Some(account) = self.trading.configuration.account(&intent.account) else {
+            return vec![Reason::Unknown(Field::Account)];
+        };
+
+        let mut objections = Objections::against(Class::Exit);
+        objections.add_faults(check_account_mode(Some(account), request));
+        self.check_venue(account, intent, request, breaker_stops, &mut objections);
+
+        // A difference in a balance acts as a trading mode.
+        let is_mode = |reason: &Reason| matches!(reason, Reason::Closed(block) if block.cause == BlockCause::Difference);
+        objections.reasons.retain(|reason| !is_mode(reason));
+        objections.reasons
     }
 
     /// Returns the reasons against an order that have come up since it was authorised: a lost lease, a changed account mode, or a
@@ -168,12 +201,15 @@ impl DeskView<'_> {
 
         let faults = intent.faults();
         let has_valid_numbers = faults.is_empty();
-        objections.add_faults(check_key(intent, request.wall_ms));
+        if !matches!(overlap, Overlap::Amendment { .. }) {
+            objections.add_faults(check_key(intent, request.wall_ms));
+        }
         objections.add_faults(faults);
         objections.add_faults(name_faults);
         objections.add_faults(check_account_mode(records.account, request));
-        if let Some(instrument) = records.instrument {
-            objections.add(Control::ExchangeRules, instrument.faults(intent));
+        if let Some((account, instrument)) = records.account.zip(records.instrument) {
+            objections.add(Control::ExchangeRules, instrument.faults(intent, account.market()));
+            objections.add(Control::ExchangeRules, account.market_faults(intent));
         }
 
         let breaker_stops = |breaker: &Breaker| breaker.stops_new(request.now);

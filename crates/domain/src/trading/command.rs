@@ -6,15 +6,18 @@ use crate::Audit;
 use crate::digest::Hasher;
 use crate::limits::{BLOCK_DETAIL_BYTES_MAX, ELEMENT_BYTES, NAME_BYTES_MAX};
 use crate::orders::id::Tag;
+use crate::orders::intent::PositionSide;
 use crate::orders::reason::Mode;
 use crate::trading::balance::BalanceEntry;
 use crate::trading::block::TradingBlock;
 use crate::trading::breaker::{BreakerTransition, Phase};
 use crate::trading::configuration::{Day, Draft, Problem, Revision};
+use crate::trading::flatten::Rest;
+use crate::trading::futures::books::FuturesEntry;
 use crate::trading::ledger::LedgerEntry;
 use crate::trading::market::MarketPrice;
 use crate::trading::mass_cancel::Stage;
-use crate::trading::scope::{Subject, Unassigned};
+use crate::trading::scope::{Holder, PositionKey, Subject, Unassigned};
 use crate::trading::switch::SwitchResult;
 use crate::{AccountId, Decimal, Serial, StrategyId, Symbol, VenueId};
 
@@ -34,10 +37,14 @@ pub enum TradingAction {
         subject: Subject,
         /// Whether protective stops stay.
         keep_stops: bool,
+        /// Whether the positions of the scope are closed after the cancels. That overrides `keep_stops`.
+        flatten: bool,
         audit: Box<Audit>,
     },
     /// Records that the mass cancel of a kill switch has reached a stage. Sent by the elected node.
     AdvanceMassCancel { subject: Subject, stage: Stage, audit: Box<Audit> },
+    /// Records that a kill switch has closed the positions of an account, but for `rests`. Sent by the elected node.
+    EndFlatten { subject: Subject, account: AccountId, rests: Vec<Rest>, audit: Box<Audit> },
     /// Sets how much trading is allowed. A mode that allows more than the current one needs a reason.
     SetMode { subject: Subject, mode: Mode, audit: Box<Audit> },
     /// Forces the circuit breaker of a venue open, or resets it.
@@ -56,7 +63,9 @@ pub enum TradingAction {
     SetBlock { account: AccountId, symbol: Option<Symbol>, block: Option<TradingBlock>, term: u64 },
     /// Records a fact that the elected node has learned about the balances of an account.
     RecordBalance { account: AccountId, entry: BalanceEntry },
-    /// Books the amount of a finding as an adjustment, which ends it.
+    /// Records a fact that the elected node has learned about the positions, income or settings of a futures account.
+    RecordFutures { account: AccountId, entry: FuturesEntry },
+    /// Ends a finding. That of a balance or a position is booked as an adjustment.
     AcceptFinding { id: Serial, audit: Box<Audit> },
     /// Moves a quantity between two holders of an account.
     AdjustPosition { adjustment: Adjustment, audit: Box<Audit> },
@@ -71,6 +80,7 @@ pub enum TradingAction {
 pub struct Adjustment {
     pub account: AccountId,
     pub symbol: Symbol,
+    pub position_side: PositionSide,
     pub from: Option<Unassigned>,
     pub to: Option<StrategyId>,
     /// Added to the position of `to`, and subtracted from that of `from`.
@@ -116,7 +126,9 @@ impl TradingAction {
             | Self::RecordReconciled { .. }
             | Self::SetBlock { .. }
             | Self::AdvanceMassCancel { .. }
+            | Self::EndFlatten { .. }
             | Self::RecordBalance { .. }
+            | Self::RecordFutures { .. }
             | Self::AcceptFinding { .. }
             | Self::AdjustPosition { .. }
             | Self::SetDay { .. }
@@ -145,6 +157,10 @@ impl TradingAction {
                 2 * NAME_BYTES_MAX + rows
             }
             Self::RecordBalance { .. } => 3 * NAME_BYTES_MAX + 2 * TOTAL_BYTES,
+            Self::RecordFutures { entry, .. } => entry.bytes(),
+            Self::EndFlatten { rests, audit, .. } => {
+                3 * NAME_BYTES_MAX + rests.iter().map(Rest::bytes).sum::<usize>() + audit.bytes()
+            }
             Self::SetBlock { .. } => 3 * NAME_BYTES_MAX + BLOCK_DETAIL_BYTES_MAX,
             Self::RecordLedger { .. } | Self::RecordPrice { .. } => 3 * NAME_BYTES_MAX,
             Self::RecordReconciled { account, .. } => account.as_str().len(),
@@ -156,6 +172,28 @@ impl TradingAction {
     /// cluster itself. Only a new configuration is refused then.
     pub fn frees_space(&self) -> bool {
         !matches!(self, Self::Configure { .. })
+    }
+}
+
+impl Adjustment {
+    /// Returns the position that the quantity leaves; `None` for the holdings.
+    pub fn source(&self) -> Option<PositionKey> {
+        self.from.map(|holder| self.position_of(holder.into()))
+    }
+
+    /// Returns the position that gets the quantity; `None` for the holdings.
+    pub fn target(&self) -> Option<PositionKey> {
+        self.to.clone().map(|strategy| self.position_of(Holder::Strategy(strategy)))
+    }
+
+    fn position_of(&self, holder: Holder) -> PositionKey {
+        let Self { account, symbol, position_side, .. } = self;
+        PositionKey {
+            account: account.clone(),
+            symbol: symbol.clone(),
+            position_side: *position_side,
+            holder,
+        }
     }
 }
 

@@ -8,13 +8,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
+use planted::Bug;
+
 use crate::digest::Hasher;
 use crate::limits::{NAME_BYTES_MAX, RECORD_BYTES};
+use crate::orders::intent::PositionSide;
 use crate::trading::account::Account;
 use crate::trading::limits::Limits;
 use crate::trading::scope::{Holder, LimitKey, Owner, PositionKey, Subject};
 use crate::trading::strategy::Strategy;
-use crate::trading::venue::{Instrument, Venue};
+use crate::trading::venue::{Instrument, Market, Venue};
 use crate::{AccountId, StrategyId, Symbol, VenueId};
 
 mod draft;
@@ -46,7 +49,11 @@ impl Draft {
 
         for account in &self.accounts {
             let lease_bytes = account.lease.as_ref().map_or(0, |lease| lease.as_str().len());
-            bytes += RECORD_BYTES + lease_bytes + limits_bytes(&account.symbol_limits);
+            let margins = account.futures.as_ref().map_or(0, |futures| 1 + futures.symbols.len());
+            bytes += RECORD_BYTES
+                + lease_bytes
+                + limits_bytes(&account.symbol_limits)
+                + margins * (NAME_BYTES_MAX + 16);
         }
 
         for strategy in &self.strategies {
@@ -153,7 +160,15 @@ impl Configuration {
             return Err(problems);
         }
 
-        let Draft { venues, accounts, strategies, day_offset_minutes } = draft;
+        let Draft { mut venues, accounts, strategies, day_offset_minutes } = draft;
+
+        // The kind alone does not decide: desks from before futures accounts existed use it for accounts that count as spot.
+        for venue in &mut venues {
+            let at_venue = accounts.iter().filter(|account| account.venue == venue.id);
+            let market = at_venue.map(Account::market).max().unwrap_or_default();
+            venue.symbols.values_mut().for_each(|instrument| instrument.market = market);
+        }
+
         let mut configuration = Self {
             venues: venues.into_iter().map(|venue| (venue.id.clone(), venue)).collect(),
             accounts: accounts.into_iter().map(|account| (account.id.clone(), account)).collect(),
@@ -192,26 +207,63 @@ impl Configuration {
         self.instrument(&self.account(account)?.venue, symbol)
     }
 
-    /// Selects from a table of positions the rows in one symbol: those of an account over all its holders, or of a strategy over the
-    /// accounts that it may trade on.
+    /// Returns the market of an account. One that the desk does not have counts as a spot account.
+    pub fn market_of(&self, account: &AccountId) -> Market {
+        self.account(account).map(Account::market).unwrap_or_default()
+    }
+
+    /// Returns the strategy that trades a symbol on a futures account. A spot account has no owners.
+    pub fn owner_of(&self, account: &AccountId, symbol: &Symbol) -> Option<&StrategyId> {
+        if self.market_of(account) == Market::Spot || self.instrument_of(account, symbol).is_none() {
+            return None;
+        }
+
+        let owns = |strategy: &&Strategy| strategy.accounts.contains(account) && strategy.may_trade(symbol);
+        self.strategies().find(owns).map(|strategy| &strategy.id)
+    }
+
+    /// Returns the symbols of a futures account that have an owner.
+    pub fn owned_symbols<'a>(&'a self, account: &'a AccountId) -> impl Iterator<Item = &'a Symbol> {
+        let symbols = self.venue_of(account).into_iter().flat_map(|venue| venue.symbols.keys());
+        symbols.filter(|symbol| self.owner_of(account, symbol).is_some())
+    }
+
+    /// Returns the key of a position at the venue: that of the symbol's owner, or without one that of the trades by hand.
+    pub fn position_of_owner(
+        &self,
+        account: &AccountId,
+        symbol: &Symbol,
+        position_side: PositionSide,
+    ) -> PositionKey {
+        let holder = self.owner_of(account, symbol).cloned().map_or(Holder::ByHand, Holder::Strategy);
+        PositionKey { account: account.clone(), symbol: symbol.clone(), position_side, holder }
+    }
+
+    /// Selects from a table of positions the rows on one side of one symbol: those of an account over all its holders, or of a
+    /// strategy over the accounts that it may trade on.
     pub fn rows_of<'a, V>(
         &self,
         rows: &'a BTreeMap<PositionKey, V>,
         owner: &'a Owner,
-        symbol: &'a Symbol,
-    ) -> Vec<&'a V> {
+        (symbol, position_side): (&'a Symbol, PositionSide),
+    ) -> Vec<(&'a PositionKey, &'a V)> {
+        let is_on_side = |key: &PositionKey| {
+            key.position_side == position_side || planted::is_active(Bug::HedgeSidesNetted)
+        };
+
         match owner {
             Owner::Account(account) => {
-                PositionKey::rows_in(rows, account, symbol).map(|(_, row)| row).collect()
+                PositionKey::rows_in(rows, account, symbol).filter(|(key, _)| is_on_side(key)).collect()
             }
             Owner::Strategy(id) => {
                 let Some(strategy) = self.strategy(id) else { return Vec::new() };
 
                 let mut found = Vec::new();
                 for account in &strategy.accounts {
-                    let holder = Holder::Strategy(id.clone());
-                    let key = PositionKey { account: account.clone(), symbol: symbol.clone(), holder };
-                    found.extend(rows.get(&key));
+                    let in_symbol = PositionKey::rows_in(rows, account, symbol);
+                    found.extend(
+                        in_symbol.filter(|(key, _)| is_on_side(key) && key.holder.strategy() == Some(id)),
+                    );
                 }
                 found
             }

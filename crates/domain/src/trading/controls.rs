@@ -33,6 +33,15 @@ impl Class {
         }
     }
 
+    /// Classifies an order of a futures account. Only the venue's enforcement makes it an exit, whatever the log's position is.
+    pub fn of_futures(order_type: OrderType, is_reducing: bool) -> Self {
+        match (is_reducing, order_type.has_stop()) {
+            (false, _) => Self::Entry,
+            (true, false) => Self::Exit,
+            (true, true) => Self::ProtectiveStop,
+        }
+    }
+
     pub fn is_exit(self) -> bool {
         self != Self::Entry
     }
@@ -59,7 +68,7 @@ pub enum Control {
     Position,
     DailyLoss,
     LongOnly,
-    /// The mode `reduce-only`, also by `on_difference`, and the flag `reduce_only` of an order.
+    /// The mode `reduce-only`, also by `on_difference` or for a symbol of a futures account, and the flag `reduce_only` of an order.
     ReduceOnly,
     /// A symbol that is closed only because the outcome of an order is unknown.
     UnknownOrder,

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use crate::digest::Hasher;
 use crate::orders::fill::{Fill, FillKey};
+use crate::orders::intent::PositionSide;
 use crate::trading::configuration::{Configuration, Day};
 use crate::trading::execution::{Execution, ExecutionChange};
 use crate::trading::exposure::update_or_remove;
@@ -181,8 +182,13 @@ impl Counters {
     }
 
     /// Returns the position of an account over all its strategies, or of a strategy over the accounts that it may trade on.
-    pub fn position_of(&self, configuration: &Configuration, owner: &Owner, symbol: &Symbol) -> Total {
-        configuration.rows_of(&self.positions, owner, symbol).into_iter().copied().sum()
+    pub fn position_of(
+        &self,
+        configuration: &Configuration,
+        owner: &Owner,
+        name: (&Symbol, PositionSide),
+    ) -> Total {
+        configuration.rows_of(&self.positions, owner, name).into_iter().map(|(_, position)| *position).sum()
     }
 
     /// Returns the notional traded today, in the asset `quote`.
@@ -252,7 +258,7 @@ impl Counters {
 
 /// Returns the keys of the daily notionals that count the trades of a position.
 fn notional_limits(configuration: &Configuration, position: &PositionKey) -> Vec<LimitKey> {
-    let PositionKey { account, symbol, holder } = position;
+    let PositionKey { account, symbol, holder, .. } = position;
     let mut limits = LimitKey::all(account, holder.strategy(), symbol);
 
     // The strategy of a restored order is unknown, so it counts for every strategy of its account.

@@ -9,6 +9,7 @@ use std::fmt;
 use crate::orders::report::Weight;
 use crate::trading::account::{Account, OnDifference};
 use crate::trading::configuration::Configuration;
+use crate::trading::futures::settings::MarginSettings;
 use crate::trading::limits::Limits;
 use crate::trading::strategy::Strategy;
 use crate::trading::venue::Instrument;
@@ -79,6 +80,9 @@ impl Configuration {
         for account in self.accounts() {
             let at = format!("accounts.{}", account.id);
             records.extend(limits(&at, &account.limits, &account.symbol_limits));
+            for (symbol, margin) in account.futures.iter().flat_map(|futures| &futures.symbols) {
+                records.insert(format!("{at}.symbols.{symbol}"), MarginSettings::fields(Some(margin)));
+            }
             records.insert(at, account.fields());
         }
 
@@ -159,7 +163,8 @@ impl Instrument {
 impl Account {
     fn fields(&self) -> Fields {
         let Self { id: _, venue, mode, lease, window_ms, bot_reports, reconciliation, .. } = self;
-        vec![
+        let futures = self.futures.as_ref();
+        let mut fields = vec![
             ("venue", venue.to_string()),
             ("mode", mode.to_string()),
             ("lease", or_none(lease.as_ref())),
@@ -172,6 +177,23 @@ impl Account {
                 or_none((self.on_difference != OnDifference::Warn).then_some(self.on_difference)),
             ),
             ("close_on_unknown", or_none(self.close_on_unknown.then_some(true))),
+            ("position_mode", or_none(futures.map(|futures| futures.position_mode))),
+            ("countdown_ms", or_none(futures.and_then(|futures| futures.countdown_ms))),
+            (
+                "liquidation_distance_min_bps",
+                or_none(futures.map(|futures| futures.liquidation_distance_min_bps)),
+            ),
+        ];
+        fields.extend(MarginSettings::fields(futures.map(|futures| &futures.margin)));
+        fields
+    }
+}
+
+impl MarginSettings {
+    fn fields(margin: Option<&Self>) -> Fields {
+        vec![
+            ("leverage", or_none(margin.map(|margin| margin.leverage))),
+            ("margin_type", or_none(margin.map(|margin| margin.margin_type))),
         ]
     }
 }

@@ -12,11 +12,11 @@ use crate::limits::BALANCE_UNIT;
 use crate::orders::booking::Booking;
 use crate::orders::fill::{Commission, Fill, FillKey};
 use crate::orders::fills::{Fills, Layout};
-use crate::orders::intent::Side;
+use crate::orders::intent::{PositionSide, Side};
 use crate::orders::order::Order;
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
-use crate::trading::venue::Instrument;
+use crate::trading::venue::{Instrument, Market};
 use crate::{Asset, Decimal, FeatureLevel};
 
 /// Fill of an order, or quantity that is booked without one.
@@ -35,6 +35,10 @@ pub struct ExecutionChange {
     pub execution: Execution,
     /// Amount that the venue has booked in the quote asset, if it has reported one.
     pub quote_quantity: Option<Decimal>,
+    /// Profit that the venue has booked to a futures wallet, if it has reported one.
+    pub realized_profit: Option<Decimal>,
+    /// Market of the order.
+    pub market: Market,
     /// Whether the execution reverses a trade.
     pub is_bust: bool,
     /// Whether the execution was counted before, and is taken back now.
@@ -81,9 +85,9 @@ impl ExecutionChange {
     }
 
     fn new(order: &Order, side: Side, fill: Fill) -> Self {
-        let Fill { quantity, price, quote_quantity, is_bust, commission, .. } = fill;
+        let Fill { quantity, price, quote_quantity, realized_profit, is_bust, commission, .. } = fill;
         let execution = Execution { key: order.position_key(), side, quantity, price, commission };
-        Self { execution, quote_quantity, is_bust, is_undone: false }
+        Self { execution, quote_quantity, realized_profit, market: order.market, is_bust, is_undone: false }
     }
 
     /// Returns the change of the position before fees.
@@ -98,7 +102,9 @@ impl ExecutionChange {
 
     /// Returns whether the venue has rounded the cost, and has not reported the result yet.
     pub fn is_unrounded(&self) -> bool {
-        self.quote_quantity.is_none() && !self.cost().decimal().is_multiple_of(BALANCE_UNIT)
+        self.market == Market::Spot
+            && self.quote_quantity.is_none()
+            && !self.cost().decimal().is_multiple_of(BALANCE_UNIT)
     }
 
     /// Returns the asset of the fee, and the change of the fees paid in it.
@@ -115,11 +121,21 @@ impl ExecutionChange {
         self.execution.commission.as_ref().is_some_and(|fee| fee.amount < Decimal::ZERO)
     }
 
-    /// Returns the changes of the base and of the quote asset, before fees.
-    pub fn flows<'a>(&self, instrument: &'a Instrument) -> [(&'a Asset, Total); 2] {
-        let reported = self.quote_quantity.filter(|_| !planted::is_active(Bug::QuoteAmountIgnored));
-        let paid = reported.map_or_else(|| self.cost(), |amount| self.paid(amount.into()));
-        [(&instrument.base, self.bought()), (&instrument.quote, paid.negated())]
+    /// Returns the changes of the account's balances, before fees.
+    pub fn flows<'a>(
+        &self,
+        instrument: &'a Instrument,
+    ) -> impl Iterator<Item = (&'a Asset, Total)> + use<'a> {
+        let (base, quote) = match self.market {
+            Market::Spot => {
+                let reported = self.quote_quantity.filter(|_| !planted::is_active(Bug::QuoteAmountIgnored));
+                let paid = reported.map_or_else(|| self.cost(), |amount| self.paid(amount.into()));
+                (Some(self.bought()), paid.negated())
+            }
+            Market::Linear => (None, self.signed(self.realized_profit.unwrap_or_default().into())),
+        };
+
+        base.map(|bought| (&instrument.base, bought)).into_iter().chain([(&instrument.quote, quote)])
     }
 
     /// Returns an amount of the quote asset with its sign: above zero it is paid.
@@ -201,7 +217,14 @@ impl<'a> Executions<'a> {
                 price: booking.price,
                 commission: None,
             };
-            changes.push(ExecutionChange { execution, quote_quantity: None, is_bust, is_undone: false });
+            changes.push(ExecutionChange {
+                execution,
+                quote_quantity: None,
+                realized_profit: None,
+                market: order.market,
+                is_bust,
+                is_undone: false,
+            });
         }
         changes
     }
@@ -210,7 +233,8 @@ impl<'a> Executions<'a> {
         self.order.is_some_and(|(order, _)| !order.hints.fills.is_empty())
     }
 
-    fn side(&self) -> Option<Side> {
-        self.order.map(|(_, side)| side)
+    /// Returns the side of the order, and that of its position.
+    fn side(&self) -> Option<(Side, PositionSide)> {
+        self.order.map(|(order, side)| (side, order.position_side()))
     }
 }

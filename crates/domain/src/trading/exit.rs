@@ -4,7 +4,7 @@
 //! belong to no strategy: they were made by hand, or by orders that the log has lost in a restore.
 //!
 //! Exits pass limits, so the room must never be greater than the coins that the strategy really has. Whatever is in doubt is
-//! taken off it.
+//! taken off it. A futures account needs no such room: its venue enforces that an exit reduces.
 
 use crate::limits::EXIT_EXCESS_BPS_MAX;
 use crate::orders::intent::{Intent, Side};
@@ -12,14 +12,20 @@ use crate::trading::controls::Class;
 use crate::trading::desk::DeskView;
 use crate::trading::scope::{Holder, PositionKey, Unassigned};
 use crate::trading::total::Total;
+use crate::trading::venue::Market;
 use crate::{Decimal, level};
 
 impl DeskView<'_> {
     /// Returns the class of an order. `added` is the part of its quantity that the open orders do not contain yet.
     pub fn classify(&self, intent: &Intent, added: Total) -> Class {
-        let key = PositionKey::of(intent);
-        let committed = self.open_against(&key, intent.side).plus(added);
-        Class::of(intent.order_type, committed, self.closable(&key, intent.side))
+        match self.trading.configuration.market_of(&intent.account) {
+            Market::Spot => {
+                let key = PositionKey::of(intent);
+                let committed = self.open_against(&key, intent.side).plus(added);
+                Class::of(intent.order_type, committed, self.closable(&key, intent.side))
+            }
+            Market::Linear => Class::of_futures(intent.order_type, intent.is_reducing(Market::Linear)),
+        }
     }
 
     /// Returns the greatest quantity with which a new order like this one is an exit.
@@ -35,6 +41,14 @@ impl DeskView<'_> {
         let position = self.confirmed_position(key, Side::Sell);
         let room = self.with_fee_allowance(key, Side::Sell, position).minus(self.exposures.own(key).sell);
         room.max(Total::ZERO)
+    }
+
+    /// Returns the coins of a spot position that are certainly left to sell, without any allowance for fees: a sale beyond them
+    /// would take from the holdings. Below zero, the open sales exceed the position.
+    pub(crate) fn certainly_held(&self, key: &PositionKey) -> Total {
+        let position =
+            self.confirmed_position(key, Side::Sell).minus(self.all_unassigned_against(key, Side::Sell));
+        position.minus(self.open_against(key, Side::Sell))
     }
 
     /// Returns the quantity that exits on a side can have together; zero if that side does not close the position.
@@ -73,7 +87,8 @@ impl DeskView<'_> {
 
     /// Returns the side that closes a position.
     pub fn closing_side(&self, key: &PositionKey) -> Side {
-        if self.trading.quantity(key) < Total::ZERO { Side::Buy } else { Side::Sell }
+        let by_sign = if self.trading.quantity(key) < Total::ZERO { Side::Buy } else { Side::Sell };
+        key.position_side.closing_side().unwrap_or(by_sign)
     }
 
     /// Returns the position that orders on a side would close, without the fills that a bot has reported beyond its

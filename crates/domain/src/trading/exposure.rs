@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::orders::id::OrderId;
-use crate::orders::intent::Side;
+use crate::orders::intent::{PositionSide, Side};
 use crate::orders::order::Order;
 use crate::trading::scope::{Holder, LimitKey, PositionKey};
 use crate::trading::total::Total;
@@ -27,6 +27,8 @@ pub struct OrderExposure<'a> {
     pub remaining: Decimal,
     /// Whether the venue may still fill the order. A closed order counts until all its fills are known, but not as an open order.
     pub is_open: bool,
+    /// Whether the venue keeps the order from opening or enlarging a position. Its quantity then counts towards no limit.
+    pub is_reducing: bool,
     /// Valuation from its authorisation. `None`: it has none, and no notional.
     pub valuation: Option<&'a Valuation>,
     /// Notional of an order by amount: the part of the amount that `remaining` stands for.
@@ -47,7 +49,8 @@ pub struct OpenTotals {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Exposures {
     own: BTreeMap<PositionKey, OpenTotals>,
-    open: BTreeMap<LimitKey, OpenTotals>,
+    /// Sums for limits, which never net one position side against the other.
+    open: BTreeMap<(LimitKey, PositionSide), OpenTotals>,
     /// Restored orders alone, by the keys of their account.
     restored: BTreeMap<LimitKey, OpenTotals>,
     /// Remaining quantities of the orders on one side of which only one can be filled.
@@ -156,7 +159,13 @@ impl Exposures {
 
     /// Returns the open orders of an account or a strategy, in all symbols or in one.
     pub fn open(&self, key: &LimitKey) -> OpenTotals {
-        self.open.get(key).copied().unwrap_or_default()
+        let sides = (key.clone(), PositionSide::Both)..=(key.clone(), PositionSide::Short);
+        self.open.range(sides).fold(OpenTotals::default(), |sum, (_, open)| sum.plus(*open))
+    }
+
+    /// Returns those of them that trade one position side.
+    pub fn open_on(&self, key: LimitKey, position_side: PositionSide) -> OpenTotals {
+        self.open.get(&(key, position_side)).copied().unwrap_or_default()
     }
 
     /// Returns the restored orders of an account, in all symbols or in one.
@@ -207,15 +216,19 @@ impl Exposures {
         let one = OpenTotals::of(order.side, quantity, order.is_open.into());
         update_or_remove(&mut self.own, position.clone(), |open| change.of_orders(open, one));
 
+        let limited =
+            if order.is_reducing { OpenTotals { orders: one.orders, ..OpenTotals::default() } } else { one };
         for key in LimitKey::all(&position.account, position.holder.strategy(), &position.symbol) {
             if position.holder == Holder::Restored {
-                update_or_remove(&mut self.restored, key.clone(), |open| change.of_orders(open, one));
+                update_or_remove(&mut self.restored, key.clone(), |open| change.of_orders(open, limited));
             }
             if let Some(valuation) = order.valuation {
                 let key = (key.clone(), valuation.quote.clone());
                 update_or_remove(&mut self.notional, key, |sum| change.of_total(sum, notional));
             }
-            update_or_remove(&mut self.open, key, |open| change.of_orders(open, one));
+            update_or_remove(&mut self.open, (key, position.position_side), |open| {
+                change.of_orders(open, limited)
+            });
         }
     }
 }
@@ -326,7 +339,12 @@ mod tests {
         let decimal = |text: &str| text.parse::<Decimal>().unwrap();
         let valuation =
             Valuation { price: decimal("0.1"), contract_size: Decimal::ONE, quote: "USDT".parse().unwrap() };
-        let key = PositionKey { account, symbol, holder: Holder::Strategy(strategy) };
+        let key = PositionKey {
+            account,
+            symbol,
+            holder: Holder::Strategy(strategy),
+            position_side: PositionSide::Both,
+        };
         let order = |side, remaining: &str, valuation| OrderExposure {
             key: key.clone(),
             side,
@@ -334,6 +352,7 @@ mod tests {
             is_open: true,
             valuation,
             amount: None,
+            is_reducing: false,
         };
         let mut exposures = Exposures::default();
         let orders = [

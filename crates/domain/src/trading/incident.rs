@@ -18,6 +18,16 @@ pub struct Incidents {
     pub ignored_price: Option<IgnoredPrice>,
     /// Stop against the position that the cluster has canceled.
     pub canceled_stop: Option<OrderId>,
+    pub failed_stop: Option<FailedStop>,
+}
+
+/// Stop whose order the venue has refused when it triggered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FailedStop {
+    pub order: OrderId,
+    pub at: LogTime,
+    /// Whether it was to reduce a position that is still open.
+    pub is_protective: bool,
 }
 
 /// Price of a fill that a bot has reported, and that was too far from the exchange's price to be used.
@@ -30,7 +40,7 @@ pub struct IgnoredPrice {
 }
 
 pub(crate) fn feed_incidents(incidents: &BTreeMap<PositionKey, Incidents>, hasher: &mut Hasher) {
-    for (key, Incidents { refused_exit, ignored_price, canceled_stop }) in incidents {
+    for (key, Incidents { refused_exit, ignored_price, canceled_stop, failed_stop }) in incidents {
         key.feed(hasher.bytes(b"incidents"));
         hasher.option(refused_exit.map(|(limit, _)| limit as u64));
         hasher.option(refused_exit.map(|(_, scope)| scope as u64));
@@ -39,6 +49,9 @@ pub(crate) fn feed_incidents(incidents: &BTreeMap<PositionKey, Incidents>, hashe
         if let Some(IgnoredPrice { order, reported, exchange, at }) = ignored_price {
             reported.feed(hasher.bytes(b"ignored price").u64(order.0.0).u64(at.as_ns()));
             exchange.feed(hasher);
+        }
+        if let Some(FailedStop { order, at, is_protective }) = failed_stop {
+            hasher.bytes(b"failed stop").u64(order.0.0).u64(at.as_ns()).u64((*is_protective).into());
         }
     }
 }

@@ -9,15 +9,15 @@ use crate::digest::Hasher;
 use crate::trading::command::TradingAnswer;
 use crate::trading::configuration::Configuration;
 use crate::trading::switch::SwitchResult;
-use crate::{AccountId, AccountNumber, FeatureLevel, Symbol, TradeId, VenueId, level};
+use crate::{AccountId, AccountNumber, FeatureLevel, Symbol, TradeCursor, VenueId, level};
 
 /// Facts that the venue has reported about one account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ledger {
     /// Account number at the venue. An API key that belongs to another number is not traded with.
     pub number: Option<AccountNumber>,
-    /// Last trade of each symbol up to which the log has every trade, also those of orders placed by hand.
-    pub read_to: BTreeMap<Symbol, TradeId>,
+    /// Cursor of each symbol up to which the log has every trade, also those of orders placed by hand.
+    pub read_to: BTreeMap<Symbol, TradeCursor>,
 }
 
 /// Fact that the elected node has learned about an account.
@@ -25,8 +25,8 @@ pub struct Ledger {
 pub enum LedgerEntry {
     /// Account number at the venue. The first one counts.
     Number(AccountNumber),
-    /// Last trade of a complete list that has been logged.
-    ReadTo { symbol: Symbol, trade: TradeId },
+    /// End of a complete list of trades that has been logged.
+    ReadTo { symbol: Symbol, cursor: TradeCursor },
 }
 
 /// Ledgers of all accounts that the cluster sends orders for.
@@ -34,8 +34,8 @@ pub enum LedgerEntry {
 pub struct Ledgers(pub BTreeMap<AccountId, Ledger>);
 
 impl Ledgers {
-    /// Returns the trade of a symbol up to which the log has every one.
-    pub fn read_to(&self, account: &AccountId, symbol: &Symbol) -> Option<&TradeId> {
+    /// Returns the cursor of a symbol up to which the log has every trade.
+    pub fn read_to(&self, account: &AccountId, symbol: &Symbol) -> Option<&TradeCursor> {
         self.0.get(account)?.read_to.get(symbol)
     }
 
@@ -56,7 +56,7 @@ impl Ledgers {
 
         let result = match entry {
             LedgerEntry::Number(number) => self.record_number(configuration, venue, account, number),
-            LedgerEntry::ReadTo { symbol, trade } => {
+            LedgerEntry::ReadTo { symbol, cursor } => {
                 // Earlier feature levels keep no cursor for a symbol outside the desk.
                 if level < level::CURSORS_OF_ALL_SYMBOLS && configuration.instrument(venue, &symbol).is_none()
                 {
@@ -64,8 +64,8 @@ impl Ledgers {
                 }
 
                 let ledger = self.0.entry(account).or_default();
-                let before = ledger.read_to.insert(symbol, trade.clone());
-                if before == Some(trade) { SwitchResult::Unchanged } else { SwitchResult::Changed }
+                let before = ledger.read_to.insert(symbol, cursor.clone());
+                if before == Some(cursor) { SwitchResult::Unchanged } else { SwitchResult::Changed }
             }
         };
         TradingAnswer::Switched(result)
@@ -92,11 +92,6 @@ impl Ledgers {
         SwitchResult::Changed
     }
 
-    /// Drops ledgers of accounts that were removed or moved to another venue.
-    pub(super) fn drop_unconfigured(&mut self, old: &Configuration, new: &Configuration) {
-        self.0.retain(|id, _| old.account(id).is_some_and(|account| new.is_at_venue(id, &account.venue)));
-    }
-
     /// Drops the trade cursors of symbols that the desk no longer has.
     pub(crate) fn drop_removed_symbols(&mut self, configuration: &Configuration) {
         for (id, ledger) in &mut self.0 {
@@ -116,8 +111,8 @@ impl Ledgers {
             hasher.bytes(account.as_str().as_bytes());
             hasher.bytes(number.as_ref().map_or("", AccountNumber::as_str).as_bytes());
             hasher.u64(read_to.len() as u64);
-            for (symbol, trade) in read_to {
-                hasher.bytes(symbol.as_str().as_bytes()).bytes(trade.as_str().as_bytes());
+            for (symbol, cursor) in read_to {
+                hasher.bytes(symbol.as_str().as_bytes()).bytes(cursor.as_str().as_bytes());
             }
         }
     }

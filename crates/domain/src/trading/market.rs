@@ -1,5 +1,6 @@
 //! Reference price of a symbol, for price collars and for limits on notionals: the newest of the venue's last price, the desk's
-//! last trade, and the price that an operator has set.
+//! last trade, and the price that an operator has set. For a linear instrument the venue's price is its mark price, and a trade
+//! counts only if that is outdated.
 //!
 //! The elected node asks the venue for prices, and logs one when it has moved by more than a *tolerance*. Without any price, an
 //! order that a limit needs one for is rejected. From feature level 6 on, a bot's report must never set the price for
@@ -9,7 +10,8 @@ use std::collections::BTreeMap;
 
 use crate::digest::Hasher;
 use crate::limits::{
-    MARKET_PRICE_AGE_MS_MAX, NOTIONAL_TOLERANCE_BPS, REPORTED_PRICE_BPS_MAX, TRADE_AHEAD_MS_MAX,
+    MARKET_PRICE_AGE_MS_MAX, NOTIONAL_TOLERANCE_BPS, POSITION_TOLERANCE_BPS, REPORTED_PRICE_BPS_MAX,
+    TRADE_AHEAD_MS_MAX,
 };
 use crate::orders::reason::{PriceSource, ReferencePrice};
 use crate::trading::command::TradingAnswer;
@@ -19,6 +21,7 @@ use crate::trading::limits::Limits;
 use crate::trading::records::Trading;
 use crate::trading::scope::PositionKey;
 use crate::trading::switch::SwitchResult;
+use crate::trading::venue::Market;
 use crate::{AccountId, Decimal, Symbol, VenueId};
 
 /// Price that a venue reported.
@@ -77,7 +80,8 @@ impl Configuration {
     pub fn price_tolerances(&self, venue: &VenueId) -> BTreeMap<Symbol, u32> {
         let Some(venue) = self.venue(venue) else { return BTreeMap::new() };
 
-        let mut tolerances = Tolerances::default();
+        let market = venue.symbols.values().next().map(|instrument| instrument.market).unwrap_or_default();
+        let mut tolerances = Tolerances { market, ..Tolerances::default() };
         for account in self.accounts().filter(|account| account.venue == venue.id) {
             tolerances.add_for_all(&account.limits);
             for (symbol, limits) in &account.symbol_limits {
@@ -115,6 +119,7 @@ impl Configuration {
 /// Narrowest tolerances that the limits at a venue need, in basis points.
 #[derive(Default)]
 struct Tolerances<'a> {
+    market: Market,
     for_all: Option<u32>,
     by_symbol: BTreeMap<&'a Symbol, u32>,
 }
@@ -122,13 +127,13 @@ struct Tolerances<'a> {
 impl<'a> Tolerances<'a> {
     /// Adds limits that hold for all symbols.
     fn add_for_all(&mut self, limits: &Limits) {
-        let Some(bps) = limits.price_tolerance_bps() else { return };
+        let Some(bps) = limits.price_tolerance_bps(self.market) else { return };
         self.for_all = Some(self.for_all.unwrap_or(bps).min(bps));
     }
 
     /// Adds limits that hold for one symbol.
     fn add_for(&mut self, symbol: &'a Symbol, limits: &Limits) {
-        let Some(bps) = limits.price_tolerance_bps() else { return };
+        let Some(bps) = limits.price_tolerance_bps(self.market) else { return };
         let narrowest = self.by_symbol.entry(symbol).or_insert(bps);
         *narrowest = bps.min(*narrowest);
     }
@@ -142,10 +147,15 @@ impl<'a> Tolerances<'a> {
 
 impl Limits {
     /// Returns the tolerance that these limits need, in basis points. `None`: none of them needs a price.
-    fn price_tolerance_bps(&self) -> Option<u32> {
+    fn price_tolerance_bps(&self, market: Market) -> Option<u32> {
         let of_collar = self.price_collar_bps.map(|bps| (bps / 10).max(1));
         let of_notional = self.has_notional().then_some(NOTIONAL_TOLERANCE_BPS);
-        [of_collar, of_notional].into_iter().flatten().min()
+
+        // A new futures position is valued at the logged mark price. An old one would show a loss that holds for the whole day.
+        let values_at_mark = market == Market::Linear && self.daily_loss_max.is_some();
+        let of_loss = values_at_mark.then_some(POSITION_TOLERANCE_BPS);
+
+        [of_collar, of_notional, of_loss].into_iter().flatten().min()
     }
 }
 
@@ -241,15 +251,24 @@ impl Trading {
     ) -> Option<ReferencePrice> {
         let key = (venue.clone(), symbol.clone());
         let market = self.market_prices.0.get(&key);
-        let age_ms = |venue_ms: i64| u64::try_from(wall_ms.saturating_sub(venue_ms)).unwrap_or_default();
+        let age_ms =
+            |venue_ms: i64| -> u64 { u64::try_from(wall_ms.saturating_sub(venue_ms)).unwrap_or_default() };
 
         // A fill that claims to be from the future must not outlast every price of the venue.
         let latest_ms = wall_ms.saturating_add(TRADE_AHEAD_MS_MAX);
         let is_after_market = |trade: &&LastTrade| {
             market.is_none_or(|market| trade.venue_ms > market.venue_ms && trade.venue_ms <= latest_ms)
         };
+        let is_current_mark = |market: &MarketPrice| {
+            let instrument = self.configuration.instrument(venue, symbol);
+            instrument.is_some_and(|instrument| instrument.market == Market::Linear)
+                && age_ms(market.venue_ms) <= MARKET_PRICE_AGE_MS_MAX
+        };
+
         let trades = self.counters.last_trades.get(&key).into_iter().chain(reported);
-        if let Some(trade) = trades.filter(is_after_market).max() {
+        if let Some(trade) = trades.filter(is_after_market).max()
+            && !market.is_some_and(is_current_mark)
+        {
             // A fill without a time is stored with the earliest one, and has no age.
             let is_dated = trade.venue_ms > i64::MIN;
             let age_ms = is_dated.then(|| age_ms(trade.venue_ms));
@@ -280,11 +299,11 @@ mod tests {
     #[test]
     fn tolerance_is_tenth_of_collar() {
         let notional = Some(Decimal::ONE);
-        assert_eq!(limits(None, None).price_tolerance_bps(), None);
-        assert_eq!(limits(Some(500), None).price_tolerance_bps(), Some(50));
-        assert_eq!(limits(Some(5), None).price_tolerance_bps(), Some(1));
-        assert_eq!(limits(None, notional).price_tolerance_bps(), Some(NOTIONAL_TOLERANCE_BPS));
-        assert_eq!(limits(Some(500), notional).price_tolerance_bps(), Some(50));
+        assert_eq!(limits(None, None).price_tolerance_bps(Market::Spot), None);
+        assert_eq!(limits(Some(500), None).price_tolerance_bps(Market::Spot), Some(50));
+        assert_eq!(limits(Some(5), None).price_tolerance_bps(Market::Spot), Some(1));
+        assert_eq!(limits(None, notional).price_tolerance_bps(Market::Spot), Some(NOTIONAL_TOLERANCE_BPS));
+        assert_eq!(limits(Some(500), notional).price_tolerance_bps(Market::Spot), Some(50));
     }
 
     #[test]

@@ -5,7 +5,8 @@
 //! ```
 //!
 //! The elected node logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends with the release of
-//! the kill switch. The operator can keep *protective stops*: stop orders that make a position smaller.
+//! the kill switch. The operator can keep *protective stops*: stop orders that make a position smaller. Those of futures
+//! accounts always stay, until a [`Flatten`] has closed their positions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +14,7 @@ use crate::AccountId;
 use crate::digest::Hasher;
 use crate::orders::id::OrderId;
 use crate::orders::status::Status;
+use crate::trading::flatten::Flatten;
 use crate::words::words;
 
 /// Progress of one mass cancel: the orders that are left, and how the others were closed.
@@ -30,6 +32,8 @@ pub struct MassCancel {
     pub kept_stops: BTreeSet<OrderId>,
     /// Number of protective stops among the orders to cancel.
     pub canceled_stops: u64,
+    /// Set if the kill switch also closes positions.
+    pub flatten: Option<Flatten>,
 }
 
 /// Stage of a mass cancel, in the order in which they are reached.
@@ -50,6 +54,12 @@ words! {
 }
 
 impl MassCancel {
+    /// Returns whether nothing is left to cancel or to close.
+    pub fn is_finished(&self) -> bool {
+        self.stage == Stage::Canceled
+            && self.flatten.as_ref().is_none_or(|flatten| flatten.pending.is_empty())
+    }
+
     pub fn contains(&self, account: &AccountId, order: OrderId) -> bool {
         self.open.get(account).is_some_and(|open| open.contains(&order))
     }
@@ -103,7 +113,7 @@ impl MassCancel {
     }
 
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
-        let Self { stage, open, canceled, filled, never_placed, kept_stops, canceled_stops } = self;
+        let Self { stage, open, canceled, filled, never_placed, kept_stops, canceled_stops, flatten } = self;
         hasher.u64(*stage as u64).u64(*canceled).u64(*filled).u64(*never_placed).u64(open.len() as u64);
         for (account, orders) in open {
             hasher.bytes(account.as_str().as_bytes()).u64(orders.len() as u64);
@@ -118,6 +128,9 @@ impl MassCancel {
             for order in kept_stops {
                 hasher.u64(order.0.0);
             }
+        }
+        if let Some(flatten) = flatten {
+            flatten.feed(hasher);
         }
     }
 }

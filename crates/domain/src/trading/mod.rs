@@ -4,13 +4,14 @@
 //! * Configuration: [`venue`], [`account`], [`strategy`] and [`limits`] are its records, [`configuration`] validates them as a
 //!   whole, [`diff`] compares two configurations.
 //! * Stops: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`] opens by itself;
-//!   [`mass_cancel`] follows the cancels of a kill switch; [`obstacle`] names all that stops an account.
+//!   [`mass_cancel`] follows the cancels of a kill switch, and [`flatten`] its closing orders; [`obstacle`] names all that stops an account.
 //! * State at the venue: [`ledger`] has account numbers and complete trade lists, [`reconciled`] the accounts that were compared
 //!   with their venue, [`block`] the causes for which an account or a symbol takes no orders.
 //! * Counters: [`total`] sums exactly, [`scope`] defines what counts together, [`rate`] limits messages, [`counters`] has trades,
 //!   [`market`] the reference prices, [`exposure`] the open orders.
 //! * Accounting: [`execution`] has the fills that [`accounting`] counts into [`profit`] and [`balance`]; [`position`] lists them.
 //!   [`holdings`] covers sales by hand, and [`fees`] converts fees in a third asset.
+//! * Futures: [`futures`] has what only futures accounts have: settings, findings of symbols, income and margin.
 //! * Protection: [`reserve`] keeps room in full stores, [`lease_loss`] times the absence of a bot, [`incident`] remembers events
 //!   for `status`.
 //! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`desk`] joins them with the open orders.
@@ -36,6 +37,8 @@ pub mod execution;
 mod exit;
 pub mod exposure;
 mod fees;
+pub mod flatten;
+pub mod futures;
 mod holdings;
 pub mod incident;
 pub mod lease_loss;
@@ -72,4 +75,4 @@ pub use records::Trading;
 pub use scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
 pub use switch::{SwitchNote, SwitchResult, Switches};
 pub use total::Total;
-pub use venue::Valuation;
+pub use venue::{Market, Valuation};

@@ -19,6 +19,8 @@ pub enum Obstacle<'a> {
     TradingBlock(TradingBlock),
     /// A finding restricts the account to this mode.
     Difference(Mode, TradingBlock),
+    /// A futures account, or a symbol of it, takes only reducing orders.
+    Restriction(TradingBlock),
     /// No majority of the voters has disk space.
     DiskLow,
     OrderStoreFull,
@@ -89,7 +91,7 @@ impl Obstacle<'_> {
             Self::Difference(mode, _) => (*mode > Mode::ReduceOnly).then_some(StopCause::Difference),
             Self::OrderStoreFull => Some(StopCause::OrderStoreFull),
             Self::DiskLow => Some(StopCause::DiskLow),
-            Self::KeyStoreFull | Self::LossLimit(_) => None,
+            Self::Restriction(_) | Self::KeyStoreFull | Self::LossLimit(_) => None,
         }
     }
 
@@ -133,7 +135,7 @@ impl StopCause {
             Self::UnknownSymbol => "the exchange did not know the symbol",
             Self::OrderCount => "the account had reached its order count at the exchange",
             Self::Key => "the API key was missing or refused",
-            Self::Futures => "the venue's kind named futures",
+            Self::Futures => "the account and its venue were not set up for the same market",
             Self::Difference => "a balance differed from the exchange's",
             Self::OrderStoreFull => "the order store was full",
             Self::DiskLow => "no majority of the nodes had free disk space",
@@ -163,7 +165,10 @@ impl From<BlockCause> for StopCause {
             BlockCause::OrderCount => Self::OrderCount,
             BlockCause::Key => Self::Key,
             BlockCause::Futures => Self::Futures,
-            BlockCause::Difference => Self::Difference,
+            BlockCause::Difference
+            | BlockCause::Liquidation
+            | BlockCause::PositionDifference
+            | BlockCause::Settings => Self::Difference,
             BlockCause::TooLate => Self::TooLate,
         }
     }

@@ -1,13 +1,16 @@
-//! Positions as people and bots read them: one for each strategy in a symbol of an account, and one for the whole account.
+//! Positions as people and bots read them: one for each strategy in a symbol of an account, and one for the whole account. In
+//! hedge mode each position side has its own rows.
 //!
 //! They are never stored, but computed from the counters, the profits and the open orders. The account's row also contains the
 //! trades that belong to no strategy: those by hand, and those of orders that the log has lost in a restore.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::orders::intent::PositionSide;
 use crate::trading::check::Usage;
 use crate::trading::desk::DeskView;
 use crate::trading::exposure::OpenTotals;
+use crate::trading::futures::margin::MarginView;
 use crate::trading::scope::{Holder, Owner, PositionKey};
 use crate::trading::total::Total;
 use crate::{AccountId, Asset, Decimal, StrategyId, Symbol};
@@ -17,6 +20,7 @@ use crate::{AccountId, Asset, Decimal, StrategyId, Symbol};
 pub struct Position {
     pub account: AccountId,
     pub symbol: Symbol,
+    pub position_side: PositionSide,
     /// `None`: the whole account.
     pub strategy: Option<StrategyId>,
     /// Quantity after fees in the base asset.
@@ -26,6 +30,10 @@ pub struct Position {
     pub restored: Total,
     pub open: OpenTotals,
     pub fees: BTreeMap<Asset, Total>,
+    /// Funding and liquidation fees of a futures position. Below zero they were paid.
+    pub income: Total,
+    /// Set for an open futures position that the venue has shown.
+    pub margin: Option<MarginView>,
     /// `None` without a price, and in a symbol outside the desk.
     pub value: Option<Value>,
     pub limits: Vec<Usage>,
@@ -51,13 +59,13 @@ impl DeskView<'_> {
 
     /// Returns the wanted positions that were ever traded or have open orders, each account's row before those of its strategies.
     pub fn positions(&self, is_wanted: impl Fn(&AccountId, &Symbol) -> bool) -> Vec<Position> {
-        // The set drops repeated keys, and sorts the holders in one symbol of one account next to each other.
+        // The set drops repeated keys, and sorts the holders of one position of an account next to each other.
         let wanted: BTreeSet<_> =
             self.position_keys().filter(|key| is_wanted(&key.account, &key.symbol)).collect();
         let wanted = Vec::from_iter(wanted);
 
         let mut positions = Vec::new();
-        for keys in wanted.chunk_by(|one, next| one.account == next.account && one.symbol == next.symbol) {
+        for keys in wanted.chunk_by(|one, next| one.held_by(next.holder.clone()) == **next) {
             positions.push(self.sum_of(keys, None));
             for key in keys {
                 if let Some(strategy) = key.holder.strategy() {
@@ -68,18 +76,21 @@ impl DeskView<'_> {
         positions
     }
 
-    /// Sums positions in one symbol of one account into the row of a strategy, or without one of the account. `keys` must not be empty.
+    /// Sums the holders of one position into the row of a strategy, or without one of the account. `keys` must not be empty.
     fn sum_of(&self, keys: &[&PositionKey], strategy: Option<&StrategyId>) -> Position {
-        let PositionKey { account, symbol, .. } = keys[0];
+        let PositionKey { account, symbol, position_side, .. } = keys[0];
         let mut row = Position {
             account: account.clone(),
             symbol: symbol.clone(),
+            position_side: *position_side,
             strategy: strategy.cloned(),
             quantity: Total::ZERO,
             by_hand: Total::ZERO,
             restored: Total::ZERO,
             open: OpenTotals::default(),
             fees: BTreeMap::new(),
+            income: Total::ZERO,
+            margin: self.trading.margin_of(account, &(symbol.clone(), *position_side)),
             value: None,
             limits: Vec::new(),
         };
@@ -94,7 +105,7 @@ impl DeskView<'_> {
                 Some(strategy) => Owner::Strategy(strategy.clone()),
                 None => Owner::Account(account.clone()),
             };
-            row.limits = self.usage(&owner, symbol, instrument);
+            row.limits = self.usage(&owner, (symbol, *position_side), instrument);
         }
         row
     }
@@ -117,6 +128,7 @@ impl DeskView<'_> {
         let trading = self.trading;
         let Some(sums) = trading.profits.sums.get(key) else { return };
 
+        row.income = row.income.plus(sums.income);
         for (asset, fee) in &sums.fees {
             let sum = row.fees.entry(asset.clone()).or_default();
             *sum = sum.plus(*fee);

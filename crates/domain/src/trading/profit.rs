@@ -39,6 +39,8 @@ pub struct PositionSums {
     pub fees: BTreeMap<Asset, Total>,
     /// Price at which the position is valued; zero while it has only the cost that an operator has given it.
     pub price: Decimal,
+    /// Funding and liquidation fees of a futures position, in the quote asset. Below zero they were paid.
+    pub income: Total,
 }
 
 /// Change of profit since the trading day began.
@@ -52,7 +54,12 @@ pub struct DayProfit {
 impl PositionSums {
     /// Returns the sums of a quantity that has no history: it costs what it is worth.
     pub fn at(price: Decimal, quantity: Total) -> Self {
-        Self { cost: quantity.times(price), fees: BTreeMap::new(), price }
+        Self { cost: quantity.times(price), fees: BTreeMap::new(), price, income: Total::ZERO }
+    }
+
+    /// Returns the sums of a position that has neither a cost nor a price yet.
+    pub(crate) fn unvalued() -> Self {
+        Self::at(Decimal::ZERO, Total::ZERO)
     }
 
     /// Sets the price if there is none yet. That changes no profit of the day.
@@ -78,8 +85,11 @@ impl PositionSums {
     /// Returns the realised and unrealised profit in the quote asset, for a quantity before fees. Fees in a third asset have no
     /// price here, and are left out.
     pub fn profit(&self, quantity: Total, instrument: &Instrument) -> Total {
-        let value = quantity.minus(self.fee(&instrument.base)).times(self.price);
-        value.minus(self.cost).times(instrument.contract_size).minus(self.fee(&instrument.quote))
+        let base_fee = instrument.held_asset().map_or(Total::ZERO, |base| self.fee(base));
+        let value = quantity.minus(base_fee).times(self.price);
+
+        let from_trades = value.minus(self.cost).times(instrument.contract_size);
+        from_trades.minus(self.fee(&instrument.quote)).plus(self.income)
     }
 }
 
@@ -124,12 +134,15 @@ impl Profits {
 
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         // Builds without profits compute the same digest while there is no row.
-        for (key, PositionSums { cost, fees, price }) in &self.sums {
+        for (key, PositionSums { cost, fees, price, income }) in &self.sums {
             key.feed(hasher.bytes(b"position sums"));
             cost.feed(hasher);
             price.feed(hasher.u64(fees.len() as u64));
             for (asset, fee) in fees {
                 fee.feed(hasher.bytes(asset.as_str().as_bytes()));
+            }
+            if !income.is_zero() {
+                income.feed(hasher.bytes(b"income"));
             }
         }
 

@@ -15,6 +15,7 @@ use crate::trading::breaker::{Breaker, Phase};
 use crate::trading::configuration::{Configuration, Day, Draft, Problem};
 use crate::trading::counters::Counters;
 use crate::trading::diff::Change;
+use crate::trading::futures::books::FuturesBooks;
 use crate::trading::incident::{Incidents, feed_incidents};
 use crate::trading::lease_loss::LeaseLoss;
 use crate::trading::ledger::Ledgers;
@@ -24,6 +25,7 @@ use crate::trading::reconciled::{Reconciled, gateway_venue};
 use crate::trading::reserve::Reserves;
 use crate::trading::scope::{PositionKey, Subject};
 use crate::trading::switch::{SwitchNote, Switches};
+use crate::trading::venue::Market;
 use crate::{AccountId, Asset, Decimal, Digest, FeatureLevel, LogTime, StrategyId, Symbol, VenueId, level};
 
 /// Trading records. The sums of open orders are not among them: they follow from the orders.
@@ -41,6 +43,8 @@ pub struct Trading {
     pub profits: Profits,
     /// Balances of the accounts that the leader follows, from its first comparison on.
     pub balances: BTreeMap<AccountId, Balances>,
+    /// Books of the futures accounts among them.
+    pub futures: BTreeMap<AccountId, FuturesBooks>,
     pub incidents: BTreeMap<PositionKey, Incidents>,
     pub reserves: Reserves,
     /// Timers of the strategies that have `cancel_after_lease_loss_ms`.
@@ -56,13 +60,21 @@ impl Trading {
         let old = &self.configuration;
         let changes = old.diff(&new);
 
-        // Facts that a venue has reported about an account hold only as long as the account stays there.
-        let keeps_venue =
-            |id: &AccountId| new.account(id).is_some_and(|account| old.is_at_venue(id, &account.venue));
-        self.reconciled.retain(keeps_venue);
+        // Facts that a venue has reported about an account hold only as long as the account stays there, in the same market.
+        let place = |account: &Account| (account.venue.clone(), account.market());
+        let stays = |id: &AccountId| {
+            new.account(id).is_some_and(|account| old.account(id).map(place) == Some(place(account)))
+        };
+        self.reconciled.retain(stays);
         self.reconciled.drop_unconfigured(old, &new);
-        self.ledgers.drop_unconfigured(old, &new);
-        self.balances.retain(|id, _| keeps_venue(id) && new.account(id).is_some_and(Account::is_followed));
+        self.ledgers.0.retain(|id, _| stays(id));
+
+        let stays_followed = |id: &AccountId| stays(id) && new.account(id).is_some_and(Account::is_followed);
+        self.balances.retain(|id, _| stays_followed(id));
+        self.futures.retain(|id, _| stays_followed(id));
+        for (id, books) in &mut self.futures {
+            books.retain_symbols(|symbol| new.instrument_of(id, symbol).is_some());
+        }
 
         self.breakers.retain(|id, _| new.venue(id).is_some());
         self.counters.drop_unconfigured(&new);
@@ -178,9 +190,9 @@ impl Trading {
     pub fn account_block(&self, account: &AccountId) -> Option<TradingBlock> {
         let venue = gateway_venue(&self.configuration, account)?;
 
-        // The only adapter trades on Spot. This block follows from the configuration alone.
+        // Without a position mode the account would be traded as a spot account. This block follows from the configuration alone.
         let kind = &self.configuration.venue(venue)?.kind;
-        if kind.names_futures() {
+        if self.configuration.market_of(account) == Market::Spot && kind.names_futures() {
             return Some(TradingBlock::new(BlockCause::Futures, kind.as_str()));
         }
 
@@ -260,6 +272,7 @@ impl Trading {
             market_prices,
             profits,
             balances,
+            futures,
             incidents,
             reserves,
             lease_losses,
@@ -284,6 +297,9 @@ impl Trading {
         profits.feed(hasher);
         for (account, balances) in balances {
             balances.feed(hasher.bytes(b"balances").bytes(account.as_str().as_bytes()));
+        }
+        for (account, books) in futures {
+            books.feed(hasher.bytes(b"futures").bytes(account.as_str().as_bytes()));
         }
         feed_incidents(incidents, hasher);
         reserves.feed(hasher);

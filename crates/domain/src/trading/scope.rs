@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::digest::Hasher;
-use crate::orders::intent::Intent;
+use crate::orders::intent::{Intent, PositionSide};
 use crate::orders::reason::{LimitScope, Scope};
 use crate::{AccountId, StrategyId, Symbol, TraderId, VenueId};
 
@@ -61,11 +61,12 @@ impl fmt::Display for Subject {
     }
 }
 
-/// Key of a position. Futures in hedge mode will add the position's side.
+/// Key of a position.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PositionKey {
     pub account: AccountId,
     pub symbol: Symbol,
+    pub position_side: PositionSide,
     pub holder: Holder,
 }
 
@@ -103,7 +104,8 @@ impl PositionKey {
     /// Returns the position for which an order of a strategy counts.
     pub fn of(intent: &Intent) -> Self {
         let holder = Holder::Strategy(intent.strategy.clone());
-        Self { account: intent.account.clone(), symbol: intent.symbol.clone(), holder }
+        let position_side = intent.options.position_side;
+        Self { account: intent.account.clone(), symbol: intent.symbol.clone(), position_side, holder }
     }
 
     /// Returns the strategy that holds the position, or else its account.
@@ -114,21 +116,28 @@ impl PositionKey {
         }
     }
 
-    /// Returns the position of another holder in the same symbol of the same account.
+    /// Returns the position of another holder on the same side, in the same symbol of the same account.
     #[must_use]
     pub fn held_by(&self, holder: Holder) -> Self {
-        Self { account: self.account.clone(), symbol: self.symbol.clone(), holder }
+        Self {
+            holder,
+            account: self.account.clone(),
+            symbol: self.symbol.clone(),
+            position_side: self.position_side,
+        }
     }
 
-    /// Returns the rows of all holders in a symbol of an account.
+    /// Returns the rows of all sides and holders in a symbol of an account.
     pub fn rows_in<'a, V>(
         rows: &'a BTreeMap<Self, V>,
-        account: &'a AccountId,
-        symbol: &'a Symbol,
-    ) -> impl Iterator<Item = (&'a Self, &'a V)> {
-        // `ByHand` sorts before every other holder.
-        let first = Self { account: account.clone(), symbol: symbol.clone(), holder: Holder::ByHand };
-        rows.range(first..).take_while(move |(key, _)| key.account == *account && key.symbol == *symbol)
+        account: &AccountId,
+        symbol: &Symbol,
+    ) -> impl Iterator<Item = (&'a Self, &'a V)> + use<'a, V> {
+        // `Both` sorts before every other side, and `ByHand` before every other holder.
+        let (position_side, holder) = (PositionSide::Both, Holder::ByHand);
+        let first = Self { account: account.clone(), symbol: symbol.clone(), position_side, holder };
+        rows.range(&first..)
+            .take_while(move |(key, _)| key.account == first.account && key.symbol == first.symbol)
     }
 
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
@@ -140,6 +149,7 @@ impl PositionKey {
         };
         hasher.bytes(self.account.as_str().as_bytes()).bytes(self.symbol.as_str().as_bytes());
         hasher.bytes(holder.as_bytes());
+        self.position_side.feed(hasher);
     }
 }
 

@@ -55,6 +55,11 @@ impl Total {
         }
     }
 
+    #[must_use]
+    pub fn absolute(self) -> Self {
+        self.max(self.negated())
+    }
+
     /// Returns the product, rounded up to the last digit; [`Total::TOO_LARGE`] with its sign if it is too large for a decimal.
     #[must_use]
     pub fn times(self, factor: Decimal) -> Self {

@@ -11,6 +11,7 @@ use crate::limits::INSTRUMENT_BYTES;
 use crate::orders::intent::{Intent, OrderType};
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::trading::total::Total;
+use crate::words::words;
 use crate::{Asset, Decimal, Symbol, VenueId, VenueKind};
 
 /// Configuration of an exchange.
@@ -21,9 +22,28 @@ pub struct Venue {
     pub symbols: BTreeMap<Symbol, Instrument>,
 }
 
+/// Kind of an instrument, and of the accounts that trade it. Digests contain its position: add new ones at the end.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Market {
+    /// A fill swaps the base and the quote asset.
+    #[default]
+    Spot,
+    /// Perpetual futures that settle in the quote asset. A fill changes a position, and the wallet only by its realised profit.
+    Linear,
+}
+
+words! {
+    Market {
+        Spot => "spot",
+        Linear => "linear",
+    }
+}
+
 /// Trading rules of a symbol at a venue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Instrument {
+    /// A draft need not set it, and it is not stored: a configuration takes it from the accounts of the venue.
+    pub market: Market,
     pub base: Asset,
     /// Asset of prices and notionals.
     pub quote: Asset,
@@ -52,10 +72,20 @@ pub struct Valuation {
 }
 
 impl VenueKind {
-    /// The only kind that has an adapter.
     pub const BINANCE_SPOT: &str = "binance-spot";
+    pub const BINANCE_USDM: &str = "binance-usdm";
 
-    /// Returns whether the name means a market for derivatives. The pre-trade check uses it, so a change needs a feature level.
+    /// Kinds that have an adapter, each with its market. The validation of a desk uses it, so a new one needs a feature level.
+    pub const KNOWN: [(&str, Market); 2] =
+        [(Self::BINANCE_SPOT, Market::Spot), (Self::BINANCE_USDM, Market::Linear)];
+
+    /// Returns the market of a kind that has an adapter.
+    pub fn market(&self) -> Option<Market> {
+        Self::KNOWN.into_iter().find(|(kind, _)| *kind == self.as_str()).map(|(_, market)| market)
+    }
+
+    /// Returns whether the name suggests derivatives. It guards accounts without a position mode, whose orders would go to Spot.
+    /// Old logs depend on the result, so it must never change.
     pub fn names_futures(&self) -> bool {
         const PARTS: [&str; 8] = ["future", "perp", "usdm", "usd-m", "coinm", "coin-m", "fapi", "dapi"];
         let name = self.as_str().to_ascii_lowercase();
@@ -113,8 +143,8 @@ impl Venue {
 }
 
 impl Instrument {
-    /// Returns every trading rule that an order breaks. They hold for every account.
-    pub fn faults(&self, intent: &Intent) -> Vec<Reason> {
+    /// Returns every trading rule that an order breaks on an account of this market.
+    pub fn faults(&self, intent: &Intent, market: Market) -> Vec<Reason> {
         let mut faults = Vec::new();
         let mut reject = |field, fault| faults.push(Reason::Invalid(field, fault));
 
@@ -141,15 +171,16 @@ impl Instrument {
             }
         }
 
-        if intent.quantity < self.quantity_min {
+        if intent.quantity < self.quantity_min && !intent.options.close_position {
             reject(Field::Quantity, Fault::BelowMinimum { minimum: self.quantity_min });
         }
         if intent.quantity > self.quantity_max {
             reject(Field::Quantity, Fault::AboveMaximum { maximum: self.quantity_max });
         }
 
-        // Only the venue knows the notional of an order without a price.
-        let notional = intent.price.map(|price| self.valuation(price).notional(intent.quantity));
+        // Only the venue knows the notional of an order without a price. A reducing order may be as small as its position.
+        let price = intent.price.filter(|_| !intent.is_reducing(market));
+        let notional = price.map(|price| self.valuation(price).notional(intent.quantity));
         if notional.is_some_and(|notional| notional < self.notional_min.into()) {
             reject(Field::Notional, Fault::BelowMinimum { minimum: self.notional_min });
         }
@@ -164,9 +195,14 @@ impl Instrument {
         INSTRUMENT_BYTES + self.base.as_str().len() + self.quote.as_str().len() + digits
     }
 
-    /// Returns whether an asset is neither the base nor the quote asset, as BNB is in BTCUSDT.
+    /// Returns the asset that a position consists of. A linear position is no balance of its base asset, and so has none.
+    pub fn held_asset(&self) -> Option<&Asset> {
+        (self.market == Market::Spot).then_some(&self.base)
+    }
+
+    /// Returns whether a fill does not change an asset but by a fee, as for BNB in BTCUSDT.
     pub fn is_third_asset(&self, asset: &Asset) -> bool {
-        *asset != self.base && *asset != self.quote
+        Some(asset) != self.held_asset() && *asset != self.quote
     }
 
     pub fn valuation(&self, price: Decimal) -> Valuation {

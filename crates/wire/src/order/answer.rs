@@ -28,6 +28,11 @@ impl From<&OrderAnswer> for log::OrderAnswer {
                 attempt: attempt.0,
                 signing: Some(signing.into()),
             }),
+            OrderAnswer::Amending { order, attempt, signing } => Kind::Amending(log::Amending {
+                order: order.0.0,
+                attempt: attempt.0,
+                signing: Some(signing.into()),
+            }),
             OrderAnswer::Withdrawn { order } => Kind::Withdrawn(order.0.0),
             OrderAnswer::Replacing { canceled, order, signing } => Kind::Replacing(log::Replacing {
                 canceled: canceled.0.0,
@@ -63,6 +68,9 @@ impl TryFrom<log::OrderAnswer> for OrderAnswer {
                 attempt: Serial(attempt),
                 signing: signing(signed)?,
             },
+            Kind::Amending(log::Amending { order, attempt, signing: signed }) => {
+                Self::Amending { order: order_of(order), attempt: Serial(attempt), signing: signing(signed)? }
+            }
             Kind::Withdrawn(order) => Self::Withdrawn { order: order_of(order) },
             Kind::Replacing(log::Replacing { canceled, order, signing: signed }) => Self::Replacing {
                 canceled: order_of(canceled),

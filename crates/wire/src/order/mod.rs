@@ -1,10 +1,11 @@
 //! Conversions of orders: commands ([`request`]), reports ([`report`]), stored orders ([`row`]), answers ([`answer`]) and reasons
 //! of refusals ([`reason`]).
 
+mod amendment;
 pub mod answer;
 mod fills;
 mod oco;
-mod options;
+pub(crate) mod options;
 pub mod reason;
 pub mod report;
 pub mod request;

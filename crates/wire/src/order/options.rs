@@ -2,7 +2,8 @@
 //!
 //! Invalid data is a [`DecodeError`].
 
-use domain::orders::options::{Options, SelfTradePrevention};
+use domain::orders::PositionSide;
+use domain::orders::options::{Options, SelfTradePrevention, WorkingType};
 
 use crate::error::enum_of;
 use crate::order::{alike, decimal_option_of, decimal_text, parse_stored_option};
@@ -10,6 +11,7 @@ use crate::{DecodeError, log};
 
 alike! {
     SelfTradePrevention as SelfTradePrevention { None, ExpireMaker, ExpireTaker, ExpireBoth, Decrement, Transfer }
+    WorkingType as WorkingType { ContractPrice, MarkPrice }
 }
 
 impl From<&Options> for log::OrderOptions {
@@ -21,6 +23,9 @@ impl From<&Options> for log::OrderOptions {
             venue_strategy_type,
             quote_quantity,
             list_name,
+            position_side,
+            working_type,
+            close_position,
         } = options;
 
         let self_trade_prevention =
@@ -32,6 +37,9 @@ impl From<&Options> for log::OrderOptions {
             venue_strategy_type: *venue_strategy_type,
             quote_quantity: quote_quantity.as_ref().map(decimal_text),
             list_name: list_name.as_ref().map(ToString::to_string),
+            position_side: position_side_number(*position_side),
+            working_type: working_type.map_or(log::WorkingType::Unspecified, Into::into).into(),
+            close_position: *close_position,
         }
     }
 }
@@ -47,6 +55,9 @@ impl TryFrom<log::OrderOptions> for Options {
             venue_strategy_type,
             quote_quantity,
             list_name,
+            position_side,
+            working_type,
+            close_position,
         } = options;
 
         let self_trade_prevention =
@@ -54,6 +65,10 @@ impl TryFrom<log::OrderOptions> for Options {
                 log::SelfTradePrevention::Unspecified => None,
                 mode => Some(mode.try_into()?),
             };
+        let working_type = match enum_of("OrderOptions.working_type", working_type)? {
+            log::WorkingType::Unspecified => None,
+            working_type => Some(working_type.try_into()?),
+        };
         Ok(Self {
             trailing_delta_bps,
             self_trade_prevention,
@@ -61,6 +76,27 @@ impl TryFrom<log::OrderOptions> for Options {
             venue_strategy_type,
             quote_quantity: decimal_option_of("OrderOptions.quote_quantity", quote_quantity)?,
             list_name: parse_stored_option("OrderOptions.list_name", list_name)?,
+            position_side: position_side_of("OrderOptions.position_side", position_side)?,
+            working_type,
+            close_position,
         })
     }
+}
+
+/// Encodes a position side. `Both` is the default, so that records of spot accounts keep their bytes.
+pub(crate) fn position_side_number(side: PositionSide) -> i32 {
+    let side = match side {
+        PositionSide::Both => log::PositionSide::Unspecified,
+        PositionSide::Long => log::PositionSide::Long,
+        PositionSide::Short => log::PositionSide::Short,
+    };
+    side.into()
+}
+
+pub(crate) fn position_side_of(what: &'static str, side: i32) -> Result<PositionSide, DecodeError> {
+    Ok(match enum_of(what, side)? {
+        log::PositionSide::Unspecified => PositionSide::Both,
+        log::PositionSide::Long => PositionSide::Long,
+        log::PositionSide::Short => PositionSide::Short,
+    })
 }

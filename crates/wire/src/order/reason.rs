@@ -16,7 +16,7 @@ use crate::{DecodeError, log};
 alike! {
     Field as OrderField {
         Key, Account, Strategy, Symbol, OrderType, TimeInForce, Quantity, Price, StopPrice, Notional, ReduceOnly, Order,
-        Cumulative, Trades, Commission, TrailingDelta, QuoteQuantity
+        Cumulative, Trades, Commission, TrailingDelta, QuoteQuantity, PositionSide, WorkingType, ClosePosition, List, Label
     }
     Scope as SwitchScope { All, Venue, Account, Strategy, Trader, Symbol }
     Mode as TradingMode { Normal, ReduceOnly, CancelOnly, Halted }
@@ -186,6 +186,9 @@ impl From<&Fault> for FaultKind {
             Fault::OnlyForBuys => Self::OnlyForBuys(PLAIN),
             Fault::NotOfThisLeg => Self::NotOfThisLeg(PLAIN),
             Fault::AsOtherLeg => Self::AsOtherLeg(PLAIN),
+            Fault::NotInPositionMode => Self::NotInPositionMode(PLAIN),
+            Fault::NotWithClosePosition => Self::NotWithClosePosition(PLAIN),
+            Fault::NotAmendable => Self::NotAmendable(PLAIN),
         }
     }
 }
@@ -213,6 +216,9 @@ impl TryFrom<FaultKind> for Fault {
             FaultKind::OnlyForBuys(PLAIN) => Self::OnlyForBuys,
             FaultKind::NotOfThisLeg(PLAIN) => Self::NotOfThisLeg,
             FaultKind::AsOtherLeg(PLAIN) => Self::AsOtherLeg,
+            FaultKind::NotInPositionMode(PLAIN) => Self::NotInPositionMode,
+            FaultKind::NotWithClosePosition(PLAIN) => Self::NotWithClosePosition,
+            FaultKind::NotAmendable(PLAIN) => Self::NotAmendable,
         })
     }
 }

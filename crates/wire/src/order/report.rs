@@ -3,6 +3,7 @@
 //! Invalid data is a [`DecodeError`].
 
 use domain::Serial;
+use domain::orders::external::ForcedCause;
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::id::ClientOrderId;
 use domain::orders::report::{
@@ -10,6 +11,7 @@ use domain::orders::report::{
 };
 
 use crate::error::{enum_of, required_field};
+use crate::order::options::{position_side_number, position_side_of};
 use crate::order::request::time_in_force_of;
 use crate::order::{
     alike, decimal_of, decimal_option_of, decimal_text, order_of, parse_stored, parse_stored_option,
@@ -18,6 +20,7 @@ use crate::{DecodeError, log};
 
 alike! {
     ReportSource as Witness { Venue, Bot }
+    ForcedCause as ForcedCause { Liquidation, Adl, Settlement }
     UnknownCause as UnknownCause { Timeout, Reset, ServerError, SenderLost, NotUnderstood }
 }
 
@@ -92,6 +95,13 @@ impl From<&Fact> for log::report::Fact {
             Fact::Withheld(cause) => Self::Withheld(cause.to_string()),
             Fact::Forgotten => Self::Forgotten(log::Plain {}),
             Fact::Listed(list) => Self::Listed(list.to_string()),
+            Fact::Amend { amendment, outcome } => {
+                Self::Amend(log::AmendFact { amendment: amendment.0, outcome: Some(outcome.into()) })
+            }
+            Fact::Triggered => Self::Triggered(log::Plain {}),
+            Fact::TriggerFailed(reason) => Self::TriggerFailed(reason.to_string()),
+            Fact::Ended => Self::Ended(log::Plain {}),
+            Fact::Forced(cause) => Self::Forced(log::ForcedCause::from(*cause).into()),
             Fact::Cancel { cancel, outcome } => {
                 use log::cancel_fact::Outcome;
                 let outcome = match outcome {
@@ -128,6 +138,16 @@ impl TryFrom<log::report::Fact> for Fact {
             Kind::Withheld(cause) => Self::Withheld(Text::new(&cause)),
             Kind::Forgotten(log::Plain {}) => Self::Forgotten,
             Kind::Listed(list) => Self::Listed(parse_stored("Report.listed", &list)?),
+            Kind::Amend(log::AmendFact { amendment, outcome }) => Self::Amend {
+                amendment: Serial(amendment),
+                outcome: required_field("AmendFact.outcome", outcome)?.try_into()?,
+            },
+            Kind::Triggered(log::Plain {}) => Self::Triggered,
+            Kind::TriggerFailed(reason) => Self::TriggerFailed(Text::new(&reason)),
+            Kind::Ended(log::Plain {}) => Self::Ended,
+            Kind::Forced(cause) => {
+                Self::Forced(enum_of::<log::ForcedCause>("Report.forced", cause)?.try_into()?)
+            }
             Kind::Cancel(log::CancelFact { cancel, outcome }) => {
                 use log::cancel_fact::Outcome;
                 let outcome = match required_field("CancelFact.outcome", outcome)? {
@@ -180,13 +200,14 @@ impl From<log::Rejection> for Rejection {
 
 impl From<&Terms> for log::Terms {
     fn from(terms: &Terms) -> Self {
-        let Terms { side, order_type, time_in_force, quantity, price } = terms;
+        let Terms { side, order_type, time_in_force, quantity, price, position_side } = terms;
         Self {
             side: log::OrderSide::from(*side).into(),
             order_type: order_type.map_or(log::OrderType::Unspecified, Into::into).into(),
             time_in_force: time_in_force.map_or(log::TimeInForce::Unspecified, Into::into).into(),
             quantity: quantity.as_ref().map(decimal_text),
             price: price.as_ref().map(decimal_text),
+            position_side: position_side_number(*position_side),
         }
     }
 }
@@ -195,7 +216,7 @@ impl TryFrom<log::Terms> for Terms {
     type Error = DecodeError;
 
     fn try_from(terms: log::Terms) -> Result<Self, DecodeError> {
-        let log::Terms { side, order_type, time_in_force, quantity, price } = terms;
+        let log::Terms { side, order_type, time_in_force, quantity, price, position_side } = terms;
         let order_type = match enum_of("Terms.order_type", order_type)? {
             log::OrderType::Unspecified => None,
             order_type => Some(order_type.try_into()?),
@@ -206,13 +227,15 @@ impl TryFrom<log::Terms> for Terms {
             time_in_force: time_in_force_of("Terms.time_in_force", time_in_force)?,
             quantity: decimal_option_of("Terms.quantity", quantity)?,
             price: decimal_option_of("Terms.price", price)?,
+            position_side: position_side_of("Terms.position_side", position_side)?,
         })
     }
 }
 
 pub(crate) fn trade(key: &FillKey, fill: &Fill) -> log::Trade {
     let FillKey { trade, venue_order_id } = key;
-    let Fill { quantity, price, quote_quantity, is_bust, commission, maker, venue_ms } = fill;
+    let Fill { quantity, price, quote_quantity, realized_profit, is_bust, commission, maker, venue_ms } =
+        fill;
     let commission = commission.as_ref().map(|Commission { amount, asset }| log::Commission {
         amount: decimal_text(amount),
         asset: asset.as_str().into(),
@@ -223,6 +246,7 @@ pub(crate) fn trade(key: &FillKey, fill: &Fill) -> log::Trade {
         quantity: decimal_text(quantity),
         price: decimal_text(price),
         quote_quantity: quote_quantity.as_ref().map(decimal_text),
+        realized_profit: realized_profit.as_ref().map(decimal_text),
         is_bust: *is_bust,
         commission,
         maker: *maker,
@@ -237,6 +261,7 @@ pub(crate) fn trade_of(trade: log::Trade) -> Result<(FillKey, Fill), DecodeError
         quantity,
         price,
         quote_quantity,
+        realized_profit,
         is_bust,
         commission,
         maker,
@@ -256,6 +281,7 @@ pub(crate) fn trade_of(trade: log::Trade) -> Result<(FillKey, Fill), DecodeError
         quantity: decimal_of("Trade.quantity", &quantity)?,
         price: decimal_of("Trade.price", &price)?,
         quote_quantity: decimal_option_of("Trade.quote_quantity", quote_quantity)?,
+        realized_profit: decimal_option_of("Trade.realized_profit", realized_profit)?,
         is_bust,
         commission: commission.transpose()?,
         maker,

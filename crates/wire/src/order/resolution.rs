@@ -66,6 +66,7 @@ impl From<Presence> for log::Presence {
             Presence::AsReported => Self::Unspecified,
             Presence::Forgotten => Self::Forgotten,
             Presence::Gone => Self::Gone,
+            Presence::Ended => Self::Ended,
         }
     }
 }
@@ -76,6 +77,7 @@ impl From<log::Presence> for Presence {
             log::Presence::Unspecified => Self::AsReported,
             log::Presence::Forgotten => Self::Forgotten,
             log::Presence::Gone => Self::Gone,
+            log::Presence::Ended => Self::Ended,
         }
     }
 }

@@ -3,12 +3,13 @@
 //! Invalid data is a [`DecodeError`].
 
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
+use domain::orders::external::External;
 use domain::orders::fills::JoinedFills;
 use domain::orders::oco::Oco;
 use domain::orders::order::{Authorization, Chain, Denial, Order, Origin};
 use domain::orders::report::{Terms, Text};
 use domain::orders::tombstone::{StrategyKey, Tombstone, Watermark};
-use domain::trading::venue::Valuation;
+use domain::trading::venue::{Market, Valuation};
 use domain::{Digest, LogTime, Serial, StrategyId};
 
 use crate::error::{enum_of, required_field, u128_of};
@@ -30,6 +31,9 @@ impl From<&Order> for log::OrderRow {
         let Order {
             id,
             origin,
+            market,
+            is_closing,
+            amendment,
             authorization,
             denial,
             cancels,
@@ -51,17 +55,19 @@ impl From<&Order> for log::OrderRow {
         } = order;
         let origin = match origin {
             Origin::Intent(intent) => Kind::Intent((&**intent).into()),
-            Origin::External { account, symbol, restored, list } => Kind::External(log::ExternalOrder {
-                account: account.as_str().into(),
-                symbol: symbol.as_str().into(),
-                restored: restored.map(|id| id.to_string()),
-                list: list.as_ref().map(ToString::to_string),
-            }),
+            Origin::External(external) => Kind::External(external.into()),
+        };
+        let market = match market {
+            Market::Spot => log::Market::Unspecified,
+            Market::Linear => log::Market::Linear,
         };
         let said = |evidence: &Evidence| (*evidence != Evidence::default()).then(|| evidence.into());
         Self {
             id: id.0.0,
             origin: Some(origin),
+            market: market.into(),
+            is_closing: *is_closing,
+            amendment: amendment.as_deref().map(Into::into),
             authorization: authorization.as_ref().map(Into::into),
             denial: denial.as_ref().map(Into::into),
             cancels: cancels.iter().map(|cancel| cancel.0).collect(),
@@ -94,6 +100,9 @@ impl TryFrom<log::OrderRow> for Order {
         let log::OrderRow {
             id,
             origin,
+            market,
+            is_closing,
+            amendment,
             authorization,
             denial,
             cancels,
@@ -114,18 +123,20 @@ impl TryFrom<log::OrderRow> for Order {
         } = row;
         let origin = match required_field("OrderRow.origin", origin)? {
             Kind::Intent(intent) => Origin::Intent(Box::new(intent.try_into()?)),
-            Kind::External(log::ExternalOrder { account, symbol, restored, list }) => Origin::External {
-                account: parse_stored("ExternalOrder.account", &account)?,
-                symbol: parse_stored("ExternalOrder.symbol", &symbol)?,
-                restored: restored.map(|id| client_order_id_of("ExternalOrder.restored", &id)).transpose()?,
-                list: parse_stored_option("ExternalOrder.list", list)?,
-            },
+            Kind::External(external) => Origin::External(external.try_into()?),
+        };
+        let market = match enum_of("OrderRow.market", market)? {
+            log::Market::Unspecified => Market::Spot,
+            log::Market::Linear => Market::Linear,
         };
         let evidence = |evidence: Option<log::Evidence>| evidence.map(TryInto::try_into).transpose();
         let time = |ns: Option<u64>| ns.map(LogTime::from_ns);
         Ok(Self {
             id: order_of(id),
             origin,
+            market,
+            is_closing,
+            amendment: amendment.map(TryInto::try_into).transpose()?.map(Box::new),
             authorization: authorization.map(TryInto::try_into).transpose()?,
             denial: denial.map(TryInto::try_into).transpose()?,
             cancels: ascending_set("OrderRow.cancels", cancels.into_iter().map(|cancel| Ok(Serial(cancel))))?,
@@ -146,6 +157,40 @@ impl TryFrom<log::OrderRow> for Order {
             epoch: epoch_of("OrderRow.epoch", epoch)?,
             recorded_ms,
             updated_ms,
+        })
+    }
+}
+
+impl From<&External> for log::ExternalOrder {
+    fn from(external: &External) -> Self {
+        let External { account, symbol, restored, list, owner, forced } = external;
+        Self {
+            account: account.as_str().into(),
+            symbol: symbol.as_str().into(),
+            restored: restored.map(|id| id.to_string()),
+            list: list.as_ref().map(ToString::to_string),
+            owner: owner.as_ref().map(ToString::to_string),
+            forced: forced.map_or(log::ForcedCause::Unspecified, Into::into).into(),
+        }
+    }
+}
+
+impl TryFrom<log::ExternalOrder> for External {
+    type Error = DecodeError;
+
+    fn try_from(external: log::ExternalOrder) -> Result<Self, DecodeError> {
+        let log::ExternalOrder { account, symbol, restored, list, owner, forced } = external;
+        let forced = match enum_of("ExternalOrder.forced", forced)? {
+            log::ForcedCause::Unspecified => None,
+            cause => Some(cause.try_into()?),
+        };
+        Ok(Self {
+            account: parse_stored("ExternalOrder.account", &account)?,
+            symbol: parse_stored("ExternalOrder.symbol", &symbol)?,
+            restored: restored.map(|id| client_order_id_of("ExternalOrder.restored", &id)).transpose()?,
+            list: parse_stored_option("ExternalOrder.list", list)?,
+            owner: parse_stored_option("ExternalOrder.owner", owner)?,
+            forced,
         })
     }
 }

@@ -7,7 +7,7 @@ use domain::trading::configuration::{Day, Revision};
 use crate::log;
 use crate::log::command as kind;
 use crate::record::u128_bytes;
-use crate::trading::{balance, ledger, market, position};
+use crate::trading::{balance, flatten, futures, ledger, market, position};
 
 pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
     match action {
@@ -65,9 +65,10 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
                 term: *term,
             })
         }
-        TradingAction::KillAndCancel { subject, keep_stops, audit } => {
+        TradingAction::KillAndCancel { subject, keep_stops, flatten, audit } => {
             kind::Action::KillAndCancel(log::KillAndCancel {
                 keep_stops: *keep_stops,
+                flatten: *flatten,
                 subject: Some(subject.into()),
                 audit: Some((&**audit).into()),
             })
@@ -84,6 +85,17 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         }
         TradingAction::RecordBalance { account, entry } => {
             kind::Action::RecordBalance(balance::message(account, entry))
+        }
+        TradingAction::RecordFutures { account, entry } => {
+            kind::Action::RecordFutures(futures::message(account, entry))
+        }
+        TradingAction::EndFlatten { subject, account, rests, audit } => {
+            kind::Action::EndFlatten(log::EndFlatten {
+                subject: Some(subject.into()),
+                account: account.to_string(),
+                rests: rests.iter().map(flatten::rest_row).collect(),
+                audit: Some((&**audit).into()),
+            })
         }
         TradingAction::AcceptFinding { id, audit } => {
             kind::Action::AcceptFinding(log::AcceptFinding { id: id.0, audit: Some((&**audit).into()) })

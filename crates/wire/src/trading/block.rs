@@ -15,7 +15,8 @@ use crate::{DecodeError, log};
 
 alike! {
     BlockCause as BlockCause {
-        Unread, UnresolvedOrder, UnknownSymbol, Halted, TakeOver, OrderCount, Key, Futures, Difference, TooLate
+        Unread, UnresolvedOrder, UnknownSymbol, Halted, TakeOver, OrderCount, Key, Futures, Difference, TooLate,
+        Liquidation, PositionDifference, Settings
     }
 }
 

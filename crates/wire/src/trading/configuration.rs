@@ -12,7 +12,7 @@ use domain::trading::account::{Account, AccountMode, OnDifference};
 use domain::trading::configuration::{Configuration, Draft};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::strategy::Strategy;
-use domain::trading::venue::{Instrument, Venue};
+use domain::trading::venue::{Instrument, Market, Venue};
 use domain::{LeaseName, Symbol};
 
 use crate::error::{enum_of, required_field};
@@ -102,6 +102,7 @@ fn instrument_of(row: log::Instrument) -> Result<(Symbol, Instrument), DecodeErr
         OrderType::try_from(enum_of::<log::OrderType>("Instrument.order_types", order_type)?)
     });
     let instrument = Instrument {
+        market: Market::default(),
         base: parse_stored("Instrument.base", &row.base)?,
         quote: parse_stored("Instrument.quote", &row.quote)?,
         tick: decimal_of("Instrument.tick", &row.tick)?,
@@ -130,6 +131,7 @@ impl From<&Account> for log::Account {
             reconciliation: *reconciliation,
             watch: account.watch,
             close_on_unknown: account.close_on_unknown,
+            futures: account.futures.as_ref().map(Into::into),
             on_difference: match account.on_difference {
                 OnDifference::Warn => log::OnDifference::Unspecified,
                 OnDifference::ReduceOnly => log::OnDifference::ReduceOnly,
@@ -158,6 +160,7 @@ impl TryFrom<log::Account> for Account {
             reconciliation: account.reconciliation,
             watch: account.watch,
             close_on_unknown: account.close_on_unknown,
+            futures: account.futures.map(TryInto::try_into).transpose()?,
             on_difference: match enum_of("Account.on_difference", account.on_difference)? {
                 log::OnDifference::Unspecified => OnDifference::Warn,
                 log::OnDifference::ReduceOnly => OnDifference::ReduceOnly,

@@ -4,7 +4,7 @@
 
 use domain::trading::command::TradingAction;
 use domain::trading::{Ledger, LedgerEntry, Ledgers};
-use domain::{AccountId, Symbol, TradeId};
+use domain::{AccountId, Symbol, TradeCursor};
 
 use crate::error::required_field;
 use crate::log::record_ledger::Entry;
@@ -17,8 +17,8 @@ pub(crate) fn action_of(message: log::RecordLedger) -> Result<TradingAction, Dec
     let entry = match required_field("RecordLedger.entry", entry)? {
         Entry::Number(number) => LedgerEntry::Number(parse_stored("RecordLedger.number", &number)?),
         Entry::ReadTo(read_to) => {
-            let (symbol, trade) = read_to_of(read_to)?;
-            LedgerEntry::ReadTo { symbol, trade }
+            let (symbol, cursor) = read_to_of(read_to)?;
+            LedgerEntry::ReadTo { symbol, cursor }
         }
     };
     Ok(TradingAction::RecordLedger { account: parse_stored("RecordLedger.account", &account)?, entry })
@@ -27,18 +27,18 @@ pub(crate) fn action_of(message: log::RecordLedger) -> Result<TradingAction, Dec
 pub(crate) fn message(account: &AccountId, entry: &LedgerEntry) -> log::RecordLedger {
     let entry = match entry {
         LedgerEntry::Number(number) => Entry::Number(number.to_string()),
-        LedgerEntry::ReadTo { symbol, trade } => Entry::ReadTo(read_to((symbol, trade))),
+        LedgerEntry::ReadTo { symbol, cursor } => Entry::ReadTo(read_to((symbol, cursor))),
     };
     log::RecordLedger { account: account.to_string(), entry: Some(entry) }
 }
 
-fn read_to((symbol, trade): (&Symbol, &TradeId)) -> log::ReadTo {
-    log::ReadTo { symbol: symbol.to_string(), trade: trade.to_string() }
+fn read_to((symbol, cursor): (&Symbol, &TradeCursor)) -> log::ReadTo {
+    log::ReadTo { symbol: symbol.to_string(), cursor: cursor.to_string() }
 }
 
-fn read_to_of(message: log::ReadTo) -> Result<(Symbol, TradeId), DecodeError> {
-    let log::ReadTo { symbol, trade } = message;
-    Ok((parse_stored("ReadTo.symbol", &symbol)?, parse_stored("ReadTo.trade", &trade)?))
+fn read_to_of(message: log::ReadTo) -> Result<(Symbol, TradeCursor), DecodeError> {
+    let log::ReadTo { symbol, cursor } = message;
+    Ok((parse_stored("ReadTo.symbol", &symbol)?, parse_stored("ReadTo.cursor", &cursor)?))
 }
 
 pub(crate) fn ledger_rows(ledgers: &Ledgers) -> Vec<log::LedgerRow> {

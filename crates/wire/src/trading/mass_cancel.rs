@@ -22,6 +22,7 @@ pub(crate) fn beginning_of(message: log::KillAndCancel) -> Result<TradingAction,
     Ok(TradingAction::KillAndCancel {
         subject: subject_of("KillAndCancel.subject", message.subject)?,
         keep_stops: message.keep_stops,
+        flatten: message.flatten,
         audit: audit_of("KillAndCancel.audit", message.audit)?,
     })
 }
@@ -35,8 +36,16 @@ pub(crate) fn advance_of(message: log::AdvanceMassCancel) -> Result<TradingActio
 }
 
 pub(super) fn mass_cancel_row((subject, mass_cancel): (&Subject, &MassCancel)) -> log::MassCancelRow {
-    let MassCancel { stage, ref open, canceled, filled, never_placed, ref kept_stops, canceled_stops } =
-        *mass_cancel;
+    let MassCancel {
+        stage,
+        ref open,
+        canceled,
+        filled,
+        never_placed,
+        ref kept_stops,
+        canceled_stops,
+        ref flatten,
+    } = *mass_cancel;
     let open = open.iter().map(|(account, orders)| OpenOrders {
         account: account.to_string(),
         orders: orders.iter().map(|order| order.0.0).collect(),
@@ -52,6 +61,7 @@ pub(super) fn mass_cancel_row((subject, mass_cancel): (&Subject, &MassCancel)) -
         never_placed,
         kept_stops,
         canceled_stops,
+        flatten: flatten.as_ref().map(Into::into),
     }
 }
 
@@ -65,7 +75,9 @@ pub(super) fn mass_cancel_of(row: log::MassCancelRow) -> Result<(Subject, MassCa
         never_placed,
         kept_stops,
         canceled_stops,
+        flatten,
     } = row;
+    let flatten = flatten.map(TryInto::try_into).transpose()?;
     let open = open.into_iter().map(|OpenOrders { account, orders }| {
         let orders = ascending_set("OpenOrders.orders", orders.into_iter().map(|order| Ok(order_of(order))))?;
         Ok((parse_stored("OpenOrders.account", &account)?, orders))
@@ -76,6 +88,6 @@ pub(super) fn mass_cancel_of(row: log::MassCancelRow) -> Result<(Subject, MassCa
     let stage = enum_of::<log::Stage>("MassCancelRow.stage", stage)?.try_into()?;
     Ok((
         subject_of("MassCancelRow.subject", subject)?,
-        MassCancel { stage, open, canceled, filled, never_placed, kept_stops, canceled_stops },
+        MassCancel { stage, open, canceled, filled, never_placed, kept_stops, canceled_stops, flatten },
     ))
 }

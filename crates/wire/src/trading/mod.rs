@@ -1,6 +1,7 @@
 //! Conversions for trading controls: the desk configuration ([`configuration`]), switches and counters ([`records`]), circuit
 //! breakers ([`breaker`]), blocks ([`block`]), mass cancels ([`mass_cancel`]), account ledgers ([`ledger`]), positions
-//! ([`position`]), balances ([`balance`]), market prices ([`market`]), commands ([`action`]) and their answers ([`answer`]).
+//! ([`position`]), balances ([`balance`]), market prices ([`market`]), the books of futures accounts ([`futures`]), the closing of
+//! positions ([`flatten`]), commands ([`action`]) and their answers ([`answer`]).
 
 pub mod action;
 pub mod answer;
@@ -8,6 +9,9 @@ pub mod balance;
 pub mod block;
 pub mod breaker;
 pub mod configuration;
+pub mod flatten;
+pub mod futures;
+mod futures_settings;
 pub mod ledger;
 pub mod market;
 pub mod mass_cancel;

@@ -12,6 +12,7 @@ use domain::{AccountId, Asset, Audit, Symbol};
 
 use crate::error::required_field;
 use crate::log::adjust_position::From as Source;
+use crate::order::options::{position_side_number, position_side_of};
 use crate::order::{decimal_of, decimal_option_of, decimal_text, parse_stored, parse_stored_option};
 use crate::record::audit_of;
 use crate::sorted_rows::ascending_map;
@@ -20,10 +21,11 @@ use crate::trading::records::limit_key_of;
 use crate::{DecodeError, log};
 
 pub(crate) fn message(adjustment: &Adjustment, audit: &Audit) -> log::AdjustPosition {
-    let Adjustment { account, symbol, from, to, quantity, price } = adjustment;
+    let Adjustment { account, symbol, position_side, from, to, quantity, price } = adjustment;
     log::AdjustPosition {
         account: account.to_string(),
         symbol: symbol.to_string(),
+        position_side: position_side_number(*position_side),
         from: from.map(|from| match from {
             Unassigned::ByHand => Source::ByHand(log::Plain {}),
             Unassigned::Restored => Source::Restored(log::Plain {}),
@@ -36,10 +38,11 @@ pub(crate) fn message(adjustment: &Adjustment, audit: &Audit) -> log::AdjustPosi
 }
 
 pub(crate) fn action_of(message: log::AdjustPosition) -> Result<TradingAction, DecodeError> {
-    let log::AdjustPosition { account, symbol, from, to, quantity, price, audit } = message;
+    let log::AdjustPosition { account, symbol, position_side, from, to, quantity, price, audit } = message;
     let adjustment = Adjustment {
         account: parse_stored("AdjustPosition.account", &account)?,
         symbol: parse_stored("AdjustPosition.symbol", &symbol)?,
+        position_side: position_side_of("AdjustPosition.position_side", position_side)?,
         from: from.map(|from| match from {
             Source::ByHand(log::Plain {}) => Unassigned::ByHand,
             Source::Restored(log::Plain {}) => Unassigned::Restored,
@@ -64,12 +67,13 @@ pub(super) fn positions_of(rows: Vec<log::PositionRow>) -> Result<BTreeMap<Posit
 }
 
 pub(super) fn sums_row((key, sums): (&PositionKey, &PositionSums)) -> log::PositionSumsRow {
-    let PositionSums { cost, fees, price } = sums;
+    let PositionSums { cost, fees, price, income } = sums;
     log::PositionSumsRow {
         key: Some(key_row(key)),
         cost: cost.to_string(),
         fees: amounts(fees),
         price: decimal_text(price),
+        income: (!income.is_zero()).then(|| income.to_string()),
     }
 }
 
@@ -94,11 +98,12 @@ pub(super) fn profits_of(
     fees: Vec<log::UnpricedFeeRow>,
     bases: Vec<log::FormerBaseRow>,
 ) -> Result<Profits, DecodeError> {
-    let sums = sums.into_iter().map(|log::PositionSumsRow { key, cost, fees, price }| {
+    let sums = sums.into_iter().map(|log::PositionSumsRow { key, cost, fees, price, income }| {
         let sums = PositionSums {
             cost: parse_stored("PositionSumsRow.cost", &cost)?,
             fees: amounts_of(fees)?,
             price: decimal_of("PositionSumsRow.price", &price)?,
+            income: parse_stored_option("PositionSumsRow.income", income)?.unwrap_or_default(),
         };
         Ok((key_of(&required_field("PositionSumsRow.key", key)?)?, sums))
     });
@@ -132,13 +137,16 @@ pub(super) fn profits_of(
     })
 }
 
-pub(super) fn key_row(PositionKey { account, symbol, holder }: &PositionKey) -> log::PositionRow {
+pub(super) fn key_row(
+    PositionKey { account, symbol, position_side, holder }: &PositionKey,
+) -> log::PositionRow {
     log::PositionRow {
         account: account.to_string(),
         symbol: symbol.to_string(),
         strategy: holder.strategy().map(ToString::to_string),
         restored: *holder == Holder::Restored,
         position: String::new(),
+        position_side: position_side_number(*position_side),
     }
 }
 
@@ -150,5 +158,11 @@ pub(super) fn key_of(row: &log::PositionRow) -> Result<PositionKey, DecodeError>
         (Some(_), true) => return Err(DecodeError::new("PositionRow.restored", "the row has a strategy")),
     };
     let account = parse_stored("PositionRow.account", &row.account)?;
-    Ok(PositionKey { account, symbol: parse_stored("PositionRow.symbol", &row.symbol)?, holder })
+    let position_side = position_side_of("PositionRow.position_side", row.position_side)?;
+    Ok(PositionKey {
+        account,
+        symbol: parse_stored("PositionRow.symbol", &row.symbol)?,
+        position_side,
+        holder,
+    })
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use domain::orders::OrderId;
-use domain::trading::incident::{IgnoredPrice, Incidents};
+use domain::trading::incident::{FailedStop, IgnoredPrice, Incidents};
 use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::reserve::Reserves;
 use domain::trading::{LimitKey, Owner, PositionKey};
@@ -19,7 +19,7 @@ use crate::trading::records::limit_key_of;
 use crate::{DecodeError, log};
 
 pub(super) fn incidents_row((key, incidents): (&PositionKey, &Incidents)) -> log::IncidentsRow {
-    let Incidents { refused_exit, ignored_price, canceled_stop } = *incidents;
+    let Incidents { refused_exit, ignored_price, canceled_stop, failed_stop } = *incidents;
     log::IncidentsRow {
         key: Some(key_row(key)),
         refused_exit: refused_exit.map(|(limit, scope)| incidents_row::RefusedExit {
@@ -35,11 +35,16 @@ pub(super) fn incidents_row((key, incidents): (&PositionKey, &Incidents)) -> log
             }
         }),
         canceled_stop: canceled_stop.map(|order| order.0.0),
+        failed_stop: failed_stop.map(|FailedStop { order, at, is_protective }| incidents_row::FailedStop {
+            order: order.0.0,
+            at_ns: at.as_ns(),
+            is_protective,
+        }),
     }
 }
 
 pub(super) fn incidents_of(row: log::IncidentsRow) -> Result<(PositionKey, Incidents), DecodeError> {
-    let log::IncidentsRow { key, refused_exit, ignored_price, canceled_stop } = row;
+    let log::IncidentsRow { key, refused_exit, ignored_price, canceled_stop, failed_stop } = row;
     let mut incidents = Incidents { canceled_stop: canceled_stop.map(order_of), ..Incidents::default() };
 
     if let Some(incidents_row::RefusedExit { limit, scope }) = refused_exit {
@@ -55,6 +60,11 @@ pub(super) fn incidents_of(row: log::IncidentsRow) -> Result<(PositionKey, Incid
             exchange: decimal_of("IgnoredPrice.exchange", &exchange)?,
             at: LogTime::from_ns(at_ns),
         });
+    }
+
+    if let Some(incidents_row::FailedStop { order, at_ns, is_protective }) = failed_stop {
+        incidents.failed_stop =
+            Some(FailedStop { order: order_of(order), at: LogTime::from_ns(at_ns), is_protective });
     }
 
     Ok((key_of(&required_field("IncidentsRow.key", key)?)?, incidents))

@@ -18,6 +18,7 @@ use crate::sorted_rows::ascending_map;
 use crate::trading::balance::{balances_of, balances_row};
 use crate::trading::block::{block_rows, blocks_of};
 use crate::trading::breaker::{breaker_of, breaker_row};
+use crate::trading::futures::{books_of, books_row};
 use crate::trading::ledger::{ledger_rows, ledgers_of};
 use crate::trading::market::{price_rows, prices_of, reported_trade_of, reported_trade_row};
 use crate::trading::mass_cancel::{mass_cancel_of, mass_cancel_row};
@@ -115,6 +116,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         market_prices,
         profits,
         balances,
+        futures,
         incidents,
         reserves,
         lease_losses,
@@ -173,6 +175,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         position_sums: profits.sums.iter().map(sums_row).collect(),
         day_profits: profits.today.iter().map(day_row).collect(),
         balances: balances.iter().map(balances_row).collect(),
+        futures: futures.iter().map(books_row).collect(),
         reported_trades: reported_trades.iter().map(reported_trade_row).collect(),
         unpriced_fees: profits.unpriced_fees.iter().map(unpriced_fee_row).collect(),
         former_bases: profits.former_bases.iter().map(former_base_row).collect(),
@@ -246,6 +249,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     let market_prices = prices_of(row.market_prices)?;
     let profits = profits_of(row.position_sums, row.day_profits, row.unpriced_fees, row.former_bases)?;
     let balances = ascending_map("TradingRow.balances", row.balances.into_iter().map(balances_of))?;
+    let futures = ascending_map("TradingRow.futures", row.futures.into_iter().map(books_of))?;
     let incidents = ascending_map("TradingRow.incidents", row.incidents.into_iter().map(incidents_of))?;
     let reserves = reserves_of(row.reserved_orders, row.reserved_keys)?;
     let lease_losses =
@@ -259,6 +263,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         market_prices,
         profits,
         balances,
+        futures,
         incidents,
         reserves,
         lease_losses,

@@ -132,7 +132,7 @@ fn invalid_trading_command_is_named() {
         wrong(Some(Action::RecordLedger(log::RecordLedger { account: account.into(), entry })))
     };
     let read_to = |symbol: &str, trade: &str| {
-        Some(Entry::ReadTo(log::ReadTo { symbol: symbol.into(), trade: trade.into() }))
+        Some(Entry::ReadTo(log::ReadTo { symbol: symbol.into(), cursor: trade.into() }))
     };
     assert_eq!(ledger("main", None), "RecordLedger.entry");
     assert_eq!(ledger(NO_NAME, read_to("BTCUSDT", "1")), "RecordLedger.account");
@@ -156,7 +156,7 @@ fn market_price(change: fn(&mut log::MarketPrice)) -> log::MarketPrice {
 
 /// Returns a ledger row in which the same symbol occurs `read` times.
 fn ledger(number: Option<&str>, read: usize) -> log::LedgerRow {
-    let read_to = vec![log::ReadTo { symbol: "BTCUSDT".into(), trade: "1".into() }; read];
+    let read_to = vec![log::ReadTo { symbol: "BTCUSDT".into(), cursor: "1".into() }; read];
     log::LedgerRow { account: "main".into(), number: number.map(str::to_owned), read_to }
 }
 

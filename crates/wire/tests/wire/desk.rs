@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use domain::Audit;
 use domain::image::{Configured, TradingRecords};
+use domain::orders::PositionSide;
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::fills::{Fills, JoinedFills};
@@ -13,6 +14,7 @@ use domain::orders::report::{Rejection, Terms, Text, UnknownCause};
 use domain::orders::resolution::Presence;
 use domain::orders::tombstone::{StrategyKey, Tombstone};
 use domain::orders::{Intent, OrderId, OrderType, Side, Tag, TimeInForce};
+use domain::trading::Market;
 use domain::trading::account::{Account, AccountMode};
 use domain::trading::configuration::{Configuration, Day, Draft};
 use domain::trading::counters::{Counters, LastTrade, NotionalKey};
@@ -87,6 +89,7 @@ pub(crate) fn terms() -> Terms {
         time_in_force: Some(TimeInForce::Fok),
         quantity: Some(number("2")),
         price: Some(number("3.0")),
+        position_side: PositionSide::Both,
     }
 }
 
@@ -100,6 +103,7 @@ pub(crate) fn trade() -> (FillKey, Fill) {
         commission: Some(Commission { amount: number("-0.01"), asset: name("BNB") }),
         maker: Some(false),
         venue_ms: Some(7),
+        realized_profit: None,
     };
     (key, fill)
 }
@@ -161,6 +165,9 @@ pub(crate) fn order() -> Order {
         recorded_ms: None,
         updated_ms: None,
         chain: None,
+        amendment: None,
+        is_closing: false,
+        market: Market::Spot,
     }
 }
 
@@ -203,6 +210,7 @@ pub(crate) fn draft() -> Draft {
         order_types: [OrderType::Limit, OrderType::Market].into(),
         reference_price: Some(number("20000")),
         contract_size: number("1"),
+        market: Market::Spot,
     };
     let symbol_limits = || BTreeMap::from([(name("BTC"), limits())]);
     Draft {
@@ -224,6 +232,7 @@ pub(crate) fn draft() -> Draft {
             close_on_unknown: false,
             limits: limits(),
             symbol_limits: symbol_limits(),
+            futures: None,
         }],
         strategies: vec![Strategy {
             id: name("str"),
@@ -253,8 +262,12 @@ pub(crate) fn trading() -> TradingRecords {
         || SwitchNote { actor: "a".to_owned(), reason: "r".to_owned(), serial: Serial(1), wall_ms: -1 };
     let limit = LimitKey { owner: Owner::Account(name("acc")), symbol: Some(name("BTC")) };
     let of_strategy = LimitKey { owner: Owner::Strategy(name("str")), symbol: None };
-    let position =
-        PositionKey { account: name("acc"), symbol: name("BTC"), holder: Holder::Strategy(name("str")) };
+    let position = PositionKey {
+        account: name("acc"),
+        symbol: name("BTC"),
+        holder: Holder::Strategy(name("str")),
+        position_side: PositionSide::Both,
+    };
     let last = LastTrade { venue_ms: 7, trade: name("t1"), price: number("20") };
     TradingRecords {
         switches: Switches {
@@ -281,5 +294,6 @@ pub(crate) fn trading() -> TradingRecords {
         incidents: Default::default(),
         lease_losses: Default::default(),
         reserves: Default::default(),
+        futures: BTreeMap::new(),
     }
 }

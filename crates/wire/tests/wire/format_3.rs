@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use domain::deduplication::StoredOutcome;
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Signing, Submit};
+use domain::orders::external::External;
 use domain::orders::id::ClientOrderId;
 use domain::orders::order::{Denial, Origin, Sender};
 use domain::orders::reason::{Fault, Field, Limit, LimitScope, Mode, Reason, Scope};
@@ -206,12 +207,14 @@ fn answers() -> Vec<(&'static str, Answer)> {
 }
 
 fn external(denial: Denial) -> Order {
-    let origin = Origin::External {
+    let origin = Origin::External(External {
         account: desk::name("acc"),
         symbol: desk::name("BTC"),
         restored: None,
         list: None,
-    };
+        owner: None,
+        forced: None,
+    });
     Order {
         id: OrderId(Serial(8)),
         origin,

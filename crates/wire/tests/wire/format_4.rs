@@ -87,7 +87,7 @@ fn version_4_encoding_is_unchanged() {
     let entry = wire::encode_payload(&batch(vec![Command::harmless(turn())]));
     now.push_str(&format!("turn-breaker {}\n", hex(&entry)));
     for entry in
-        [LedgerEntry::Number(name("7")), LedgerEntry::ReadTo { symbol: name("BTC"), trade: name("8") }]
+        [LedgerEntry::Number(name("7")), LedgerEntry::ReadTo { symbol: name("BTC"), cursor: name("8") }]
     {
         let entry = wire::encode_payload(&batch(vec![Command::harmless(learnt(entry))]));
         now.push_str(&format!("record-ledger {}\n", hex(&entry)));

@@ -77,7 +77,7 @@ fn trading_naming(text: &str) -> [TradingAction; 10] {
     };
     let (_, instrument) = desk::draft().venues[0].symbols.pop_first().expect("it has a symbol");
     let (subject, price) = (Subject::Symbol(name(text)), MarketPrice { price: number("1"), venue_ms: 0 });
-    let entry = LedgerEntry::ReadTo { symbol: name(text), trade: name("1") };
+    let entry = LedgerEntry::ReadTo { symbol: name(text), cursor: name("1") };
     [
         configure(&|it| _ = it.venues[0].symbols.insert(name(text), instrument.clone())),
         configure(&|it| it.venues[0].symbols.values_mut().for_each(|it| it.base = name(text))),

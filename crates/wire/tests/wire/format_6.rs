@@ -30,6 +30,7 @@ fn kill(keep_stops: bool) -> Action {
         subject: Subject::All,
         keep_stops,
         audit: audit(),
+        flatten: false,
     }))
 }
 

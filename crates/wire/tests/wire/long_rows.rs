@@ -7,6 +7,7 @@ use bytes::Bytes;
 use domain::Audit;
 use domain::image::{Configured, TradingRecords};
 use domain::limits::{FILLS_PER_ORDER_MAX, TRADES_PER_REPORT_MAX};
+use domain::orders::PositionSide;
 use domain::orders::command::OrderAction;
 use domain::orders::evidence::Evidence;
 use domain::orders::fill::{Commission, Fill, FillKey};
@@ -14,6 +15,7 @@ use domain::orders::fills::Fills;
 use domain::orders::order::Origin;
 use domain::orders::report::{OrderName, ReportSource, Terms};
 use domain::orders::{Fact, Intent, Order, OrderId, OrderType, Report, Side, Tag, TimeInForce};
+use domain::trading::Market;
 use domain::trading::command::TradingAction;
 use domain::trading::configuration::{Configuration, Draft, Revision};
 use domain::trading::venue::{Instrument, Venue};
@@ -78,6 +80,7 @@ fn many_fills() -> Fills {
             commission: Some(Commission { amount: number(), asset: desk::name(&"A".repeat(64)) }),
             maker: Some(true),
             venue_ms: Some(i64::MIN),
+            realized_profit: None,
         };
         (key, fill)
     };
@@ -138,6 +141,7 @@ fn configured(symbols: usize) -> Configured {
         order_types: OrderType::ALL.into(),
         reference_price: Some(number()),
         contract_size: number(),
+        market: Market::Spot,
     };
     let symbols = (0..symbols).map(|it| (desk::name(&format!("{it:064}")), instrument.clone()));
     let venue = Venue { id: desk::name("sim"), kind: desk::name("sim"), symbols: symbols.collect() };
@@ -154,6 +158,7 @@ fn trading(positions: usize) -> TradingRecords {
                 account: desk::name(&format!("{number:064}")),
                 symbol: desk::name("BTCUSDT"),
                 holder: Holder::Strategy(desk::name("mm")),
+                position_side: PositionSide::Both,
             };
             (key, desk::name("-1.5"))
         })
@@ -216,6 +221,7 @@ fn largest_commands_fit_their_counted_size() {
             time_in_force: Some(TimeInForce::Fok),
             quantity: Some(desk::number("12345678901234567.890")),
             price: Some(desk::number("12345678901234567.890")),
+            position_side: PositionSide::Both,
         }),
         fact: Fact::Trades(trades),
     };

@@ -33,7 +33,7 @@ impl DeskView<'_> {
         for (key, limits) in self.limits(intent) {
             let Some(orders_max) = limits.open_orders_max else { continue };
             let allowed = Decimal::from(u64::from(orders_max));
-            let found = Decimal::from(self.open_totals(&key).orders + overlap.added_orders());
+            let found = Decimal::from(self.open_orders(&key) + overlap.added_orders());
 
             let reason = exceeded(Limit::OpenOrders, key.scope(), Some(allowed), found.into());
             objections.add_size(limits, reason);
@@ -60,6 +60,11 @@ impl DeskView<'_> {
 
     /// Returns a reason for each duplicate window within which an identical order was authorised.
     fn check_duplicate(&self, intent: &Intent, overlap: Overlap, now: LogTime) -> Vec<Reason> {
+        // An amendment adds no order. One that returns to the first size would be a duplicate of its own order.
+        if let Overlap::Amendment { .. } = overlap {
+            return Vec::new();
+        }
+
         let mut last = self.exposures.last_authorised(intent.terms());
 
         // A list is a duplicate only with both legs: a position is often sold at several targets, with one stop price.
@@ -95,14 +100,19 @@ impl DeskView<'_> {
         let valuation = valuation(intent, instrument, market.map(|market| market.price));
         let reference = collar_reference(intent, market);
 
-        // Only an order by amount can lack its quantity.
-        let mut lacks_price = !intent.quantity.is_positive();
+        // An order by amount gets its quantity from a price.
+        let mut lacks_price = intent.is_by_amount() && !intent.quantity.is_positive();
+        let is_reducing = intent.is_reducing(self.trading.configuration.market_of(&intent.account));
+
         for (key, limits) in self.limits(intent) {
             let scope = key.scope();
             let too_large = exceeded(Limit::Quantity, scope, limits.quantity_max, intent.quantity.into());
             objections.add_size(limits, too_large);
 
-            self.check_position(intent, overlap, instrument, (&key, limits), objections);
+            // The venue keeps a reducing order within the real position, whatever the log's is.
+            if !is_reducing {
+                self.check_position(intent, overlap, instrument, (&key, limits), objections);
+            }
 
             // Without a price only the bot's estimate would count, and the bot would choose its own limit.
             let limits_quantity = limits.quantity_max.or(limits.position_max).is_some();
@@ -174,13 +184,14 @@ impl DeskView<'_> {
             return;
         }
 
-        let before = self.worst_position(&key.owner, symbol, instrument, *side);
+        let name = (symbol, intent.options.position_side);
+        let before = self.worst_position(&key.owner, name, instrument, *side);
         let after = before.plus(added);
         let reason = |position| exceeded(Limit::Position, key.scope(), limits.position_max, position);
 
         // At earlier feature levels no class of order passes the limit.
         if self.level < level::RISK_RULES {
-            let fees = self.trading.fee_of(&key.owner, symbol, &instrument.base);
+            let fees = self.trading.fee_of(&key.owner, name, &instrument.base);
             let position = before_level_6::limited_position(after, objections.class.is_exit(), *side, fees);
             objections.add_faults(reason(position));
             return;

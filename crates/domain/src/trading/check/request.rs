@@ -43,6 +43,8 @@ pub enum Overlap {
     /// The exchange places the new order only if the old one has no fills, so the greater one counts. The fields are those of
     /// the greatest among the old order and its alternatives.
     Greater { quantity: Total, notional: Total },
+    /// The order is a new size of a resting one, and the greater size counts. The fields are those of the present size.
+    Amendment { quantity: Total, notional: Total },
 }
 
 impl Overlap {
@@ -50,7 +52,9 @@ impl Overlap {
     pub fn added_quantity(self, new: Total) -> Total {
         match self {
             Self::None | Self::Leg { .. } | Self::Both => new,
-            Self::Greater { quantity, .. } => new.minus(quantity).max(Total::ZERO),
+            Self::Greater { quantity, .. } | Self::Amendment { quantity, .. } => {
+                new.minus(quantity).max(Total::ZERO)
+            }
         }
     }
 
@@ -58,7 +62,9 @@ impl Overlap {
     pub(super) fn added_notional(self, new: Total) -> Total {
         match self {
             Self::None | Self::Leg { .. } | Self::Both => new,
-            Self::Greater { notional, .. } => new.minus(notional).max(Total::ZERO),
+            Self::Greater { notional, .. } | Self::Amendment { notional, .. } => {
+                new.minus(notional).max(Total::ZERO)
+            }
         }
     }
 
@@ -67,7 +73,7 @@ impl Overlap {
         match self {
             Self::None => 1,
             Self::Leg { .. } => 2,
-            Self::Both | Self::Greater { .. } => 0,
+            Self::Both | Self::Greater { .. } | Self::Amendment { .. } => 0,
         }
     }
 
@@ -78,7 +84,7 @@ impl Overlap {
 
     /// Returns the number of messages to the exchange: a replacement is a cancel and an order, and a list counts as two orders.
     pub(super) fn messages(self) -> u64 {
-        if self == Self::None { 1 } else { 2 }
+        if matches!(self, Self::None | Self::Amendment { .. }) { 1 } else { 2 }
     }
 }
 

@@ -34,19 +34,33 @@ impl DeskView<'_> {
         }
 
         if let Some(account) = records.account {
-            let is_forced_open = switches.breakers.contains_key(&account.venue);
-            let is_open =
-                is_forced_open || self.trading.breakers.get(&account.venue).is_some_and(breaker_stops);
-            objections.add(Control::Breaker, is_open.then_some(Reason::BreakerOpen));
-
-            if let Some((control, reason)) = self.block(account, intent, objections.class, request) {
-                objections.add(control, [reason]);
-            }
+            self.check_venue(account, intent, request, breaker_stops, objections);
         }
 
         // Exits pass this control, so the reason is kept only for an entry.
         let not_reducing = Reason::Invalid(Field::ReduceOnly, Fault::WouldNotReduce);
         objections.add(Control::ReduceOnly, intent.reduce_only.then_some(not_reducing));
+    }
+
+    /// Adds the reasons of the venue's circuit breaker, and of the blocks of the account and the symbol.
+    pub(super) fn check_venue(
+        &self,
+        account: &Account,
+        intent: &Intent,
+        request: &CheckContext<'_>,
+        breaker_stops: impl Fn(&Breaker) -> bool,
+        objections: &mut Objections,
+    ) {
+        let is_forced_open = self.trading.switches.breakers.contains_key(&account.venue);
+        let is_open = is_forced_open || self.trading.breakers.get(&account.venue).is_some_and(breaker_stops);
+        objections.add(Control::Breaker, is_open.then_some(Reason::BreakerOpen));
+
+        if let Some((control, reason)) = self.block(account, intent, objections.class, request) {
+            objections.add(control, [reason]);
+        }
+
+        let restriction = self.trading.restriction(&account.id, &intent.symbol);
+        objections.add(Control::ReduceOnly, restriction.map(Reason::Closed));
     }
 
     /// Returns the first reason why the account, or else the order's symbol, is blocked, and the control that it belongs to.

@@ -4,7 +4,7 @@
 //! were found at the venue. Their strategy is unknown, so they count for every strategy of their account, but must never loosen a
 //! limit. *Holdings* are the coins of an account that are in no position.
 
-use crate::orders::intent::Side;
+use crate::orders::intent::{PositionSide, Side};
 use crate::orders::reason::{Limit, LimitScope};
 use crate::trading::desk::DeskView;
 use crate::trading::exposure::OpenTotals;
@@ -23,8 +23,9 @@ pub struct Usage {
 }
 
 impl DeskView<'_> {
-    /// Returns the use of each limit of an owner that covers a symbol.
-    pub fn usage(&self, owner: &Owner, symbol: &Symbol, instrument: &Instrument) -> Vec<Usage> {
+    /// Returns the use of each limit of an owner that covers a position.
+    pub fn usage(&self, owner: &Owner, name: (&Symbol, PositionSide), instrument: &Instrument) -> Vec<Usage> {
+        let (symbol, _) = name;
         let mut usages = Vec::new();
         for limited_symbol in [None, Some(symbol.clone())] {
             let key = LimitKey { owner: owner.clone(), symbol: limited_symbol };
@@ -32,14 +33,14 @@ impl DeskView<'_> {
             let scope = key.scope();
 
             if let Some(allowed) = limits.position_max {
-                let long = self.worst_position(owner, symbol, instrument, Side::Buy);
-                let short = self.worst_position(owner, symbol, instrument, Side::Sell);
+                let long = self.worst_position(owner, name, instrument, Side::Buy);
+                let short = self.worst_position(owner, name, instrument, Side::Sell);
                 usages.push(Usage { limit: Limit::Position, scope, used: long.max(short), allowed });
             }
 
             if let Some(orders_max) = limits.open_orders_max {
                 let allowed = Decimal::from(u64::from(orders_max));
-                let used = Decimal::from(self.open_totals(&key).orders).into();
+                let used = Decimal::from(self.open_orders(&key)).into();
                 usages.push(Usage { limit: Limit::OpenOrders, scope, used, allowed });
             }
 
@@ -60,25 +61,31 @@ impl DeskView<'_> {
     pub(super) fn worst_position(
         &self,
         owner: &Owner,
-        symbol: &Symbol,
+        name: (&Symbol, PositionSide),
         instrument: &Instrument,
         side: Side,
     ) -> Total {
+        let (symbol, position_side) = name;
         let trading = self.trading;
         let signed = |position: Total| if side == Side::Buy { position } else { position.negated() };
 
-        let traded = trading.counters.position_of(&trading.configuration, owner, symbol);
-        let own = signed(traded.minus(trading.fee_of(owner, symbol, &instrument.base)));
+        let traded = trading.counters.position_of(&trading.configuration, owner, name);
+        let own = signed(traded.minus(trading.fee_of(owner, name, &instrument.base)));
 
         // A restored position may be the strategy's own. It counts only if it is on this side, where it tightens the limit.
         let mut restored = Total::ZERO;
         for account in self.accounts_of(owner) {
-            let key =
-                PositionKey { account: account.clone(), symbol: symbol.clone(), holder: Holder::Restored };
+            let key = PositionKey {
+                account: account.clone(),
+                symbol: symbol.clone(),
+                position_side,
+                holder: Holder::Restored,
+            };
             restored = restored.plus(signed(trading.quantity(&key)).max(Total::ZERO));
         }
 
-        let open = self.open_totals(&LimitKey { owner: owner.clone(), symbol: Some(symbol.clone()) });
+        let key = LimitKey { owner: owner.clone(), symbol: Some(symbol.clone()) };
+        let open = self.restored_totals(&key).plus(self.exposures.open_on(key, position_side));
 
         // The figures above count a covered sale by hand as a short position. Adding it back takes it out.
         let covered = signed(self.covered_by_hand(owner, symbol, side));
@@ -92,14 +99,20 @@ impl DeskView<'_> {
             return Total::ZERO;
         }
 
-        let key = PositionKey { account: account.clone(), symbol: symbol.clone(), holder: Holder::ByHand };
+        let (position_side, holder) = (PositionSide::Both, Holder::ByHand);
+        let key = PositionKey { account: account.clone(), symbol: symbol.clone(), position_side, holder };
         let offered = if side == Side::Sell { self.exposures.own(&key).sell } else { Total::ZERO };
         self.trading.covered_sale(&key, offered.minus(self.trading.quantity(&key)))
     }
 
-    /// Returns the open orders that a limit counts. For a strategy they include the restored orders of its accounts.
-    pub(super) fn open_totals(&self, key: &LimitKey) -> OpenTotals {
-        let mut totals = self.exposures.open(key);
+    /// Returns the number of open orders that a limit counts.
+    pub(super) fn open_orders(&self, key: &LimitKey) -> u64 {
+        self.exposures.open(key).orders + self.restored_totals(key).orders
+    }
+
+    /// Returns the restored orders of a strategy's accounts, which its limits count beside its own.
+    fn restored_totals(&self, key: &LimitKey) -> OpenTotals {
+        let mut totals = OpenTotals::default();
         for account in self.accounts_of(&key.owner) {
             let account_key = LimitKey { owner: Owner::Account(account.clone()), symbol: key.symbol.clone() };
             totals = totals.plus(self.exposures.restored(&account_key));

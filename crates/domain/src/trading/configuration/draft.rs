@@ -9,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 
+mod futures;
+
 use super::{Draft, Problem};
 use crate::limits::{
     ACCOUNTS_MAX, DAY_OFFSET_MINUTES_MAX, DUPLICATE_WINDOW_MS_MAX, INSTRUMENTS_MAX, LEASE_LOSS_MS_MAX,
@@ -62,6 +64,7 @@ impl Draft {
         for strategy in &self.strategies {
             index.check_strategy(strategy, &mut problems);
         }
+        self.check_futures(&index, &mut problems);
 
         problems.into_list()
     }
@@ -114,9 +117,10 @@ impl DraftIndex<'_> {
             &format!("{at}.venue"),
             format_args!("there is no venue {}", account.venue),
         );
-        problems.require(
-            !(account.watch && venue.is_some_and(|venue| venue.kind.names_futures())),
+        problems.require_reworded(
+            !(account.watch && account.futures.is_none() && venue.is_some_and(|venue| venue.kind.names_futures())),
             &format!("{at}.watch"),
+            "needs position_mode at a venue for futures: without it the account would be read as a spot account",
             "must not be true at a venue for futures: the only adapter reads Spot",
         );
 

@@ -3,10 +3,12 @@
 use std::str::FromStr;
 
 use domain::orders::Contradiction;
+use domain::orders::PositionSide;
 use domain::orders::command::{
     Authority, Cancel, OrderAction, OrderAnswer, Replace, Signing, Submit, SubmitOco,
 };
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
+use domain::orders::external::External;
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::fills::{Fills, JoinedFills, KeptFill, Layout, Overflow};
 use domain::orders::id::{ClientOrderId, OrderId, Tag};
@@ -22,6 +24,7 @@ use domain::orders::report::{
 };
 use domain::orders::resolution::{Presence, Resolution};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
+use domain::trading::Market;
 use domain::trading::venue::Valuation;
 use domain::{Decimal, Digest, Epoch, LeaseName, Serial};
 use proptest::collection::{btree_map, btree_set, vec};
@@ -140,6 +143,9 @@ fn options() -> BoxedStrategy<Options> {
                 venue_strategy_type,
                 quote_quantity,
                 list_name,
+                close_position: false,
+                position_side: PositionSide::Both,
+                working_type: None,
             }
         })
         .boxed()
@@ -210,6 +216,7 @@ fn terms() -> BoxedStrategy<Terms> {
             time_in_force,
             quantity,
             price,
+            position_side: PositionSide::Both,
         })
         .boxed()
 }
@@ -266,6 +273,7 @@ fn fill() -> BoxedStrategy<Fill> {
             commission,
             maker,
             venue_ms,
+            realized_profit: None,
         })
         .boxed()
 }
@@ -332,7 +340,7 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
     let origin = prop_oneof![
         3 => intent().prop_map(|intent| Origin::Intent(Box::new(intent))),
         1 => (name(), name(), option::of(client_order_id()), option::of(name()))
-            .prop_map(|(account, symbol, restored, list)| Origin::External { account, symbol, restored, list }),
+            .prop_map(|(account, symbol, restored, list)| Origin::External(External { account, symbol, restored, list, owner: None, forced: None })),
     ];
     let authorization = (serial(), any::<u64>(), time(), sender(), any::<i64>(), any::<u64>()).prop_map(
         |(serial, term, at, sender, wall_ms, window_ms)| Authorization {
@@ -396,6 +404,9 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
                 epoch,
                 recorded_ms,
                 updated_ms,
+                amendment: None,
+                is_closing: false,
+                market: Market::Spot,
             }
         })
         .boxed()

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use domain::image::{Configured, TradingRecords};
 use domain::orders::OrderId;
+use domain::orders::PositionSide;
 use domain::orders::reason::{Limit, LimitScope, Mode};
 use domain::orders::report::Weight;
+use domain::trading::Market;
 use domain::trading::account::{Account, AccountMode, OnDifference};
 use domain::trading::balance::{Balance, BalanceEntry, Balances, Difference, Finding, Transfer};
 use domain::trading::block::{BlockCause, TradingBlock, TradingBlocks};
@@ -55,6 +57,7 @@ fn instrument() -> BoxedStrategy<Instrument> {
                 order_types,
                 reference_price,
                 contract_size,
+                market: Market::Spot,
             }
         })
         .boxed()
@@ -117,6 +120,7 @@ fn account() -> BoxedStrategy<Account> {
                 close_on_unknown,
                 limits,
                 symbol_limits,
+                futures: None,
             }
         })
         .boxed()
@@ -343,7 +347,12 @@ fn ledgers() -> BoxedStrategy<Ledgers> {
 
 fn position_key() -> impl Strategy<Value = PositionKey> {
     let holder = prop_oneof![Just(Holder::ByHand), Just(Holder::Restored), name().prop_map(Holder::Strategy)];
-    (name(), name(), holder).prop_map(|(account, symbol, holder)| PositionKey { account, symbol, holder })
+    (name(), name(), holder).prop_map(|(account, symbol, holder)| PositionKey {
+        account,
+        symbol,
+        holder,
+        position_side: PositionSide::Both,
+    })
 }
 
 fn notional_key() -> impl Strategy<Value = NotionalKey> {
@@ -352,7 +361,7 @@ fn notional_key() -> impl Strategy<Value = NotionalKey> {
 
 fn profits() -> BoxedStrategy<Profits> {
     let sums = (total(), btree_map(name(), total(), 0..3), decimal())
-        .prop_map(|(cost, fees, price)| PositionSums { cost, fees, price });
+        .prop_map(|(cost, fees, price)| PositionSums { cost, fees, price, income: Total::ZERO });
     let day = (total(), total()).prop_map(|(now, lowest)| DayProfit { now, lowest });
     (
         btree_map(position_key(), sums, 0..3),
@@ -421,6 +430,7 @@ fn mass_cancel() -> BoxedStrategy<MassCancel> {
             canceled,
             filled,
             never_placed,
+            flatten: None,
         })
         .boxed()
 }
@@ -446,6 +456,7 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
             to,
             quantity,
             price,
+            position_side: PositionSide::Both,
         },
     );
     let audit = || audit().prop_map(Box::new);
@@ -455,7 +466,7 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
             .prop_map(|(adjustment, audit)| TradingAction::AdjustPosition { adjustment, audit }),
         (serial(), audit()).prop_map(|(id, audit)| TradingAction::AcceptFinding { id, audit }),
         (subject(), any::<bool>(), audit()).prop_map(|(subject, keep_stops, audit)| {
-            TradingAction::KillAndCancel { subject, keep_stops, audit }
+            TradingAction::KillAndCancel { subject, keep_stops, audit, flatten: false }
         }),
         (any::<i64>(), audit()).prop_map(|(day, audit)| TradingAction::SetDay { day: Day(day), audit }),
         (subject(), select(&Stage::ALL), audit())
@@ -475,7 +486,7 @@ fn market_price() -> BoxedStrategy<MarketPrice> {
 }
 
 fn ledger_entry() -> BoxedStrategy<LedgerEntry> {
-    let read_to = (name(), name()).prop_map(|(symbol, trade)| LedgerEntry::ReadTo { symbol, trade });
+    let read_to = (name(), name()).prop_map(|(symbol, trade)| LedgerEntry::ReadTo { symbol, cursor: trade });
     prop_oneof![name().prop_map(LedgerEntry::Number), read_to].boxed()
 }
 
@@ -570,6 +581,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                     breakers,
                     ledgers,
                     market_prices,
+                    futures: BTreeMap::new(),
                 }
             },
         );
@@ -585,6 +597,7 @@ fn incidents() -> BoxedStrategy<Incidents> {
             refused_exit,
             ignored_price,
             canceled_stop,
+            failed_stop: None,
         })
         .boxed()
 }

@@ -1,0 +1,304 @@
+//! Closing orders for a kill switch that flattens.
+//!
+//! The elected node chooses their quantities, and `apply` checks each again, so that one from a leader with an old view is refused.
+//! On a spot market nothing else keeps a sale within the position, so it must never exceed what the strategy certainly holds.
+
+use std::collections::BTreeSet;
+
+use super::State;
+use super::mass_cancel::give_up_stop;
+use super::orders::refused;
+use crate::limits::FLATTEN_ROUNDS_MAX;
+use crate::orders::command::Close;
+use crate::orders::intent::{Intent, OrderType, PositionSide, Side};
+use crate::orders::options::Options;
+use crate::orders::order::{Order, Sender, TermAndTime};
+use crate::orders::reason::{Fault, Field, Reason};
+use crate::trading::account::{Account, AccountMode};
+use crate::trading::breaker::Breaker;
+use crate::trading::command::TradingAnswer;
+use crate::trading::flatten::{Flatten, Rest};
+use crate::trading::mass_cancel::{MassCancel, Stage};
+use crate::trading::switch::SwitchResult;
+use crate::trading::{Configuration, Market, PositionKey, Subject, Total};
+use crate::{AccountId, Answer, Audit, Decimal, LeaseName, Position, Refusal, Symbol, Token};
+
+/// Names with which closing orders are recorded, in the place of those that a bot gives.
+const ALGORITHM: &str = "flatten";
+const TRADER: &str = "kill-switch";
+
+// Commands.
+impl State {
+    /// Returns the progress of a flatten that has just begun.
+    pub(super) fn new_flatten(&self, subject: &Subject) -> Flatten {
+        let configuration = &self.trading.configuration;
+        let is_covered = |account: &&Account| {
+            account.mode == AccountMode::Gateway && covers_account(configuration, subject, account)
+        };
+
+        let pending = configuration.accounts().filter(is_covered).map(|account| account.id.clone()).collect();
+        Flatten { pending, ..Flatten::default() }
+    }
+
+    pub(super) fn close_position(&mut self, at: Position, close: Close) -> Result<Answer, Refusal> {
+        let Close { subject, position, side, quantity, round, wall_ms } = close;
+        let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
+        let Some(intent) = self.closing_intent(&position, side, quantity, wall_ms) else {
+            return Ok(refused(vec![Reason::NotPermitted(Field::Order)]));
+        };
+
+        let mut reasons = self.reasons_against_closing(&subject, &position, self.present(at));
+        reasons.extend(intent.faults());
+        reasons.extend(self.check_reduces(&intent, quantity.into()));
+        reasons.extend(
+            self.known(&intent).map(|known| known.map_or_else(|reason| reason, Reason::DuplicateKey)),
+        );
+
+        let last_round = self.flatten_of(&subject).and_then(|flatten| flatten.rounds.get(&position).copied());
+        if !(last_round.unwrap_or(1)..=FLATTEN_ROUNDS_MAX).contains(&round) {
+            reasons.push(Reason::NotInState);
+        }
+        if !reasons.is_empty() {
+            return Ok(refused(reasons));
+        }
+
+        let instrument = self.trading.configuration.instrument_of(&position.account, &position.symbol);
+        let market = self.trading.account_price(&position.account, &position.symbol, wall_ms);
+        let valuation = instrument.zip(market).map(|(instrument, market)| instrument.valuation(market.price));
+
+        let mass_cancel = self.trading.switches.mass_cancels.get_mut(&subject);
+        let flatten =
+            mass_cancel.and_then(|mass_cancel| mass_cancel.flatten.as_mut()).expect("it was just checked");
+        flatten.rounds.insert(position, round);
+        flatten.orders += 1;
+
+        let order = Order { is_closing: true, ..self.new_order(intent, wall_ms) };
+        Ok(Answer::Order(Box::new(self.authorize(at, order, Sender::Cluster, wall_ms, valuation))))
+    }
+
+    /// Ends the flatten of an account. Its kept stops are canceled now, except those that still have a position to protect.
+    pub(super) fn end_flatten(
+        &mut self,
+        at: Position,
+        (subject, account): (&Subject, AccountId),
+        rests: Vec<Rest>,
+        audit: Audit,
+    ) -> Result<TradingAnswer, Refusal> {
+        audit.check()?;
+        let Some(mass_cancel) = self.trading.switches.mass_cancels.get_mut(subject) else {
+            return Ok(TradingAnswer::Stale);
+        };
+        let Some(flatten) = mass_cancel.flatten.as_mut().filter(|flatten| flatten.pending.contains(&account))
+        else {
+            return Ok(TradingAnswer::Stale);
+        };
+
+        let left: BTreeSet<_> = rests.iter().map(|rest| (rest.symbol.clone(), rest.position_side)).collect();
+        flatten.pending.remove(&account);
+        if !rests.is_empty() {
+            flatten.rests.insert(account.clone(), rests);
+        }
+
+        for id in mass_cancel.kept_stops.clone() {
+            let stop = self.orders.get(id).expect("a kept stop is open");
+            if *stop.account() == account && !left.contains(&(stop.symbol().clone(), stop.position_side())) {
+                give_up_stop(mass_cancel, &self.orders, id);
+            }
+        }
+
+        self.audit(at, audit)?;
+        Ok(TradingAnswer::Switched(SwitchResult::Changed))
+    }
+
+    /// Ends the flatten of each account for which the cluster no longer sends orders. Nothing else would ever end it.
+    pub(super) fn drop_unconfigured_flattens(&mut self) {
+        let configuration = &self.trading.configuration;
+        let is_gateway = |id: &AccountId| {
+            configuration.account(id).is_some_and(|account| account.mode == AccountMode::Gateway)
+        };
+
+        for flatten in self
+            .trading
+            .switches
+            .mass_cancels
+            .values_mut()
+            .filter_map(|mass_cancel| mass_cancel.flatten.as_mut())
+        {
+            flatten.pending.retain(is_gateway);
+        }
+    }
+}
+
+// Reads.
+impl State {
+    /// Returns the strategies' open positions in a scope, also those on direct accounts, which the cluster cannot close.
+    pub fn positions_to_flatten(&self, subject: &Subject) -> Vec<PositionKey> {
+        let keys = self.trading.counters.positions.keys();
+        keys.filter(|key| self.covers_position(subject, key) && !self.trading.quantity(key).is_zero())
+            .cloned()
+            .collect()
+    }
+
+    /// Returns the key under which a position that a futures venue shows is closed: that of the symbol's owner, or else that of a
+    /// strategy that has left it behind. `None`: no strategy in the scope has the position.
+    pub fn position_to_flatten(
+        &self,
+        subject: &Subject,
+        account: &AccountId,
+        symbol: &Symbol,
+        side: PositionSide,
+    ) -> Option<PositionKey> {
+        let of_owner = self.trading.configuration.position_of_owner(account, symbol, side);
+        let logged =
+            PositionKey::rows_in(&self.trading.counters.positions, account, symbol).map(|(key, _)| key);
+
+        let mut candidates = std::iter::once(&of_owner).chain(logged.filter(|key| key.position_side == side));
+        candidates.find(|key| self.covers_position(subject, key)).cloned()
+    }
+
+    /// Returns the quantity that a flatten may sell of a spot position: what the strategy holds after fees, less its open and
+    /// unknown sales, and less the sales that nobody has assigned.
+    pub fn flattenable(&self, key: &PositionKey) -> Total {
+        self.desk().certainly_held(key).max(Total::ZERO)
+    }
+
+    /// Returns the reasons why a position cannot get a closing order now.
+    pub fn reasons_against_closing(
+        &self,
+        subject: &Subject,
+        key: &PositionKey,
+        present: TermAndTime,
+    ) -> Vec<Reason> {
+        let mass_cancel = self.trading.switches.mass_cancels.get(subject);
+        let mass_cancel = mass_cancel.filter(|mass_cancel| self.is_flattening(subject, mass_cancel, key));
+        let intent = self.closing_intent(key, self.desk().closing_side(key), Decimal::ZERO, 0);
+        let Some((mass_cancel, intent)) = mass_cancel.zip(intent) else {
+            return vec![Reason::NotPermitted(Field::Order)];
+        };
+
+        let request = self.request(present, Sender::Cluster, None, 0);
+        let mut reasons =
+            self.desk().close(&intent, &request, |breaker: &Breaker| breaker.stops_new(present.now));
+        reasons.extend(self.awaits_cancels(mass_cancel, key).then_some(Reason::NotInState));
+        reasons.extend(self.disagreement());
+        reasons
+    }
+
+    /// Returns the reasons against an authorised closing order that have come up since, such as the release of its kill switch.
+    pub(super) fn reasons_against_closing_order(
+        &self,
+        order: &Order,
+        intent: &Intent,
+        present: TermAndTime,
+    ) -> Vec<Reason> {
+        let key = order.position_key();
+        let mut mass_cancels = self.trading.switches.mass_cancels.iter();
+        if !mass_cancels.any(|(subject, mass_cancel)| self.is_flattening(subject, mass_cancel, &key)) {
+            return vec![Reason::NotPermitted(Field::Order)];
+        }
+
+        let request = self.request(present, Sender::Cluster, None, 0);
+        let mut reasons =
+            self.desk().close(intent, &request, |breaker: &Breaker| breaker.stops_authorized(present.now));
+
+        // The open sales already contain the order.
+        reasons.extend(self.check_reduces(intent, Total::ZERO));
+        reasons.extend(self.disagreement());
+        reasons
+    }
+
+    /// Returns a reason unless a closing order can only make its position smaller. `added` is the part of its quantity that the
+    /// open orders do not contain yet.
+    fn check_reduces(&self, intent: &Intent, added: Total) -> Option<Reason> {
+        let reduces = match self.trading.configuration.market_of(&intent.account) {
+            Market::Spot => {
+                intent.side == Side::Sell && added <= self.desk().certainly_held(&PositionKey::of(intent))
+            }
+            Market::Linear => intent.is_reducing(Market::Linear),
+        };
+        (!reduces).then_some(Reason::Invalid(Field::ReduceOnly, Fault::WouldNotReduce))
+    }
+
+    /// Returns whether an order in the position's symbol can still fill before it is canceled. One that the venue has forgotten
+    /// needs an operator, and must not keep the position open.
+    fn awaits_cancels(&self, mass_cancel: &MassCancel, key: &PositionKey) -> bool {
+        let mut open =
+            mass_cancel.open.get(&key.account).into_iter().flatten().filter_map(|id| self.orders.get(*id));
+        mass_cancel.stage == Stage::Engaged
+            || open.any(|order| *order.symbol() == key.symbol && !order.flags().forgotten)
+    }
+
+    fn flatten_of(&self, subject: &Subject) -> Option<&Flatten> {
+        self.trading.switches.mass_cancels.get(subject)?.flatten.as_ref()
+    }
+
+    fn is_flattening(&self, subject: &Subject, mass_cancel: &MassCancel, key: &PositionKey) -> bool {
+        let is_pending =
+            mass_cancel.flatten.as_ref().is_some_and(|flatten| flatten.pending.contains(&key.account));
+        is_pending && self.covers_position(subject, key)
+    }
+
+    /// Returns whether a position is a strategy's, and in a scope. No position belongs to a trader.
+    fn covers_position(&self, subject: &Subject, key: &PositionKey) -> bool {
+        let Some(strategy) = key.holder.strategy() else { return false };
+        match subject {
+            Subject::All => true,
+            Subject::Venue(id) => {
+                self.trading.configuration.account(&key.account).is_some_and(|account| account.venue == *id)
+            }
+            Subject::Account(id) => key.account == *id,
+            Subject::Strategy(id) => strategy == id,
+            Subject::Symbol(symbol) => key.symbol == *symbol,
+            Subject::Trader(_) => false,
+        }
+    }
+
+    /// Returns the market order that closes a part of a strategy's position; `None` for a position of another holder.
+    fn closing_intent(
+        &self,
+        key: &PositionKey,
+        side: Side,
+        quantity: Decimal,
+        wall_ms: i64,
+    ) -> Option<Intent> {
+        let strategy = key.holder.strategy()?;
+
+        // No lease covers the order, so its token is one that was never granted.
+        let configured = self.trading.configuration.strategy(strategy).map(|strategy| strategy.lease.clone());
+        let lease = configured.or_else(|| LeaseName::new(ALGORITHM))?;
+
+        Some(Intent {
+            key: format!("{wall_ms}-{ALGORITHM}-{}", self.serial).parse().ok()?,
+            account: key.account.clone(),
+            strategy: strategy.clone(),
+            algorithm: ALGORITHM.parse().ok()?,
+            trader: TRADER.parse().ok()?,
+            symbol: key.symbol.clone(),
+            side,
+            order_type: OrderType::Market,
+            time_in_force: None,
+            quantity,
+            price: None,
+            stop_price: None,
+            reduce_only: key.position_side == PositionSide::Both,
+            options: Options { position_side: key.position_side, ..Options::default() },
+            lease,
+            token: Token::new(self.epoch, self.serial),
+        })
+    }
+}
+
+/// Returns whether a scope can have positions on an account.
+fn covers_account(configuration: &Configuration, subject: &Subject, account: &Account) -> bool {
+    match subject {
+        Subject::All => true,
+        Subject::Venue(id) => account.venue == *id,
+        Subject::Account(id) => account.id == *id,
+        // A strategy that the desk no longer has can have left positions on any account.
+        Subject::Strategy(id) => {
+            configuration.strategy(id).is_none_or(|strategy| strategy.accounts.contains(&account.id))
+        }
+        Subject::Symbol(symbol) => configuration.instrument(&account.venue, symbol).is_some(),
+        Subject::Trader(_) => false,
+    }
+}

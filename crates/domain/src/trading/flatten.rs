@@ -1,0 +1,73 @@
+//! Flatten: the progress of a kill switch that also closes the positions of its scope, after it has canceled their orders.
+//!
+//! The elected node closes each position in *rounds* of market orders, and ends each account with the *rests* that it could not
+//! close. The log has the rounds, so the next leader goes on from there. A closing order must never reverse a position: on futures
+//! the venue enforces that, and on a spot market `apply` does.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::digest::Hasher;
+use crate::limits::NAME_BYTES_MAX;
+use crate::orders::intent::PositionSide;
+use crate::orders::report::Text;
+use crate::trading::scope::PositionKey;
+use crate::trading::total::Total;
+use crate::{AccountId, Symbol};
+
+/// Progress of closing the positions of one kill switch.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Flatten {
+    /// Gateway accounts of the scope that have not ended yet.
+    pub pending: BTreeSet<AccountId>,
+    /// Last round of each position that has had one.
+    pub rounds: BTreeMap<PositionKey, u32>,
+    /// Number of closing orders.
+    pub orders: u64,
+    /// Rests of the accounts that have ended. No list is empty.
+    pub rests: BTreeMap<AccountId, Vec<Rest>>,
+}
+
+/// Part of a position that was not closed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rest {
+    pub symbol: Symbol,
+    pub position_side: PositionSide,
+    /// Below zero it is short.
+    pub quantity: Total,
+    pub cause: Text,
+}
+
+impl Flatten {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        let Self { pending, rounds, orders, rests } = self;
+        hasher.bytes(b"flatten").u64(*orders);
+        hasher.u64(pending.len() as u64).u64(rounds.len() as u64).u64(rests.len() as u64);
+
+        for account in pending {
+            hasher.bytes(account.as_str().as_bytes());
+        }
+        for (position, round) in rounds {
+            position.feed(hasher.u64((*round).into()));
+        }
+
+        for (account, rests) in rests {
+            hasher.bytes(account.as_str().as_bytes()).u64(rests.len() as u64);
+            for Rest { symbol, position_side, quantity, cause } in rests {
+                hasher
+                    .bytes(symbol.as_str().as_bytes())
+                    .u64(*position_side as u64)
+                    .bytes(cause.as_str().as_bytes());
+                quantity.feed(hasher);
+            }
+        }
+    }
+}
+
+impl Rest {
+    /// Returns an upper bound of the encoded size.
+    pub(crate) fn bytes(&self) -> usize {
+        // A sum as text, and the framing.
+        const FIXED_BYTES: usize = 80;
+        NAME_BYTES_MAX + FIXED_BYTES + self.cause.as_str().len()
+    }
+}

@@ -1,0 +1,144 @@
+//! Income: each change of a futures wallet that is no fill and no fee of one, such as funding or a transfer.
+//!
+//! The venue lists income by time, and the leader reads overlapping spans, so the same row is reported again and again. It must
+//! count once: the log remembers the id of each row until it has all income up to a later time.
+
+use std::collections::BTreeMap;
+
+use planted::Bug;
+
+use crate::digest::Hasher;
+use crate::limits::INCOME_KEPT;
+use crate::orders::intent::PositionSide;
+use crate::trading::profit::PositionSums;
+use crate::trading::records::Trading;
+use crate::trading::scope::PositionKey;
+use crate::trading::total::Total;
+use crate::words::words;
+use crate::{AccountId, Asset, IncomeId, Symbol};
+
+/// Row of the venue's income history. A negative amount is a payment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Income {
+    pub venue_ms: i64,
+    pub id: IncomeId,
+    pub kind: IncomeKind,
+    pub asset: Asset,
+    pub amount: Total,
+    pub symbol: Option<Symbol>,
+}
+
+/// Kind of income. Digests contain its position: add new ones at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IncomeKind {
+    Funding,
+    LiquidationFee,
+    /// Income that is no result of a position, such as a transfer or a bonus.
+    Other,
+}
+
+words! {
+    IncomeKind {
+        Funding => "funding",
+        LiquidationFee => "liquidation_fee",
+        Other => "other",
+    }
+}
+
+/// Income of an account that a read may report again.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct IncomeLog {
+    /// Venue's time before which the log has all income, in milliseconds since 1970.
+    pub read_to_ms: i64,
+    /// Rows from that time on, at most [`INCOME_KEPT`].
+    pub recent: BTreeMap<IncomeId, Income>,
+}
+
+impl IncomeLog {
+    /// Returns whether a row has not been counted.
+    pub fn is_news(&self, income: &Income) -> bool {
+        income.venue_ms >= self.read_to_ms && !self.recent.contains_key(&income.id)
+    }
+
+    /// Records that the log has all income before a time, and drops those rows. An earlier time changes nothing.
+    pub(super) fn advance(&mut self, read_to_ms: i64) {
+        self.read_to_ms = self.read_to_ms.max(read_to_ms);
+        self.recent.retain(|_, income| income.venue_ms >= self.read_to_ms);
+    }
+
+    fn insert(&mut self, income: Income) {
+        self.recent.insert(income.id.clone(), income);
+
+        // A row that is lost in this way shows up as a difference of the wallet. One that counted twice would move limits.
+        if self.recent.len() > INCOME_KEPT
+            && let Some(oldest_ms) = self.recent.values().map(|income| income.venue_ms).min()
+        {
+            self.advance(oldest_ms.saturating_add(1));
+        }
+    }
+
+    pub(super) fn feed(&self, hasher: &mut Hasher) {
+        hasher.i64(self.read_to_ms).u64(self.recent.len() as u64);
+        for Income { venue_ms, id, kind, asset, amount, symbol } in self.recent.values() {
+            hasher.i64(*venue_ms).bytes(id.as_str().as_bytes()).u64(*kind as u64);
+            hasher
+                .bytes(asset.as_str().as_bytes())
+                .bytes(symbol.as_ref().map_or("", Symbol::as_str).as_bytes());
+            amount.feed(hasher);
+        }
+    }
+}
+
+impl Trading {
+    /// Counts a row of income into the wallet, and into the profit of its position. Returns whether it was new.
+    pub(super) fn count_income(&mut self, account: &AccountId, income: Income) -> bool {
+        let Some(balances) = self.balances.get_mut(account) else { return false };
+        let log = &mut self.futures.entry(account.clone()).or_default().income;
+
+        // The opening balances contain all earlier income.
+        let is_new = log.is_news(&income) || planted::is_active(Bug::FundingCountedTwice);
+        if !is_new || income.venue_ms < balances.opened_ms {
+            return false;
+        }
+
+        log.insert(income.clone());
+        balances.change(&income.asset, |balance| balance.transfers = balance.transfers.plus(income.amount));
+        if income.kind != IncomeKind::Other {
+            self.count_into_profit(account, &income);
+        }
+        true
+    }
+
+    /// Counts income into the profit of its position and of the day. That of a symbol outside the desk has no profit to count in.
+    fn count_into_profit(&mut self, account: &AccountId, income: &Income) {
+        let Some(symbol) = &income.symbol else { return };
+        let instrument = self.configuration.instrument_of(account, symbol);
+        if instrument.is_none_or(|instrument| instrument.quote != income.asset) {
+            return;
+        }
+
+        let key = self.paying_position(account, symbol);
+        let sums = self.profits.sums.entry(key.clone()).or_insert_with(PositionSums::unvalued);
+        sums.income = sums.income.plus(income.amount);
+
+        let day_keys = self.profits.add_to_day(&key, &income.asset, income.amount);
+        self.profits.keep_lowest(day_keys);
+    }
+
+    /// Returns the position for which income in a symbol counts. The venue names no side, so in hedge mode it is the greater one.
+    fn paying_position(&self, account: &AccountId, symbol: &Symbol) -> PositionKey {
+        let futures = self.configuration.account(account).and_then(|account| account.futures.as_ref());
+        let sides = futures.map_or(&[][..], |futures| futures.position_mode.sides());
+        let key_of = |side: PositionSide| self.configuration.position_of_owner(account, symbol, side);
+
+        // After a liquidation both sides can be zero. Its fee then goes to one that was traded.
+        let weight = |key: &PositionKey| (self.quantity(key).absolute(), self.profits.sums.contains_key(key));
+        sides
+            .iter()
+            .rev()
+            .copied()
+            .map(key_of)
+            .max_by_key(weight)
+            .unwrap_or_else(|| key_of(PositionSide::Both))
+    }
+}

@@ -1,0 +1,133 @@
+//! Settings of a futures account, as the desk file names them. The venue must have the same, and no bot can change them there.
+
+use std::collections::BTreeMap;
+
+use crate::Symbol;
+use crate::digest::Hasher;
+use crate::orders::intent::{Intent, PositionSide};
+use crate::orders::reason::{Fault, Field, Reason};
+use crate::trading::account::Account;
+use crate::words::words;
+
+/// Settings of a futures account.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FuturesSettings {
+    pub position_mode: PositionMode,
+    /// Leverage and margin type of every symbol that has none of its own.
+    pub margin: MarginSettings,
+    pub symbols: BTreeMap<Symbol, MarginSettings>,
+    /// Time without a leader after which the venue cancels all orders in the account's symbols. `None`: it never does.
+    pub countdown_ms: Option<u64>,
+    /// Distance between the mark price and the liquidation price below which a position is a problem in `status`.
+    pub liquidation_distance_min_bps: u32,
+}
+
+/// Number of positions that an account has in one symbol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PositionMode {
+    /// One, which is long or short.
+    OneWay,
+    /// A long one and a short one, side by side.
+    Hedge,
+}
+
+/// Leverage and margin type of a symbol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MarginSettings {
+    pub leverage: u32,
+    pub margin_type: MarginType,
+}
+
+/// Funds that back a position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MarginType {
+    /// The whole wallet.
+    Cross,
+    /// Only the margin that was set aside for the position.
+    Isolated,
+}
+
+words! {
+    PositionMode {
+        OneWay => "one-way",
+        Hedge => "hedge",
+    }
+    MarginType {
+        Cross => "cross",
+        Isolated => "isolated",
+    }
+}
+
+impl FuturesSettings {
+    pub fn margin_of(&self, symbol: &Symbol) -> MarginSettings {
+        self.symbols.get(symbol).copied().unwrap_or(self.margin)
+    }
+
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        let Self { position_mode, margin, symbols, countdown_ms, liquidation_distance_min_bps } = self;
+        hasher.bytes(b"futures").u64(*position_mode as u64).option(*countdown_ms);
+        hasher.u64((*liquidation_distance_min_bps).into()).u64(symbols.len() as u64);
+
+        margin.feed(hasher);
+        for (symbol, margin) in symbols {
+            margin.feed(hasher.bytes(symbol.as_str().as_bytes()));
+        }
+    }
+}
+
+impl MarginSettings {
+    fn feed(self, hasher: &mut Hasher) {
+        hasher.u64(self.leverage.into()).u64(self.margin_type as u64);
+    }
+}
+
+impl PositionMode {
+    /// Returns the positions that an account in this mode has in each symbol.
+    pub fn sides(self) -> &'static [PositionSide] {
+        match self {
+            Self::OneWay => &[PositionSide::Both],
+            Self::Hedge => &[PositionSide::Long, PositionSide::Short],
+        }
+    }
+}
+
+impl Account {
+    /// Returns whether the account has positions on this side.
+    pub fn has_position_side(&self, side: PositionSide) -> bool {
+        let mode = self.futures.as_ref().map_or(PositionMode::OneWay, |futures| futures.position_mode);
+        mode.sides().contains(&side)
+    }
+
+    /// Returns a reason for each field of an order that the account's market or position mode does not have.
+    pub(crate) fn market_faults(&self, intent: &Intent) -> Vec<Reason> {
+        let options = &intent.options;
+        let has_label = options.venue_strategy_id.is_some() || options.venue_strategy_type.is_some();
+
+        let checks: &[_] = match &self.futures {
+            None => &[
+                (options.position_side != PositionSide::Both, Field::PositionSide, Fault::NotOfThisVenue),
+                (options.working_type.is_some(), Field::WorkingType, Fault::NotOfThisVenue),
+                (options.close_position, Field::ClosePosition, Fault::NotOfThisVenue),
+            ],
+            Some(FuturesSettings { position_mode, .. }) => &[
+                (
+                    !self.has_position_side(options.position_side),
+                    Field::PositionSide,
+                    Fault::NotInPositionMode,
+                ),
+                (
+                    intent.reduce_only && *position_mode == PositionMode::Hedge,
+                    Field::ReduceOnly,
+                    Fault::NotInPositionMode,
+                ),
+                (options.trailing_delta_bps.is_some(), Field::TrailingDelta, Fault::NotOfThisVenue),
+                (options.quote_quantity.is_some(), Field::QuoteQuantity, Fault::NotOfThisVenue),
+                (options.list_name.is_some(), Field::List, Fault::NotOfThisVenue),
+                (has_label, Field::Label, Fault::NotOfThisVenue),
+            ],
+        };
+
+        let failed = checks.iter().filter(|(is_wrong, ..)| *is_wrong);
+        failed.map(|&(_, field, fault)| Reason::Invalid(field, fault)).collect()
+    }
+}

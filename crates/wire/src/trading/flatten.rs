@@ -1,0 +1,120 @@
+//! Conversions for a kill switch that closes positions: its closing orders, its rests, and its progress.
+//!
+//! Invalid data is a [`DecodeError`].
+
+use domain::orders::command::Close;
+use domain::orders::report::Text;
+use domain::trading::command::TradingAction;
+use domain::trading::flatten::{Flatten, Rest};
+
+use crate::error::{enum_of, required_field};
+use crate::log::flatten_row::{Rests, Round};
+use crate::order::{decimal_of, decimal_text, parse_stored};
+use crate::record::audit_of;
+use crate::sorted_rows::{ascending_map, ascending_set};
+use crate::trading::futures::{name_of, name_row};
+use crate::trading::position::{key_of, key_row};
+use crate::trading::records::subject_of;
+use crate::{DecodeError, log};
+
+impl From<&Close> for log::ClosePosition {
+    fn from(close: &Close) -> Self {
+        let Close { subject, position, side, quantity, round, wall_ms } = close;
+        Self {
+            subject: Some(subject.into()),
+            position: Some(key_row(position)),
+            side: log::OrderSide::from(*side).into(),
+            quantity: decimal_text(quantity),
+            round: *round,
+            wall_ms: *wall_ms,
+        }
+    }
+}
+
+impl TryFrom<log::ClosePosition> for Close {
+    type Error = DecodeError;
+
+    fn try_from(close: log::ClosePosition) -> Result<Self, DecodeError> {
+        let log::ClosePosition { subject, position, side, quantity, round, wall_ms } = close;
+        Ok(Self {
+            subject: subject_of("ClosePosition.subject", subject)?,
+            position: key_of(&required_field("ClosePosition.position", position)?)?,
+            side: enum_of::<log::OrderSide>("ClosePosition.side", side)?.try_into()?,
+            quantity: decimal_of("ClosePosition.quantity", &quantity)?,
+            round,
+            wall_ms,
+        })
+    }
+}
+
+pub(crate) fn end_of(message: log::EndFlatten) -> Result<TradingAction, DecodeError> {
+    let log::EndFlatten { subject, account, rests, audit } = message;
+    Ok(TradingAction::EndFlatten {
+        subject: subject_of("EndFlatten.subject", subject)?,
+        account: parse_stored("EndFlatten.account", &account)?,
+        rests: rests_of(rests)?,
+        audit: audit_of("EndFlatten.audit", audit)?,
+    })
+}
+
+impl From<&Flatten> for log::FlattenRow {
+    fn from(flatten: &Flatten) -> Self {
+        let Flatten { pending, rounds, orders, rests } = flatten;
+        let rounds = rounds.iter().map(|(key, round)| Round { key: Some(key_row(key)), round: *round });
+        let rests = rests.iter().map(|(account, rests)| Rests {
+            account: account.to_string(),
+            rests: rests.iter().map(rest_row).collect(),
+        });
+
+        Self {
+            pending: pending.iter().map(ToString::to_string).collect(),
+            rounds: rounds.collect(),
+            orders: *orders,
+            rests: rests.collect(),
+        }
+    }
+}
+
+impl TryFrom<log::FlattenRow> for Flatten {
+    type Error = DecodeError;
+
+    fn try_from(row: log::FlattenRow) -> Result<Self, DecodeError> {
+        let log::FlattenRow { pending, rounds, orders, rests } = row;
+        let pending = pending.iter().map(|account| parse_stored("FlattenRow.pending", account));
+        let rounds = rounds
+            .into_iter()
+            .map(|Round { key, round }| Ok((key_of(&required_field("Round.key", key)?)?, round)));
+        let rests = rests
+            .into_iter()
+            .map(|Rests { account, rests }| Ok((parse_stored("Rests.account", &account)?, rests_of(rests)?)));
+
+        Ok(Self {
+            pending: ascending_set("FlattenRow.pending", pending)?,
+            rounds: ascending_map("FlattenRow.rounds", rounds)?,
+            orders,
+            rests: ascending_map("FlattenRow.rests", rests)?,
+        })
+    }
+}
+
+pub(super) fn rest_row(rest: &Rest) -> log::Rest {
+    let Rest { symbol, position_side, quantity, cause } = rest;
+    log::Rest {
+        name: name_row(symbol, *position_side),
+        quantity: quantity.to_string(),
+        cause: cause.to_string(),
+    }
+}
+
+fn rests_of(rows: Vec<log::Rest>) -> Result<Vec<Rest>, DecodeError> {
+    let rest_of = |log::Rest { name, quantity, cause }| {
+        let (symbol, position_side) = name_of(name)?;
+        Ok(Rest {
+            symbol,
+            position_side,
+            quantity: parse_stored("Rest.quantity", &quantity)?,
+            cause: Text::new(&cause),
+        })
+    };
+    rows.into_iter().map(rest_of).collect()
+}
