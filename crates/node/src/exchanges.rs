@@ -19,9 +19,8 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
-use venue::binance::{self, ApiKey, KeySlot, Transport};
 use venue::proxy::tunnel;
-use venue::{Breaker, Connect, Endpoint, Endpoints, Socket};
+use venue::{ApiKey, Breaker, Connect, Endpoint, Endpoints, KeySlot, Socket, Venue};
 
 use crate::config::{Config, exchange};
 use crate::outbound::{dial, machine_roots, tls_client};
@@ -41,14 +40,14 @@ struct Opened {
 #[derive(Clone)]
 struct OpenVenue {
     settings: exchange::Venue,
-    transport: Arc<Transport>,
+    transport: Arc<dyn Venue>,
 }
 
 #[derive(Clone)]
 struct OpenAccount {
     venue: VenueId,
     settings: exchange::Account,
-    transport: Arc<Transport>,
+    transport: Arc<dyn Venue>,
     key: KeySlot,
 }
 
@@ -78,8 +77,8 @@ impl Exchanges {
 
     pub fn accounts(&self) -> Accounts {
         let account = |(id, open): (&AccountId, &OpenAccount)| {
-            let adapter = binance::Account::new(id.clone(), open.key.clone(), open.transport.clone());
-            (id.clone(), Account { venue: open.venue.clone(), exchange: Arc::new(adapter) })
+            let exchange = open.transport.account(id.clone(), open.key.clone());
+            (id.clone(), Account { venue: open.venue.clone(), exchange })
         };
         self.opened().accounts.iter().map(account).collect()
     }
@@ -101,7 +100,7 @@ impl Exchanges {
     }
 
     /// Returns each exchange at which this node has an account.
-    pub(crate) fn transports(&self) -> BTreeMap<VenueId, Arc<Transport>> {
+    pub(crate) fn transports(&self) -> BTreeMap<VenueId, Arc<dyn Venue>> {
         self.opened().accounts.values().map(|open| (open.venue.clone(), open.transport.clone())).collect()
     }
 
@@ -189,7 +188,7 @@ impl OpenAccount {
     /// Reads the key, and returns it if it differs from the one in use.
     fn new_key(&self, id: &AccountId) -> Option<NewKey> {
         let key = key_or_log(id.as_str(), &self.settings).filter(|key| !self.key.holds(key))?;
-        let exchange = Arc::new(binance::Account::new(id.clone(), key.clone(), self.transport.clone()));
+        let exchange = self.transport.account(id.clone(), key.clone().into());
         let slot = self.key.clone();
         Some(NewKey { exchange, adopt: Box::new(move || slot.set(key)) })
     }
@@ -221,11 +220,11 @@ fn edit_for_restart(
     }
 }
 
-/// Returns the exchange at these addresses, behind the venue's proxy if it has one.
-pub fn transport(venue: &exchange::Venue, endpoints: Endpoints) -> Result<Arc<Transport>> {
+/// Returns the exchange at these addresses, with the adapter of the venue's kind, behind the venue's proxy if it has one.
+pub fn transport(venue: &exchange::Venue, endpoints: Endpoints) -> Result<Arc<dyn Venue>> {
     let proxy = venue.proxy().map_err(Error::msg)?;
     let proxy = proxy.map(|endpoint| Proxy { endpoint, login: venue.proxy_login.clone() });
-    Ok(Arc::new(Transport::new(endpoints, Arc::new(Network::new(proxy)), Arc::new(steady_ms))))
+    Ok(venue.kind.open(endpoints, Arc::new(Network::new(proxy)), Arc::new(steady_ms)))
 }
 
 /// Returns the connections of a program that asks an exchange by itself, without a proxy.
@@ -341,6 +340,20 @@ mod tests {
         assert_eq!(in_use(&exchanges), ["one 1", "three 3", "two 1"]);
         assert!(Arc::ptr_eq(&transport, &exchanges.transports()[&venue]));
         assert!(exchanges.pending_edits().is_empty() && needs_restart(&old, &new).is_empty());
+    }
+
+    #[test]
+    fn kind_selects_adapter_until_restart() {
+        let spot = file(&[("a", 1)], &[("one", "a")]);
+        let mut futures = file(&[("a", 1)], &[("one", "a")]);
+        futures.venues.get_mut("a").unwrap().kind = venue::Adapter::BinanceUsdm;
+
+        let exchanges = Exchanges::open(&futures).unwrap();
+        exchanges.reload(&spot).unwrap();
+        let markets: Vec<_> =
+            exchanges.accounts().values().map(|account| account.exchange.market()).collect();
+        assert_eq!(markets, [domain::trading::venue::Market::Linear]);
+        assert_eq!(exchanges.pending_edits(), ["venues.a was changed"]);
     }
 
     #[test]

@@ -11,10 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 use std::time::Duration;
 
+use domain::orders::amendment::Size;
 use domain::orders::id::ClientOrderId;
-use domain::orders::intent::Intent;
-use domain::orders::report::{Rejection, Report, UnknownCause};
+use domain::orders::intent::{Intent, Side};
+use domain::orders::report::{OrderName, Rejection, Report, UnknownCause};
 use domain::trading::balance::Transfer;
+use domain::trading::futures::PositionName;
+use domain::trading::venue::Market;
 use domain::{Decimal, Serial, Symbol, VenueOrderId};
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
@@ -23,11 +26,16 @@ use crate::breaker::Breaker;
 use crate::connect::Endpoint;
 use crate::queries::{Queries, ReadKind};
 use crate::relay::Relay;
+use crate::settings::SettingChange;
 
 /// One account at an exchange.
 ///
-/// Calls that change something take a [`Gate`] and run it right before the first byte leaves.
+/// Calls that change something take a [`Gate`] and run it right before the first byte leaves. A call that the market does
+/// not offer returns [`Outcome::NotSent`] with the reason.
 pub trait Exchange: Queries + Relay {
+    /// Returns the market that the adapter trades.
+    fn market(&self) -> Market;
+
     /// Sends a new order, at most once.
     fn place<'a>(&'a self, placement: &'a Placement, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
 
@@ -36,7 +44,7 @@ pub trait Exchange: Queries + Relay {
     fn place_oco<'a>(&'a self, legs: &'a [Placement; 2], gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
 
     /// Sends a cancel. `attempt` is the serial of its authorisation. A cancel may be sent again under a new serial. That of a leg
-    /// cancels its whole list, and reports on every leg.
+    /// cancels its whole list, and reports on every leg. That of a stop that has triggered cancels the triggered order.
     fn cancel<'a>(
         &'a self,
         order: &'a OrderRef,
@@ -45,7 +53,7 @@ pub trait Exchange: Queries + Relay {
     ) -> BoxFuture<'a, Answer>;
 
     /// Cancels an order and places a new one in its stead (cancel-replace). The two orders are never open together: if the cancel
-    /// fails, the new order is not sent.
+    /// fails, the new order is not sent. An adapter that needs two requests runs the gate before each.
     fn replace<'a>(
         &'a self,
         canceled: &'a OrderRef,
@@ -54,14 +62,30 @@ pub trait Exchange: Queries + Relay {
         gate: &'a Gate<'a>,
     ) -> BoxFuture<'a, ReplaceAnswer>;
 
-    /// Returns the last market price of each symbol that the exchange has one for. Prices are the same for all accounts.
+    /// Changes the quantity and the price of a limit order, at most once. An accepted amendment reports its own outcome, then the
+    /// status of the order.
+    fn amend<'a>(&'a self, amendment: &'a AmendRequest, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
+
+    /// Has the exchange cancel all orders of a symbol after `span`, unless this call is repeated before. Zero ends the countdown.
+    fn set_countdown<'a>(
+        &'a self,
+        symbol: &'a Symbol,
+        span: Duration,
+        gate: &'a Gate<'a>,
+    ) -> BoxFuture<'a, Answer>;
+
+    /// Changes a setting of the account. A setting that has this value already counts as accepted.
+    fn change_setting<'a>(&'a self, change: &'a SettingChange, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
+
+    /// Returns the price of each symbol that the exchange has one for: the last price on Spot, the mark price of a contract. Prices
+    /// are the same for all accounts.
     fn prices<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> BoxFuture<'a, Result<Prices, ReadError>>;
 
     /// Subscribes to the transfers and order events of the account, including orders that others placed.
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>>;
 
-    /// Keeps a connection open on which [`Exchange::events`] can subscribe at once. A standby calls it every few seconds, and it
-    /// opens a connection only every few minutes.
+    /// Keeps a connection open on which [`Exchange::events`] can subscribe at once, if the exchange allows that. A standby calls it
+    /// every few seconds, and it opens a connection only every few minutes.
     fn stand_by(&self) -> BoxFuture<'_, ()>;
 
     /// Opens the connections for the first queries and the first order of a take-over. Sends no request.
@@ -91,6 +115,9 @@ pub trait Exchange: Queries + Relay {
     /// Returns the rate limit for this address and the weight used so far.
     fn weight_budget(&self) -> WeightBudget;
 
+    /// Returns whether the first fill of an order lowers the count behind [`Signal::OrderCount`], and so ends its pause early.
+    fn fills_lower_order_count(&self) -> bool;
+
     /// Returns the time since the last clock measurement, suspension of the machine included; `None` if the clock must be
     /// measured now.
     fn clock_age(&self) -> Option<Duration>;
@@ -108,6 +135,12 @@ pub enum Event {
         symbol: Symbol,
         legs: Vec<VenueOrderId>,
     },
+    /// A balance has changed without a trade. [`Queries::income`] has the amount and its id.
+    IncomeBooked,
+    /// A setting has changed. [`Queries::settings`] has the values.
+    SettingsChanged,
+    /// The exchange warns that these positions are near their liquidation.
+    MarginCall(Vec<PositionName>),
 }
 
 /// The last check before the first byte of a request leaves the process. If it fails, the request is not sent.
@@ -130,15 +163,50 @@ pub struct Placement {
     pub only_if_unfilled: bool,
 }
 
-/// A reference to an order at the exchange. At least one of the two ids is set.
+/// An amendment with the values that were authorised.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AmendRequest {
+    pub order: OrderRef,
+    /// The serial of its authorisation.
+    pub serial: Serial,
+    /// As in the order. Neither changes.
+    pub side: Side,
+    pub reduce_only: bool,
+    /// The new price, and the new quantity including fills.
+    pub size: Size,
+    /// As in a [`Placement`].
+    pub timestamp_ms: i64,
+    pub window_ms: u64,
+}
+
+/// A reference to an order at the exchange. At least one of the ids is set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OrderRef {
     pub symbol: Symbol,
     pub client_order_id: Option<ClientOrderId>,
+    /// Never the id of a stop. Where stops have ids of their own, a stop has this one only after its trigger.
     pub venue_order_id: Option<VenueOrderId>,
+    /// The id of a stop, where the exchange numbers stops apart from orders.
+    pub venue_stop_id: Option<VenueOrderId>,
+    /// Whether the order was placed as a stop. Such an exchange has it at other routes.
+    pub is_stop: bool,
 }
 
-/// Last market prices, all above zero.
+impl OrderRef {
+    /// Returns the reference to the order that the exchange has reported on.
+    pub fn of_report(report: &Report) -> Self {
+        let client_order_id = match report.order {
+            OrderName::Client(id) => Some(id),
+            OrderName::Id(_) | OrderName::Venue(_) => None,
+        };
+        let id = report.venue_order_id.clone();
+        let is_stop = id.as_ref().is_some_and(|id| id.as_stop().is_some());
+        let (venue_order_id, venue_stop_id) = if is_stop { (None, id) } else { (id, None) };
+        Self { symbol: report.symbol.clone(), client_order_id, venue_order_id, venue_stop_id, is_stop }
+    }
+}
+
+/// Market prices, all above zero.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prices {
     /// The exchange's time at the query, in milliseconds since 1970.
@@ -152,6 +220,8 @@ pub struct WeightBudget {
     pub weight_per_minute: u32,
     /// The weight used in the current minute, as the exchange's answers last reported it.
     pub used: u32,
+    /// The length of the "minute": the exchange begins a new count at each multiple of it.
+    pub window: Duration,
 }
 
 /// The result of a request that changes something.
@@ -159,6 +229,12 @@ pub struct WeightBudget {
 pub struct Answer {
     pub outcome: Outcome,
     pub signal: Signal,
+}
+
+impl Answer {
+    pub(crate) fn not_sent(reason: impl Into<String>) -> Self {
+        Self { outcome: Outcome::NotSent(NotSentReason(reason.into())), signal: Signal::None }
+    }
 }
 
 /// The result of a cancel-replace.
@@ -195,6 +271,8 @@ pub enum Signal {
     /// The account has reached its count of orders: send no new order of this account for this long. Also comes with an accepted
     /// order.
     OrderCount(Duration),
+    /// The exchange sheds load, and refuses orders that add exposure. Cancels and reducing orders must not be held back for it.
+    Overloaded,
     /// This address is banned: send no request at all for this long, because each one lengthens the ban.
     Banned(Duration),
     /// The API key is unknown, or lacks the permission.
@@ -211,4 +289,10 @@ pub enum Signal {
 pub struct ReadError {
     pub message: String,
     pub signal: Signal,
+}
+
+impl From<NotSentReason> for ReadError {
+    fn from(NotSentReason(message): NotSentReason) -> Self {
+        Self { message, signal: Signal::None }
+    }
 }

@@ -4,10 +4,11 @@
 //! whether an order may be sent, and never sends a request that changes something twice. If the answer is lost, the outcome is
 //! [`Outcome::Unknown`], and [`Queries::resolve`] queries the exchange for the order.
 //!
-//! Read in this order: [`exchange`] (the trait and its results), [`queries`] (reads for reconciliation), [`relay`] (reads
+//! Read in this order: [`adapter`] (the choice of an adapter, and one exchange without an account), [`exchange`] (the trait and its
+//! results), [`queries`] (reads for reconciliation), [`settings`] (leverage and modes of a futures account), [`relay`] (reads
 //! for bots), [`connect`] and [`clock`] (connections, which the caller passes in, and the exchange's time), [`breaker`] (which requests
-//! may leave), [`routes`] and [`proxy`] (fallback URLs, tunnels), `pool` (connections that never resend), [`binance`] (Binance Spot),
-//! [`limits`].
+//! may leave), [`routes`] and [`proxy`] (fallback URLs, tunnels), `pool` (connections that never resend), `binance` (Binance Spot and
+//! USD-M futures), [`limits`].
 //!
 //! # How other exchanges fit the trait
 //!
@@ -19,9 +20,11 @@
 //! | Deribit | labels need not be unique; the engine itself checks the deadline of an order | `resolve` lists by label; absence is proven as soon as the deadline has passed |
 //! | Kraken | a rising nonce for each key, so two senders invalidate each other's requests; open and closed orders are separate queries | `place` numbers its requests; `resolve` queries both lists |
 //! | OKX | deletes cancelled orders without fills after two hours | `resolve` returns [`Resolution::BeyondMemory`] after that |
-//! | Bybit | "accepted" only means received: the result comes on the stream | `place` returns [`Outcome::Accepted`] without a status |
+//! | Bybit | "accepted" only means received: the result comes on the stream | `place` returns [`Outcome::Accepted`] without a report |
+//! | Bybit | trades come newest first, with ids in no order | the cursor of [`Queries::trades`] is the adapter's own text, and holds a time |
 
-pub mod binance;
+pub mod adapter;
+mod binance;
 pub mod breaker;
 pub mod clock;
 pub mod connect;
@@ -32,17 +35,21 @@ pub mod proxy;
 pub mod queries;
 pub mod relay;
 pub mod routes;
+pub mod settings;
 
+pub use adapter::{Adapter, Quotes, UnknownKind, Venue};
+pub use binance::{ApiKey, InvalidKey, KeySlot};
 pub use breaker::{Breaker, Purpose};
 pub use clock::ExchangeClock;
 pub use connect::{Connect, Endpoint, Socket};
 pub use exchange::{
-    Answer, Event, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices, ReadError,
-    ReplaceAnswer, Signal, WeightBudget,
+    AmendRequest, Answer, Event, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices,
+    ReadError, ReplaceAnswer, Signal, WeightBudget,
 };
 pub use queries::{
-    AbsenceProof, Holdings, OrderLookup, OrderQuery, Queries, ReadKind, Resolution, SymbolRules, Trade,
-    Trades, TradesFrom, WalletEntry, WalletHistory,
+    AbsenceProof, Holdings, IncomePage, LostTrades, OrderLookup, OrderQuery, Queries, Read, ReadKind,
+    Resolution, SymbolRules, Trade, Trades, TradesFrom, WalletEntry, WalletHistory,
 };
 pub use relay::{BalanceEvent, RawAnswer, RawRead, Relay, UnlistedRead};
 pub use routes::Endpoints;
+pub use settings::{SettingChange, SettingDifference, Settings};

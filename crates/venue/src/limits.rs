@@ -65,8 +65,24 @@ pub const SYMBOLS_NAMED_MAX: usize = 100;
 /// Pages of one list. An exchange that returns more, or repeats a page, does not follow its documentation.
 pub const PAGES_MAX: usize = 100;
 
-/// Silence after which an event connection is dead: Binance pings every 20 s.
+/// Symbols whose mark prices are queried one by one. The query of all weighs as much as ten, and is some hundred times larger.
+pub const MARK_PRICE_QUERIES_MAX: usize = 4;
+
+/// Silence after which an event connection of Binance Spot is dead: it pings every 20 s.
 pub const EVENTS_SILENCE_MAX: Duration = Duration::from_secs(50);
+
+/// Silence after which an event connection of Binance's futures is dead: it pings every 3 minutes.
+pub const FUTURES_EVENTS_SILENCE_MAX: Duration = Duration::from_secs(240);
+
+/// Interval at which a listen key is renewed: a third of its lifetime.
+pub const LISTEN_KEY_INTERVAL: Duration = Duration::from_secs(20 * 60);
+
+/// Pause before a failed renewal of a listen key is repeated, and the number of attempts. They end before the key expires.
+pub const LISTEN_KEY_RETRY_PAUSE: Duration = Duration::from_secs(60);
+pub const LISTEN_KEY_ATTEMPTS: usize = 30;
+
+/// Age from which the time in a cursor of trades is moved although there was no trade. Each new cursor is a log entry.
+pub const CURSOR_AGE_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// Maximum size of an event. An order event takes 1 KiB, an event with balances a few.
 pub const EVENT_BYTES_MAX: usize = 256 << 10;

@@ -6,32 +6,38 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use domain::orders::PositionSide;
 use domain::orders::fill::{Fill, FillKey};
 use domain::orders::intent::Side;
 use domain::orders::report::Report;
 use domain::trading::Total;
 use domain::trading::balance::Transfer;
+use domain::trading::futures::PositionName;
+use domain::trading::futures::books::ShownPosition;
+use domain::trading::futures::income::Income;
+use domain::trading::futures::margin::Margins;
 use domain::trading::venue::Instrument;
-use domain::{AccountNumber, Asset, Decimal, Symbol, TradeId, VenueOrderId};
+use domain::{AccountNumber, Asset, Decimal, Symbol, TradeCursor, VenueOrderId};
 use futures_util::future::BoxFuture;
 
 use crate::exchange::{OrderRef, ReadError};
+use crate::settings::Settings;
 
 /// The pending result of a query.
 pub type Read<'a, T> = BoxFuture<'a, Result<T, ReadError>>;
 
 /// Queries about one account. Their results include orders and trades of other programs and of people.
 pub trait Queries: Send + Sync + 'static {
-    /// Returns the number and the balances of the account that the API key belongs to.
+    /// Returns the number, the balances and the positions of the account that the API key belongs to.
     fn holdings(&self) -> Read<'_, Holdings>;
 
-    /// Returns every open order.
+    /// Returns every open order, stops included.
     fn open_orders(&self) -> Read<'_, Vec<Report>>;
 
     /// Returns a page of the trades in a symbol; `None` if the exchange does not know the symbol.
     fn trades<'a>(&'a self, symbol: &'a Symbol, from: &'a TradesFrom) -> Read<'a, Option<Trades>>;
 
-    /// Looks up as many of these orders as one round trip allows, and at least one.
+    /// Looks up as many of these orders as one round trip allows, and at least one. An id can be that of a stop.
     fn orders<'a>(&'a self, symbol: &'a Symbol, ids: &'a BTreeSet<VenueOrderId>) -> Read<'a, OrderLookup>;
 
     /// Finds out whether an order with an unknown outcome exists, and its state. The adapter decides how to ask, and what proves
@@ -45,15 +51,25 @@ pub trait Queries: Send + Sync + 'static {
     /// Uses none of the request weight of other queries.
     fn wallet_history(&self, since_ms: i64) -> BoxFuture<'_, WalletHistory>;
 
+    /// Returns a page of the changes of the wallet other than realised profit and fees, from this time of the exchange on. It is
+    /// empty in a market without such a list.
+    fn income(&self, from_ms: i64) -> Read<'_, IncomePage>;
+
+    /// Returns the settings of a futures account; `None` in a market without any.
+    fn settings(&self) -> Read<'_, Option<Settings>>;
+
     /// Queries the account's limits of orders. The answer to an order that reaches one then has
     /// [`Signal::OrderCount`](crate::Signal::OrderCount).
     fn learn_order_limits(&self) -> Read<'_, ()>;
 
     /// Returns the longest time by which queries lag behind the matching engine.
     fn read_lag(&self) -> Duration;
+
+    /// Returns the age from which an order can vanish from all queries at the moment when it closes; `None` if none does.
+    fn order_memory(&self, has_fills: bool) -> Option<Duration>;
 }
 
-/// A query whose request weight [`Exchange::cost`](crate::Exchange::cost) estimates.
+/// A request whose weight [`Exchange::cost`](crate::Exchange::cost) estimates.
 #[derive(Clone, Copy, Debug)]
 pub enum ReadKind<'a> {
     Holdings,
@@ -66,16 +82,26 @@ pub enum ReadKind<'a> {
     SymbolRules,
     Prices,
     OrderLimits,
+    Income,
+    Settings,
+    /// See [`Exchange::set_countdown`](crate::Exchange::set_countdown).
+    Countdown,
 }
 
-/// The identity and the balances of an account.
+/// The identity, the balances and the positions of an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Holdings {
     /// The exchange's own number of the account.
     pub number: AccountNumber,
-    /// Free and locked together. The balance of a missing asset is unknown, not zero.
+    /// Free and locked together; for futures the wallet, without unrealised profit. A missing balance is unknown, not zero.
     pub balances: BTreeMap<Asset, Decimal>,
-    /// Exchange's time of the last change that the balances show, if it reports one.
+    /// The part of each balance that new orders can use.
+    pub free: BTreeMap<Asset, Decimal>,
+    /// The open positions in contracts. A missing one is zero.
+    pub positions: BTreeMap<PositionName, ShownPosition>,
+    /// `None` in a market without margin.
+    pub margins: Option<Margins>,
+    /// Exchange's time of the last change that balances and positions show, if it reports one.
     pub updated_ms: Option<i64>,
 }
 
@@ -97,11 +123,21 @@ pub struct WalletEntry {
     pub fee: Total,
 }
 
+/// A page of [`Queries::income`], oldest first. Pages overlap, so a row can come twice.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IncomePage {
+    pub income: Vec<Income>,
+    /// With this page the caller has all income before this time. It allows for the read lag.
+    pub read_to_ms: i64,
+    /// The start of the next page; `None` after the last.
+    pub next_ms: Option<i64>,
+}
+
 /// The start of a list of trades.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TradesFrom {
-    /// The trades after this cursor.
-    After(TradeId),
+    /// The trades after this cursor. Its text means something to the adapter alone.
+    After(TradeCursor),
     /// The trades from this time of the exchange on, in milliseconds since 1970.
     Time(i64),
     /// No trades, only a cursor for the later ones.
@@ -113,8 +149,17 @@ pub enum TradesFrom {
 pub struct Trades {
     pub trades: Vec<Trade>,
     /// The cursor after this page; `None` if the start stays the same.
-    pub read_to: Option<TradeId>,
+    pub read_to: Option<TradeCursor>,
     pub has_more: bool,
+    /// The time before this page whose trades the exchange no longer keeps. The cursor skips it.
+    pub lost: Option<LostTrades>,
+}
+
+/// A span of the exchange's time, in milliseconds since 1970, whose trades cannot be read any more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LostTrades {
+    pub from_ms: i64,
+    pub to_ms: i64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -122,10 +167,12 @@ pub struct Trade {
     pub key: FillKey,
     pub fill: Fill,
     pub side: Option<Side>,
+    pub position_side: PositionSide,
 }
 
-/// The status of each order that was looked up, without its trades; `None` if the exchange does not find the order.
-pub type OrderLookup = BTreeMap<VenueOrderId, Option<Report>>;
+/// The reports on each order that was looked up, without its trades; none if the exchange does not find the order. The first
+/// report names the order. Those of a stop that has triggered include the triggered order, if a cluster placed the stop.
+pub type OrderLookup = BTreeMap<VenueOrderId, Vec<Report>>;
 
 /// A query for an order with an unknown outcome, see [`Queries::resolve`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -168,6 +215,10 @@ pub struct AbsenceProof {
 pub struct SymbolRules {
     /// The exchange's word for the status of a symbol that takes no orders; `None` while it trades.
     pub halted: Option<String>,
-    /// `None` if the exchange's description is incomplete.
+    /// `None` if the exchange's description is incomplete, or the symbol is unsupported.
     pub instrument: Option<Instrument>,
+    /// The largest quantity of a market order, if the exchange has such a limit.
+    pub market_quantity_max: Option<Decimal>,
+    /// The reason, for people, why Tenure cannot trade the symbol.
+    pub unsupported: Option<String>,
 }

@@ -28,6 +28,29 @@ impl From<Endpoint> for Endpoints {
     }
 }
 
+/// One installation of an exchange, with its known hosts.
+pub(crate) struct Network {
+    pub(crate) rest_hosts: &'static [&'static str],
+    /// The first is the default.
+    pub(crate) event_hosts: &'static [&'static str],
+    /// Whether its orders use no real money.
+    pub(crate) is_test: bool,
+}
+
+impl Network {
+    pub(crate) fn has(&self, host: &str) -> bool {
+        self.rest_hosts.contains(&host) || self.event_hosts.contains(&host)
+    }
+}
+
+/// Returns the endpoint of events for that of a REST API. An unknown host is assumed to serve both.
+pub(crate) fn events_endpoint(networks: &[Network], rest: &Endpoint) -> Endpoint {
+    match networks.iter().find(|network| network.rest_hosts.contains(&rest.host.as_str())) {
+        Some(network) => Endpoint { host: network.event_hosts[0].to_owned(), ..rest.clone() },
+        None => rest.clone(),
+    }
+}
+
 pub(crate) struct Routes {
     endpoints: Vec<Endpoint>,
     connect: Arc<dyn Connect>,

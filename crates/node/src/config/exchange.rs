@@ -12,13 +12,7 @@ use std::path::PathBuf;
 
 use domain::{AccountId, VenueId};
 use serde::Deserialize;
-use venue::{Endpoint, Endpoints};
-
-/// Public test exchanges, each with its hosts for requests and events. Orders there use no real money.
-const TEST_HOSTS: [[&str; 2]; 2] = [
-    ["testnet.binance.vision", "ws-api.testnet.binance.vision"],
-    ["demo-api.binance.com", "demo-ws-api.binance.com"],
-];
+use venue::{Adapter, Endpoint, Endpoints};
 
 const EVENTS_URL: &str = "events_url";
 
@@ -35,6 +29,9 @@ pub type Accounts = BTreeMap<String, Account>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Venue {
+    /// `binance-spot` or `binance-usdm`, as in the desk file. Default: `binance-spot`.
+    #[serde(default)]
+    pub kind: Adapter,
     /// `https://HOST`, or `http://127.0.0.1:PORT` for the simulated exchange.
     pub url: String,
     /// Other URLs of the same exchange, for when `url` fails.
@@ -117,7 +114,7 @@ impl Venue {
         let primary = self.endpoint("url", &self.url)?;
         let other = |setting: &str, url: &str| {
             let endpoint = self.endpoint(setting, url)?;
-            if test_network(&endpoint) != test_network(&primary) {
+            if self.kind.test_network(&endpoint.host) != self.kind.test_network(&primary.host) {
                 return Err(format!(
                     "{setting} = {url:?} is another exchange than url; correct or remove it"
                 ));
@@ -149,7 +146,14 @@ impl Venue {
         if !is_loopback(&endpoint) && !endpoint.is_encrypted {
             return Err(format!("{setting} = {url:?} is not encrypted; use {scheme}://"));
         }
-        let is_real = !is_loopback(&endpoint) && test_network(&endpoint).is_none();
+        if let Some(kind) = Adapter::of_host(&endpoint.host).filter(|kind| *kind != self.kind) {
+            return Err(format!(
+                "{setting} = {url:?} is a host of {kind}, and the venue's kind is {}; set kind = \"{kind}\" or correct the {setting}",
+                self.kind
+            ));
+        }
+
+        let is_real = !is_loopback(&endpoint) && self.kind.test_network(&endpoint.host).is_none();
         match (is_real, self.live) {
             (true, false) => Err(format!(
                 "{setting} = {url:?} may be a real exchange; to trade there with real money, set live = true"
@@ -174,11 +178,6 @@ pub(super) fn parse_proxy(proxy: Option<&str>, login: Option<&Secret>) -> Result
 
 pub(crate) fn is_loopback(Endpoint { host, .. }: &Endpoint) -> bool {
     host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
-}
-
-/// Returns the place of the endpoint's exchange in [`TEST_HOSTS`].
-fn test_network(endpoint: &Endpoint) -> Option<usize> {
-    TEST_HOSTS.iter().position(|hosts| hosts.contains(&endpoint.host.as_str()))
 }
 
 /// Checks all venues and accounts. The error begins with the name of the setting.
@@ -220,6 +219,22 @@ mod tests {
         assert!(venue("url = \"http://api.binance.com\"\nlive = true").unwrap_err().contains("https"));
         assert!(venue("url = \"http://127.0.0.1:7900\"\nlive = true").unwrap_err().contains("test exchange"));
         assert!(venue("url = \"api.binance.com\"").unwrap_err().contains("venues.x.url"));
+    }
+
+    #[test]
+    fn kind_must_fit_the_host() {
+        let venue = |kind: &str, rest: &str| parse(&format!("[venues.x]\nkind = '{kind}'\n{rest}")).map(drop);
+        assert_eq!(venue("binance-usdm", "url = 'https://demo-fapi.binance.com'"), Ok(()));
+        assert_eq!(venue("binance-usdm", "url = 'https://fapi.binance.com'\nlive = true"), Ok(()));
+        for (kind, rest, advice) in [
+            ("binance-usdm", "url = 'https://fapi.binance.com'", "live = true"),
+            ("binance-usdm", "url = 'https://testnet.binance.vision'", "set kind = \"binance-spot\""),
+            ("binance-spot", "url = 'https://fapi.binance.com'\nlive = true", "set kind = \"binance-usdm\""),
+            ("bybit", "url = 'http://127.0.0.1:7900'", "use binance-spot or binance-usdm"),
+        ] {
+            let error = venue(kind, rest).unwrap_err();
+            assert!(error.contains(advice), "{kind} {rest}: {error}");
+        }
     }
 
     #[test]

@@ -251,7 +251,7 @@ pub(super) const VENUES: &[Instrument] = &[
                     .exchanges
                     .transports()
                     .into_iter()
-                    .map(|(venue, transport)| (venue, by_result(&transport.requests))),
+                    .map(|(venue, transport)| (venue, by_result(transport.requests()))),
             )
         },
     ),
@@ -265,7 +265,7 @@ pub(super) const VENUES: &[Instrument] = &[
                     .exchanges
                     .transports()
                     .into_iter()
-                    .map(|(venue, transport)| (venue, transport.requests.durations.read())),
+                    .map(|(venue, transport)| (venue, transport.requests().durations.read())),
             )
         },
     ),

@@ -84,8 +84,13 @@ mod tests {
 
     /// Asks at the intervals that [`judge`] returns. Returns the time of the complete proof.
     fn proven_at(deadline_ms: Option<i64>, mut now_ms: i64) -> Option<i64> {
-        let order =
-            OrderRef { symbol: "BTCUSDT".parse().unwrap(), client_order_id: None, venue_order_id: None };
+        let order = OrderRef {
+            symbol: "BTCUSDT".parse().unwrap(),
+            client_order_id: None,
+            venue_order_id: None,
+            venue_stop_id: None,
+            is_stop: false,
+        };
         let mut query =
             OrderQuery { order, deadline_ms, seen_ms: None, known_fills: Decimal::ZERO, not_found_ms: None };
         for _ in 0..100 {

@@ -1,38 +1,37 @@
-//! The adapter for Binance Spot: requests over REST, events over the WebSocket API.
+//! The adapters for Binance: [`spot`] and [`usdm`] (USD-M futures), and the code that they share.
 //!
-//! A client order id is no idempotency key at Binance: it is free again as soon as the first order is closed. So the adapter
+//! A client order id is no idempotency key at Binance: it is free again as soon as the first order is closed. So an adapter
 //! sends a new order once and learns its outcome by queries.
 //!
-//! Read in this order: [`transport`] (connections, clock and rate limits, shared by all accounts of a node), [`account`] (the
-//! adapter), [`placement`] (parameters of new orders), [`list`] (order lists),
-//! [`queries`] (balances, orders and trades), [`resolution`] (one unknown order), [`symbols`] (their rules),
-//! [`absence`] (the proof that an order was never placed), [`events`] (order events), [`refusal`] (classification of
-//! errors), [`price`] (market prices), [`message`] and [`row`] (the JSON), [`signature`] (API keys), [`weight`] (request weight),
-//! [`order_count`] (an account's limit of orders), [`wallet`] (histories of transfers), [`relay`] (reads for bots),
-//! [`market`] (the book, for drills).
+//! The two markets sign, count and page alike. They must never share paths, messages or a table of errors: the same code can have
+//! different meanings.
+//!
+//! Read in this order: [`api`] (the differences of the markets), [`venue`] (one exchange without an account), [`transport`]
+//! (connections, clock and rate limits, shared by all accounts of a node), [`session`] (the signed requests of one account),
+//! [`signature`] (API keys), [`refusal`] (answers that are errors), [`absence`] and [`search`] (the proof that an order was never
+//! placed), [`socket`] (connections for events), [`message`] and [`row`] (the JSON), [`symbols`] (their filters), [`weight`]
+//! (request weight), [`order_count`] (an account's limit of orders), [`relay`] (reads for bots), [`quotes`] (prices for drills).
 
 mod absence;
-mod account;
-mod events;
-mod list;
-mod market;
+mod api;
 mod message;
 mod order_count;
-mod placement;
-mod price;
-mod queries;
+mod quotes;
 mod refusal;
 mod relay;
-mod replacement;
-mod resolution;
 mod row;
+mod search;
+mod session;
 mod signature;
+mod socket;
+mod spot;
 mod symbols;
 mod transport;
-mod wallet;
+mod usdm;
+mod venue;
 mod weight;
 
-pub use account::Account;
-pub use market::Market;
 pub use signature::{ApiKey, InvalidKey, KeySlot};
-pub use transport::Transport;
+pub(crate) use spot::Spot;
+pub(crate) use usdm::Usdm;
+pub(crate) use venue::open;

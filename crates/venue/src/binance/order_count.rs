@@ -1,4 +1,4 @@
-//! The count of an account's unfilled orders, which Binance limits for 10 s and for a day.
+//! The count of an account's orders. Binance limits it for 10 s, and also for a day on Spot and for a minute on futures.
 //!
 //! Each accepted order has the count in a header. The limits differ between accounts, so the caller has them queried after a refusal
 //! (error -1015). From then on the account pauses *at* the limit: repeated refusals would earn the whole address a ban.
@@ -10,15 +10,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::Deserialize;
 
-use super::account::Account;
 use super::refusal::PAUSE_MAX;
 use super::row::Row;
-use super::transport::parse_reply;
+use super::session::Session;
 use crate::exchange::ReadError;
 use crate::limits::ORDER_LIMIT_AGE_MAX;
 use crate::pool::Reply;
-
-const ORDER_COUNT: &str = "/api/v3/rateLimit/order";
 
 /// The known limits of one account, by the name of the header that has their count.
 #[derive(Default)]
@@ -42,10 +39,10 @@ struct LimitMessage {
     limit: u32,
 }
 
-impl Account {
+impl Session {
     /// See [`Queries::learn_order_limits`](crate::Queries::learn_order_limits).
-    pub(super) async fn read_order_limits(&self) -> Result<(), ReadError> {
-        let rows: Vec<Row> = parse_reply(&self.get(ORDER_COUNT, Vec::new()).await?)?;
+    pub(super) async fn read_order_limits(&self, path: &str) -> Result<(), ReadError> {
+        let rows: Vec<Row> = self.read(path, Vec::new()).await?;
         self.order_limits.learn(&rows, self.transport.clock.estimate_ms().unwrap_or_default());
         Ok(())
     }

@@ -1,45 +1,31 @@
-//! The [`Relay`] of Binance Spot, with the table of the reads that a leader signs for bots; and public reads, which need no key.
+//! The reads that a leader signs for bots; and public reads, which need no key.
 //!
-//! The table is the only guard of the API key: a bot chooses path and parameters. It has no read of orders or trades, because those
-//! would show the orders of other strategies.
+//! Each market has a table of its reads. The table is the only guard of the API key: a bot chooses path and parameters. It must have
+//! no read of orders or trades, because those would show the orders of other strategies.
 
 use std::time::Duration;
 
 use hyper::header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderValue, RETRY_AFTER};
 use hyper::{Method, Request, StatusCode};
-use tokio::sync::broadcast;
 
-use super::account::Account;
+use super::session::Session;
 use super::transport::{Transport, USED_WEIGHT, describe, request};
-use super::wallet;
 use crate::breaker::Purpose;
 use crate::exchange::{NotSentReason, ReadError, Signal};
 use crate::pool::Body;
-use crate::queries::Read;
-use crate::relay::{BalanceEvent, RawAnswer, RawRead, Relay, UnlistedRead};
+use crate::relay::{RawAnswer, RawRead, UnlistedRead};
 
 const GZIP: &str = "gzip";
 
-/// Each read with its method, its request weight and its parameters. The wallet has rate limits of its own, so its weights only
-/// bound the share of a strategy.
-static READS: [(Method, &str, u32, &[&str]); 12] = [
-    (Method::GET, "/api/v3/account", 20, &["omitZeroBalances"]),
-    (Method::GET, "/api/v3/account/commission", 20, &["symbol"]),
-    (Method::GET, "/api/v3/rateLimit/order", 40, &[]),
-    (Method::GET, "/sapi/v1/account/apiRestrictions", 1, &[]),
-    (Method::GET, "/sapi/v1/account/apiTradingStatus", 1, &[]),
-    (Method::GET, "/sapi/v1/account/status", 1, &[]),
-    (Method::GET, "/sapi/v1/asset/tradeFee", 1, &["symbol"]),
-    (Method::GET, "/sapi/v1/capital/config/getall", 10, &[]),
-    (Method::GET, "/sapi/v1/margin/allPairs", 1, &["symbol"]),
-    (Method::GET, "/sapi/v1/margin/isolated/allPairs", 10, &["symbol"]),
-    (Method::GET, "/sapi/v1/spot/delist-schedule", 100, &[]),
-    (Method::POST, "/sapi/v3/asset/getUserAsset", 5, &["asset", "needBtcValuation"]),
-];
+/// The beginning of every path of the wallet, a service with rate limits of its own.
+const WALLET_PREFIX: &str = "/sapi/";
+
+/// A row of a table: method, path, request weight and parameters.
+pub(super) type ListedRead = (Method, &'static str, u32, &'static [&'static str]);
 
 /// Returns the method and the weight of a read. Fails if the table lacks its path or one of its parameters.
-fn listed(read: &RawRead) -> Result<(Method, u32), UnlistedRead> {
-    let Some((method, _, weight, allowed)) = READS.iter().find(|(_, path, ..)| *path == read.path) else {
+pub(super) fn listed(table: &[ListedRead], read: &RawRead) -> Result<(Method, u32), UnlistedRead> {
+    let Some((method, _, weight, allowed)) = table.iter().find(|(_, path, ..)| *path == read.path) else {
         return Err(UnlistedRead::Path(read.path.clone()));
     };
 
@@ -51,32 +37,27 @@ fn listed(read: &RawRead) -> Result<(Method, u32), UnlistedRead> {
     Ok((method.clone(), *weight))
 }
 
-impl Relay for Account {
-    fn relay_cost(&self, read: &RawRead) -> Result<u32, UnlistedRead> {
-        listed(read).map(|(_, weight)| weight)
-    }
+impl Session {
+    /// See [`Relay::relay`](crate::Relay::relay).
+    pub(super) async fn relay(&self, table: &[ListedRead], read: &RawRead) -> Result<RawAnswer, ReadError> {
+        // The table is checked here too, so that no caller can have an unlisted read signed.
+        let (method, _) = listed(table, read)
+            .map_err(|unlisted| ReadError { message: unlisted.to_string(), signal: Signal::None })?;
 
-    fn relay<'a>(&'a self, read: &'a RawRead) -> Read<'a, RawAnswer> {
-        Box::pin(async move {
-            // The table is checked here too, so that no caller can have an unlisted read signed.
-            let (method, _) = listed(read)
-                .map_err(|unlisted| ReadError { message: unlisted.to_string(), signal: Signal::None })?;
-
-            let parameters =
-                read.parameters.iter().map(|(name, value)| (name.as_str(), value.clone())).collect();
-            let build = || request(method, &read.path, &self.query_with_time(parameters)?, Some(&self.key));
-            self.transport.read_raw(&read.path, build).await
-        })
-    }
-
-    fn balance_events(&self) -> broadcast::Receiver<BalanceEvent> {
-        self.balance_events.subscribe()
+        let parameters = read.parameters.iter().map(|(name, value)| (name.as_str(), value.clone())).collect();
+        let build = || request(method, &read.path, &self.query_with_time(parameters)?, Some(&self.key));
+        self.transport.read_raw(&read.path, build).await
     }
 }
 
 impl Transport {
+    /// Returns false if the host is known to have no wallet: no test exchange has one.
+    pub(super) fn has_wallet(&self) -> bool {
+        self.api.adapter().test_network(&self.endpoint().host).is_none()
+    }
+
     /// Sends a GET request without a key, once. Returns the answer, whatever its status.
-    pub async fn read_public(
+    pub(super) async fn read_public(
         &self,
         path: &str,
         query: &str,
@@ -98,7 +79,7 @@ impl Transport {
         path: &str,
         build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
     ) -> Result<RawAnswer, ReadError> {
-        let purpose = if path.starts_with(wallet::PREFIX) { Purpose::Wallet } else { Purpose::Query };
+        let purpose = if path.starts_with(WALLET_PREFIX) { Purpose::Wallet } else { Purpose::Query };
         if purpose == Purpose::Wallet && !self.has_wallet() {
             return Ok(RawAnswer { status: StatusCode::NOT_FOUND.as_u16(), ..RawAnswer::default() });
         }

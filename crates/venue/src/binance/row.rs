@@ -12,6 +12,7 @@ use serde_json::value::RawValue;
 
 use super::message::InvalidMessage;
 use crate::exchange::{ReadError, Signal};
+use crate::limits::EXCHANGE_TIME_MS_MAX;
 
 /// Any JSON value, not parsed yet.
 #[derive(Clone, Debug, Deserialize)]
@@ -29,9 +30,20 @@ impl Row {
         serde_json::from_str(fields.get(name)?.get()).ok()
     }
 
+    /// Returns the field `time` if it lies between 1970 and 9999. Sums of such times cannot overflow.
+    pub(super) fn time_ms(&self) -> Option<i64> {
+        self.field("time").filter(|time_ms| (0..=EXCHANGE_TIME_MS_MAX).contains(time_ms))
+    }
+
     /// Returns the error for a query that needs this very row. The exchange has answered, so the error has no health signal.
     pub(super) fn unreadable(&self) -> ReadError {
         ReadError { message: format!("cannot parse this row of the exchange: {self}"), signal: Signal::None }
+    }
+}
+
+impl PartialEq for Row {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.get() == other.0.get()
     }
 }
 

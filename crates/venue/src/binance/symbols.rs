@@ -6,40 +6,38 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::orders::intent::OrderType;
-use domain::trading::venue::Instrument;
+use domain::trading::venue::{Instrument, Market};
 use domain::{Decimal, Symbol};
 use serde::Deserialize;
+use serde_json::Value;
 
-use super::queries::is_refused_with;
 use super::row::Row;
-use super::signature::query;
-use super::transport::{Transport, parse_reply};
-use crate::exchange::ReadError;
-use crate::limits::SYMBOLS_NAMED_MAX;
-use crate::pool::Reply;
 use crate::queries::SymbolRules;
 
-const EXCHANGE_INFO: &str = "/api/v3/exchangeInfo";
-
-/// Codes of "Invalid symbol." and "Illegal characters found in parameter": Binance does not know the symbol.
-pub(super) const NO_SUCH_SYMBOL: [i64; 2] = [-1121, -1100];
-
 #[derive(Deserialize)]
-struct ExchangeInfo {
+#[serde(rename_all = "camelCase")]
+pub(super) struct ExchangeInfo {
+    #[serde(default)]
+    pub(super) rate_limits: Value,
     symbols: Vec<Row>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct SymbolMessage {
+pub(super) struct SymbolMessage {
     symbol: String,
     status: String,
     base_asset: Option<String>,
-    quote_asset: Option<String>,
+    pub(super) quote_asset: Option<String>,
     #[serde(default)]
     order_types: Vec<String>,
     #[serde(default)]
     filters: Vec<Row>,
+    /// These three only in a contract.
+    pub(super) contract_type: Option<String>,
+    pub(super) margin_asset: Option<String>,
+    #[serde(default)]
+    pub(super) time_in_force: Vec<String>,
 }
 
 /// The fields of those filters that Tenure checks too. Each kind of filter has only some of them.
@@ -51,63 +49,50 @@ struct Filter {
     step_size: Option<String>,
     min_qty: Option<String>,
     max_qty: Option<String>,
+    #[serde(alias = "notional")]
     min_notional: Option<String>,
 }
 
-impl Transport {
-    /// See [`Queries::symbol_rules`](crate::Queries::symbol_rules).
-    pub async fn symbol_rules(
+impl ExchangeInfo {
+    /// Converts each of these symbols that is listed with `rules`; every listed one if `symbols` is empty.
+    pub(super) fn rules(
         &self,
         symbols: &BTreeSet<Symbol>,
-    ) -> Result<BTreeMap<Symbol, SymbolRules>, ReadError> {
-        // The permissions would be most of the answer.
-        let brief = [("showPermissionSets", "false".to_owned())];
-        let info: ExchangeInfo = parse_reply(&self.get_for_symbols(EXCHANGE_INFO, symbols, &brief).await?)?;
-
+        rules: impl Fn(&SymbolMessage) -> SymbolRules,
+    ) -> BTreeMap<Symbol, SymbolRules> {
         // The answer may list all symbols of the exchange, also some with names that Tenure cannot have.
-        let mut rules = BTreeMap::new();
-        for row in &info.symbols {
+        let mut listed = BTreeMap::new();
+        for row in &self.symbols {
             let Ok(message) = row.parse::<SymbolMessage>() else { continue };
             let Ok(symbol) = message.symbol.parse::<Symbol>() else { continue };
             if symbols.is_empty() || symbols.contains(&symbol) {
-                rules.insert(symbol, message.rules());
+                listed.insert(symbol, rules(&message));
             }
         }
-        Ok(rules)
-    }
-
-    /// Queries public data of some symbols. Queries that of all if they are many, or if Binance does not know one of them.
-    pub(super) async fn get_for_symbols(
-        &self,
-        path: &str,
-        symbols: &BTreeSet<Symbol>,
-        parameters: &[(&str, String)],
-    ) -> Result<Reply, ReadError> {
-        if (1..=SYMBOLS_NAMED_MAX).contains(&symbols.len()) {
-            let names: Vec<&str> = symbols.iter().map(Symbol::as_str).collect();
-            let names = ("symbols", serde_json::to_string(&names).expect("names are texts"));
-            let named = [parameters, &[names]].concat();
-
-            // One unknown symbol makes Binance refuse the whole request.
-            let reply = self.get(path, &|| Ok(query(&named)), None).await?;
-            if !is_refused_with(&reply, &NO_SUCH_SYMBOL) {
-                return Ok(reply);
-            }
-        }
-
-        self.get(path, &|| Ok(query(parameters)), None).await
+        listed
     }
 }
 
 impl SymbolMessage {
-    fn rules(&self) -> SymbolRules {
-        let halted = (self.status != "TRADING").then(|| self.status.clone());
-        SymbolRules { halted, instrument: self.instrument() }
+    /// Returns the rules of a symbol that Tenure supports. `offers` returns whether it has an order type.
+    pub(super) fn rules(&self, market: Market, offers: impl Fn(OrderType) -> bool) -> SymbolRules {
+        let filters: Vec<Filter> = self.filters.iter().filter_map(|row| row.parse().ok()).collect();
+        let market_lot = filters.iter().find(|filter| filter.filter_type == "MARKET_LOT_SIZE");
+        SymbolRules {
+            halted: (self.status != "TRADING").then(|| self.status.clone()),
+            instrument: self.instrument(&filters, market, offers),
+            market_quantity_max: market_lot.and_then(|filter| positive(&filter.max_qty)),
+            unsupported: None,
+        }
     }
 
     /// Returns the assets and the limits of the symbol; `None` if one that Tenure needs is missing or switched off.
-    fn instrument(&self) -> Option<Instrument> {
-        let filters: Vec<Filter> = self.filters.iter().filter_map(|row| row.parse().ok()).collect();
+    fn instrument(
+        &self,
+        filters: &[Filter],
+        market: Market,
+        offers: impl Fn(OrderType) -> bool,
+    ) -> Option<Instrument> {
         let price = filters.iter().find(|filter| filter.filter_type == "PRICE_FILTER")?;
         let lot = filters.iter().find(|filter| filter.filter_type == "LOT_SIZE")?;
 
@@ -122,14 +107,16 @@ impl SymbolMessage {
             quantity_min: positive(&lot.min_qty).or(positive(&lot.step_size))?,
             quantity_max: positive(&lot.max_qty)?,
             notional_min: notional_min.unwrap_or_default(),
-            order_types: OrderType::ALL.into_iter().filter(|order_type| self.offers(*order_type)).collect(),
+            order_types: OrderType::ALL.into_iter().filter(|order_type| offers(*order_type)).collect(),
             reference_price: None,
             contract_size: Decimal::ONE,
+            market,
         })
     }
 
-    fn offers(&self, order_type: OrderType) -> bool {
-        self.order_types.iter().any(|name| name == order_type.as_str())
+    /// Returns whether the symbol has the order type of this name.
+    pub(super) fn lists_type(&self, name: &str) -> bool {
+        self.order_types.iter().any(|listed| listed == name)
     }
 }
 

@@ -13,23 +13,24 @@ use futures_util::future::join3;
 use hyper::header::{CONTENT_LENGTH, USER_AGENT};
 use hyper::{Method, Request, StatusCode};
 use observe::{Outcome, Requests, Span, SpanKind, Trace};
+use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
-use super::events;
+use super::api::Api;
 use super::message::{InvalidMessage, TimeMessage};
 use super::refusal::Refusal;
-use super::signature::KeySlot;
-use super::weight::WeightCounter;
+use super::signature::{KeySlot, query};
+use super::weight::{self, WeightCounter};
 use crate::breaker::{Breaker, Purpose};
 use crate::clock::{ExchangeClock, SteadyClock};
-use crate::connect::Connect;
+use crate::connect::{Connect, Endpoint};
 use crate::exchange::{NotSentReason, ReadError, Signal, WeightBudget};
 use crate::limits::{
     CANCEL_CONNECTIONS, CANCEL_TIMEOUT, CHANGE_TIMEOUT, CLOCK_TIMEOUT, DOWNLOAD_BYTES_MAX, DOWNLOAD_TIMEOUT,
     ORDER_CONNECTIONS, READ_CONNECTIONS, READ_RETRIES, READ_RETRY_PAUSE, READ_TIMEOUT, REPLY_BYTES_MAX,
 };
 use crate::pool::{Body, ConnectionPool, Failure, Reply, ReplyLimits};
-use crate::routes::{Endpoints, Route, Routes};
+use crate::routes::{Endpoints, Route, Routes, events_endpoint};
 
 /// The `User-Agent` of all requests. Some firewalls refuse requests without one.
 pub(super) const AGENT: &str = concat!("tenure/", env!("CARGO_PKG_VERSION"));
@@ -41,7 +42,8 @@ pub(super) const USED_WEIGHT: &str = "x-mbx-used-weight-1m";
 pub(super) type Query<'a> = dyn Fn() -> Result<String, NotSentReason> + Send + Sync + 'a;
 
 /// One exchange as seen from one address.
-pub struct Transport {
+pub(crate) struct Transport {
+    pub(super) api: &'static dyn Api,
     pub(super) routes: Arc<Routes>,
     /// The routes to the event stream.
     pub(super) events: Routes,
@@ -52,23 +54,29 @@ pub struct Transport {
     breaker: OnceLock<Weak<dyn Breaker>>,
     pub(super) weight: WeightCounter,
     /// All REST requests that were sent, or for which no connection could be opened.
-    pub requests: Requests,
+    pub(super) requests: Requests,
 }
 
 impl Transport {
-    pub fn new(endpoints: impl Into<Endpoints>, connect: Arc<dyn Connect>, steady_ms: SteadyClock) -> Self {
-        let Endpoints { primary, fallbacks, events } = endpoints.into();
+    pub(super) fn new(
+        api: &'static dyn Api,
+        endpoints: Endpoints,
+        connect: Arc<dyn Connect>,
+        steady_ms: SteadyClock,
+    ) -> Self {
+        let Endpoints { primary, fallbacks, events } = endpoints;
         let rest = [vec![primary], fallbacks].concat();
 
         // Several REST hosts can share one host for events.
         let mut events = match events {
             Some(configured) => vec![configured],
-            None => rest.iter().map(events::endpoint).collect(),
+            None => rest.iter().map(|rest| events_endpoint(api.adapter().networks(), rest)).collect(),
         };
         events.dedup();
 
         let routes = Arc::new(Routes::new(rest, connect.clone()));
         Self {
+            api,
             events: Routes::new(events, connect),
             orders: ConnectionPool::new(routes.clone(), ORDER_CONNECTIONS),
             cancels: ConnectionPool::new(routes.clone(), CANCEL_CONNECTIONS),
@@ -76,17 +84,22 @@ impl Transport {
             routes,
             clock: ExchangeClock::new(steady_ms),
             breaker: OnceLock::new(),
-            weight: WeightCounter::default(),
+            weight: WeightCounter::new(api.weight_per_minute()),
             requests: Requests::default(),
         }
     }
 
-    pub fn breaker(&self) -> Option<Arc<dyn Breaker>> {
+    /// Returns the address to which requests go now.
+    pub(super) fn endpoint(&self) -> &Endpoint {
+        self.routes.endpoint(self.routes.in_use())
+    }
+
+    pub(super) fn breaker(&self) -> Option<Arc<dyn Breaker>> {
         self.breaker.get().and_then(Weak::upgrade)
     }
 
     /// See [`Exchange::set_breaker`](crate::Exchange::set_breaker).
-    pub fn set_breaker(&self, breaker: Weak<dyn Breaker>) {
+    pub(super) fn set_breaker(&self, breaker: Weak<dyn Breaker>) {
         self.breaker.get_or_init(|| breaker);
     }
 
@@ -108,7 +121,7 @@ impl Transport {
     /// Returns the rate limit, and the weight used in the exchange's current minute; 0 if that minute is unknown.
     pub(super) fn weight_budget(&self) -> WeightBudget {
         let used = self.clock.now_ms().map_or(0, |now_ms| self.weight.used(now_ms));
-        WeightBudget { weight_per_minute: self.weight.per_minute(), used }
+        WeightBudget { weight_per_minute: self.weight.per_minute(), used, window: weight::WINDOW }
     }
 
     /// Sends a query and returns the answer, whatever its status. Retries after a failure of the exchange, which is safe because
@@ -132,23 +145,47 @@ impl Transport {
         build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
     ) -> Result<Reply, ReadError> {
         let reply = self.send(purpose, build).await.map_err(|failure| describe(purpose, &failure))?;
-        match Refusal::of(&reply) {
-            Some(refusal) if refusal.signal() == Signal::Failing && !lacks_path(purpose, &reply) => {
-                Err(refusal.into())
-            }
+        match Refusal::of(&reply).map(|refusal| self.error(&refusal)) {
+            Some(error) if error.signal == Signal::Failing && !lacks_path(purpose, &reply) => Err(error),
             _ => Ok(reply),
         }
     }
 
-    /// See [`Exchange::now_ms`](crate::Exchange::now_ms).
-    pub fn now_ms(&self) -> Option<i64> {
-        self.clock.now_ms()
+    /// Queries public data, which needs no API key.
+    pub(super) async fn get_public(
+        &self,
+        path: &str,
+        parameters: &[(&str, String)],
+    ) -> Result<Reply, ReadError> {
+        self.get(path, &|| Ok(query(parameters)), None).await
+    }
+
+    /// Queries public data, and parses it.
+    pub(super) async fn read<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        parameters: &[(&str, String)],
+    ) -> Result<T, ReadError> {
+        self.parse(&self.get_public(path, parameters).await?)
+    }
+
+    /// Parses the JSON result in an answer. Fails if the answer is a refusal.
+    pub(super) fn parse<T: DeserializeOwned>(&self, reply: &Reply) -> Result<T, ReadError> {
+        if let Some(refusal) = Refusal::of(reply) {
+            return Err(self.error(&refusal));
+        }
+        serde_json::from_slice(&reply.body).map_err(|error| invalid_answer(&error.to_string()))
+    }
+
+    /// Returns the error of a query that was refused.
+    pub(super) fn error(&self, refusal: &Refusal) -> ReadError {
+        ReadError { message: refusal.message(), signal: self.api.signal(refusal) }
     }
 
     /// Queries the exchange's time and records it. Does not retry.
-    pub async fn measure_clock(&self, purpose: Purpose) -> Result<(), ReadError> {
-        let reply = self.read_once(purpose, || request(Method::GET, "/api/v3/time", "", None)).await?;
-        let time_ms = parse_reply::<TimeMessage>(&reply)?.time_ms();
+    pub(super) async fn measure_clock(&self, purpose: Purpose) -> Result<(), ReadError> {
+        let reply = self.read_once(purpose, || request(Method::GET, self.api.time_path(), "", None)).await?;
+        let time_ms = self.parse::<TimeMessage>(&reply)?.time_ms();
         let time_ms =
             time_ms.map_err(|InvalidMessage| invalid_answer("its time is not between 1970 and 9999"))?;
         self.clock.learn(time_ms, reply.took);
@@ -201,7 +238,7 @@ impl Transport {
         let error = match sent {
             Ok(reply) => {
                 self.record_weight(reply);
-                Refusal::of(reply).map(ReadError::from)
+                Refusal::of(reply).map(|refusal| self.error(&refusal))
             }
             Err(failure) => Some(describe(purpose, failure)),
         };
@@ -259,19 +296,28 @@ pub(super) fn request(
     key: Option<&KeySlot>,
 ) -> Result<Request<Body>, NotSentReason> {
     let key = key.map(KeySlot::get).transpose()?;
-    let query = match &key {
-        Some(key) => key.sign(query),
-        None => query.to_owned(),
-    };
+    match key {
+        Some(key) => unsigned_request(method, path, &key.sign(query), Some(key.id())),
+        None => unsigned_request(method, path, query, None),
+    }
+}
+
+/// Builds a request with this very query string. `key_id` names the API key.
+pub(super) fn unsigned_request(
+    method: Method,
+    path: &str,
+    query: &str,
+    key_id: Option<&str>,
+) -> Result<Request<Body>, NotSentReason> {
     let target = if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") };
 
     let mut request = Request::builder().method(&method).uri(target).header(USER_AGENT, AGENT);
-    if method == Method::POST {
+    if method == Method::POST || method == Method::PUT {
         // Some load balancers answer 411 without it.
         request = request.header(CONTENT_LENGTH, 0);
     }
-    if let Some(key) = key {
-        request = request.header("x-mbx-apikey", key.id());
+    if let Some(key_id) = key_id {
+        request = request.header("x-mbx-apikey", key_id);
     }
     request
         .body(Body::new())
@@ -301,14 +347,6 @@ pub(super) fn describe(purpose: Purpose, failure: &Failure) -> ReadError {
         }
     };
     ReadError { message, signal: failure.signal() }
-}
-
-/// Parses the JSON result in an answer. Fails if the answer is a refusal.
-pub(super) fn parse_reply<T: serde::de::DeserializeOwned>(reply: &Reply) -> Result<T, ReadError> {
-    if let Some(refusal) = Refusal::of(reply) {
-        return Err(refusal.into());
-    }
-    serde_json::from_slice(&reply.body).map_err(|error| invalid_answer(&error.to_string()))
 }
 
 /// Returns the error for an answer that differs from Binance's documentation. It counts as a failure of the exchange.

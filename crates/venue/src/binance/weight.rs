@@ -1,55 +1,20 @@
-//! The request weight of queries. Binance limits the weight that an address may use in a minute, and starts a new count at the
+//! The count of request weight. Binance limits the weight that an address may use in a minute, and starts a new count at the
 //! first second of each minute.
 //!
-//! [`cost`] estimates the weight of a query before it is sent, so that a query without room in the budget can be postponed. The
+//! Each market estimates the weight of a query before it is sent, so that a query without room in the budget can be postponed. The
 //! estimate may be off; the count in Binance's answers is exact.
 
+use std::time::Duration;
+
 use parking_lot::Mutex;
+use serde_json::{Value, json};
 
-use crate::queries::{OrderQuery, ReadKind};
+/// The span in which Binance counts.
+pub(super) const WINDOW: Duration = Duration::from_secs(60);
 
-/// The default limit of an address per minute, until Binance reports another.
-const PER_MINUTE: u32 = 6_000;
-
-/// The weight of each request, from Binance's documentation.
-const ORDER: u32 = 4;
-const OPEN_ORDERS: u32 = 80;
-const OPEN_ORDERS_OF_SYMBOL: u32 = 6;
-const ALL_ORDERS: u32 = 20;
-const ACCOUNT: u32 = 20;
-const TRADES: u32 = 20;
-const TRADES_OF_ORDER: u32 = 5;
-const PRICES: u32 = 4;
-const EXCHANGE_INFO: u32 = 20;
-const ORDER_LIMITS: u32 = 40;
-
-/// Number of orders up to which single queries weigh no more than a page.
-pub(super) const SINGLE_LOOKUPS_MAX: usize = (ALL_ORDERS / ORDER) as usize;
-
-const MINUTE_MS: i64 = 60_000;
-
-/// Estimates the weight of a query from the requests that it probably takes.
-pub(super) fn cost(kind: ReadKind<'_>) -> u32 {
-    match kind {
-        ReadKind::OpenOrders => OPEN_ORDERS,
-        ReadKind::Holdings => ACCOUNT,
-        ReadKind::Orders(count) => ORDER * count.min(SINGLE_LOOKUPS_MAX) as u32,
-        ReadKind::SymbolRules => EXCHANGE_INFO,
-        ReadKind::Trades => TRADES,
-        ReadKind::Prices => PRICES,
-        ReadKind::OrderLimits => ORDER_LIMITS,
-        // The order did reach the exchange, so the query is for missing trades.
-        ReadKind::Order(OrderQuery { deadline_ms: None, .. }) => ORDER + TRADES_OF_ORDER,
-        // A second "not found" also searches all lists for the order.
-        ReadKind::Order(OrderQuery { not_found_ms: Some(_), .. }) => {
-            ORDER + OPEN_ORDERS_OF_SYMBOL + ALL_ORDERS + TRADES
-        }
-        ReadKind::Order(_) => ORDER,
-    }
-}
+const MINUTE_MS: i64 = WINDOW.as_millis() as i64;
 
 /// The request weight that this address has used, and its limit, from the exchange's answers.
-#[derive(Default)]
 pub(super) struct WeightCounter(Mutex<WeightCount>);
 
 #[derive(Clone, Copy)]
@@ -60,15 +25,16 @@ struct WeightCount {
     per_minute: u32,
 }
 
-impl Default for WeightCount {
-    fn default() -> Self {
-        Self { answered_ms: 0, used: 0, per_minute: PER_MINUTE }
-    }
-}
-
 impl WeightCounter {
-    pub(super) fn learn_limit(&self, per_minute: u32) {
-        self.0.lock().per_minute = per_minute;
+    pub(super) fn new(per_minute: u32) -> Self {
+        Self(Mutex::new(WeightCount { answered_ms: 0, used: 0, per_minute }))
+    }
+
+    /// Takes the limit from the list `rateLimits` of an answer, if it has one.
+    pub(super) fn learn_limit(&self, limits: &Value) {
+        if let Some(per_minute) = weight_per_minute(limits) {
+            self.0.lock().per_minute = per_minute;
+        }
     }
 
     pub(super) fn per_minute(&self) -> u32 {
@@ -100,13 +66,24 @@ impl WeightCount {
     }
 }
 
+/// Returns the request weight that the exchange allows an address per minute.
+fn weight_per_minute(limits: &Value) -> Option<u32> {
+    for limit in limits.as_array()? {
+        let is_per_minute = limit["interval"] == json!("MINUTE") && limit["intervalNum"] == json!(1);
+        if limit["rateLimitType"] == json!("REQUEST_WEIGHT") && is_per_minute {
+            return limit["limit"].as_u64()?.try_into().ok();
+        }
+    }
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn highest_count_holds_until_minute_ends() {
-        let count = WeightCounter::default();
+        let count = WeightCounter::new(6_000);
         count.learn(60_900, 61_000, 500);
         count.learn(60_800, 62_000, 480);
         assert_eq!(count.used(119_999), 500);
@@ -115,7 +92,7 @@ mod tests {
 
     #[test]
     fn count_of_last_minute_is_corrected() {
-        let count = WeightCounter::default();
+        let count = WeightCounter::new(6_000);
         count.learn(119_950, 120_030, 5_800);
         count.learn(120_040, 120_120, 4);
         assert_eq!(count.used(120_120), 4);

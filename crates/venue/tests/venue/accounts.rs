@@ -3,7 +3,7 @@
 use domain::Serial;
 use serde_json::json;
 use tokio::time::sleep;
-use venue::{Exchange, OrderRef, Outcome, Queries, Signal};
+use venue::{OrderRef, Outcome, Signal};
 
 use crate::fixture::{Fixture, OPEN, client, name, named};
 

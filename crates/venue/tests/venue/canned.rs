@@ -7,8 +7,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, DuplexStream, duplex};
-use venue::binance::{Account, ApiKey, Transport};
-use venue::{Connect, Endpoint, Endpoints, Exchange, Socket};
+use venue::{Adapter, ApiKey, Connect, Endpoint, Endpoints, Exchange, Socket};
 
 use crate::fixture::name;
 
@@ -27,20 +26,24 @@ struct Script {
 
 impl Canned {
     /// Returns an exchange that answers 404 to all but the query of its time, and an adapter that has measured that.
-    pub(crate) async fn start() -> (Self, Account) {
+    pub(crate) async fn start() -> (Self, Arc<dyn Exchange>) {
         Self::start_at("http://primary").await
     }
 
-    pub(crate) async fn start_at(url: &str) -> (Self, Account) {
+    pub(crate) async fn start_at(url: &str) -> (Self, Arc<dyn Exchange>) {
+        Self::start_with(Adapter::BinanceSpot, url).await
+    }
+
+    pub(crate) async fn start_with(adapter: Adapter, url: &str) -> (Self, Arc<dyn Exchange>) {
         let exchange = Self::default();
         exchange.answer("", 404, &json!("<html>"));
-        exchange.answer("/api/v3/time", 200, &json!({"serverTime": NOW_MS}));
+        exchange.answer("/time ", 200, &json!({"serverTime": NOW_MS}));
 
         let endpoints =
             Endpoints { primary: name(url), fallbacks: vec![name("http://fallback")], events: None };
-        let transport = Transport::new(endpoints, Arc::new(exchange.clone()), Arc::new(|| 0));
+        let venue = adapter.open(endpoints, Arc::new(exchange.clone()), Arc::new(|| 0));
         let key = ApiKey::new("key", "secret").expect("a key");
-        let account = Account::new(name("main"), key, Arc::new(transport));
+        let account = venue.account(name("main"), key.into());
         account.measure_clock().await.expect("the exchange answers");
         (exchange, account)
     }

@@ -7,7 +7,7 @@ use futures_util::StreamExt;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 use venue::limits::{EVENTS_SILENCE_MAX, STANDBY_CONNECT_INTERVAL};
-use venue::{Event, Events, Exchange, Signal};
+use venue::{Event, Events, Signal};
 use venue_testing::Line;
 
 use crate::fixture::{FOREIGN_SYMBOL, Fixture, OPEN, client, named};

@@ -1,7 +1,7 @@
 //! Tests with every kind of fault that an order is sent at most once, and that its outcome claims no more than is certain.
 
 use serde_json::{Value, json};
-use venue::{Exchange, NotSentReason, Outcome, Signal};
+use venue::{NotSentReason, Outcome, Signal};
 
 use crate::fixture::{Fixture, OPEN, client, named};
 

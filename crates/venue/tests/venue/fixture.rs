@@ -7,8 +7,7 @@ use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::{Decimal, Epoch, LeaseName, Serial, Token};
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use venue::binance::{Account, ApiKey, Transport};
-use venue::{Endpoints, Exchange, Gate, OrderQuery, OrderRef, Placement};
+use venue::{Adapter, ApiKey, Endpoints, Exchange, Gate, OrderQuery, OrderRef, Placement};
 use venue_sim::Options;
 use venue_sim::engine::Symbol;
 use venue_sim::identity::{API_KEY, SECRET};
@@ -16,7 +15,7 @@ use venue_sim::memory::Memory;
 use venue_testing::Lines;
 
 /// The exchange's time at the start of each test.
-const NOON_MS: i64 = 1_700_000_000_000;
+pub(crate) const NOON_MS: i64 = 1_700_000_000_000;
 
 /// The order window in all tests.
 pub(crate) const WINDOW_MS: u64 = 2_000;
@@ -27,7 +26,7 @@ pub(crate) const FOREIGN_SYMBOL: &str = "BTC\u{200b}USDT";
 pub(crate) struct Fixture {
     exchange: Memory,
     pub(crate) lines: Arc<Lines>,
-    pub(crate) account: Account,
+    pub(crate) account: Arc<dyn Exchange>,
 }
 
 impl Fixture {
@@ -45,9 +44,9 @@ impl Fixture {
         tokio::spawn(run);
         let steady_ms = Arc::new(move || begun.elapsed().as_millis() as u64);
         let lines = Lines::new(exchange.clone());
-        let transport = Transport::new(endpoints, lines.clone(), steady_ms);
+        let venue = Adapter::BinanceSpot.open(endpoints, lines.clone(), steady_ms);
         let key = ApiKey::new(API_KEY, SECRET).expect("a key");
-        let account = Account::new(name("sim"), key, Arc::new(transport));
+        let account = venue.account(name("sim"), key.into());
         account.measure_clock().await.expect("the exchange answers");
         Self { exchange, lines, account }
     }
@@ -125,7 +124,8 @@ fn intent(price: &str) -> Intent {
 
 pub(crate) fn named(placement: &Placement) -> OrderRef {
     let client_order_id = Some(placement.client_order_id);
-    OrderRef { symbol: placement.intent.symbol.clone(), client_order_id, venue_order_id: None }
+    let (symbol, is_stop) = (placement.intent.symbol.clone(), placement.intent.order_type.has_stop());
+    OrderRef { symbol, client_order_id, venue_order_id: None, venue_stop_id: None, is_stop }
 }
 
 pub(crate) fn question(placement: &Placement) -> OrderQuery {

@@ -5,6 +5,7 @@ mod canned;
 mod events;
 mod faults;
 mod fixture;
+mod futures;
 mod prices;
 mod relay;
 mod resolving;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain::{Decimal, Symbol};
 use serde_json::json;
-use venue::{Exchange, ReadKind, Signal};
+use venue::{ReadKind, Signal};
 
 use crate::fixture::{Fixture, name};
 

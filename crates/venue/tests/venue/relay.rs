@@ -1,7 +1,7 @@
 //! Tests the reads that a leader signs for bots.
 
 use serde_json::json;
-use venue::{RawRead, Relay, UnlistedRead};
+use venue::{RawRead, UnlistedRead};
 
 use crate::fixture::Fixture;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use domain::orders::report::{Fact, VenueStatus};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
-use venue::{Exchange, Outcome, Placement, Queries, Resolution};
+use venue::{Outcome, Placement, Resolution};
 
 use crate::fixture::{FOREIGN_SYMBOL, Fixture, OPEN, client, named, question};
 

@@ -6,7 +6,7 @@ use domain::Serial;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 use venue::limits::{CONNECT_TIMEOUT, DOWNLOAD_BYTES_MAX, NEXT_URL_DELAY};
-use venue::{Endpoints, Exchange, Outcome, Signal};
+use venue::{Endpoints, Outcome, Signal};
 use venue_testing::Line;
 
 use crate::fixture::{Fixture, OPEN, client, name, named};

@@ -9,8 +9,8 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
-use venue::binance::Account;
-use venue::{Exchange, OrderQuery, Outcome, Queries, ReadError, Resolution, Signal, TradesFrom};
+use std::sync::Arc;
+use venue::{Exchange, OrderQuery, Outcome, ReadError, Resolution, Signal, TradesFrom};
 
 use crate::canned::{Canned, NOW_MS};
 use crate::fixture::{OPEN, client, name, placement_at, question};
@@ -86,7 +86,7 @@ async fn damaged_order_hides_no_other() {
 
         for id in whole.iter().map(|id| name(&id.to_string())) {
             assert!(open.iter().any(|report| report.venue_order_id.as_ref() == Some(&id)), "seed {seed}");
-            assert!(found[&id].is_some(), "seed {seed}");
+            assert!(!found[&id].is_empty(), "seed {seed}");
         }
     }
 }
@@ -131,7 +131,11 @@ async fn damaged_asset_or_symbol_hides_no_other() {
 }
 
 /// Asks for our order for the second time. The exchange does not find it by its client order id, and has these lists.
-async fn resolve(exchange: &Canned, account: &Account, lists: [&Value; 3]) -> Result<Resolution, ReadError> {
+async fn resolve(
+    exchange: &Canned,
+    account: &Arc<dyn Exchange>,
+    lists: [&Value; 3],
+) -> Result<Resolution, ReadError> {
     exchange.answer("origClientOrderId", 400, &json!({"code": -2013}));
     for (path, rows) in ["openOrders", "allOrders", "myTrades"].into_iter().zip(lists) {
         exchange.answer(path, 200, rows);

@@ -1,7 +1,7 @@
 //! Tests the reads of the wallet: its histories, and hosts and keys that do not allow them.
 
 use serde_json::json;
-use venue::{Exchange, Queries, RawRead, Relay, WalletHistory};
+use venue::{RawRead, WalletHistory};
 
 use crate::canned::{Canned, NOW_MS};
 

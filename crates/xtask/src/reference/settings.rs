@@ -98,7 +98,7 @@ impl<'a> Page<'a> {
         let shown = match (wrapper.as_str(), inner.as_str()) {
             ("Vec" | "BTreeSet", _) => "list",
             ("BTreeMap", "String") => "table",
-            ("" | "Option", "String") => "text",
+            ("" | "Option", "String" | "Adapter") => "text",
             ("" | "Option", "PathBuf") => "path",
             ("" | "Option", "bool") => "boolean",
             ("" | "Option", "u64" | "f64") => "number",

@@ -9,6 +9,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use domain::orders::amendment::Size;
 use domain::orders::command::OrderAction;
 use domain::orders::id::ClientOrderId;
 use domain::orders::intent::{Intent, OrderType, Side};
@@ -20,15 +21,16 @@ use fuzz::parts::{self, Part};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, DuplexStream};
 use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::Message;
-use venue::binance::{Account, ApiKey, Site};
 use venue::{
-    Connect, Endpoint, Event, Exchange, OrderQuery, OrderRef, Outcome, Placement, Queries, Resolution,
-    Signal, Socket, TradesFrom,
+    Adapter, AmendRequest, ApiKey, Connect, Endpoint, Event, Exchange, OrderQuery, OrderRef, Outcome,
+    Placement, Resolution, Signal, Socket, TradesFrom,
 };
 use wire::Payload;
 
 /// Kind of a call. Its first byte selects it in [`call`].
 const CALL: u8 = b'c';
+/// Kind of a part that selects the adapter for futures. Without one, the adapter is that of Spot.
+const FUTURES: u8 = b'f';
 /// Kind of an answer with a full page, in which this row is repeated.
 const PAGE: u8 = b'p';
 /// Kind of a WebSocket message. A part of any other kind is an HTTP answer: status, headers, an empty line, body.
@@ -53,41 +55,56 @@ libfuzzer_sys::fuzz_mutator!(|data: &mut [u8], size: usize, size_max: usize, see
 
 /// Returns whether the adapter understood the answer to the last call.
 fn run(input: &[u8]) -> bool {
-    let (calls, answers): (Vec<_>, Vec<_>) =
-        parts::split(input).into_iter().partition(|(kind, _)| *kind == CALL);
+    let mut parts = parts::split(input);
+    let is_futures = parts.iter().any(|(kind, _)| *kind == FUTURES);
+    let adapter = if is_futures { Adapter::BinanceUsdm } else { Adapter::BinanceSpot };
+    parts.retain(|(kind, _)| *kind != FUTURES);
+
+    let (calls, answers): (Vec<_>, Vec<_>) = parts.into_iter().partition(|(kind, _)| *kind == CALL);
     let answers = answers.into_iter().map(|(kind, bytes)| (kind, bytes.to_vec())).collect();
     let script = Script(Arc::new(Mutex::new(ScriptState { answers, changes: 0 })));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     runtime.expect("a runtime").block_on(async {
         let begun = Instant::now();
         let steady_ms = Arc::new(move || begun.elapsed().as_millis() as u64);
-        let site = Site::new(name::<Endpoint>("http://127.0.0.1"), Arc::new(script.clone()), steady_ms);
-        let account =
-            Account::new(name("main"), ApiKey::new("key", "secret").expect("a key"), Arc::new(site));
+        let venue = adapter.open(name::<Endpoint>("http://127.0.0.1"), Arc::new(script.clone()), steady_ms);
+        let account = venue.account(name("main"), ApiKey::new("key", "secret").expect("a key").into());
         let mut is_understood = false;
         for selector in calls.iter().filter_map(|(_, bytes)| bytes.first()).take(CALLS_MAX) {
-            is_understood = call(&account, *selector).await;
-            assert!(std::mem::take(&mut script.state().changes) <= 1, "a change is sent at most once");
-            account.allowance();
+            is_understood = call(&*account, *selector).await;
+
+            // On futures a replacement is two different requests, and so can be the cancel of a stop.
+            let changes_max = if is_futures && b"rC".contains(selector) { 2 } else { 1 };
+            assert!(
+                std::mem::take(&mut script.state().changes) <= changes_max,
+                "a change is sent at most once"
+            );
+            account.weight_budget();
             tokio::time::advance(Duration::from_secs(1)).await;
         }
         is_understood
     })
 }
 
-async fn call(account: &Account, selector: u8) -> bool {
+async fn call(account: &dyn Exchange, selector: u8) -> bool {
     let (placement, gate) = (placement(), &|| Ok(()));
     let symbol = &placement.intent.symbol;
     let symbols = BTreeSet::from([symbol.clone()]);
     let client_order_id = Some(placement.client_order_id);
-    let order = OrderRef { symbol: symbol.clone(), client_order_id, venue_order_id: None };
+    let order = OrderRef {
+        symbol: symbol.clone(),
+        client_order_id,
+        venue_order_id: None,
+        venue_stop_id: None,
+        is_stop: b"CS".contains(&selector),
+    };
     match selector {
         b't' => account.measure_clock().await.is_ok(),
         b'o' => {
             let answer = account.place(&placement, gate).await;
             check_outcome(answer.outcome, answer.signal)
         }
-        b'c' => {
+        b'c' | b'C' => {
             let answer = account.cancel(&order, Serial(1), gate).await;
             check_outcome(answer.outcome, answer.signal)
         }
@@ -95,6 +112,22 @@ async fn call(account: &Account, selector: u8) -> bool {
             let answer = account.replace(&order, Serial(1), &placement, gate).await;
             check_outcome(answer.cancel, answer.signal) & check_outcome(answer.order, answer.signal)
         }
+        b'm' => {
+            let size = Size { quantity: name("1"), price: name("1") };
+            let amendment = AmendRequest {
+                order,
+                serial: Serial(1),
+                side: Side::Sell,
+                reduce_only: false,
+                size,
+                timestamp_ms: NOW_MS,
+                window_ms: 2_000,
+            };
+            let answer = account.amend(&amendment, gate).await;
+            check_outcome(answer.outcome, answer.signal)
+        }
+        b'i' => account.income(NOW_MS - 60_000).await.is_ok(),
+        b'g' => account.settings().await.is_ok(),
         b'k' => account.check_key(symbol).await.is_ok(),
         b'p' => account.prices(&symbols).await.is_ok_and(|prices| !prices.by_symbol.is_empty()),
         b's' => account.symbol_rules(&symbols).await.is_ok_and(|rules| !rules.is_empty()),
@@ -108,9 +141,9 @@ async fn call(account: &Account, selector: u8) -> bool {
             let found = account.orders(symbol, &ids).await;
             found.is_ok_and(|found| check_reports(found.into_values().flatten().collect()))
         }
-        b'q' | b'Q' => {
+        b'q' | b'Q' | b'S' => {
             let (deadline_ms, seen_ms) = (Some(NOW_MS - 60_000), Some(NOW_MS));
-            let not_found_ms = (selector == b'Q').then_some(NOW_MS - 10_000);
+            let not_found_ms = (selector != b'q').then_some(NOW_MS - 10_000);
             let query = OrderQuery { order, deadline_ms, seen_ms, known_fills: Decimal::ZERO, not_found_ms };
             match account.resolve(&query).await {
                 Ok(Resolution::Found(reports)) => check_reports(reports),
@@ -189,8 +222,10 @@ impl Script {
         loop {
             let request = socket.fill_buf().await.ok().filter(|request| !request.is_empty())?;
             self.state().changes += usize::from(!request.starts_with(b"GET"));
-            if request.starts_with(b"GET /ws-api") && self.state().answers.front()?.0 == MESSAGE {
-                return self.send_messages(socket).await;
+            let awaits_subscription = request.starts_with(b"GET /ws-api");
+            let is_stream = awaits_subscription || request.starts_with(b"GET /private/ws");
+            if is_stream && self.state().answers.front()?.0 == MESSAGE {
+                return self.send_messages(socket, awaits_subscription).await;
             }
             // A request has no body, and arrives in one piece.
             let length = request.len();
@@ -200,9 +235,11 @@ impl Script {
         }
     }
 
-    async fn send_messages(self, socket: BufReader<DuplexStream>) -> Option<()> {
+    async fn send_messages(self, socket: BufReader<DuplexStream>, awaits_subscription: bool) -> Option<()> {
         let mut connection = tokio_tungstenite::accept_async(socket).await.ok()?;
-        connection.next().await?.ok()?;
+        if awaits_subscription {
+            connection.next().await?.ok()?;
+        }
         loop {
             let (_, text) = self.state().answers.pop_front_if(|(kind, _)| *kind == MESSAGE)?;
             connection.send(Message::text(String::from_utf8_lossy(&text).into_owned())).await.ok()?;

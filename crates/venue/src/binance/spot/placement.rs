@@ -4,10 +4,9 @@
 
 use domain::orders::intent::Side;
 
-use super::signature::query;
+use crate::binance::session::Parameters;
+use crate::binance::signature::query;
 use crate::exchange::Placement;
-
-type Parameters = Vec<(&'static str, String)>;
 
 /// Names of the parameters in which the legs of a list can differ.
 struct Names {

@@ -5,43 +5,49 @@
 //! except one that cannot be parsed: its order then lacks a fill, and its assets get a finding.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::ready;
 use std::time::Duration;
 
 use domain::orders::report::Report;
 use domain::{Symbol, VenueOrderId};
 use futures_util::future::{BoxFuture, try_join_all};
 
-use super::absence::READ_LAG_MS;
 use super::account::{Account, ORDER};
-use super::message::{AccountMessage, InvalidMessage, OrderMessage, TradeMessage, parse, plant_misnaming};
-use super::refusal::Refusal;
-use super::row::{self, Row};
-use super::symbols::NO_SUCH_SYMBOL;
-use super::transport::{invalid_answer, parse_reply};
+use super::errors::{ARCHIVED, NO_SUCH_ORDER, NO_SUCH_SYMBOL};
+use super::message::{AccountMessage, OrderMessage, TradeMessage, plant_misnaming};
+use super::symbols::read_rules;
 use super::weight::SINGLE_LOOKUPS_MAX;
+use crate::binance::absence::READ_LAG_MS;
+use crate::binance::message::{InvalidMessage, parse};
+use crate::binance::row::{self, Row};
+use crate::binance::search::OrderPaths;
+use crate::binance::transport::invalid_answer;
 use crate::exchange::ReadError;
 use crate::limits::PAGE_ROWS;
-use crate::pool::Reply;
 use crate::queries::{
-    Holdings, OrderLookup, OrderQuery, Queries, Read, Resolution, SymbolRules, Trades, TradesFrom,
-    WalletHistory,
+    Holdings, IncomePage, OrderLookup, OrderQuery, Queries, Read, Resolution, SymbolRules, Trades,
+    TradesFrom, WalletHistory,
 };
+use crate::settings::Settings;
 
 const ACCOUNT: &str = "/api/v3/account";
-pub(super) const OPEN_ORDERS: &str = "/api/v3/openOrders";
-pub(super) const ALL_ORDERS: &str = "/api/v3/allOrders";
+const OPEN_ORDERS: &str = "/api/v3/openOrders";
+const ALL_ORDERS: &str = "/api/v3/allOrders";
 pub(super) const TRADES: &str = "/api/v3/myTrades";
+const ORDER_COUNT: &str = "/api/v3/rateLimit/order";
 
-/// "Order does not exist."
-pub(super) const NO_SUCH_ORDER: i64 = -2013;
-
-/// "Order was canceled or expired with no executed qty over 90 days ago and has been archived."
-pub(super) const ARCHIVED: i64 = -2026;
+pub(super) const PATHS: OrderPaths = OrderPaths {
+    order: ORDER,
+    open_orders: OPEN_ORDERS,
+    all_orders: ALL_ORDERS,
+    trades: TRADES,
+    not_found: &[NO_SUCH_ORDER, ARCHIVED, NO_SUCH_SYMBOL[0], NO_SUCH_SYMBOL[1]],
+};
 
 impl Queries for Account {
     fn holdings(&self) -> Read<'_, Holdings> {
         Box::pin(async {
-            let account: AccountMessage = parse_reply(&self.get(ACCOUNT, Vec::new()).await?)?;
+            let account: AccountMessage = self.session.read(ACCOUNT, Vec::new()).await?;
             account.holdings().map_err(|InvalidMessage| invalid_answer("invalid account number"))
         })
     }
@@ -63,27 +69,40 @@ impl Queries for Account {
     }
 
     fn symbol_rules<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> Read<'a, BTreeMap<Symbol, SymbolRules>> {
-        Box::pin(self.transport.symbol_rules(symbols))
+        Box::pin(read_rules(&self.session.transport, symbols))
     }
 
     fn wallet_history(&self, since_ms: i64) -> BoxFuture<'_, WalletHistory> {
         Box::pin(self.read_wallet(since_ms))
     }
 
+    fn income(&self, from_ms: i64) -> Read<'_, IncomePage> {
+        Box::pin(ready(Ok(IncomePage { income: Vec::new(), read_to_ms: from_ms, next_ms: None })))
+    }
+
+    fn settings(&self) -> Read<'_, Option<Settings>> {
+        Box::pin(ready(Ok(None)))
+    }
+
     fn learn_order_limits(&self) -> Read<'_, ()> {
-        Box::pin(self.read_order_limits())
+        Box::pin(self.session.read_order_limits(ORDER_COUNT))
     }
 
     fn read_lag(&self) -> Duration {
         Duration::from_millis(READ_LAG_MS.cast_unsigned())
+    }
+
+    fn order_memory(&self, _: bool) -> Option<Duration> {
+        None
     }
 }
 
 impl Account {
     /// Reports the open orders of all symbols.
     async fn list_open_orders(&self) -> Result<Vec<Report>, ReadError> {
-        let open: Vec<Row> = parse_reply(&self.get(OPEN_ORDERS, Vec::new()).await?)?;
-        let by_order = row::convert(&open, OPEN_ORDERS, |order: OrderMessage| order.reports(&self.id));
+        let open: Vec<Row> = self.session.read(OPEN_ORDERS, Vec::new()).await?;
+        let by_order =
+            row::convert(&open, OPEN_ORDERS, |order: OrderMessage| order.reports(&self.session.id));
 
         let mut reports: Vec<Report> = by_order.into_iter().flatten().collect();
         plant_misnaming(&mut reports);
@@ -130,7 +149,7 @@ impl Account {
 
         // Nothing follows the newest page, even if it is full.
         let has_more = start.is_some() && page.len() >= PAGE_ROWS && read_to.is_some();
-        Ok(Some(Trades { trades, read_to, has_more }))
+        Ok(Some(Trades { trades, read_to, has_more, lost: None }))
     }
 
     /// Returns the status of orders. An id that is left out of the result was not looked up, and the caller must ask for it again.
@@ -150,7 +169,7 @@ impl Account {
 
             // An id that is no number, or an order that cannot be parsed, counts as not found.
             let order = number.and_then(|number| orders.get(&number));
-            statuses.insert(id.clone(), order.and_then(|order| self.status_report(order)));
+            statuses.insert(id.clone(), Vec::from_iter(order.and_then(|order| self.status_report(order))));
         }
         Ok(statuses)
     }
@@ -174,23 +193,13 @@ impl Account {
             return Ok((page, covered_to));
         }
 
-        let found = try_join_all(numbers.iter().map(|id| self.order(symbol, *id))).await?;
+        let found = try_join_all(numbers.iter().map(|id| self.session.order(&PATHS, symbol, *id))).await?;
         Ok((found.into_iter().flatten().collect(), u64::MAX))
     }
 
     /// Returns the first report of an order, which is its status; `None` if the order cannot be parsed.
     fn status_report(&self, order: &OrderMessage) -> Option<Report> {
-        order.reports(&self.id).ok()?.into_iter().next()
-    }
-
-    /// Queries one order; `None` if Binance does not have it, has archived it, or does not know the symbol.
-    pub(super) async fn order(&self, symbol: &Symbol, id: u64) -> Result<Option<Row>, ReadError> {
-        let reply =
-            self.get(ORDER, vec![("symbol", symbol.to_string()), ("orderId", id.to_string())]).await?;
-        if is_refused_with(&reply, &[NO_SUCH_ORDER, ARCHIVED]) || is_refused_with(&reply, &NO_SUCH_SYMBOL) {
-            return Ok(None);
-        }
-        parse_reply(&reply).map(Some)
+        order.reports(&self.session.id).ok()?.into_iter().next()
     }
 
     /// Reads a page of a list, without `start` the newest; `None` if Binance does not know the symbol.
@@ -198,25 +207,15 @@ impl Account {
         &self,
         path: &str,
         symbol: &Symbol,
-        start: Option<(&str, String)>,
+        start: Option<(&'static str, String)>,
     ) -> Result<Option<Vec<Row>>, ReadError> {
         let mut parameters = vec![("symbol", symbol.to_string()), ("limit", PAGE_ROWS.to_string())];
         parameters.extend(start);
-
-        let reply = self.get(path, parameters).await?;
-        if is_refused_with(&reply, &NO_SUCH_SYMBOL) {
-            return Ok(None);
-        }
-        parse_reply(&reply).map(Some)
+        self.session.find(path, parameters, &NO_SUCH_SYMBOL).await
     }
 }
 
 /// Returns Binance's number of an order. Unlike the text of the id, it sorts by age.
 fn order_number(id: &VenueOrderId) -> Option<u64> {
     id.as_str().parse().ok()
-}
-
-/// Returns whether the answer is an error with one of these Binance codes.
-pub(super) fn is_refused_with(reply: &Reply, codes: &[i64]) -> bool {
-    Refusal::of(reply).is_some_and(|refusal| codes.iter().any(|code| refusal.has_code(*code)))
 }

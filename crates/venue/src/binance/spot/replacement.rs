@@ -11,10 +11,11 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::account::Account;
-use super::message::{InvalidMessage, OrderMessage};
+use super::list::reports_in;
+use super::message::OrderMessage;
 use super::placement::order_query;
-use super::signature::query;
-use super::transport::request;
+use crate::binance::message::InvalidMessage;
+use crate::binance::signature::query;
 use crate::breaker::Purpose;
 use crate::exchange::{Answer, Gate, NotSentReason, OrderRef, Outcome, Placement, ReplaceAnswer, Signal};
 use crate::pool::Reply;
@@ -85,21 +86,16 @@ impl Account {
         placement: &Placement,
         gate: &Gate<'_>,
     ) -> ReplaceAnswer {
-        let build = || {
-            let query =
-                [order_query(placement), cancel_query(canceled, placement.only_if_unfilled)?].join("&");
-            let request = request(Method::POST, CANCEL_REPLACE, &query, Some(&self.key))?;
-            gate()?;
-            Ok(request)
-        };
-        let reply = match self.transport.send(Purpose::Order, build).await {
+        let query =
+            || Ok([order_query(placement), cancel_query(canceled, placement.only_if_unfilled)?].join("&"));
+        let reply = match self.session.send(Purpose::Order, Method::POST, CANCEL_REPLACE, query, gate).await {
             Ok(reply) => reply,
             Err(failure) => return for_both_halves(failure.outcome(), failure.signal()),
         };
 
         // Without results for the halves, the request was refused as a whole, or its outcome is unknown. It is never accepted.
         let Some(halves) = CancelReplaceResult::of(&reply) else {
-            let answer = self.classify(Ok(reply), |_| Err(InvalidMessage));
+            let answer = self.session.classify(Ok(reply), |_| Err(InvalidMessage));
             return for_both_halves(answer.outcome, answer.signal);
         };
 
@@ -108,7 +104,7 @@ impl Account {
         });
         let order =
             self.classify_half(&reply, halves.new_order_result, halves.new_order_response, |message| {
-                message.reports(&self.id)
+                message.reports(&self.session.id)
             });
 
         // Either half can show a problem of the exchange.
@@ -133,6 +129,6 @@ impl Account {
         let status = if result == HalfStatus::Success { 200 } else { 400 };
         let body = response.unwrap_or_default().to_string().into();
         let half = Reply { status, body, headers: reply.headers.clone(), took: reply.took };
-        self.classify(Ok(half), reports)
+        self.session.classify(Ok(half), |body| reports_in(body, reports))
     }
 }

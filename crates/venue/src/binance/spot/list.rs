@@ -3,9 +3,11 @@
 //! Each *leg* of a list is an order with reports of its own. The status of a list must never close a leg: it does not show which
 //! one was filled.
 
+use domain::orders::report::Report;
 use serde::Deserialize;
 
-use super::message::{InvalidMessage, OrderMessage, parse};
+use super::message::OrderMessage;
+use crate::binance::message::{InvalidMessage, parse};
 use crate::exchange::Event;
 
 /// The answer to a new list, or to the cancel of one of its legs.
@@ -30,8 +32,17 @@ struct Leg {
     order_id: u64,
 }
 
-/// Parses the orders in the answer to a request that changes something: one order, or the legs of a list.
-pub(super) fn orders_in(body: &[u8]) -> Result<Vec<OrderMessage>, InvalidMessage> {
+/// Converts each order in the answer to a request that changes something with `reports`.
+pub(super) fn reports_in(
+    body: &[u8],
+    reports: impl Fn(&OrderMessage) -> Result<Vec<Report>, InvalidMessage>,
+) -> Result<Vec<Report>, InvalidMessage> {
+    let by_order: Result<Vec<_>, _> = orders_in(body)?.iter().map(reports).collect();
+    Ok(by_order?.into_iter().flatten().collect())
+}
+
+/// Parses one order, or the legs of a list.
+fn orders_in(body: &[u8]) -> Result<Vec<OrderMessage>, InvalidMessage> {
     if let Ok(order) = serde_json::from_slice(body) {
         return Ok(vec![order]);
     }

@@ -14,23 +14,19 @@ use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
 use super::account::Account;
-use super::message::{InvalidMessage, parse};
-use super::refusal::Refusal;
-use super::row::{self, Row};
-use super::transport::{Transport, describe, parse_reply, request};
+use super::errors;
+use crate::binance::message::{InvalidMessage, parse};
+use crate::binance::refusal::Refusal;
+use crate::binance::row::{self, Row};
+use crate::binance::transport::{describe, request};
 use crate::breaker::Purpose;
 use crate::exchange::Signal;
 use crate::limits::READ_TIMEOUT;
 use crate::queries::{WalletEntry, WalletHistory};
 
-/// The beginning of every path of the wallet.
-pub(super) const PREFIX: &str = "/sapi/";
-
 const DEPOSITS: &str = "/sapi/v1/capital/deposit/hisrec";
 const WITHDRAWALS: &str = "/sapi/v1/capital/withdraw/history";
 const DUST: &str = "/sapi/v1/asset/dribblet";
-
-const HOSTS_WITHOUT_WALLET: [&str; 2] = ["testnet.binance.vision", "demo-api.binance.com"];
 
 /// Statuses of a deposit that is in the balance: successful, and credited but not yet free for withdrawal.
 const CREDITED: [u8; 2] = [1, 6];
@@ -95,19 +91,11 @@ enum Time {
     Text(String),
 }
 
-impl Transport {
-    /// Returns false if the host is known to have no wallet.
-    pub(super) fn has_wallet(&self) -> bool {
-        let host = &self.routes.endpoint(self.routes.in_use()).host;
-        !HOSTS_WITHOUT_WALLET.contains(&host.as_str())
-    }
-}
-
 impl Account {
     /// See [`Queries::wallet_history`](crate::Queries::wallet_history).
     pub(super) async fn read_wallet(&self, since_ms: i64) -> WalletHistory {
         let mut history = WalletHistory::default();
-        if !self.transport.has_wallet() {
+        if !self.session.transport.has_wallet() {
             return history;
         }
 
@@ -141,11 +129,11 @@ impl Account {
         since_ms: i64,
     ) -> Result<T, String> {
         let build = || {
-            let now_ms = self.transport.now_ms().unwrap_or(since_ms);
+            let now_ms = self.session.transport.clock.now_ms().unwrap_or(since_ms);
             let range = vec![("startTime", since_ms.to_string()), ("endTime", now_ms.to_string())];
-            request(Method::GET, path, &self.query_with_time(range)?, Some(&self.key))
+            request(Method::GET, path, &self.session.query_with_time(range)?, Some(&self.session.key))
         };
-        let reply = match timeout(READ_TIMEOUT, self.transport.send(Purpose::Wallet, build)).await {
+        let reply = match timeout(READ_TIMEOUT, self.session.transport.send(Purpose::Wallet, build)).await {
             Ok(sent) => sent.map_err(|failure| describe(Purpose::Wallet, &failure).message)?,
             Err(_) => return Err(format!("the exchange did not answer {path} in time")),
         };
@@ -153,14 +141,14 @@ impl Account {
         if Refusal::of(&reply).is_some_and(|refusal| is_not_allowed(&refusal)) {
             return Ok(T::default());
         }
-        parse_reply(&reply).map_err(|error| error.message)
+        self.session.transport.parse(&reply).map_err(|error| error.message)
     }
 }
 
 /// Returns whether a refusal will last: the host has no such history, or the key may not read it.
 fn is_not_allowed(refusal: &Refusal) -> bool {
     refusal.status == StatusCode::NOT_FOUND
-        || matches!(refusal.signal(), Signal::Healthy | Signal::Unauthorized | Signal::Blocked(_))
+        || matches!(errors::signal(refusal), Signal::Healthy | Signal::Unauthorized | Signal::Blocked(_))
 }
 
 impl Deposit {

@@ -1,0 +1,185 @@
+//! The choice of an adapter by its `kind`, and the trait [`Venue`]: one exchange without an account.
+//!
+//! This is the only file that lists the adapters. No caller may depend on which one it has: it asks for the [`Market`] instead.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::str::FromStr;
+use std::sync::{Arc, Weak};
+
+use domain::trading::venue::Market;
+use domain::{AccountId, Decimal, Symbol, VenueKind};
+use observe::Requests;
+use serde::Deserialize;
+
+use crate::binance::{self, KeySlot};
+use crate::breaker::{Breaker, Purpose};
+use crate::clock::SteadyClock;
+use crate::connect::Connect;
+use crate::exchange::Exchange;
+use crate::queries::{Read, SymbolRules};
+use crate::relay::RawAnswer;
+use crate::routes::{Endpoints, Network};
+
+/// The code that talks to one market of one exchange.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub enum Adapter {
+    #[default]
+    BinanceSpot,
+    BinanceUsdm,
+}
+
+/// A `kind` that selects no adapter.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("kind {0:?} has no adapter; use {kinds}", kinds = Adapter::ALL.map(Adapter::kind).join(" or "))]
+pub struct UnknownKind(String);
+
+/// One exchange as seen from one address: the connections, the clock and the rate limit that all its accounts share.
+pub trait Venue: Send + Sync + 'static {
+    /// Returns an account at this exchange. It signs with the key that is in the slot at the time.
+    fn account(&self, id: AccountId, key: KeySlot) -> Arc<dyn Exchange>;
+
+    fn adapter(&self) -> Adapter;
+
+    /// Queries the exchange's time and records it. Does not retry.
+    fn measure_clock(&self, purpose: Purpose) -> Read<'_, ()>;
+
+    /// See [`Exchange::now_ms`].
+    fn now_ms(&self) -> Option<i64>;
+
+    /// See [`Queries::symbol_rules`](crate::Queries::symbol_rules).
+    fn symbol_rules<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> Read<'a, BTreeMap<Symbol, SymbolRules>>;
+
+    /// Returns the present prices of a symbol, from which a drill chooses its own.
+    fn quotes<'a>(&'a self, symbol: &'a Symbol) -> Read<'a, Quotes>;
+
+    /// Returns whether the exchange states that it is simulated.
+    fn is_simulator(&self) -> Read<'_, bool>;
+
+    /// Sends a GET request without a key, once. Returns the answer, whatever its status.
+    fn read_public<'a>(&'a self, path: &'a str, query: &'a str, accepts_gzip: bool) -> Read<'a, RawAnswer>;
+
+    fn breaker(&self) -> Option<Arc<dyn Breaker>>;
+
+    /// See [`Exchange::set_breaker`].
+    fn set_breaker(&self, breaker: Weak<dyn Breaker>);
+
+    /// Returns the counts of all REST requests that were sent, or for which no connection could be opened.
+    fn requests(&self) -> &Requests;
+}
+
+/// The best prices of a symbol, and the range of prices that its filters allow now. `None`: there is no such price or limit.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Quotes {
+    pub bid: Option<Decimal>,
+    pub ask: Option<Decimal>,
+    pub last: Option<Decimal>,
+    pub buy_price_min: Option<Decimal>,
+    pub buy_price_max: Option<Decimal>,
+    pub sell_price_min: Option<Decimal>,
+    pub has_oco: bool,
+}
+
+impl Adapter {
+    pub const ALL: [Self; 2] = [Self::BinanceSpot, Self::BinanceUsdm];
+
+    /// Returns the exchange at these addresses. Opens no connection yet.
+    pub fn open(
+        self,
+        endpoints: impl Into<Endpoints>,
+        connect: Arc<dyn Connect>,
+        steady_ms: SteadyClock,
+    ) -> Arc<dyn Venue> {
+        match self {
+            Self::BinanceSpot => binance::open(&binance::Spot, endpoints.into(), connect, steady_ms),
+            Self::BinanceUsdm => binance::open(&binance::Usdm, endpoints.into(), connect, steady_ms),
+        }
+    }
+
+    /// Returns its name in the desk file and in a node's config file.
+    pub fn kind(self) -> &'static str {
+        match self {
+            Self::BinanceSpot => VenueKind::BINANCE_SPOT,
+            Self::BinanceUsdm => VenueKind::BINANCE_USDM,
+        }
+    }
+
+    pub fn market(self) -> Market {
+        match self {
+            Self::BinanceSpot => Market::Spot,
+            Self::BinanceUsdm => Market::Linear,
+        }
+    }
+
+    /// Returns the known installations of the exchange.
+    pub(crate) fn networks(self) -> &'static [Network] {
+        match self {
+            Self::BinanceSpot => &binance::Spot::NETWORKS,
+            Self::BinanceUsdm => &binance::Usdm::NETWORKS,
+        }
+    }
+
+    pub fn of_kind(kind: &VenueKind) -> Option<Self> {
+        kind.as_str().parse().ok()
+    }
+
+    /// Returns the adapter for a known host; `None` for any other, such as a simulator or a proxy.
+    pub fn of_host(host: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|adapter| adapter.networks().iter().any(|network| network.has(host)))
+    }
+
+    /// Returns a number that all hosts of one public test exchange share; `None` if the host may trade real money.
+    pub fn test_network(self, host: &str) -> Option<usize> {
+        self.networks().iter().position(|network| network.is_test && network.has(host))
+    }
+}
+
+impl FromStr for Adapter {
+    type Err = UnknownKind;
+
+    fn from_str(kind: &str) -> Result<Self, UnknownKind> {
+        Self::ALL.into_iter().find(|adapter| adapter.kind() == kind).ok_or_else(|| UnknownKind(kind.into()))
+    }
+}
+
+impl TryFrom<String> for Adapter {
+    type Error = UnknownKind;
+
+    fn try_from(kind: String) -> Result<Self, UnknownKind> {
+        kind.parse()
+    }
+}
+
+impl fmt::Display for Adapter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.kind())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::routes::events_endpoint;
+
+    #[test]
+    fn desk_and_adapter_agree_on_market() {
+        for adapter in Adapter::ALL {
+            let kind: VenueKind = adapter.kind().parse().unwrap();
+            assert_eq!((Adapter::of_kind(&kind), kind.market()), (Some(adapter), Some(adapter.market())));
+        }
+    }
+
+    #[test]
+    fn known_hosts_have_separate_event_endpoints() {
+        for (adapter, rest, events) in [
+            (Adapter::BinanceSpot, "https://testnet.binance.vision", "ws-api.testnet.binance.vision:443"),
+            (Adapter::BinanceSpot, "https://api3.binance.com", "ws-api.binance.com:443"),
+            (Adapter::BinanceSpot, "http://127.0.0.1:7900", "127.0.0.1:7900"),
+            (Adapter::BinanceUsdm, "https://fapi.binance.com", "fstream.binance.com:443"),
+            (Adapter::BinanceUsdm, "https://demo-fapi.binance.com", "demo-fstream.binance.com:443"),
+        ] {
+            assert_eq!(events_endpoint(adapter.networks(), &rest.parse().unwrap()).to_string(), events);
+        }
+    }
+}

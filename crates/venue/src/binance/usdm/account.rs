@@ -1,0 +1,271 @@
+//! The [`Exchange`] adapter for one account at USD-M futures.
+//!
+//! An order, a stop and an amendment must never be sent twice.
+
+use std::collections::BTreeSet;
+use std::future::ready;
+use std::sync::Weak;
+use std::time::Duration;
+
+use domain::orders::report::{CancelOutcome, Fact, Report};
+use domain::trading::venue::Market;
+use domain::{Serial, Symbol};
+use futures_util::future::BoxFuture;
+use hyper::Method;
+
+use super::errors::{NO_SUCH_ORDER, is_refused_as};
+use super::fees::FeeSign;
+use super::order::{ORDER, OrderMessage};
+use super::placement::{amendment_query, order_query, stop_query, unsupported_option};
+use super::stop::{CanceledStop, STOP, StopMessage, identify_stop};
+use super::{events, market_data, weight};
+use crate::binance::message::parse_json;
+use crate::binance::session::{Session, identify};
+use crate::breaker::{Breaker, Purpose};
+use crate::connect::Endpoint;
+use crate::exchange::{
+    AmendRequest, Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices,
+    ReadError, ReplaceAnswer, WeightBudget,
+};
+use crate::queries::ReadKind;
+use crate::settings::SettingChange;
+
+const TEST_ORDER: &str = "/fapi/v1/order/test";
+const COUNTDOWN: &str = "/fapi/v1/countdownCancelAll";
+
+/// An account at USD-M futures.
+pub(super) struct Account {
+    pub(super) session: Session,
+    pub(super) fee_sign: FeeSign,
+}
+
+impl Account {
+    /// Sends a new order or a new stop, once.
+    async fn send_order(&self, placement: &Placement, gate: &Gate<'_>) -> Answer {
+        let session = &self.session;
+        if let Some(why) = unsupported_option(placement) {
+            return Answer::not_sent(why);
+        }
+
+        if placement.intent.order_type.has_stop() {
+            let sent = session.send_order(STOP, placement, stop_query, gate).await;
+            return session.classify(sent, |body| parse_json::<StopMessage>(body)?.reports(&session.id));
+        }
+
+        let sent = session.send_order(ORDER, placement, order_query, gate).await;
+        session.classify(sent, |body| parse_json::<OrderMessage>(body)?.reports(&session.id))
+    }
+
+    /// Cancels an order, a stop, or the order that a stop has triggered. `attempt` is the serial of its authorisation.
+    async fn send_cancel(&self, order: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
+        if order.is_stop && order.venue_order_id.is_none() {
+            let answer = self.cancel_stop(order, attempt, gate).await;
+
+            // A stop that is not there may have triggered. Only its client order id leads to the triggered order.
+            if !is_refused_as(&answer, &NO_SUCH_ORDER) || order.client_order_id.is_none() {
+                return answer;
+            }
+        }
+        self.cancel_order(order, attempt, gate).await
+    }
+
+    async fn cancel_stop(&self, stop: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
+        let parameters = match identify_stop(stop) {
+            Ok(parameters) => parameters,
+            Err(NotSentReason(why)) => return Answer::not_sent(why),
+        };
+
+        let reports = |body: &[u8]| {
+            let status = parse_json::<CanceledStop>(body)?.report(&self.session.id, &stop.symbol)?;
+            Ok(with_cancel(vec![status], attempt))
+        };
+        self.session.send_now(Purpose::Cancel, (Method::DELETE, STOP), parameters, gate, reports).await
+    }
+
+    async fn cancel_order(&self, order: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
+        let parameters = match identify(order) {
+            Ok(parameters) => parameters,
+            Err(NotSentReason(why)) => return Answer::not_sent(why),
+        };
+
+        let reports = |body: &[u8]| {
+            let status = parse_json::<OrderMessage>(body)?.reports(&self.session.id)?;
+            Ok(with_cancel(status, attempt))
+        };
+        self.session.send_now(Purpose::Cancel, (Method::DELETE, ORDER), parameters, gate, reports).await
+    }
+
+    /// Cancels an order, and places the new one only after the exchange has confirmed that. There is no request for both.
+    async fn send_replacement(
+        &self,
+        canceled: &OrderRef,
+        attempt: Serial,
+        placement: &Placement,
+        gate: &Gate<'_>,
+    ) -> ReplaceAnswer {
+        if let Some(why) = unsupported_option(placement) {
+            let Answer { outcome, signal } = Answer::not_sent(why);
+            return ReplaceAnswer { cancel: outcome.clone(), order: outcome, signal };
+        }
+
+        let Answer { outcome: cancel, signal } = self.send_cancel(canceled, attempt, gate).await;
+        let withheld = |why: &str| Outcome::NotSent(NotSentReason(why.into()));
+        let order = match &cancel {
+            Outcome::NotSent(_) => cancel.clone(),
+            Outcome::Refused(_) => withheld("the exchange did not cancel the order that this one replaces"),
+            Outcome::Unknown(_) => {
+                withheld("the exchange did not confirm the cancel of the order that this one replaces")
+            }
+            Outcome::Accepted(_) if self.is_late(placement) => {
+                withheld("the window of the order ended during the cancel of the order that it replaces")
+            }
+            Outcome::Accepted(_) => {
+                let Answer { outcome: order, signal } = self.send_order(placement, gate).await;
+                return ReplaceAnswer { cancel, order, signal };
+            }
+        };
+        ReplaceAnswer { cancel, order, signal }
+    }
+
+    fn is_late(&self, placement: &Placement) -> bool {
+        let deadline_ms = placement.timestamp_ms.saturating_add_unsigned(placement.window_ms);
+        self.session.transport.clock.estimate_ms() > Some(deadline_ms)
+    }
+
+    /// Sends an amendment once, with the timestamp of its authorisation.
+    async fn send_amendment(&self, amendment: &AmendRequest, gate: &Gate<'_>) -> Answer {
+        let session = &self.session;
+        if amendment.order.is_stop {
+            return Answer::not_sent("Binance cannot amend a stop; replace it");
+        }
+
+        let sent =
+            session.send(Purpose::Order, Method::PUT, ORDER, || amendment_query(amendment), gate).await;
+        session.classify(sent, |body| {
+            parse_json::<OrderMessage>(body)?.amendment_reports(&session.id, amendment)
+        })
+    }
+
+    /// Sends a countdown like a cancel: a pause of new orders must not let it run out.
+    async fn send_countdown(&self, symbol: &Symbol, span: Duration, gate: &Gate<'_>) -> Answer {
+        let parameters =
+            vec![("symbol", symbol.to_string()), ("countdownTime", span.as_millis().to_string())];
+        self.session
+            .send_now(Purpose::Cancel, (Method::POST, COUNTDOWN), parameters, gate, |_| Ok(Vec::new()))
+            .await
+    }
+}
+
+/// Adds to the last status of an order that the cancel `attempt` has succeeded.
+fn with_cancel(mut reports: Vec<Report>, attempt: Serial) -> Vec<Report> {
+    let fact = Fact::Cancel { cancel: attempt, outcome: CancelOutcome::Done };
+    reports.push(Report { terms: None, fact, ..reports[0].clone() });
+    reports
+}
+
+impl Exchange for Account {
+    fn market(&self) -> Market {
+        Market::Linear
+    }
+
+    fn place<'a>(&'a self, placement: &'a Placement, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer> {
+        Box::pin(self.send_order(placement, gate))
+    }
+
+    fn place_oco<'a>(&'a self, _: &'a [Placement; 2], _: &'a Gate<'a>) -> BoxFuture<'a, Answer> {
+        Box::pin(ready(Answer::not_sent("Binance's futures have no OCO lists; place two reducing orders")))
+    }
+
+    fn cancel<'a>(
+        &'a self,
+        order: &'a OrderRef,
+        attempt: Serial,
+        gate: &'a Gate<'a>,
+    ) -> BoxFuture<'a, Answer> {
+        Box::pin(self.send_cancel(order, attempt, gate))
+    }
+
+    fn replace<'a>(
+        &'a self,
+        canceled: &'a OrderRef,
+        attempt: Serial,
+        placement: &'a Placement,
+        gate: &'a Gate<'a>,
+    ) -> BoxFuture<'a, ReplaceAnswer> {
+        Box::pin(self.send_replacement(canceled, attempt, placement, gate))
+    }
+
+    fn amend<'a>(&'a self, amendment: &'a AmendRequest, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer> {
+        Box::pin(self.send_amendment(amendment, gate))
+    }
+
+    fn set_countdown<'a>(
+        &'a self,
+        symbol: &'a Symbol,
+        span: Duration,
+        gate: &'a Gate<'a>,
+    ) -> BoxFuture<'a, Answer> {
+        Box::pin(self.send_countdown(symbol, span, gate))
+    }
+
+    fn change_setting<'a>(&'a self, change: &'a SettingChange, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer> {
+        Box::pin(self.send_setting(change, gate))
+    }
+
+    fn prices<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> BoxFuture<'a, Result<Prices, ReadError>> {
+        Box::pin(market_data::read_mark_prices(&self.session.transport, symbols))
+    }
+
+    fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>> {
+        Box::pin(events::subscribe(&self.session))
+    }
+
+    /// Opens nothing: the listen key is a part of the URL, so there is no connection without a subscription.
+    fn stand_by(&self) -> BoxFuture<'_, ()> {
+        Box::pin(ready(()))
+    }
+
+    fn open_connections(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.session.transport.open_connections())
+    }
+
+    fn has_key(&self) -> bool {
+        self.session.key.get().is_ok()
+    }
+
+    fn check_key<'a>(&'a self, symbol: &'a Symbol) -> BoxFuture<'a, Result<(), ReadError>> {
+        Box::pin(self.session.send_test_order(TEST_ORDER, symbol))
+    }
+
+    fn set_breaker(&self, breaker: Weak<dyn Breaker>) {
+        self.session.transport.set_breaker(breaker);
+    }
+
+    fn endpoint(&self) -> Endpoint {
+        self.session.transport.endpoint().clone()
+    }
+
+    fn measure_clock(&self) -> BoxFuture<'_, Result<(), ReadError>> {
+        Box::pin(self.session.transport.measure_clock(Purpose::Probe))
+    }
+
+    fn now_ms(&self) -> Option<i64> {
+        self.session.transport.clock.now_ms()
+    }
+
+    fn cost(&self, kind: ReadKind<'_>) -> u32 {
+        weight::cost(kind)
+    }
+
+    fn weight_budget(&self) -> WeightBudget {
+        self.session.transport.weight_budget()
+    }
+
+    fn fills_lower_order_count(&self) -> bool {
+        false
+    }
+
+    fn clock_age(&self) -> Option<Duration> {
+        self.session.transport.clock.age()
+    }
+}

@@ -1,0 +1,76 @@
+//! The hosts of USD-M futures, and their [`Api`] for the shared code.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use domain::Symbol;
+use domain::orders::report::UnknownCause;
+
+use super::account::Account;
+use super::fees::FeeSign;
+use super::market_data::{read_quotes, read_rules};
+use super::{errors, weight};
+use crate::adapter::{Adapter, Quotes};
+use crate::binance::api::Api;
+use crate::binance::refusal::Refusal;
+use crate::binance::session::Session;
+use crate::binance::transport::Transport;
+use crate::exchange::{Exchange, Signal};
+use crate::queries::{Read, SymbolRules};
+use crate::routes::Network;
+
+pub(crate) struct Usdm;
+
+impl Usdm {
+    pub(crate) const NETWORKS: [Network; 3] = [
+        Network { rest_hosts: &["fapi.binance.com"], event_hosts: &["fstream.binance.com"], is_test: false },
+        Network {
+            rest_hosts: &["testnet.binancefuture.com"],
+            event_hosts: &["fstream.binancefuture.com", "stream.binancefuture.com"],
+            is_test: true,
+        },
+        Network {
+            rest_hosts: &["demo-fapi.binance.com"],
+            event_hosts: &["demo-fstream.binance.com"],
+            is_test: true,
+        },
+    ];
+}
+
+impl Api for Usdm {
+    fn adapter(&self) -> Adapter {
+        Adapter::BinanceUsdm
+    }
+
+    fn time_path(&self) -> &'static str {
+        "/fapi/v1/time"
+    }
+
+    fn weight_per_minute(&self) -> u32 {
+        weight::PER_MINUTE
+    }
+
+    fn unknown_cause(&self, refusal: &Refusal) -> Option<UnknownCause> {
+        errors::unknown_cause(refusal)
+    }
+
+    fn signal(&self, refusal: &Refusal) -> Signal {
+        errors::signal(refusal)
+    }
+
+    fn account(&self, session: Session) -> Arc<dyn Exchange> {
+        Arc::new(Account { session, fee_sign: FeeSign::default() })
+    }
+
+    fn symbol_rules<'a>(
+        &self,
+        transport: &'a Transport,
+        symbols: &'a BTreeSet<Symbol>,
+    ) -> Read<'a, BTreeMap<Symbol, SymbolRules>> {
+        Box::pin(read_rules(transport, symbols))
+    }
+
+    fn quotes<'a>(&self, transport: &'a Transport, symbol: &'a Symbol) -> Read<'a, Quotes> {
+        Box::pin(read_quotes(transport, symbol))
+    }
+}

@@ -1,0 +1,136 @@
+//! The events of an account: one connection, whose URL has the listen key.
+//!
+//! Nothing may depend on these events: any of them can be lost, only those of one type are in order, and Binance closes a
+//! connection after a day. The stream ends at the first error, and the caller must then subscribe again and compare the open orders.
+//! An event must never book income, because it has no id: it only prompts a query.
+
+use domain::AccountId;
+use domain::trading::futures::PositionName;
+use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
+use futures_util::stream::try_unfold;
+use serde::Deserialize;
+use serde_json::Value;
+use tokio::sync::broadcast;
+
+use super::fees::Convention;
+use super::listen_key::ListenKey;
+use super::order::{CALCULATED, OrderMessage, position_side};
+use super::stop::StopMessage;
+use super::trades::TradeMessage;
+use crate::binance::message::{InvalidMessage, fill_reports, positive};
+use crate::binance::session::Session;
+use crate::binance::socket::{Connection, connect, receive, stream_error};
+use crate::exchange::{Event, Events, ReadError};
+use crate::limits::FUTURES_EVENTS_SILENCE_MAX;
+use crate::relay::BalanceEvent;
+
+/// The events that bots get as they are. The exchange port builds those of orders from the log.
+const RELAYED: [&str; 3] = ["ACCOUNT_UPDATE", "ACCOUNT_CONFIG_UPDATE", "MARGIN_CALL"];
+
+/// The state of a stream of events.
+struct Subscription {
+    connection: Connection,
+    account: AccountId,
+    relayed: broadcast::Sender<BalanceEvent>,
+    /// Renews the listen key while the stream is read, and ends if it cannot.
+    renewals: BoxFuture<'static, ReadError>,
+}
+
+/// Subscribes to the events of an account.
+pub(super) async fn subscribe(session: &Session) -> Result<Events, ReadError> {
+    let opened = open(session).await;
+
+    // Events may have been missed before now, and a gap makes bots read their balances. It is sent also after a failure: bots
+    // then learn their balances at least once for each attempt.
+    let _ = session.balance_events.send(BalanceEvent::Gap);
+    Ok(try_unfold(opened?, next_event).boxed())
+}
+
+async fn open(session: &Session) -> Result<Subscription, ReadError> {
+    let key = ListenKey::post(&session.transport, &session.key).await;
+    let key = key.map_err(|error| ReadError { signal: error.signal, ..stream_error(&error) })?;
+    let (_, connection) = connect(&session.transport, &key.path()).await?;
+
+    Ok(Subscription {
+        connection,
+        account: session.id.clone(),
+        relayed: session.balance_events.clone(),
+        renewals: Box::pin(key.keep_valid(session.transport.clone(), session.key.clone())),
+    })
+}
+
+/// Returns the next event, and relays those of balances and settings on the side. An error ends the stream.
+async fn next_event(mut subscription: Subscription) -> Result<Option<(Event, Subscription)>, ReadError> {
+    loop {
+        let Subscription { connection, account, relayed, renewals } = &mut subscription;
+        let message = tokio::select! {
+            biased;
+            error = renewals => return Err(error),
+            message = receive(connection, FUTURES_EVENTS_SILENCE_MAX) => message?,
+        };
+
+        let kind = message["e"].as_str().unwrap_or_default();
+        if kind == "listenKeyExpired" {
+            return Err(stream_error(&"its listen key has expired"));
+        }
+        if RELAYED.contains(&kind) && relayed.receiver_count() > 0 {
+            let _ = relayed.send(BalanceEvent::Json(message.to_string()));
+        }
+
+        // Nothing depends on a single event, so a bad one does not end the stream.
+        match convert(kind, &message, account) {
+            Ok(Some(event)) => return Ok(Some((event, subscription))),
+            Ok(None) => {}
+            Err(InvalidMessage) => {
+                tracing::warn!(%account, event = %message, "skipped an event that cannot be parsed")
+            }
+        }
+    }
+}
+
+/// Converts an event; `None` if it has no news for the log.
+fn convert(kind: &str, message: &Value, account: &AccountId) -> Result<Option<Event>, InvalidMessage> {
+    Ok(match kind {
+        "ORDER_TRADE_UPDATE" => order_event(&message["o"], account)?,
+        "ALGO_UPDATE" => {
+            let mut stop = StopMessage::deserialize(&message["o"]).map_err(|_| InvalidMessage)?;
+            stop.updated_ms = message["T"].as_i64();
+            Some(Event::Order(stop.reports(account)?))
+        }
+        // The fill of an order has its own event, with the profit and the fee.
+        "ACCOUNT_UPDATE" if message["a"]["m"] != "ORDER" => Some(Event::IncomeBooked),
+        "ACCOUNT_CONFIG_UPDATE" => Some(Event::SettingsChanged),
+        "MARGIN_CALL" => {
+            let positions = message["p"].as_array().ok_or(InvalidMessage)?;
+            Some(Event::MarginCall(positions.iter().filter_map(position_name).collect()))
+        }
+        _ => None,
+    })
+}
+
+/// Reports the status of an order, then the trade of this event. Reports nothing for a refused order: the answer to the request has
+/// the reason, and the event has none.
+fn order_event(fields: &Value, account: &AccountId) -> Result<Option<Event>, InvalidMessage> {
+    if fields["X"] == "REJECTED" {
+        return Ok(None);
+    }
+
+    let order = OrderMessage::deserialize(fields).map_err(|_| InvalidMessage)?;
+    let mut reports = order.reports(account)?;
+
+    if matches!(order.execution.as_deref(), Some("TRADE" | CALCULATED)) {
+        let trade = TradeMessage::deserialize(fields).map_err(|_| InvalidMessage)?;
+
+        // A trade without an id could count twice, because the list of trades has it under its real one.
+        if trade.id > 0 && positive(&trade.qty)?.is_some() {
+            let trade = trade.trade(Convention::PaidIsPositive)?;
+            reports.extend(fill_reports(&reports[0], vec![(trade.key, trade.fill)]));
+        }
+    }
+    Ok(Some(Event::Order(reports)))
+}
+
+fn position_name(position: &Value) -> Option<PositionName> {
+    Some((position["s"].as_str()?.parse().ok()?, position_side(position["ps"].as_str()?).ok()?))
+}

@@ -1,0 +1,182 @@
+//! The wallet, the positions and the margin figures of an account.
+//!
+//! A position that the list lacks is zero. So a row that cannot be parsed must never be skipped: it fails the read.
+
+use std::collections::BTreeMap;
+
+use domain::limits::{DECIMAL_DIGITS_MAX, DECIMAL_SCALE_MAX};
+use domain::trading::futures::books::ShownPosition;
+use domain::trading::futures::margin::{AssetMargin, Margins, PositionMargin};
+use domain::{Asset, Decimal, Symbol};
+use futures_util::future::try_join;
+use serde::Deserialize;
+
+use super::account::Account;
+use super::order::position_side;
+use crate::binance::message::{InvalidMessage, parse};
+use crate::binance::row::Row;
+use crate::binance::transport::invalid_answer;
+use crate::exchange::ReadError;
+use crate::queries::Holdings;
+
+const BALANCES: &str = "/fapi/v3/balance";
+const POSITIONS: &str = "/fapi/v3/positionRisk";
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct BalanceMessage {
+    asset: String,
+    balance: String,
+    available_balance: String,
+    update_time: Option<i64>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct PositionMessage {
+    position_side: String,
+    position_amt: String,
+    entry_price: String,
+    mark_price: String,
+    un_realized_profit: String,
+    /// 0 if no price liquidates the position.
+    liquidation_price: String,
+    margin_asset: String,
+    /// 0 with cross margin.
+    isolated_margin: String,
+    position_initial_margin: String,
+    maint_margin: String,
+    update_time: Option<i64>,
+}
+
+impl Account {
+    /// See [`Queries::holdings`](crate::Queries::holdings).
+    pub(super) async fn read_holdings(&self) -> Result<Holdings, ReadError> {
+        let session = &self.session;
+        let venue_ms = session.now_ms()?;
+        let (balances, positions): (Vec<Row>, Vec<Row>) =
+            try_join(session.read(BALANCES, Vec::new()), session.read(POSITIONS, Vec::new())).await?;
+
+        // A futures account has no `uid`. Each of its balances has this code instead.
+        let number = balances.iter().find_map(|row| row.field::<String>("accountAlias")?.parse().ok());
+        let mut holdings = Holdings {
+            number: number.ok_or_else(|| {
+                invalid_answer("no balance names the account; transfer funds to its futures wallet")
+            })?,
+            balances: BTreeMap::new(),
+            free: BTreeMap::new(),
+            positions: BTreeMap::new(),
+            margins: None,
+            updated_ms: None,
+        };
+        let mut margins = Margins { venue_ms, assets: BTreeMap::new(), positions: BTreeMap::new() };
+
+        // A balance that cannot be parsed is left out, which makes it unknown.
+        for row in &balances {
+            let _ =
+                row.parse().and_then(|balance: BalanceMessage| balance.add_to(&mut holdings, &mut margins));
+        }
+
+        for row in &positions {
+            // No desk has a symbol with such a name.
+            let name: String = row.field("symbol").ok_or_else(|| row.unreadable())?;
+            let Ok(symbol) = name.parse() else { continue };
+
+            let added = row
+                .parse()
+                .and_then(|position: PositionMessage| position.add_to(symbol, &mut holdings, &mut margins));
+            added.map_err(|InvalidMessage| row.unreadable())?;
+        }
+
+        // Binance lists every asset that could be a margin.
+        margins
+            .assets
+            .retain(|_, asset| !asset.margin_balance.is_zero() || !asset.maintenance_margin.is_zero());
+        Ok(Holdings { margins: Some(margins), ..holdings })
+    }
+}
+
+impl BalanceMessage {
+    fn add_to(&self, holdings: &mut Holdings, margins: &mut Margins) -> Result<(), InvalidMessage> {
+        let asset: Asset = parse(&self.asset)?;
+        let wallet: Decimal = parse(&self.balance)?;
+        let available = figure(&self.available_balance)?;
+
+        holdings.balances.insert(asset.clone(), wallet);
+        holdings.free.insert(asset.clone(), available);
+        holdings.updated_ms = holdings.updated_ms.max(self.update_time);
+        margins.assets.insert(
+            asset,
+            AssetMargin { margin_balance: wallet, maintenance_margin: Decimal::ZERO, available },
+        );
+        Ok(())
+    }
+}
+
+impl PositionMessage {
+    fn add_to(
+        &self,
+        symbol: Symbol,
+        holdings: &mut Holdings,
+        margins: &mut Margins,
+    ) -> Result<(), InvalidMessage> {
+        holdings.updated_ms = holdings.updated_ms.max(self.update_time);
+
+        // A symbol with open orders has a row even without a position.
+        let quantity: Decimal = parse(&self.position_amt)?;
+        if quantity.is_zero() {
+            return Ok(());
+        }
+
+        let isolated = figure(&self.isolated_margin)?;
+        let margin = PositionMargin {
+            entry_price: figure(&self.entry_price)?,
+            mark_price: figure(&self.mark_price)?,
+            margin: if isolated.is_zero() { figure(&self.position_initial_margin)? } else { isolated },
+            maintenance_margin: figure(&self.maint_margin)?,
+            liquidation_price: Some(figure(&self.liquidation_price)?).filter(|price| price.is_positive()),
+        };
+
+        // The margin balance is the wallet with the unrealised profit of all positions.
+        if let Some(asset) = margins.assets.get_mut(&parse::<Asset>(&self.margin_asset)?) {
+            asset.margin_balance = sum(asset.margin_balance, figure(&self.un_realized_profit)?)?;
+            asset.maintenance_margin = sum(asset.maintenance_margin, margin.maintenance_margin)?;
+        }
+
+        let name = (symbol, position_side(&self.position_side)?);
+        let shown =
+            ShownPosition { quantity, entry_price: margin.entry_price, mark_price: margin.mark_price };
+        holdings.positions.insert(name.clone(), shown);
+        margins.positions.insert(name, margin);
+        Ok(())
+    }
+}
+
+/// Parses a figure that Binance computes, such as an average price. Cuts the decimal places that the log cannot hold.
+fn figure(text: &str) -> Result<Decimal, InvalidMessage> {
+    let Some((whole, fraction)) = text.split_once('.') else { return parse(text) };
+    let places = DECIMAL_DIGITS_MAX.saturating_sub(whole.len()).min(DECIMAL_SCALE_MAX).min(fraction.len());
+    if places == 0 {
+        return parse(whole);
+    }
+    parse(&format!("{whole}.{}", fraction.get(..places).ok_or(InvalidMessage)?))
+}
+
+fn sum(first: Decimal, second: Decimal) -> Result<Decimal, InvalidMessage> {
+    figure(&first.saturating_plus(second).to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_figure_is_cut() {
+        for (text, cut) in
+            [("60000.1", "60000.1"), ("0", "0"), ("60000.33333333333333333333333", "60000.333333333333333")]
+        {
+            assert_eq!(figure(text).unwrap().to_string(), cut);
+        }
+        assert_eq!(figure("1.é"), Err(InvalidMessage));
+    }
+}

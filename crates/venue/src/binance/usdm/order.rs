@@ -1,0 +1,193 @@
+//! The JSON of an ordinary order, in an answer or an event, and its conversion to reports for the log.
+//!
+//! A *forced* order is one that the exchange has placed to close a position. Its client order id shows the cause, and is not unique.
+
+use domain::orders::PositionSide;
+use domain::orders::amendment::AmendOutcome;
+use domain::orders::external::ForcedCause;
+use domain::orders::id::ClientOrderId;
+use domain::orders::intent::{OrderType, TimeInForce};
+use domain::orders::report::{Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, VenueStatus};
+use domain::{AccountId, Decimal, Symbol, VenueOrderId};
+use serde::Deserialize;
+
+use super::placement::{POST_ONLY, type_name};
+use crate::binance::message::{InvalidMessage, NO_REASON, parse, positive, side};
+use crate::exchange::AmendRequest;
+
+pub(super) const ORDER: &str = "/fapi/v1/order";
+
+/// The beginnings of the client order ids of forced orders.
+const FORCED: [(&str, ForcedCause); 3] = [
+    ("autoclose-", ForcedCause::Liquidation),
+    ("adl_autoclose", ForcedCause::Adl),
+    ("settlement_autoclose-", ForcedCause::Settlement),
+];
+
+/// The execution type of a liquidation.
+pub(super) const CALCULATED: &str = "CALCULATED";
+
+/// An order. The short names are those of an event, so that answers and events give the same reports.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct OrderMessage {
+    #[serde(alias = "s")]
+    symbol: String,
+    #[serde(alias = "i")]
+    pub(super) order_id: u64,
+    #[serde(alias = "c")]
+    client_order_id: String,
+    #[serde(flatten)]
+    terms: TermsMessage,
+    #[serde(alias = "z")]
+    executed_qty: String,
+    #[serde(alias = "X")]
+    status: String,
+    /// Only in the answer to a query.
+    #[serde(rename = "time")]
+    pub(super) created_ms: Option<i64>,
+    #[serde(alias = "T")]
+    update_time: Option<i64>,
+    /// Only in an event: its kind, as opposed to the current status of the order.
+    #[serde(rename = "x")]
+    pub(super) execution: Option<String>,
+}
+
+/// The terms of an order or a stop.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct TermsMessage {
+    #[serde(alias = "S")]
+    side: String,
+    #[serde(alias = "ps")]
+    position_side: String,
+    #[serde(rename = "type", alias = "orderType", alias = "o")]
+    order_type: String,
+    #[serde(alias = "f")]
+    time_in_force: Option<String>,
+    /// 0 in a market order.
+    #[serde(alias = "p")]
+    price: Option<String>,
+    /// 0 in a stop that closes the position.
+    #[serde(alias = "origQty", alias = "q")]
+    quantity: Option<String>,
+}
+
+impl OrderMessage {
+    /// Returns the client order id; `None` if no Tenure cluster placed the order.
+    pub(super) fn client_order_id(&self) -> Option<ClientOrderId> {
+        ClientOrderId::parse(&self.client_order_id)
+    }
+
+    /// Returns the quantity that is filled so far.
+    pub(super) fn executed(&self) -> Result<Decimal, InvalidMessage> {
+        parse(&self.executed_qty)
+    }
+
+    /// Reports the status of the order, then the cause if it is forced.
+    pub(super) fn reports(&self, account: &AccountId) -> Result<Vec<Report>, InvalidMessage> {
+        let fact = Fact::Status { status: self.status()?, cumulative: self.executed()? };
+        let id = parse(&self.order_id.to_string())?;
+        let status = Report {
+            venue_ms: self.update_time,
+            terms: Some(self.terms.terms()?),
+            ..report(account, parse(&self.symbol)?, self.client_order_id(), id, fact)
+        };
+
+        let forced = self.forced().map(|cause| Report { fact: Fact::Forced(cause), ..status.clone() });
+        Ok([status].into_iter().chain(forced).collect())
+    }
+
+    /// Reports the outcome of the amendment that this is the answer to, then the status of the order.
+    pub(super) fn amendment_reports(
+        &self,
+        account: &AccountId,
+        amendment: &AmendRequest,
+    ) -> Result<Vec<Report>, InvalidMessage> {
+        // Binance cancels the order instead if the new quantity is filled already, or if a post-only order would cross. It
+        // can also cut a reducing order to the position, so other terms than those asked for are no failure.
+        let outcome = match self.status()? {
+            VenueStatus::Open | VenueStatus::Filled => AmendOutcome::Applied,
+            _ => AmendOutcome::NotApplied(Text::new("the exchange has closed the order instead")),
+        };
+
+        let mut reports = self.reports(account)?;
+        let fact = Fact::Amend { amendment: amendment.serial, outcome };
+        reports.insert(0, Report { fact, ..reports[0].clone() });
+        Ok(reports)
+    }
+
+    fn forced(&self) -> Option<ForcedCause> {
+        let by_name = FORCED.iter().find(|(prefix, _)| self.client_order_id.starts_with(prefix));
+        let by_execution =
+            (self.execution.as_deref() == Some(CALCULATED)).then_some(ForcedCause::Liquidation);
+        by_name.map(|(_, cause)| *cause).or(by_execution)
+    }
+
+    /// Maps Binance's status to that of the log. An unknown status is an error.
+    fn status(&self) -> Result<VenueStatus, InvalidMessage> {
+        Ok(match self.status.as_str() {
+            "NEW" | "PARTIALLY_FILLED" => VenueStatus::Open,
+            "FILLED" => VenueStatus::Filled,
+            "CANCELED" => VenueStatus::Canceled,
+            "EXPIRED" => VenueStatus::Expired(Text::new(NO_REASON)),
+            "EXPIRED_IN_MATCH" => VenueStatus::Expired(Text::new("EXPIRED_IN_MATCH")),
+            "REJECTED" => VenueStatus::Rejected(Rejection::default()),
+            // These statuses of forced orders do not show how far they are filled.
+            "NEW_INSURANCE" | "NEW_ADL" if self.terms.terms()?.quantity == Some(self.executed()?) => {
+                VenueStatus::Filled
+            }
+            "NEW_INSURANCE" | "NEW_ADL" => VenueStatus::Open,
+            _ => return Err(InvalidMessage),
+        })
+    }
+}
+
+impl TermsMessage {
+    /// Converts the terms. A type or a time in force that Tenure does not know is left out.
+    pub(super) fn terms(&self) -> Result<Terms, InvalidMessage> {
+        let time_in_force = self.time_in_force.as_deref();
+        let is_post_only =
+            self.order_type == type_name(OrderType::LimitMaker) && time_in_force == Some(POST_ONLY);
+        let is_this_type = |known: &OrderType| {
+            type_name(*known) == self.order_type && (*known == OrderType::LimitMaker) == is_post_only
+        };
+
+        let number = |text: &Option<String>| {
+            text.as_deref().filter(|text| !text.is_empty()).map_or(Ok(None), positive)
+        };
+        Ok(Terms {
+            side: side(&self.side)?,
+            order_type: OrderType::ALL.into_iter().find(is_this_type),
+            time_in_force: TimeInForce::ALL.into_iter().find(|known| Some(known.as_str()) == time_in_force),
+            quantity: number(&self.quantity)?,
+            price: number(&self.price)?,
+            position_side: position_side(&self.position_side)?,
+        })
+    }
+}
+
+pub(super) fn position_side(text: &str) -> Result<PositionSide, InvalidMessage> {
+    PositionSide::ALL.into_iter().find(|known| known.as_str() == text).ok_or(InvalidMessage)
+}
+
+/// Returns a report without time and terms. It names the order by its client order id, or by the exchange's `id` if no Tenure
+/// cluster placed it.
+pub(super) fn report(
+    account: &AccountId,
+    symbol: Symbol,
+    client_order_id: Option<ClientOrderId>,
+    id: VenueOrderId,
+    fact: Fact,
+) -> Report {
+    Report {
+        account: account.clone(),
+        symbol,
+        order: client_order_id.map_or_else(|| OrderName::Venue(id.clone()), OrderName::Client),
+        by: ReportSource::Venue,
+        venue_ms: None,
+        venue_order_id: Some(id),
+        terms: None,
+        fact,
+    }
+}

@@ -1,0 +1,191 @@
+//! Tests holdings, settings, the countdown, rules, prices, the check of a key and relayed reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use domain::orders::PositionSide;
+use domain::orders::intent::{OrderType, Side};
+use domain::trading::futures::settings::{FuturesSettings, MarginSettings, MarginType, PositionMode};
+use domain::trading::venue::Market;
+use domain::{Asset, Symbol};
+use serde_json::json;
+use tokio::time::sleep;
+use venue::{Adapter, ApiKey, Outcome, RawRead, ReadKind, Signal, UnlistedRead};
+
+use super::fixture::{Fixture, accepted};
+use crate::canned::Canned;
+use crate::fixture::{OPEN, name};
+
+#[tokio::test(start_paused = true)]
+async fn holdings_have_positions_and_margins() {
+    let fixture = Fixture::new().await;
+    fixture.operate("/futures/account", json!({"hedge_mode": true, "margin_type": "ISOLATED"})).await;
+    let short = fixture.order(1, |intent| {
+        (intent.side, intent.price, intent.options.position_side) =
+            (Side::Sell, Some(name("61000")), PositionSide::Short);
+    });
+    fixture.place(&short).await;
+    assert!(fixture.account.holdings().await.unwrap().positions.is_empty());
+    fixture.fill(&short, "0.01").await;
+    fixture.operate("/futures/mark", json!({"symbol": "BTCUSDT", "price": "60000"})).await;
+
+    let holdings = fixture.account.holdings().await.unwrap();
+    let (usdt, position) = (name::<Asset>("USDT"), (name("BTCUSDT"), PositionSide::Short));
+    let shown = &holdings.positions[&position];
+    assert_eq!(
+        (shown.quantity, shown.entry_price, shown.mark_price),
+        (name("-0.01"), name("61000"), name("60000"))
+    );
+    assert_eq!(holdings.balances[&usdt], name("999999.878"));
+    assert!(holdings.free[&usdt] < holdings.balances[&usdt]);
+
+    let margins = holdings.margins.unwrap();
+    assert_eq!(
+        (margins.assets[&usdt].margin_balance, margins.assets[&usdt].maintenance_margin),
+        (name("1000009.878"), name("2.4"))
+    );
+    assert!(margins.positions[&position].liquidation_price > Some(name("61000")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn unreadable_position_is_never_zero() {
+    let (exchange, account) = Canned::start_with(Adapter::BinanceUsdm, "http://primary").await;
+    exchange.answer(
+        "/balance",
+        200,
+        &json!([{"accountAlias": "SgsR", "asset": "USDT", "balance": "1", "availableBalance": "1"}]),
+    );
+    exchange.answer("/positionRisk", 200, &json!([{"symbol": "BTCUSDT", "positionAmt": 1}]));
+    assert_eq!(account.holdings().await.unwrap_err().signal, Signal::None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn comparison_weighs_90() {
+    let fixture = Fixture::new().await;
+    let account = &fixture.account;
+    let before = account.weight_budget();
+    account.open_orders().await.unwrap();
+    account.holdings().await.unwrap();
+
+    let estimate = account.cost(ReadKind::OpenOrders) + account.cost(ReadKind::Holdings);
+    assert_eq!(
+        (estimate, account.weight_budget().used - before.used, before.weight_per_minute),
+        (90, 90, 2_400)
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn changes_end_all_setting_differences() {
+    let fixture = Fixture::new().await;
+    fixture.operate("/futures/account", json!({"multi_assets": true})).await;
+    let wanted = FuturesSettings {
+        position_mode: PositionMode::Hedge,
+        margin: MarginSettings { leverage: 5, margin_type: MarginType::Isolated },
+        symbols: BTreeMap::new(),
+        countdown_ms: None,
+        liquidation_distance_min_bps: 500,
+    };
+    let symbols: [Symbol; 2] = [name("BTCUSDT"), name("NOSUCH")];
+    let differences =
+        async || fixture.account.settings().await.unwrap().unwrap().differences(&wanted, &symbols);
+
+    let found = differences().await;
+    assert_eq!(found.len(), 4, "{found:?}");
+    assert_eq!(found[3].to_string(), "the leverage of BTCUSDT is 20 at the exchange, and 5 in the desk file");
+    for difference in found.iter().chain(&found) {
+        accepted(fixture.account.change_setting(&difference.change(), OPEN).await);
+    }
+    assert_eq!(differences().await, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn countdown_cancels_unless_ended() {
+    let fixture = Fixture::new().await;
+    let symbol = name("BTCUSDT");
+    fixture.place(&fixture.limit_buy(1)).await;
+
+    for (last_span_s, open) in [(0, 1), (60, 0)] {
+        for span_s in [60, last_span_s] {
+            accepted(fixture.account.set_countdown(&symbol, Duration::from_secs(span_s), OPEN).await);
+        }
+        sleep(Duration::from_secs(61)).await;
+        assert_eq!(fixture.account.open_orders().await.unwrap().len(), open);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rules_refuse_a_dated_contract() {
+    let fixture = Fixture::new().await;
+    let rules = fixture.venue.symbol_rules(&BTreeSet::new()).await.unwrap();
+
+    let perpetual = &rules[&name::<Symbol>("BTCUSDT")];
+    let instrument = perpetual.instrument.as_ref().unwrap();
+    assert_eq!((instrument.market, instrument.notional_min), (Market::Linear, name("5")));
+    assert_eq!(
+        (instrument.order_types.len(), perpetual.market_quantity_max),
+        (OrderType::ALL.len(), Some(name("125")))
+    );
+
+    let dated = &rules[&name::<Symbol>("BTCUSDT_991225")];
+    assert!(
+        dated.instrument.is_none() && dated.unsupported.as_ref().unwrap().contains("CURRENT_QUARTER"),
+        "{dated:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn prices_are_mark_prices() {
+    let fixture = Fixture::new().await;
+    fixture.operate("/futures/mark", json!({"symbol": "BTCUSDT", "price": "60500"})).await;
+
+    let names = ["BTCUSDT", "NOSUCH", "ETHUSDT", "A0003USDT", "A0004USDT"];
+    for count in [venue::limits::MARK_PRICE_QUERIES_MAX, names.len()] {
+        let prices =
+            fixture.account.prices(&names[..count].iter().map(|text| name(text)).collect()).await.unwrap();
+        assert_eq!(
+            (prices.by_symbol.len(), prices.by_symbol[&name::<Symbol>("BTCUSDT")]),
+            (count - 1, name("60500"))
+        );
+    }
+
+    let quotes = fixture.venue.quotes(&name("BTCUSDT")).await.unwrap();
+    assert!(
+        quotes.last.is_some() && quotes.buy_price_max > Some(name("60500")) && !quotes.has_oco,
+        "{quotes:?}"
+    );
+    assert_eq!(fixture.venue.is_simulator().await, Ok(true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn key_check_places_nothing() {
+    let fixture = Fixture::new().await;
+    assert_eq!(fixture.account.check_key(&name("BTCUSDT")).await, Ok(()));
+    assert_eq!(fixture.listed("orders").await.len(), 0);
+
+    let stranger = fixture.venue.account(name("sim"), ApiKey::new("unknown", "secret").unwrap().into());
+    assert_eq!(stranger.check_key(&name("BTCUSDT")).await.unwrap_err().signal, Signal::Unauthorized);
+    assert_eq!(stranger.events().await.err().unwrap().signal, Signal::Unauthorized);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_listed_reads_are_relayed() {
+    let fixture = Fixture::new().await;
+    let read = |path: &str| RawRead { path: path.into(), parameters: BTreeMap::new() };
+    assert_eq!(fixture.account.relay(&read("/fapi/v2/account")).await.unwrap().status, 200);
+
+    for path in ["/fapi/v1/userTrades", "/fapi/v1/leverage", "/fapi/v1/listenKey", "/api/v3/account"] {
+        assert_eq!(fixture.account.relay_cost(&read(path)), Err(UnlistedRead::Path(path.into())));
+        assert!(fixture.account.relay(&read(path)).await.is_err());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn spot_refuses_calls_of_futures() {
+    let spot = crate::fixture::Fixture::new().await.account;
+    let outcome = spot.set_countdown(&name("BTCUSDT"), Duration::from_secs(60), OPEN).await.outcome;
+    assert!(matches!(outcome, Outcome::NotSent(_)), "{outcome:?}");
+    assert_eq!(
+        (spot.market(), spot.settings().await, spot.order_memory(false)),
+        (Market::Spot, Ok(None), None)
+    );
+}

@@ -1,0 +1,162 @@
+//! Tests the event stream with its listen key.
+
+use std::time::Duration;
+
+use domain::orders::PositionSide;
+use domain::orders::report::{OrderName, Report};
+use futures_util::StreamExt;
+use serde_json::json;
+use tokio::time::{Instant, timeout};
+use venue::limits::{FUTURES_EVENTS_SILENCE_MAX, LISTEN_KEY_INTERVAL};
+use venue::{BalanceEvent, Event, Events, TradesFrom};
+use venue_testing::Line;
+
+use super::fixture::{Fixture, fills, summary};
+use crate::fixture::{NOON_MS, name};
+
+const LISTEN_KEY: &str = "/fapi/v1/listenKey";
+
+/// Returns the events that have arrived.
+async fn drain(events: &mut Events) -> Vec<Event> {
+    let mut arrived = Vec::new();
+    while let Ok(event) = timeout(Duration::from_secs(1), events.next()).await {
+        arrived.push(event.expect("the stream goes on").expect("it can be read"));
+    }
+    arrived
+}
+
+async fn reports(events: &mut Events) -> Vec<Report> {
+    let of_orders = |event| if let Event::Order(reports) = event { reports } else { Vec::new() };
+    drain(events).await.into_iter().flat_map(of_orders).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn event_and_list_agree_on_fills() {
+    for (negative_fees, has_taker) in [(false, false), (true, false), (true, true)] {
+        let fixture = Fixture::new().await;
+        fixture.set("negative_fees", negative_fees).await;
+        let mut events = fixture.account.events().await.unwrap();
+        fixture.buy(1).await;
+        if has_taker {
+            let sale = json!({"product": "futures", "account": "main", "symbol": "BTCUSDT", "side": "SELL", "type": "LIMIT",
+                "timeInForce": "GTC", "quantity": "0.01", "price": "59000"});
+            fixture.operate("/orders", sale).await;
+            fixture.place(&fixture.limit_buy(2)).await;
+        }
+
+        let of_events = fills(&reports(&mut events).await);
+        let page =
+            fixture.account.trades(&name("BTCUSDT"), &TradesFrom::Time(NOON_MS)).await.unwrap().unwrap();
+        assert_eq!(of_events, Vec::from_iter(page.trades.into_iter().map(|trade| trade.fill)));
+        assert_eq!(of_events.len(), 1 + usize::from(has_taker));
+        assert_eq!(of_events[0].commission.as_ref().unwrap().amount, name("0.118"));
+        assert_eq!(fixture.requests("GET", "/fapi/v1/commissionRate").await, u64::from(!has_taker));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn trigger_events_link_by_client_id() {
+    for is_fill_first in [false, true] {
+        let fixture = Fixture::new().await;
+        fixture.set("fill_before_trigger_event", is_fill_first).await;
+        let mut events = fixture.account.events().await.unwrap();
+        let stop = fixture.stop(1);
+        fixture.place(&stop).await;
+        fixture.trigger(&stop, false).await;
+        fixture.fill(&stop, "0.01").await;
+
+        let reports = reports(&mut events).await;
+        assert!(reports.iter().all(|report| report.order == OrderName::Client(stop.client_order_id)));
+        let mut facts = summary(&reports);
+        facts.sort();
+        facts.dedup();
+        assert_eq!(facts, ["Filled", "Open", "Trades", "stop Open", "stop Triggered"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn forced_orders_have_their_cause() {
+    for (kind, cause) in
+        [("liquidation", "Forced(Liquidation)"), ("adl", "Forced(Adl)"), ("settlement", "Forced(Settlement)")]
+    {
+        let fixture = Fixture::new().await;
+        fixture.set("forced_trades_listed", false).await;
+        fixture.buy(1).await;
+        let mut events = fixture.account.events().await.unwrap();
+        fixture.operate("/futures/liquidate", json!({"symbol": "BTCUSDT", "kind": kind})).await;
+
+        let reports = reports(&mut events).await;
+        assert!(
+            summary(&reports).ends_with(&["Filled".into(), cause.into(), "Trades".into()]),
+            "{reports:?}"
+        );
+        let OrderName::Venue(id) = reports[0].order.clone() else { panic!("{reports:?}") };
+        assert_eq!(reports[0].terms.as_ref().unwrap().position_side, PositionSide::Both);
+
+        let lookup = fixture.account.orders(&name("BTCUSDT"), &[id.clone()].into()).await.unwrap();
+        assert_eq!(summary(&lookup[&id]), ["Filled", cause]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn income_and_settings_prompt_a_read() {
+    let fixture = Fixture::new().await;
+    let mut relayed = fixture.account.balance_events();
+    let mut events = fixture.account.events().await.unwrap();
+    fixture.buy(1).await;
+    assert!(
+        drain(&mut events).await.iter().all(|event| matches!(event, Event::Order(_))),
+        "a fill is no income"
+    );
+
+    fixture.operate("/futures/funding", json!({"symbol": "BTCUSDT", "rate": "0.0001"})).await;
+    fixture.operate("/futures/account", json!({"symbol": "BTCUSDT", "leverage": 3})).await;
+    assert_eq!(drain(&mut events).await, [Event::IncomeBooked, Event::SettingsChanged]);
+
+    assert_eq!(relayed.try_recv(), Ok(BalanceEvent::Gap));
+    for part in ["\"ORDER\"", "FUNDING_FEE", "ACCOUNT_CONFIG_UPDATE"] {
+        let event = relayed.try_recv();
+        assert!(matches!(&event, Ok(BalanceEvent::Json(text)) if text.contains(part)), "{event:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_stream_outlasts_its_listen_key() {
+    let fixture = Fixture::new().await;
+    let mut events = fixture.account.events().await.unwrap();
+    fixture.fault("POST", LISTEN_KEY, json!("drop_request")).await;
+
+    let idle = timeout(LISTEN_KEY_INTERVAL * 7 / 2, events.next()).await;
+    assert!(idle.is_err(), "{idle:?}");
+    fixture.account.measure_clock().await.unwrap();
+    fixture.place(&fixture.limit_buy(1)).await;
+    assert_eq!(summary(&reports(&mut events).await), ["Open"]);
+
+    drop(events);
+    assert!((4..=5).contains(&fixture.requests("POST", LISTEN_KEY).await));
+    assert_eq!(fixture.requests("DELETE", LISTEN_KEY).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn expired_listen_key_ends_the_stream() {
+    for (has_event, within) in [(true, Duration::ZERO), (false, LISTEN_KEY_INTERVAL)] {
+        let fixture = Fixture::new().await;
+        let mut events = fixture.account.events().await.unwrap();
+        fixture.operate("/futures/expire-listen-key", json!({"event": has_event})).await;
+
+        let ended = timeout(within + Duration::from_secs(1), events.next()).await;
+        assert!(ended.unwrap().unwrap().is_err());
+        assert!(events.next().await.is_none() && fixture.account.events().await.is_ok());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_connection_ends_the_stream() {
+    let fixture = Fixture::new().await;
+    let mut events = fixture.account.events().await.unwrap();
+    fixture.lines.set("sim", Line::Silent).await;
+
+    let begun = Instant::now();
+    assert!(events.next().await.unwrap().is_err());
+    assert_eq!(begun.elapsed(), FUTURES_EVENTS_SILENCE_MAX);
+}

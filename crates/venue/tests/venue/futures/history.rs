@@ -1,0 +1,163 @@
+//! Tests the lists by time: trades with their cursor, and income.
+
+use domain::trading::futures::income::IncomeKind;
+use domain::{Decimal, TradeCursor};
+use serde_json::{Value, json};
+use venue::limits::{CURSOR_AGE_MAX, PAGE_ROWS};
+use venue::{Adapter, Trades, TradesFrom};
+
+use super::fixture::{DAY_MS, Fixture};
+use crate::canned::{Canned, NOW_MS};
+use crate::fixture::{NOON_MS, name};
+
+const TRADES: &str = "/fapi/v1/userTrades";
+
+async fn page(fixture: &Fixture, from: TradesFrom) -> Trades {
+    fixture
+        .account
+        .trades(&name("BTCUSDT"), &from)
+        .await
+        .expect("the exchange answers")
+        .expect("it knows the symbol")
+}
+
+/// Reads all pages after a cursor, and moves it.
+async fn pages(fixture: &Fixture, cursor: &mut TradeCursor) -> Vec<Trades> {
+    let mut pages: Vec<Trades> = Vec::new();
+    while pages.last().is_none_or(|page| page.has_more) {
+        assert!(pages.len() < 20, "{pages:?}");
+        let page = page(fixture, TradesFrom::After(cursor.clone())).await;
+        *cursor = page.read_to.clone().unwrap_or(cursor.clone());
+        pages.push(page);
+    }
+    pages
+}
+
+fn counts(pages: &[Trades]) -> Vec<usize> {
+    pages.iter().map(|page| page.trades.len()).collect()
+}
+
+/// Returns a row of the list of trades.
+fn trade(id: usize, time_ms: i64, commission: &str, is_maker: bool) -> Value {
+    json!({"id": id, "orderId": 1, "side": "BUY", "positionSide": "LONG", "price": "1", "qty": "1", "realizedPnl": "0",
+        "commission": commission, "commissionAsset": "USDT", "maker": is_maker, "time": time_ms})
+}
+
+#[tokio::test(start_paused = true)]
+async fn empty_page_books_no_old_trades() {
+    let fixture = Fixture::new().await;
+    fixture.buy(1).await;
+    fixture.jump(DAY_MS).await;
+
+    let mut cursor = page(&fixture, TradesFrom::Now).await.read_to.unwrap();
+    assert_eq!(counts(&pages(&fixture, &mut cursor).await), [0]);
+    fixture.buy(2).await;
+    assert_eq!(counts(&pages(&fixture, &mut cursor).await), [1]);
+    assert_eq!(counts(&pages(&fixture, &mut cursor).await), [0]);
+    assert_eq!(fixture.account.trades(&name("NOSUCH"), &TradesFrom::Now).await, Ok(None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_cursor_moves_once_a_day() {
+    let fixture = Fixture::new().await;
+    let from = TradesFrom::After(page(&fixture, TradesFrom::Now).await.read_to.unwrap());
+    fixture.jump(CURSOR_AGE_MAX.as_millis() as i64 - 60_000).await;
+    assert_eq!(page(&fixture, from.clone()).await.read_to, None);
+    fixture.jump(60_000).await;
+    assert!(page(&fixture, from).await.read_to.is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn ten_days_take_two_queries() {
+    let fixture = Fixture::new().await;
+    fixture.buy(1).await;
+    let mut cursor = page(&fixture, TradesFrom::Time(NOON_MS)).await.read_to.unwrap();
+    for (serial, days) in [(2, 1), (3, 8)] {
+        fixture.jump(days * DAY_MS).await;
+        fixture.buy(serial).await;
+    }
+    fixture.jump(DAY_MS).await;
+
+    let before = fixture.requests("GET", TRADES).await;
+    let pages = pages(&fixture, &mut cursor).await;
+    assert_eq!((counts(&pages), fixture.requests("GET", TRADES).await - before), (vec![1, 1], 2));
+    assert!(pages.iter().all(|page| page.lost.is_none()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn gap_beyond_memory_is_reported() {
+    let fixture = Fixture::new().await;
+    let mut cursor = page(&fixture, TradesFrom::Now).await.read_to.unwrap();
+    fixture.buy(1).await;
+    fixture.jump(50 * DAY_MS).await;
+    fixture.buy(2).await;
+    fixture.jump(50 * DAY_MS).await;
+
+    let pages = pages(&fixture, &mut cursor).await;
+    let lost = Vec::from_iter(pages.iter().filter_map(|page| page.lost));
+    assert!(lost.len() == 1 && lost[0].from_ms <= NOON_MS && lost[0].to_ms > NOON_MS, "{lost:?}");
+    assert_eq!(counts(&pages).iter().sum::<usize>(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn page_of_newest_rows_skips_nothing() {
+    let (exchange, account) = Canned::start_with(Adapter::BinanceUsdm, "http://primary").await;
+    let row = |id| trade(id, NOW_MS - 60_000 + id as i64, "1", false);
+    exchange.answer(TRADES, 200, &(3..PAGE_ROWS + 3).map(row).collect());
+    exchange.answer("endTime", 200, &(1..=3).map(row).collect());
+
+    let page = account.trades(&name("BTCUSDT"), &TradesFrom::Time(NOW_MS - DAY_MS)).await.unwrap().unwrap();
+    assert_eq!((page.trades[0].key.trade.as_str(), page.trades.len(), page.has_more), ("1", 3, true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn rebate_is_negative_in_both_conventions() {
+    for (rate, written, logged) in
+        [("0.0002", "2", "2"), ("0.0002", "-2", "2"), ("-0.0001", "-2", "-2"), ("-0.0001", "2", "-2")]
+    {
+        let (exchange, account) = Canned::start_with(Adapter::BinanceUsdm, "http://primary").await;
+        exchange.answer(TRADES, 200, &json!([trade(1, NOW_MS, written, true)]));
+        exchange.answer("commissionRate", 200, &json!({"makerCommissionRate": rate}));
+
+        for _ in 0..2 {
+            let page = account.trades(&name("BTCUSDT"), &TradesFrom::Time(NOW_MS)).await.unwrap().unwrap();
+            assert_eq!(page.trades[0].fill.commission.as_ref().unwrap().amount, name::<Decimal>(logged));
+        }
+        assert_eq!(exchange.requests("commissionRate").len(), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn income_leaves_out_fills() {
+    let fixture = Fixture::new().await;
+    fixture.buy(1).await;
+    fixture.operate("/futures/funding", json!({"symbol": "BTCUSDT", "rate": "0.0001"})).await;
+    fixture.operate("/futures/income", json!({"type": "TRANSFER", "amount": "-5", "tran_id": 7})).await;
+    fixture.jump(9 * DAY_MS).await;
+    fixture.operate("/futures/liquidate", json!({"symbol": "BTCUSDT"})).await;
+
+    let first = fixture.account.income(NOON_MS - 1_000).await.unwrap();
+    let last = fixture.account.income(first.next_ms.unwrap()).await.unwrap();
+    assert!(last.next_ms.is_none() && last.read_to_ms < fixture.now_ms() - 10_000, "{last:?}");
+
+    let income = [first.income, last.income].concat();
+    let kinds = Vec::from_iter(income.iter().map(|row| (row.kind, row.symbol.is_some())));
+    assert_eq!(
+        kinds,
+        [(IncomeKind::Funding, true), (IncomeKind::Other, false), (IncomeKind::LiquidationFee, true)]
+    );
+    assert_eq!((income[1].id.as_str(), income[1].amount), ("TRANSFER:7", name("-5")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn crowded_millisecond_hides_no_funding() {
+    let (exchange, account) = Canned::start_with(Adapter::BinanceUsdm, "http://primary").await;
+    let time_ms = NOW_MS - 60_000;
+    let row = |kind, id| json!({"incomeType": kind, "tranId": id, "income": "-1", "asset": "USDT", "time": time_ms});
+    exchange.answer("/income", 200, &(0..PAGE_ROWS).map(|id| row("COMMISSION", id)).collect());
+    exchange.answer("incomeType=", 200, &json!([]));
+    exchange.answer("incomeType=FUNDING_FEE", 200, &json!([row("FUNDING_FEE", 1)]));
+
+    let page = account.income(time_ms).await.unwrap();
+    assert_eq!((page.income.len(), page.next_ms), (1, Some(time_ms + 1)));
+}

@@ -1,0 +1,268 @@
+//! Tests orders, amendments and replacements: each is sent at most once, and its outcome claims no more than is certain.
+
+use std::collections::BTreeSet;
+
+use domain::orders::PositionSide;
+use domain::orders::amendment::Size;
+use domain::orders::intent::{OrderType, Side};
+use domain::{Serial, VenueOrderId};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+use venue::{AmendRequest, NotSentReason, Outcome, Placement, Resolution, Signal};
+
+use super::fixture::{Fixture, HOUR_MS, ORDER, STOP, accepted, fills, summary};
+use crate::fixture::{OPEN, WINDOW_MS, name, named, question};
+
+fn answer(signal: &str, executed: bool) -> Value {
+    json!({"answer": {"signal": signal, "executed": executed}})
+}
+
+/// Returns each fault with whether it proves a refusal.
+fn faults() -> Vec<(Value, bool)> {
+    let mut faults = vec![
+        (json!("drop_request"), false),
+        (json!("drop_response"), false),
+        (json!({"hang": {"ms": 12_000, "executed": true}}), false),
+        (json!({"cut_body": {"after_bytes": 5}}), false),
+        (json!({"delay": {"before_ms": 2_500}}), true),
+    ];
+    for signal in ["unknown_error", "internal_failure", "request_timeout", "bad_gateway"] {
+        faults.extend([true, false].map(|executed| (answer(signal, executed), false)));
+    }
+    for signal in ["unavailable", "throttled", "outside_engine_window", "too_many_requests", "banned"] {
+        faults.push((answer(signal, false), true));
+    }
+    faults
+}
+
+fn amendment(fixture: &Fixture, order: &Placement, quantity: &str, price: &str) -> AmendRequest {
+    AmendRequest {
+        order: named(order),
+        serial: Serial(9),
+        side: order.intent.side,
+        reduce_only: order.intent.reduce_only,
+        size: Size { quantity: name(quantity), price: name(price) },
+        timestamp_ms: fixture.now_ms(),
+        window_ms: WINDOW_MS,
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn orders_and_stops_are_sent_once() {
+    for (path, list) in [(ORDER, "orders"), (STOP, "algo_orders")] {
+        for (fault, is_refusal) in faults() {
+            let fixture = Fixture::new().await;
+            let order = if path == STOP { fixture.stop(1) } else { fixture.limit_buy(1) };
+            fixture.fault("POST", path, fault.clone()).await;
+
+            let outcome = fixture.account.place(&order, OPEN).await.outcome;
+            let placed = fixture.listed(list).await.len();
+            assert!(fixture.requests("POST", path).await <= 1, "{path} {fault}");
+            match outcome {
+                Outcome::Refused(_) => assert!(is_refusal && placed == 0, "{path} {fault}"),
+                Outcome::Unknown(_) => assert!(!is_refusal, "{path} {fault}"),
+                other => panic!("{path} {fault}: {other:?}"),
+            }
+
+            if !is_refusal {
+                let is_found = matches!(fixture.resolve(question(&order)).await, Resolution::Found(_));
+                assert_eq!(is_found, placed == 1, "{path} {fault}");
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn amendment_is_sent_once() {
+    for (fault, is_refusal) in faults() {
+        let fixture = Fixture::new().await;
+        let order = fixture.limit_buy(1);
+        fixture.place(&order).await;
+        fixture.fault("PUT", ORDER, fault.clone()).await;
+
+        let outcome =
+            fixture.account.amend(&amendment(&fixture, &order, "0.02", "58000"), OPEN).await.outcome;
+        assert!(fixture.requests("PUT", ORDER).await <= 1, "{fault}");
+        assert_eq!(matches!(outcome, Outcome::Refused(_)), is_refusal, "{fault}: {outcome:?}");
+        assert_eq!(matches!(outcome, Outcome::Unknown(_)), !is_refusal, "{fault}: {outcome:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn duplicate_client_id_is_unknown() {
+    let fixture = Fixture::new().await;
+    fixture.place(&fixture.limit_buy(1)).await;
+    let answer = fixture.account.place(&fixture.limit_buy(1), OPEN).await;
+    assert!(matches!(answer.outcome, Outcome::Unknown(_)) && answer.signal == Signal::Healthy, "{answer:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn overload_spares_cancels_and_reducing_orders() {
+    let fixture = Fixture::new().await;
+    fixture.buy(1).await;
+    fixture.set("throttled", true).await;
+
+    let answer = fixture.account.place(&fixture.limit_buy(2), OPEN).await;
+    assert!(
+        matches!(answer.outcome, Outcome::Refused(_)) && answer.signal == Signal::Overloaded,
+        "{answer:?}"
+    );
+    let exit = fixture.order(3, |intent| {
+        (intent.side, intent.price, intent.reduce_only) = (Side::Sell, Some(name("61000")), true);
+    });
+    fixture.place(&exit).await;
+    assert_eq!(
+        summary(&accepted(fixture.account.cancel(&named(&exit), Serial(4), OPEN).await)),
+        ["Canceled", "Done"]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn absence_is_proven_after_24_seconds() {
+    let fixture = Fixture::new().await;
+    for order in [Fixture::limit_buy, Fixture::stop] {
+        let begun = Instant::now();
+        let resolution = fixture.resolve(question(&order(&fixture, 1))).await;
+        assert!(matches!(resolution, Resolution::Absent(_)), "{resolution:?}");
+        assert_eq!(begun.elapsed().as_secs(), 24);
+    }
+    assert_eq!(fixture.requests("GET", "/fapi/v1/allOrders").await, 2, "a stop is searched among orders too");
+    assert_eq!(fixture.requests("GET", "/fapi/v1/allAlgoOrders").await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn absence_is_unprovable_after_71_hours() {
+    let fixture = Fixture::new().await;
+    let never_sent = fixture.limit_buy(1);
+    let canceled = fixture.limit_buy(2);
+    fixture.place(&canceled).await;
+    fixture.account.cancel(&named(&canceled), Serial(3), OPEN).await;
+
+    fixture.jump(71 * HOUR_MS - 60_000).await;
+    assert!(matches!(fixture.resolve(question(&never_sent)).await, Resolution::Absent(_)));
+    fixture.jump(60_000).await;
+    assert_eq!(fixture.resolve(question(&never_sent)).await, Resolution::BeyondMemory);
+
+    // The adapter's memory ends before the exchange's.
+    let memory_ms = fixture.account.order_memory(false).unwrap().as_millis() as i64;
+    assert_eq!(
+        (memory_ms, summary(&fixture.find(question(&canceled)).await)),
+        (71 * HOUR_MS, vec!["Canceled".into()])
+    );
+    fixture.jump(2 * HOUR_MS).await;
+    assert_eq!(fixture.resolve(question(&canceled)).await, Resolution::BeyondMemory);
+}
+
+#[tokio::test(start_paused = true)]
+async fn resolved_order_has_its_fills() {
+    let fixture = Fixture::new().await;
+    fixture.buy(1).await;
+    let exit = fixture.order(2, |intent| (intent.side, intent.price) = (Side::Sell, Some(name("61000"))));
+    fixture.place(&exit).await;
+    fixture.fill(&exit, "0.004").await;
+
+    let reports = fixture.find(question(&exit)).await;
+    assert_eq!(summary(&reports), ["Open", "Trades"]);
+    assert_eq!(fills(&reports)[0].realized_profit, Some(name("8")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn terms_keep_post_only_and_side() {
+    let fixture = Fixture::new().await;
+    fixture.operate("/futures/account", json!({"hedge_mode": true})).await;
+    let order = fixture.order(1, |intent| {
+        (intent.order_type, intent.time_in_force) = (OrderType::LimitMaker, None);
+        intent.options.position_side = PositionSide::Long;
+    });
+
+    let terms = fixture.place(&order).await.remove(0).terms.unwrap();
+    assert_eq!((terms.order_type, terms.time_in_force), (Some(OrderType::LimitMaker), None));
+    assert_eq!(terms.position_side, PositionSide::Long);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unsupported_requests_are_never_sent() {
+    let fixture = Fixture::new().await;
+    let order = fixture.limit_buy(1);
+    let trailing = fixture.order(2, |intent| intent.options.trailing_delta_bps = Some(100));
+    let conditional = Placement { only_if_unfilled: true, ..fixture.limit_buy(3) };
+
+    let account = &fixture.account;
+    for (outcome, word) in [
+        (account.place(&trailing, OPEN).await.outcome, "trailing"),
+        (account.place_oco(&[order.clone(), fixture.stop(4)], OPEN).await.outcome, "OCO"),
+        (account.replace(&named(&order), Serial(3), &conditional, OPEN).await.cancel, "depends on fills"),
+        (account.amend(&amendment(&fixture, &fixture.stop(4), "1", "1"), OPEN).await.outcome, "amend a stop"),
+    ] {
+        assert!(matches!(&outcome, Outcome::NotSent(why) if why.0.contains(word)), "{outcome:?}");
+    }
+    assert_eq!(fixture.ledger().await["requests"], json!([]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn amendment_reports_outcome_and_terms() {
+    let fixture = Fixture::new().await;
+    let order = fixture.limit_buy(1);
+    let placed = fixture.place(&order).await;
+
+    let reports = accepted(fixture.account.amend(&amendment(&fixture, &order, "0.02", "58000"), OPEN).await);
+    assert_eq!(summary(&reports), ["Applied", "Open"]);
+    let terms = reports[0].terms.clone().unwrap();
+    assert_eq!((terms.quantity, terms.price), (Some(name("0.02")), Some(name("58000"))));
+    assert!(reports[0].venue_ms.is_some() && reports[0].venue_order_id == placed[0].venue_order_id);
+
+    fixture.fill(&order, "0.015").await;
+    let reports = accepted(fixture.account.amend(&amendment(&fixture, &order, "0.01", "58000"), OPEN).await);
+    assert_eq!(summary(&reports), ["NotApplied", "Canceled"], "the new quantity is filled already");
+}
+
+#[tokio::test(start_paused = true)]
+async fn replacement_waits_for_confirmed_cancel() {
+    for (fault, is_placed) in [
+        (json!({"delay": {"after_ms": 500}}), true),
+        (json!({"delay": {"after_ms": 2_500}}), false),
+        (json!("drop_response"), false),
+        (answer("unavailable", false), false),
+    ] {
+        let fixture = Fixture::new().await;
+        let old = fixture.limit_buy(1);
+        fixture.place(&old).await;
+        fixture.fault("DELETE", ORDER, fault.clone()).await;
+
+        let replaced = fixture.account.replace(&named(&old), Serial(2), &fixture.limit_buy(2), OPEN).await;
+        assert_eq!(matches!(replaced.order, Outcome::NotSent(_)), !is_placed, "{fault}: {replaced:?}");
+        assert_eq!(fixture.requests("POST", ORDER).await, 1 + u64::from(is_placed), "{fault}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn gate_runs_again_after_the_cancel() {
+    let fixture = Fixture::new().await;
+    let old = fixture.limit_buy(1);
+    fixture.place(&old).await;
+    fixture.fault("DELETE", ORDER, json!({"delay": {"after_ms": 500}})).await;
+
+    let begun = Instant::now();
+    let lost = NotSentReason("the lease is lost".into());
+    let gate = || if begun.elapsed().as_millis() < 100 { Ok(()) } else { Err(lost.clone()) };
+    let replaced = fixture.account.replace(&named(&old), Serial(2), &fixture.limit_buy(2), &gate).await;
+    assert!(matches!(replaced.cancel, Outcome::Accepted(_)), "{replaced:?}");
+    assert_eq!(replaced.order, Outcome::NotSent(lost.clone()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn lookup_answers_for_every_id() {
+    let fixture = Fixture::new().await;
+    let mut ids: BTreeSet<VenueOrderId> = [name("999999999"), name("stop:7"), name("x")].into();
+    for serial in 1..=8 {
+        ids.extend(fixture.place(&fixture.limit_buy(serial)).await.remove(0).venue_order_id);
+    }
+
+    let mut found = 0;
+    for _ in 0..2 {
+        let lookup = fixture.account.orders(&name("BTCUSDT"), &ids).await.unwrap();
+        found += lookup.values().filter(|reports| !reports.is_empty()).count();
+        ids.retain(|id| !lookup.contains_key(id));
+    }
+    assert_eq!((found, ids.len()), (8, 0));
+}

@@ -1,0 +1,147 @@
+//! Tests stops: one order with two ids.
+
+use domain::Serial;
+use domain::orders::intent::OrderType;
+use domain::orders::options::WorkingType;
+use domain::orders::report::OrderName;
+use serde_json::json;
+use tokio::time::{Duration, sleep};
+use venue::{OrderQuery, OrderRef, Outcome, Resolution};
+
+use super::fixture::{Fixture, ORDER, STOP, accepted, summary};
+use crate::canned::Canned;
+use crate::fixture::{OPEN, name, named, placement_at, question};
+
+#[tokio::test(start_paused = true)]
+async fn stop_is_listed_and_canceled() {
+    let fixture = Fixture::new().await;
+    let stop = fixture.stop(1);
+    assert_eq!(summary(&fixture.place(&stop).await), ["stop Open"]);
+    fixture.place(&fixture.limit_buy(2)).await;
+    assert_eq!(summary(&fixture.account.open_orders().await.unwrap()), ["stop Open", "Open"]);
+
+    let reports = accepted(fixture.account.cancel(&named(&stop), Serial(3), OPEN).await);
+    assert_eq!(summary(&reports), ["stop Canceled", "stop Done"]);
+    assert_eq!(summary(&fixture.find(question(&stop)).await), ["stop Canceled"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn closing_stop_has_no_quantity() {
+    let fixture = Fixture::new().await;
+    fixture.buy(1).await;
+    let mut stop = fixture.stop(2);
+    let intent = &mut stop.intent;
+    (intent.order_type, intent.price, intent.time_in_force, intent.quantity) =
+        (OrderType::StopLoss, None, None, name("0"));
+    (intent.options.close_position, intent.options.working_type) = (true, Some(WorkingType::MarkPrice));
+
+    let terms = fixture.place(&stop).await.remove(0).terms.unwrap();
+    assert_eq!((terms.order_type, terms.quantity), (Some(OrderType::StopLoss), None));
+    let listed = &fixture.listed("algo_orders").await[0];
+    assert_eq!((&listed["closePosition"], &listed["workingType"]), (&json!(true), &json!("MARK_PRICE")));
+
+    fixture.trigger(&stop, false).await;
+    let reports = fixture.find(question(&stop)).await;
+    assert_eq!(reports[1].terms.as_ref().unwrap().quantity, Some(name("0.01")));
+    assert!(reports[1].venue_ms > reports[0].venue_ms, "the terms of the triggered order must win");
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_triggered_order_closes_a_stop() {
+    let fixture = Fixture::new().await;
+    let stop = fixture.stop(1);
+    let placed = fixture.place(&stop).await.remove(0);
+    sleep(Duration::from_secs(1)).await;
+    fixture.trigger(&stop, false).await;
+    let query = OrderQuery { deadline_ms: None, seen_ms: placed.venue_ms, ..question(&stop) };
+
+    let reports = fixture.find(query.clone()).await;
+    assert_eq!(summary(&reports), ["stop Triggered", "Open"]);
+    assert!(reports.iter().all(|report| report.order == OrderName::Client(stop.client_order_id)));
+
+    fixture.fill(&stop, "0.01").await;
+    assert_eq!(summary(&fixture.find(query.clone()).await), ["stop Triggered", "Filled", "Trades"]);
+    let by_second_id = OrderRef { venue_order_id: reports[1].venue_order_id.clone(), ..named(&stop) };
+    assert_eq!(
+        summary(&fixture.find(OrderQuery { order: by_second_id, ..query }).await),
+        ["Filled", "Trades"]
+    );
+
+    let stop_id = placed.venue_order_id.unwrap();
+    let lookup = fixture.account.orders(&name("BTCUSDT"), &[stop_id.clone()].into()).await.unwrap();
+    assert_eq!(summary(&lookup[&stop_id]), ["stop Triggered", "Filled"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn missed_cancel_goes_to_triggered_order() {
+    let fixture = Fixture::new().await;
+    let stop = fixture.stop(1);
+    fixture.place(&stop).await;
+    fixture.trigger(&stop, false).await;
+
+    let reports = accepted(fixture.account.cancel(&named(&stop), Serial(2), OPEN).await);
+    assert_eq!(summary(&reports), ["Canceled", "Done"]);
+    assert_eq!(summary(&fixture.find(question(&stop)).await), ["stop Triggered", "Canceled"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unknown_cancel_goes_no_further() {
+    let fixture = Fixture::new().await;
+    let stop = fixture.stop(1);
+    fixture.place(&stop).await;
+    fixture.fault("DELETE", STOP, json!("drop_response")).await;
+
+    let answer = fixture.account.cancel(&named(&stop), Serial(2), OPEN).await;
+    assert!(matches!(answer.outcome, Outcome::Unknown(_)), "{answer:?}");
+    assert_eq!(fixture.requests("DELETE", ORDER).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_trigger_is_no_rejection() {
+    let fixture = Fixture::new().await;
+    let stop = fixture.stop(1);
+    fixture.place(&stop).await;
+    fixture.trigger(&stop, true).await;
+    assert_eq!(summary(&fixture.find(question(&stop)).await), ["stop TriggerFailed"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn external_stop_is_canceled_by_report() {
+    let fixture = Fixture::new().await;
+    let by_hand = json!({"product": "futures", "algoType": "CONDITIONAL", "symbol": "BTCUSDT", "side": "SELL",
+        "type": "STOP_MARKET", "quantity": "0.01", "triggerPrice": "55000"});
+    fixture.operate("/orders", by_hand).await;
+
+    let listed = fixture.account.open_orders().await.unwrap().remove(0);
+    let reports = accepted(fixture.account.cancel(&OrderRef::of_report(&listed), Serial(1), OPEN).await);
+    assert!(matches!(listed.order, OrderName::Venue(_)) && reports[0].order == listed.order, "{reports:?}");
+    assert_eq!(fixture.account.open_orders().await.unwrap(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_stop_is_found_before_proof() {
+    let fixture = Fixture::new().await;
+    fixture.set("window_checked_for_stops", false).await;
+    fixture.fault("POST", STOP, json!({"delay": {"before_ms": 15_000}})).await;
+    let stop = fixture.stop(1);
+
+    let answer = fixture.account.place(&stop, OPEN).await;
+    assert!(matches!(answer.outcome, Outcome::Unknown(_)), "{answer:?}");
+    let is_found = matches!(fixture.resolve(question(&stop)).await, Resolution::Found(_));
+    assert_eq!(is_found, fixture.listed("algo_orders").await.len() == 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn renamed_triggered_order_needs_an_operator() {
+    let (exchange, account) = Canned::start_with(venue::Adapter::BinanceUsdm, "http://primary").await;
+    let mut stop = placement_at(1, 0);
+    stop.intent.order_type = OrderType::StopLoss;
+    let listed = json!({"symbol": "BTCUSDT", "algoId": 7, "clientAlgoId": stop.client_order_id.to_string(), "side": "BUY",
+        "positionSide": "BOTH", "orderType": "STOP_MARKET", "quantity": "1", "algoStatus": "FINISHED", "actualOrderId": "9"});
+    exchange.answer(STOP, 200, &listed);
+    let order = json!({"symbol": "BTCUSDT", "orderId": 9, "clientOrderId": "other", "side": "BUY", "positionSide": "BOTH",
+        "type": "MARKET", "origQty": "1", "executedQty": "1", "status": "FILLED"});
+    exchange.answer(ORDER, 200, &order);
+
+    assert_eq!(account.resolve(&question(&stop)).await, Ok(Resolution::BeyondMemory));
+}
