@@ -53,6 +53,7 @@ pub fn permission(method: Method) -> Permission {
         | Method::OrderCheck
         | Method::OrderCancel
         | Method::OrderReplace
+        | Method::OrderAmend
         | Method::OrderAuthorize
         | Method::OrderReport => Trade,
         Method::OrderResolve => Operate,
@@ -64,7 +65,7 @@ pub fn permission(method: Method) -> Permission {
         | Method::AccountSeries => Read,
         Method::AccountAdjustPosition | Method::AccountAcceptFinding => Operate,
 
-        Method::ConfigShow | Method::ConfigSwitches => Read,
+        Method::ConfigShow | Method::ConfigSwitches | Method::ConfigPlanFlatten => Read,
         Method::ConfigSetKillSwitch
         | Method::ConfigSetMode
         | Method::ConfigSetBreaker
@@ -76,6 +77,8 @@ pub fn permission(method: Method) -> Permission {
         Method::VenueSymbols | Method::VenueCheck => Operate,
         // It can also cancel orders, but only at a test exchange.
         Method::VenueProbe => Operate,
+        // It only sets what an administrator has put into the desk.
+        Method::VenueConfigure => Operate,
         // Each strategy has a share of the request weight.
         Method::VenueRelay | Method::VenueWatchBalances => Trade,
 

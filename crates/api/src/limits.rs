@@ -111,7 +111,7 @@ pub const HISTORY_FILE_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// Time in which a leader that cannot reach an exchange opens its circuit breaker again after a reset. It checks every 250 ms.
 pub const BREAKER_REOPEN_WAIT: Duration = Duration::from_millis(750);
 
-/// Maximum number of ids in a list of orders that a kill switch cannot cancel.
+/// Maximum number of entries in a list of the orders that a kill switch cannot cancel, or of the positions that it leaves.
 pub const NOT_CANCELED_LISTED_MAX: usize = 1_000;
 
 /// Maximum number of orders, symbols or assets that one line of a reconciliation report names. It counts the others.
@@ -138,3 +138,9 @@ pub const SERIES_ASSETS_MAX: usize = 16;
 
 /// Time from the start of a new strategy's first bot in which a missing standby is not notified: enough to install a second machine.
 pub(crate) const FIRST_STANDBY_GRACE_MS: u64 = 15 * 60 * 1_000;
+
+/// Time for which an amendment waits for its outcome if the request names none. It outlasts the default window of an order.
+pub const AMEND_WAIT_DEFAULT: Duration = Duration::from_secs(3);
+
+/// Longest wait for the outcome of an amendment that a request can name. The clients end a call after 12 s.
+pub const AMEND_WAIT_MAX: Duration = Duration::from_secs(10);

@@ -99,6 +99,13 @@ impl VenueService for Venues {
         Ok(Response::new(v1::CheckVenueResponse { header: Some(local_header(&self.replica)), findings }))
     }
 
+    async fn configure(
+        &self,
+        _: Request<v1::ConfigureVenueRequest>,
+    ) -> Result<Response<v1::ConfigureVenueResponse>, Status> {
+        Err(Status::unimplemented("this node cannot change the settings of an account"))
+    }
+
     async fn relay(&self, request: Request<v1::RelayRequest>) -> Result<Response<v1::RelayResponse>, Status> {
         let request = request.into_inner();
         let (account, strategy) =

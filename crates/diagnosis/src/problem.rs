@@ -149,6 +149,12 @@ codes! {
         /// A balance at the exchange differs from the log.
         /// * Next: Settle the finding. See docs/positions.md#findings.
         BalanceDiffers => "balance_differs",
+        /// A futures position at the exchange differs from the log, or trades are lost. Only reducing orders pass in its symbol.
+        /// * Next: Settle the finding. See docs/positions.md#findings.
+        PositionDiffers => "position_differs",
+        /// The exchange has liquidated or deleveraged a position. Only reducing orders pass in its symbol.
+        /// * Next: Accept the finding. See docs/positions.md#findings.
+        PositionLiquidated => "position_liquidated",
         /// The store of orders or keys is full.
         /// * Next: Cancel open orders, and use keys that begin with a timestamp. See docs/guarantees.md#orders.
         OrderStoreFull => "order_store_full",
@@ -185,6 +191,10 @@ codes! {
         ComparisonFailed => "comparison_failed",
         OrdersNotSent => "orders_not_sent",
         AssetsDiffer => "assets_differ",
+        FlattenWaiting => "flatten_waiting",
+        CountdownFailed => "countdown_failed",
+        IncomeUnread => "income_unread",
+        SettingsUnread => "settings_unread",
         ExitRefused => "exit_refused",
         PriceIgnored => "price_ignored",
         StopCanceled => "stop_canceled",
@@ -192,6 +202,9 @@ codes! {
         CoinsMissing => "coins_missing",
         PositionStranded => "position_stranded",
         DayAhead => "day_ahead",
+        StopFailed => "stop_failed",
+        LiquidationNear => "liquidation_near",
+        SettingsDiffer => "settings_differ",
     }
 }
 

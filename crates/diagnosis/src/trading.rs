@@ -25,7 +25,7 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
         problems.extend(account_problems(account, &causes));
     }
     problems.extend(full_store(view));
-    problems.extend(view.findings.iter().map(balance_difference));
+    problems.extend(view.findings.iter().map(finding_problem));
     for note in view.notes.iter().filter(|note| note.is_warning) {
         problems.push(note_problem(note, &causes));
     }
@@ -174,9 +174,21 @@ pub(crate) fn named_symbols<'a>(symbols: impl Iterator<Item = &'a String>) -> St
     }
 }
 
+fn finding_problem(finding: &v1::Finding) -> Problem {
+    let v1::Finding { id, account, since_ms, what, .. } = finding;
+    let Some(symbol) = &finding.symbol else { return balance_difference(finding) };
+
+    let code = if finding.order_id.is_some() { Code::PositionLiquidated } else { Code::PositionDiffers };
+    let problem = code.warning(
+        format!("account {account} takes only reducing orders in {symbol}: {what}"),
+        format!("check it at the exchange, then: tenure reconcile accept {id} --reason WHY"),
+    );
+    Problem { since_unix_ms: Some(*since_ms), subject: format!("{account} {symbol}"), ..problem }
+}
+
 /// Returns the problem of a balance that differs between the exchange and the log.
 fn balance_difference(finding: &v1::Finding) -> Problem {
-    let v1::Finding { id, account, asset, expected, actual, since_ms, effect } = finding;
+    let v1::Finding { id, account, asset, expected, actual, since_ms, effect, .. } = finding;
     let effect = if effect == "warn" { String::new() } else { format!("; the account is {effect}") };
 
     let problem = Code::BalanceDiffers.warning(

@@ -6,13 +6,13 @@
 //! Each node makes the verdicts from its state with [`of_state`]. A diagnosis takes the newest, and adds what only the answers of all
 //! nodes show: that the cluster commits nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use domain::State;
 use domain::trading::account::Account;
 use domain::trading::strategy::Strategy;
-use domain::trading::{BlockCause, LimitKey, Obstacle, Owner, Phase, Subject};
+use domain::trading::{BlockCause, LimitKey, Obstacle, Owner, Phase, Subject, TradingBlock};
 use wire::v1::{self, TradingState};
 
 use crate::limits::OBSTACLES_MAX;
@@ -30,6 +30,7 @@ pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
         let desk = AccountDesk::new(state, account);
         let mut obstacles = desk.whole_account(term);
         obstacles.extend(desk.closed_symbols());
+        obstacles.extend(desk.restricted_symbols());
         obstacles.extend(desk.switches_and_limits(&switched, &loss_limits));
 
         let mut verdict = v1::Verdict {
@@ -160,6 +161,24 @@ impl<'a> AccountDesk<'a> {
         obstacles
     }
 
+    /// Returns one obstacle for all futures symbols that take only reducing orders for the same cause.
+    fn restricted_symbols(&self) -> Vec<v1::Obstacle> {
+        let trading = self.state.trading();
+        let mut by_cause: BTreeMap<BlockCause, (TradingBlock, Vec<String>)> = BTreeMap::new();
+        for symbol in trading.configuration.owned_symbols(&self.account.id) {
+            if let Some(block) = trading.restriction(&self.account.id, symbol) {
+                by_cause.entry(block.cause).or_insert((block, Vec::new())).1.push(symbol.to_string());
+            }
+        }
+
+        let obstacle = |(first, symbols): (TradingBlock, Vec<String>)| {
+            let described = self.describe(&Obstacle::Restriction(first));
+            let what = format!("in {} {}", named_symbols(symbols.iter()), described.what);
+            v1::Obstacle { symbols, what, ..described }
+        };
+        by_cause.into_values().map(obstacle).collect()
+    }
+
     /// Returns the obstacles from switches that cover a part of the account's orders, and from exceeded loss limits. It describes at
     /// most [`OBSTACLES_MAX`]: a desk can have thousands of switches.
     fn switches_and_limits(
@@ -254,6 +273,14 @@ impl<'a> AccountDesk<'a> {
             ),
             Obstacle::TradingBlock(block) => (Code::AccountClosed, block.to_string(), block.cause.remedy()),
             Obstacle::Difference(_, block) => (Code::BalanceDiffers, block.to_string(), block.cause.remedy()),
+            Obstacle::Restriction(block) => {
+                let code = match block.cause {
+                    BlockCause::Liquidation => Code::PositionLiquidated,
+                    BlockCause::Settings => Code::SettingsDiffer,
+                    _ => Code::PositionDiffers,
+                };
+                (code, block.to_string(), block.cause.remedy())
+            }
             Obstacle::DiskLow => {
                 (Code::DiskLow, "no majority of the nodes has free disk space".into(), "free disk space")
             }

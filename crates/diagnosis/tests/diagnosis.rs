@@ -297,3 +297,20 @@ fn note_of_follower_names_its_node() {
     );
     assert!(diagnosis.problems.is_empty());
 }
+
+#[test]
+fn kind_of_finding_decides_its_code() {
+    let of_symbol =
+        v1::Finding { id: 7, account: "hedge".into(), symbol: Some("BTCUSDT".into()), ..Default::default() };
+    for (finding, code) in [
+        (v1::Finding { symbol: None, asset: "USDT".into(), ..of_symbol.clone() }, "balance_differs"),
+        (v1::Finding { order_id: Some(5), ..of_symbol.clone() }, "position_liquidated"),
+        (of_symbol, "position_differs"),
+    ] {
+        let diagnosis =
+            changed(|answers| answers.iter_mut().for_each(|answer| answer.findings.push(finding.clone())));
+        let [problem] = &diagnosis.problems[..] else { panic!("{:?}", diagnosis.problems) };
+        assert_eq!(problem.code, code);
+        assert!(problem.next.contains("tenure reconcile accept 7"), "{problem:?}");
+    }
+}

@@ -1,11 +1,11 @@
 // The changes that the console can make, each with the effect that its confirmation names.
 
-/** @import {Member, Order} from "./types.js" */
+/** @import {FlattenPlan, LeftPosition, Member, Order} from "./types.js" */
 
-import { desk, login } from "./api.js";
+import { desk, getOnce, login } from "./api.js";
 import { confirm } from "./dialog.js";
 import { h } from "./dom.js";
-import { words } from "./format.js";
+import { positionName, printable, words } from "./format.js";
 
 const segment = encodeURIComponent;
 
@@ -17,19 +17,25 @@ const MODES = {
   normal: "The mode no longer restricts SCOPE. Bots can send orders at once, unless something else stops them.",
 };
 
+const KILL_EFFECTS = {
+  engage: "Open orders stay at the exchange, and can still be filled.",
+  cancel: "The cluster cancels the open orders of gateway accounts; those of direct accounts stay. Positions stay.",
+  flatten: "The cluster cancels the open orders of gateway accounts, and then closes their positions with market orders.",
+};
+
 export function engageKillSwitch() {
   const cancel = h("label.check", {}, h("input", { type: "checkbox", name: "cancel" }), "Also cancel the open orders");
+  const flatten = h("label.check", {}, h("input", { type: "checkbox", name: "flatten" }), "Cancel them, and close the positions at the market");
   confirm({
     title: "Kill switch",
     verb: "Stop trading",
     isUrgent: true,
-    fields: [scopeField(), cancel],
-    effect: ({ scope, cancel }) =>
+    fields: [scopeField(), cancel, flatten],
+    effect: ({ scope, cancel, flatten }) =>
       `Refuses all new orders for ${named(scope)}, until an operator releases the switch. ` +
-      (cancel
-        ? "The cluster cancels the open orders of gateway accounts; those of direct accounts stay. Positions stay."
-        : "Open orders stay at the exchange, and can still be filled."),
-    request: ({ scope, cancel }) => [`kill-switches/${segment(scope)}/engage`, { cancel: Boolean(cancel) }],
+      KILL_EFFECTS[flatten ? "flatten" : cancel ? "cancel" : "engage"],
+    preview: ({ scope, flatten }) => (flatten ? flattenPlan(scope) : null),
+    request: ({ scope, cancel, flatten }) => [`kill-switches/${segment(scope)}/engage`, { cancel: Boolean(cancel), ...(flatten && { flatten: true }) }],
     done: ({ scope, changed, stage, warning }) =>
       [
         `The kill switch of ${scope} ${changed ? "is engaged" : "was engaged already"}.`,
@@ -39,6 +45,25 @@ export function engageKillSwitch() {
         .filter(Boolean)
         .join(" "),
   });
+}
+
+/**
+ * Returns the market orders that would close the positions of a scope, as a sentence.
+ * @param {string} scope
+ */
+async function flattenPlan(scope) {
+  const { body, failure } = await getOnce(`api/v1/kill-switches/${segment(scope)}/flatten-plan`);
+  if (failure) return `The orders cannot be listed: ${printable(failure.message)}.`;
+
+  /** @type {FlattenPlan} */
+  const { orders, left } = body;
+  const sent = orders.map((order) => printable(`${order.side} ${order.quantity} ${positionName(order)} on ${order.account}`));
+  return `It sends: ${[sent.join(", ") || "no order", ...left.map(leftOpen)].join("; ")}.`;
+}
+
+/** @param {LeftPosition} position */
+export function leftOpen(position) {
+  return printable(`${position.quantity} ${positionName(position)} on ${position.account} stay open: ${position.cause}`);
 }
 
 /** @param {string} scope */

@@ -14,6 +14,7 @@ import { printable } from "./format.js";
  * @property {string} verb The label of the button that sends it.
  * @property {Child} [fields]
  * @property {(values: Values) => string} effect
+ * @property {(values: Values) => Promise<string> | null} [preview] Asks the node for details of the effect. The dialog never waits for them.
  * @property {(values: Values) => [path: string, fields?: object]} request
  * @property {(reply: any) => string} done
  * @property {boolean} [isUrgent] It stops trading, so its reason is optional.
@@ -43,6 +44,8 @@ export function confirm(change) {
 
   /** @type {{path: string, fields: object, sentMs: number} | null} The request whose outcome is unknown. */
   let unsettled = null;
+  /** Counts the descriptions of the effect, so that a late preview of an earlier one is dropped. */
+  let explanations = 0;
 
   /** @type {(tone: string, text: string, button: string | null) => void} */
   const show = (tone, text, button) => {
@@ -82,10 +85,16 @@ export function confirm(change) {
     document.body.append(dialog);
     dialog.showModal();
   };
-  form.oninput = () => (effect.textContent = change.effect(values()));
+  const explain = async () => {
+    const [shown, number] = [values(), ++explanations];
+    effect.textContent = change.effect(shown);
+    const details = await change.preview?.(shown);
+    if (details && number === explanations) effect.textContent += ` ${details}`;
+  };
+  form.oninput = ({ target }) => target === reason || explain();
   close.onclick = () => dialog.close();
   dialog.onclose = () => dialog.open || dialog.remove();
-  effect.textContent = change.effect(values());
+  explain();
   open();
   reason.focus();
 }

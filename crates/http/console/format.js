@@ -85,3 +85,11 @@ export function counted(count, noun) {
 export function words(name) {
   return name.replaceAll("_", " ");
 }
+
+/**
+ * Returns the name of a position: its symbol, and in hedge mode its side.
+ * @param {{symbol: string | null, position_side: string | null}} position
+ */
+export function positionName({ symbol, position_side }) {
+  return [symbol, position_side !== "BOTH" && position_side].filter(Boolean).join(" ");
+}

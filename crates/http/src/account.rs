@@ -1,10 +1,10 @@
-//! `/api/v1/positions`, `balances`, `transfers`, `findings`, `reconciliation`, `overview` and `series`. Bodies have the
-//! format of `tenure position`, `balance` and `reconcile … -o json`.
+//! `/api/v1/positions`, `balances`, `margins`, `transfers`, `findings`, `reconciliation`, `overview` and `series`. Bodies have
+//! the format of `tenure position`, `balance` and `reconcile … -o json`.
 
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use serde::Deserialize;
-use tenure_json::account::{Accepted, Adjust, Balance, Finding, Position, Report, Source, Transfer};
+use tenure_json::account::{Accepted, AccountMargin, Adjust, Balance, Finding, Position, Report, Transfer};
 use tenure_json::overview::{Overview, Series};
 use tenure_json::request::ChangeReason;
 use tonic::{Code, Request};
@@ -67,29 +67,16 @@ pub(crate) async fn adjust(
     State(accounts): State<Accounts>,
     Body(body): Body<Adjust>,
 ) -> Result<List<Position>, Refusal> {
-    let Adjust { account, strategy, symbol, by, from, price, actor, reason, request_id } = body;
-    let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
-    let from = match from {
-        None => v1::PositionSource::Unspecified,
-        Some(Source::ByHand) => v1::PositionSource::ByHand,
-        Some(Source::Restored) => v1::PositionSource::Restored,
-    };
-    let request = v1::AdjustPositionRequest {
-        account,
-        strategy,
-        symbol,
-        by,
-        from: from.into(),
-        price,
-        reason,
-        request_id,
-    };
-    let adjusted = accounts.adjust_position(Request::new(request)).await?.into_inner();
+    let adjusted = accounts.adjust_position(Request::new(body.into_wire()?)).await?.into_inner();
     Ok(List::new(adjusted.header, adjusted.positions))
 }
 
 pub(crate) async fn balances(Statement(statement): Statement) -> List<Balance> {
     List::new(statement.header, statement.balances)
+}
+
+pub(crate) async fn margins(Statement(statement): Statement) -> List<AccountMargin> {
+    List::new(statement.header, statement.margins)
 }
 
 pub(crate) async fn transfers(Statement(statement): Statement) -> List<Transfer> {
@@ -124,7 +111,7 @@ pub(crate) async fn report(
     Ok(List::new(shown.header, shown.accounts))
 }
 
-/// Balances, transfers and findings of the accounts that the query selects. One method returns all three.
+/// Balances, margins, transfers and findings of the accounts that the query selects. One method returns them all.
 pub(crate) struct Statement(v1::BalancesResponse);
 
 impl FromRequestParts<Shared> for Statement {

@@ -5,8 +5,10 @@
 use axum::extract::State;
 use futures_util::TryStreamExt;
 use serde::Deserialize;
-use tenure_json::order::{BatchResult, Canceled, CheckedOrder, Replaced, Submitted, SubmittedOco, View};
-use tenure_json::order_request::{Batch, Cancel, NewOco, NewOrder, Reports};
+use tenure_json::order::{
+    Amended, BatchResult, Canceled, CheckedOrder, Replaced, Submitted, SubmittedOco, View,
+};
+use tenure_json::order_request::{Amend, Batch, Cancel, NewOco, NewOrder, Reports};
 use tenure_json::request::{ChangeReason, parse_request_id};
 use tonic::Request;
 use utoipa::IntoParams;
@@ -42,6 +44,9 @@ pub(crate) struct Page {
     /// Only orders whose state at the exchange is unknown.
     #[serde(default)]
     unresolved: bool,
+    /// With `strategy`: also the external orders that count for it, such as liquidations.
+    #[serde(default)]
+    include_owned: bool,
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -53,6 +58,9 @@ pub(crate) struct Watched {
     account: String,
     #[serde(default)]
     strategy: String,
+    /// With `strategy`: also the external orders that count for it, such as liquidations.
+    #[serde(default)]
+    include_owned: bool,
 }
 
 pub(crate) async fn submit(
@@ -145,6 +153,22 @@ pub(crate) async fn replace(
     Ok(Reply::new(reply.header.take(), Replaced::from(reply)))
 }
 
+/// Amends an order. The status is 200 once the amendment is authorised; the body has its outcome.
+pub(crate) async fn amend(
+    State(orders): State<Orders>,
+    Name(name): Name,
+    Body(body): Body<Amend>,
+) -> Result<Reply<Amended>, Refusal> {
+    use v1::amend_request::Which;
+    let Amend { quantity, price, lease, token, wait_ms, request_id } = body;
+    let request_id = parse_request_id(request_id.as_deref())?;
+    let which = Some(identify_order(name, Which::OrderId, Which::ClientOrderId));
+
+    let request = v1::AmendRequest { which, quantity, price, lease, token, request_id, wait_ms };
+    let mut reply = orders.amend(Request::new(request)).await?.into_inner();
+    Ok(Reply::new(reply.header.take(), Amended::from(reply)))
+}
+
 /// Closes an order whose state at the exchange is unknown, on the word of an operator. Needs a reason.
 pub(crate) async fn resolve(
     State(orders): State<Orders>,
@@ -182,14 +206,14 @@ pub(crate) async fn list(
 /// reason for its end.
 pub(crate) async fn watch(
     State(orders): State<Orders>,
-    Parameters(Watched { after, account, strategy }): Parameters<Watched>,
+    Parameters(Watched { after, account, strategy, include_owned }): Parameters<Watched>,
     LastEventId(seen): LastEventId,
 ) -> Result<Events<View>, Refusal> {
     let after_serial = match seen.or(after) {
         Some(after) => after,
         None => present_serial(&orders).await?,
     };
-    let request = v1::WatchOrdersRequest { account, strategy, after_serial, progress: false };
+    let request = v1::WatchOrdersRequest { account, strategy, after_serial, progress: false, include_owned };
     let changes = orders.watch(Request::new(request)).await?.into_inner();
     let events =
         changes.map_ok(|change| (change.order.unwrap_or_default().into(), Some(change.resume_after)));
@@ -222,7 +246,18 @@ fn identify_order<W>(name: String, number: impl FnOnce(u64) -> W, client: impl F
 
 impl Page {
     fn to_wire(&self) -> Result<v1::ListOrdersRequest, Refusal> {
-        let Self { account, strategy, symbol, status, from_ms, to_ms, before, limit, unresolved } = self;
+        let Self {
+            account,
+            strategy,
+            symbol,
+            status,
+            from_ms,
+            to_ms,
+            before,
+            limit,
+            unresolved,
+            include_owned,
+        } = self;
         let names = status.split(',').map(str::trim).filter(|name| !name.is_empty());
         let statuses = names.map(|name| {
             let status = v1::OrderStatus::from_str_name(&format!("ORDER_STATUS_{}", name.to_uppercase()));
@@ -238,17 +273,30 @@ impl Page {
             before: *before,
             limit: limit.unwrap_or(0),
             unresolved: *unresolved,
+            include_owned: *include_owned,
         })
     }
 
     /// Returns the query parameters of the next page.
     fn next(self, before: u64) -> impl Iterator<Item = (&'static str, String)> {
-        let Self { account, strategy, symbol, status, from_ms, to_ms, before: _, limit, unresolved } = self;
+        let Self {
+            account,
+            strategy,
+            symbol,
+            status,
+            from_ms,
+            to_ms,
+            before: _,
+            limit,
+            unresolved,
+            include_owned,
+        } = self;
         let texts = [("account", account), ("strategy", strategy), ("symbol", symbol), ("status", status)];
         let numbers = [
             ("from_ms", from_ms.map(|ms| ms.to_string())),
             ("to_ms", to_ms.map(|ms| ms.to_string())),
             ("unresolved", unresolved.then(|| "true".to_owned())),
+            ("include_owned", include_owned.then(|| "true".to_owned())),
             ("before", Some(before.to_string())),
             ("limit", limit.map(|limit| limit.to_string())),
         ];

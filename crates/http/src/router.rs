@@ -46,6 +46,7 @@ pub(crate) fn router(replica: Replica, services: Services, options: Options) -> 
 /// Returns all routes. The checks of `docs/http-api.md` and of the role matrix read this text, so verb and path stay on one line.
 pub(crate) fn table() -> Routes {
     let set_kill_switch = Method::ConfigSetKillSwitch;
+    let plan_flatten = Method::ConfigPlanFlatten;
     let reload_certificates = Method::ClusterReloadCertificates;
     Routes::default()
         .section("Health")
@@ -114,6 +115,8 @@ pub(crate) fn table() -> Routes {
         .describe("Cancels an order")
         .route("/api/v1/orders/{id}/replace", post(Method::OrderReplace, order::replace))
         .describe("Cancels an order and submits another one: both or neither")
+        .route("/api/v1/orders/{id}/amend", post(Method::OrderAmend, order::amend))
+        .describe("Changes the quantity or the price of a limit order on futures, and waits for the outcome")
         .route("/api/v1/orders/{id}/resolve", post(Method::OrderResolve, order::resolve))
         .describe("Closes an order whose state at the exchange is unknown; needs a reason")
         .section("Configuration")
@@ -129,7 +132,9 @@ pub(crate) fn table() -> Routes {
         .route("/api/v1/kill-switches", get(Method::ConfigSwitches, switch::kill_switches))
         .describe("Returns the engaged kill switches")
         .route("/api/v1/kill-switches/{scope}/engage", post(set_kill_switch, switch::engage))
-        .describe("Refuses new orders of a scope, and can cancel the open ones")
+        .describe("Refuses new orders of a scope, and can cancel the open ones and close its positions")
+        .route("/api/v1/kill-switches/{scope}/flatten-plan", get(plan_flatten, switch::plan_flatten))
+        .describe("Returns the market orders that would close the positions of a scope, and sends none")
         .route("/api/v1/kill-switches/{scope}/release", post(set_kill_switch, switch::release))
         .describe("Releases a kill switch; needs a reason")
         .route("/api/v1/modes", get(Method::ConfigSwitches, switch::modes))
@@ -155,12 +160,14 @@ pub(crate) fn table() -> Routes {
         .describe("Assigns a quantity, and returns the account's positions in the symbol")
         .route("/api/v1/balances", get(Method::AccountBalances, account::balances))
         .describe("Returns expected and actual balances")
+        .route("/api/v1/margins", get(Method::AccountBalances, account::margins))
+        .describe("Returns the margin of each futures account")
         .route("/api/v1/transfers", get(Method::AccountBalances, account::transfers))
         .describe("Returns the last 100 deposits and withdrawals of each account")
         .route("/api/v1/findings", get(Method::AccountBalances, account::findings))
-        .describe("Returns the unexplained differences of balances")
+        .describe("Returns the unexplained differences of balances and positions, and liquidations")
         .route("/api/v1/findings/{id}/accept", post(Method::AccountAcceptFinding, account::accept))
-        .describe("Books a finding as an adjustment; needs a reason")
+        .describe("Ends a finding, and books its amount as an adjustment; needs a reason")
         .route("/api/v1/reconciliation", get(Method::AccountReport, account::report))
         .describe("Returns the discrepancies between each account and its exchange")
         .section("Access")

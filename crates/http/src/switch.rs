@@ -10,8 +10,8 @@ use std::str::FromStr;
 use axum::extract::State;
 use tenure_json::request::ChangeReason;
 use tenure_json::switch::{
-    Breaker, Engage, KillSwitch, SetMode, SwitchedBreaker, SwitchedKillSwitch, SwitchedMode, TradingDay,
-    TradingMode,
+    Breaker, Engage, FlattenPlan, KillSwitch, SetMode, SwitchedBreaker, SwitchedKillSwitch, SwitchedMode,
+    TradingDay, TradingMode,
 };
 use tonic::Request;
 use wire::switch::{Mode, Scope};
@@ -38,12 +38,27 @@ pub(crate) async fn kill_switches(State(config): State<Config>) -> Result<List<K
 pub(crate) async fn engage(
     State(config): State<Config>,
     Name(scope): Name,
-    OptionalBody(Engage { cancel, keep_stops, actor, reason, request_id }): OptionalBody<Engage>,
+    OptionalBody(Engage { cancel, keep_stops, flatten, actor, reason, request_id }): OptionalBody<Engage>,
 ) -> Result<Reply<SwitchedKillSwitch>, Refusal> {
-    let cancel_except_stops = cancel && keep_stops;
-    let request =
-        v1::SetKillSwitchRequest { engaged: true, cancel, cancel_except_stops, ..Default::default() };
+    let cancel_except_stops = (cancel || flatten) && keep_stops;
+    let request = v1::SetKillSwitchRequest {
+        engaged: true,
+        cancel,
+        cancel_except_stops,
+        flatten,
+        ..Default::default()
+    };
     set_kill_switch(&config, &scope, request, ChangeReason { actor, reason, request_id }).await
+}
+
+pub(crate) async fn plan_flatten(
+    State(config): State<Config>,
+    Name(scope): Name,
+) -> Result<Reply<FlattenPlan>, Refusal> {
+    let Scope(subject) = parsed("scope", &scope)?;
+    let request = v1::PlanFlattenRequest { subject: Some(subject) };
+    let mut plan = config.plan_flatten(Request::new(request)).await?.into_inner();
+    Ok(Reply::new(plan.header.take(), FlattenPlan::from(plan)))
 }
 
 /// Releases a kill switch. Needs a reason.

@@ -1,5 +1,5 @@
-//! JSON format of positions, balances, findings, transfers and reconciliation reports. `tenure … -o json` prints the same. The
-//! fields are described in `proto/tenure/v1/account.proto`.
+//! JSON format of positions, balances, margins, findings, transfers and reconciliation reports. `tenure … -o json` prints the
+//! same. The fields are described in `proto/tenure/v1/account.proto`.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::v1;
 
-use crate::convert::{list, rfc3339, sorted};
+use crate::convert::{list, lower_case, optional, rfc3339, sorted};
+use crate::order_request::position_side;
 use crate::record::record;
+use crate::request::{ChangeReason, InvalidRequest};
+use crate::words::PositionSide;
 
 record! {
     #[derive(Debug, Serialize, ToSchema)]
@@ -29,6 +32,50 @@ record! {
         pub profit: Option<String>,
         pub fees: BTreeMap<String, String> = sorted(fees),
         pub limits: Vec<LimitUsage> = list(limits),
+        #[schema(value_type = PositionSide)]
+        pub position_side: &'static str = PositionSide::or_both(position_side),
+        /// Funding received, less funding and liquidation fees paid. Null on Spot.
+        pub funding: Option<String>,
+        /// Null on Spot, and for a position that the exchange does not show.
+        pub margin: Option<PositionMargin> = optional(margin),
+    }
+}
+
+record! {
+    /// The exchange's figures for a futures position, as of the leader's last read.
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct PositionMargin from v1::PositionMargin {
+        pub entry_price: String,
+        pub mark_price: String,
+        pub margin: String,
+        pub maintenance_margin: String,
+        pub leverage: u32,
+        /// `cross` or `isolated`.
+        pub margin_type: String = margin_type_word(margin_type),
+        /// Null if no price liquidates the position.
+        pub liquidation_price: Option<String>,
+        /// The distance from the mark price to the liquidation price, in basis points.
+        pub liquidation_distance_bps: Option<u32>,
+        pub at: Option<String> = rfc3339(at_ms),
+    }
+}
+
+fn margin_type_word(number: i32) -> String {
+    lower_case(v1::MarginType::try_from(number).unwrap_or_default().as_str_name(), "MARGIN_TYPE_")
+}
+
+record! {
+    /// The exchange's figures for the margin of a futures account in one asset.
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct AccountMargin from v1::AccountMargin {
+        pub account: String,
+        pub asset: String,
+        /// The wallet balance plus the unrealised profit.
+        pub margin_balance: String,
+        /// The margin balance below which positions are liquidated.
+        pub maintenance_margin: String,
+        pub available: String,
+        pub at: Option<String> = rfc3339(at_ms),
     }
 }
 
@@ -67,12 +114,33 @@ record! {
     pub struct Finding from v1::Finding {
         pub id: u64,
         pub account: String,
+        /// Empty for a finding of a symbol.
         pub asset: String,
+        /// This and `actual` are empty unless the kind is `balance` or `position`.
         pub expected: String,
         pub actual: String,
         pub since: Option<String> = rfc3339(since_ms),
         pub effect: String,
+        /// `balance`; on a futures account also `position`, `liquidation`, `adl` or `trades_lost`.
+        pub kind: String = kind_or_balance(kind),
+        pub symbol: Option<String>,
+        #[schema(value_type = Option<PositionSide>)]
+        pub position_side: Option<&'static str> = PositionSide::word(position_side),
+        /// The forced order of a liquidation or an ADL.
+        pub order_id: Option<u64>,
+        /// The finding, for people.
+        pub what: String,
     }
+}
+
+/// Nodes before 0.4.0 name no kind, and find only differences of balances.
+fn kind_or_balance(kind: String) -> String {
+    if kind.is_empty() { "balance".into() } else { kind }
+}
+
+/// Returns the name of a position for people: its symbol, and in hedge mode its side.
+pub fn position_name(symbol: &str, position_side: &str) -> String {
+    if position_side == "BOTH" { symbol.to_owned() } else { format!("{symbol} {position_side}") }
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -131,10 +199,48 @@ pub struct Adjust {
     pub from: Option<Source>,
     /// The cost of one unit. Default: the market price.
     pub price: Option<String>,
+    /// Required on a futures account in hedge mode.
+    #[schema(value_type = PositionSide)]
+    pub position_side: String,
     pub actor: String,
     #[schema(required, examples("opening stock"))]
     pub reason: String,
     pub request_id: Option<String>,
+}
+
+impl Adjust {
+    pub fn into_wire(self) -> Result<v1::AdjustPositionRequest, InvalidRequest> {
+        let Self {
+            account,
+            strategy,
+            symbol,
+            by,
+            from,
+            price,
+            position_side: side,
+            actor,
+            reason,
+            request_id,
+        } = self;
+        let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
+        let from = match from {
+            None => v1::PositionSource::Unspecified,
+            Some(Source::ByHand) => v1::PositionSource::ByHand,
+            Some(Source::Restored) => v1::PositionSource::Restored,
+        };
+
+        Ok(v1::AdjustPositionRequest {
+            account,
+            strategy,
+            symbol,
+            by,
+            from: from.into(),
+            price,
+            reason,
+            request_id,
+            position_side: position_side(&side)?,
+        })
+    }
 }
 
 /// The origin of a quantity: trades by hand, or orders found after a restore.

@@ -32,6 +32,11 @@ pub(crate) fn list<T>(messages: Vec<impl Into<T>>) -> Vec<T> {
     messages.into_iter().map(Into::into).collect()
 }
 
+/// Converts a message that can be missing.
+pub(crate) fn optional<T>(message: Option<impl Into<T>>) -> Option<T> {
+    message.map(Into::into)
+}
+
 /// Sorts a map by its keys, so that the JSON is the same each time.
 pub(crate) fn sorted(map: impl IntoIterator<Item = (String, String)>) -> BTreeMap<String, String> {
     map.into_iter().collect()

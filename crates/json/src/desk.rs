@@ -7,8 +7,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::v1;
 
+use self::futures::{FuturesKeys, MarginType, PositionMode, SymbolMargin};
 use crate::strict::{Number, RecordsByName};
 use crate::words::OrderType as OrderTypeWord;
+
+mod futures;
 
 /// The whole configuration of a desk.
 ///
@@ -94,6 +97,21 @@ struct Account {
     on_difference: Option<OnDifference>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     close_on_unknown: bool,
+    /// Makes it a futures account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    position_mode: Option<PositionMode>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    leverage: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    margin_type: Option<MarginType>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    countdown_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    liquidation_distance_min_bps: Option<u32>,
+    /// The symbols whose leverage or margin type differs from the account's.
+    #[serde(default, skip_serializing_if = "RecordsByName::is_empty")]
+    #[schema(value_type = BTreeMap<String, SymbolMargin>)]
+    symbols: RecordsByName<SymbolMargin>,
     #[serde(default, skip_serializing_if = "Limits::are_none")]
     limits: Limits,
     #[serde(default, skip_serializing_if = "RecordsByName::is_empty")]
@@ -262,6 +280,14 @@ impl Account {
             Some(OnDifference::ReduceOnly) => v1::OnDifference::ReduceOnly,
             Some(OnDifference::CancelOnly) => v1::OnDifference::CancelOnly,
         };
+        let futures = FuturesKeys {
+            position_mode: account.position_mode,
+            leverage: account.leverage,
+            margin_type: account.margin_type,
+            countdown_ms: account.countdown_ms,
+            liquidation_distance_min_bps: account.liquidation_distance_min_bps,
+            symbols: account.symbols,
+        };
         v1::Account {
             id,
             venue: account.venue,
@@ -275,6 +301,7 @@ impl Account {
             on_difference: on_difference.into(),
             limits: Some(account.limits.into()),
             symbol_limits: symbol_limits(account.symbol_limits),
+            futures: futures.into_wire(),
         }
     }
 
@@ -289,6 +316,7 @@ impl Account {
             v1::OnDifference::ReduceOnly => Some(OnDifference::ReduceOnly),
             v1::OnDifference::CancelOnly => Some(OnDifference::CancelOnly),
         };
+        let futures = stored.futures.map(FuturesKeys::from).unwrap_or_default();
         let account = Self {
             venue: stored.venue,
             mode,
@@ -298,6 +326,12 @@ impl Account {
             reconciliation: stored.reconciliation,
             watch: stored.watch,
             close_on_unknown: stored.close_on_unknown,
+            position_mode: futures.position_mode,
+            leverage: futures.leverage,
+            margin_type: futures.margin_type,
+            countdown_ms: futures.countdown_ms,
+            liquidation_distance_min_bps: futures.liquidation_distance_min_bps,
+            symbols: futures.symbols,
             on_difference,
             limits: stored.limits.unwrap_or_default().into(),
             symbol_limits: symbol_limits_from_wire(stored.symbol_limits),

@@ -6,9 +6,12 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use wire::v1;
 
-use crate::convert::{list, non_empty, optional_time, rfc3339, sorted};
+use crate::convert::{list, non_empty, optional, optional_time, rfc3339, sorted};
 use crate::record::record;
-use crate::words::{OrderStatus, OrderType, SelfTradePrevention, Side, TimeInForce};
+use crate::words::{
+    AmendmentState, ForcedCause, OrderStatus, OrderType, PositionSide, SelfTradePrevention, Side,
+    TimeInForce, WorkingType,
+};
 
 record! {
     /// An order. Decimals are strings, times are RFC 3339 in UTC, and unknown values are null.
@@ -71,6 +74,39 @@ record! {
         pub other_leg_id: Option<u64>,
         /// For a conditional replacement: the id of the old order.
         pub replaced_id: Option<u64>,
+        #[schema(value_type = Option<PositionSide>)]
+        pub position_side: Option<&'static str> = PositionSide::word(position_side),
+        #[schema(value_type = Option<WorkingType>)]
+        pub working_type: Option<&'static str> = WorkingType::word(working_type),
+        /// The stop closes the whole position. Its `quantity` is 0.
+        pub close_position: bool,
+        /// For a stop on futures: the exchange's id of it. It has a `venue_order_id` only after its trigger.
+        pub venue_stop_id: Option<String>,
+        pub triggered: bool,
+        #[schema(value_type = Option<ForcedCause>)]
+        pub forced: Option<&'static str> = ForcedCause::word(forced),
+        /// For an external order on futures: the strategy for which its fills count.
+        pub owner: Option<String>,
+        /// The last amendment. Once it is applied, `quantity` and `price` are the amended ones.
+        pub amendment: Option<Amendment> = optional(amendment),
+    }
+}
+
+record! {
+    /// A change of the quantity and the price of an order.
+    #[derive(Serialize, ToSchema)]
+    pub struct Amendment from v1::Amendment {
+        /// The sequence number of its authorisation.
+        pub serial: u64,
+        #[schema(value_type = Option<AmendmentState>)]
+        pub state: Option<&'static str> = AmendmentState::word(state),
+        /// The requested total quantity, fills included.
+        pub quantity: String,
+        pub price: String,
+        pub previous_quantity: String,
+        pub previous_price: String,
+        /// The reason why it was not applied.
+        pub reason: Option<String>,
     }
 }
 
@@ -89,6 +125,8 @@ record! {
         pub at: Option<String> = optional_time(time_ms),
         /// The amount in the quote asset, as the exchange has rounded it.
         pub quote_quantity: Option<String>,
+        /// On futures: the profit that the trade has realised, before fees.
+        pub realized_profit: Option<String>,
     }
 }
 
@@ -126,6 +164,13 @@ pub struct Replaced {
     pub canceled: View,
     pub order: View,
     pub existing: bool,
+}
+
+/// An order, and the amendment of this request.
+#[derive(Serialize, ToSchema)]
+pub struct Amended {
+    pub order: View,
+    pub amendment: Amendment,
 }
 
 /// The order that is being canceled, with the timestamp and window to sign.
@@ -188,6 +233,13 @@ impl From<v1::ReplaceResponse> for Replaced {
     fn from(reply: v1::ReplaceResponse) -> Self {
         let [canceled, order] = [reply.canceled, reply.order].map(|order| order.unwrap_or_default().into());
         Self { canceled, order, existing: reply.existing }
+    }
+}
+
+impl From<v1::AmendResponse> for Amended {
+    fn from(reply: v1::AmendResponse) -> Self {
+        let v1::AmendResponse { header: _, order, amendment } = reply;
+        Self { order: order.unwrap_or_default().into(), amendment: amendment.unwrap_or_default().into() }
     }
 }
 

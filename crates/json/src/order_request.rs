@@ -11,7 +11,7 @@ use utoipa::openapi::{RefOr, Schema};
 use wire::v1;
 
 use crate::request::{InvalidRequest, parse_request_id};
-use crate::words::{OrderType, SelfTradePrevention, Side, TimeInForce};
+use crate::words::{OrderType, PositionSide, SelfTradePrevention, Side, TimeInForce, WorkingType};
 
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -38,7 +38,7 @@ pub struct NewOrder {
     /// Default: `GTC`.
     #[schema(value_type = TimeInForce)]
     time_in_force: String,
-    /// A decimal, and a multiple of the symbol's `step`. Required without `quote_quantity`.
+    /// A decimal, and a multiple of the symbol's `step`. Required without `quote_quantity` or `close_position`.
     #[schema(examples("0.001"))]
     quantity: String,
     /// The limit price, for the types that have one. A multiple of the symbol's `tick`.
@@ -66,6 +66,14 @@ pub struct NewOrder {
     venue_strategy_type: Option<i32>,
     /// For a `MARKET` `BUY`: the amount of the quote asset to spend. `quantity` is an optional estimate then.
     quote_quantity: Option<String>,
+    /// Required on a futures account in hedge mode.
+    #[schema(value_type = PositionSide)]
+    position_side: String,
+    /// Default: `CONTRACT_PRICE`.
+    #[schema(value_type = WorkingType)]
+    working_type: String,
+    /// For a `STOP_LOSS` or a `TAKE_PROFIT` on futures: closes the whole position, and takes no `quantity`.
+    close_position: bool,
     request_id: Option<String>,
 }
 
@@ -116,6 +124,21 @@ pub struct Cancel {
     pub request_id: Option<String>,
 }
 
+/// The new size of a limit order. Set `quantity`, `price` or both.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = AmendOrder)]
+pub struct Amend {
+    /// The total quantity, fills included.
+    pub quantity: Option<String>,
+    pub price: Option<String>,
+    pub lease: String,
+    pub token: u64,
+    /// How long to wait for the outcome. Default: 3000, at most 10000.
+    pub wait_ms: Option<u32>,
+    pub request_id: Option<String>,
+}
+
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reports {
@@ -154,6 +177,15 @@ struct Report {
     cancel: String,
     /// The exchange's time in milliseconds since 1970.
     time_ms: i64,
+    /// The position side that the exchange shows. It must be that of the order.
+    #[schema(value_type = PositionSide)]
+    position_side: String,
+    /// The exchange's id of a stop on futures, in a report about the stop itself.
+    #[serde(deserialize_with = "string_or_number")]
+    #[schema(value_type = Option<StringOrNumber>)]
+    venue_stop_id: Option<String>,
+    /// The exchange has refused the order of the stop at its trigger, for `reason`.
+    trigger_failed: bool,
 }
 
 /// A trade, as the exchange has reported it.
@@ -174,6 +206,8 @@ struct Fill {
     maker: Option<bool>,
     time_ms: Option<i64>,
     bust: bool,
+    /// On futures: the profit that the trade has realised.
+    realized_profit: Option<String>,
 }
 
 impl NewOrder {
@@ -184,6 +218,10 @@ impl NewOrder {
         let time_in_force = time_in_force(&self.time_in_force)?;
         let self_trade_prevention = word("self_trade_prevention", &self.self_trade_prevention, |word| {
             v1::SelfTradePrevention::from_str_name(&format!("SELF_TRADE_PREVENTION_{word}"))
+        })?;
+        let position_side = position_side(&self.position_side)?;
+        let working_type = word("working_type", &self.working_type, |word| {
+            v1::WorkingType::from_str_name(&format!("WORKING_TYPE_{word}"))
         })?;
         let Self {
             key,
@@ -207,6 +245,9 @@ impl NewOrder {
             venue_strategy_id,
             venue_strategy_type,
             quote_quantity,
+            position_side: _,
+            working_type: _,
+            close_position,
             request_id: _,
         } = self;
         let order = v1::NewOrder {
@@ -231,6 +272,9 @@ impl NewOrder {
             venue_strategy_id,
             venue_strategy_type,
             quote_quantity,
+            position_side,
+            working_type,
+            close_position,
         };
         Ok((order, request_id))
     }
@@ -316,6 +360,9 @@ impl Report {
             not_sent: self.not_sent,
             cancel,
             time_ms: self.time_ms,
+            position_side: position_side(&self.position_side)?,
+            venue_stop_id: self.venue_stop_id,
+            trigger_failed: self.trigger_failed,
         })
     }
 }
@@ -332,6 +379,7 @@ impl Fill {
             maker,
             time_ms,
             bust,
+            realized_profit,
         } = self;
         v1::Fill {
             trade_id: trade_id.unwrap_or_default(),
@@ -344,6 +392,7 @@ impl Fill {
             time_ms,
             bust,
             quote_quantity: None,
+            realized_profit,
         }
     }
 }
@@ -380,6 +429,10 @@ fn order_type(text: &str) -> Result<i32, InvalidRequest> {
 
 fn time_in_force(text: &str) -> Result<i32, InvalidRequest> {
     word("time_in_force", text, |word| v1::TimeInForce::from_str_name(&format!("TIME_IN_FORCE_{word}")))
+}
+
+pub(crate) fn position_side(text: &str) -> Result<i32, InvalidRequest> {
+    word("position_side", text, |word| v1::PositionSide::from_str_name(&format!("POSITION_SIDE_{word}")))
 }
 
 /// Parses a word of an enum in upper or lower case. Returns 0 for an empty one.

@@ -6,9 +6,10 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use wire::v1;
 
-use crate::convert::{list, rfc3339, sorted};
+use crate::convert::{list, optional, rfc3339, sorted};
 use crate::lease;
 use crate::record::record;
+use crate::words::PositionSide;
 
 /// Today's figures of the accounts and strategies in the caller's scope.
 #[derive(Serialize, ToSchema)]
@@ -42,7 +43,7 @@ record! {
         accounts: Vec<String>,
         standbys_min: u32,
         /// Null if the caller has no right to the lease.
-        lease: Option<lease::View> = optional_lease(lease),
+        lease: Option<lease::View> = optional(lease),
         figures: Vec<Figures> = list(figures),
         limits: Vec<LimitUse> = list(limits),
     }
@@ -81,6 +82,9 @@ record! {
         used: String,
         allowed: String,
         share: f64,
+        /// Null unless the limit counts one side of a position in hedge mode.
+        #[schema(value_type = Option<PositionSide>)]
+        position_side: Option<&'static str> = PositionSide::word(position_side),
     }
 }
 
@@ -114,10 +118,6 @@ pub struct LatencySeries {
     orders: Vec<Option<u64>>,
     median_ms: Vec<Option<f64>>,
     p99_ms: Vec<Option<f64>>,
-}
-
-fn optional_lease(lease: Option<v1::Lease>) -> Option<lease::View> {
-    lease.map(Into::into)
 }
 
 impl From<v1::OverviewResponse> for Overview {

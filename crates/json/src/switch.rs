@@ -8,8 +8,9 @@ use utoipa::{PartialSchema, ToSchema};
 use wire::switch::{Mode, Scope, breaker_word, scope_of};
 use wire::v1;
 
-use crate::convert::rfc3339;
+use crate::convert::{list, optional, rfc3339};
 use crate::record::record;
+use crate::words::{PositionSide, Side};
 
 /// Actor, reason and time of a switch's last change. Null if it has its default state.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
@@ -55,6 +56,73 @@ record! {
         pub stops_kept: u64,
         /// Protective stops among the orders to cancel.
         pub stops_canceled: u64,
+        /// Null unless the kill switch also closes positions.
+        pub flatten: Option<Flatten> = optional(flatten),
+    }
+}
+
+impl MassCancel {
+    /// Whether the cluster has nothing left to cancel or to close.
+    pub fn is_finished(&self) -> bool {
+        self.stage == "canceled"
+            && self.flatten.as_ref().is_none_or(|flatten| flatten.pending_accounts.is_empty())
+    }
+}
+
+record! {
+    /// The progress of closing positions.
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+    pub struct Flatten from v1::Flatten {
+        /// The gateway accounts on which the cluster is still closing positions.
+        pub pending_accounts: Vec<String>,
+        /// The number of market orders so far.
+        pub orders: u64,
+        /// The positions that the cluster has given up.
+        pub rests: Vec<LeftPosition> = list(rests),
+        /// The positions of direct accounts, which only their bots can close.
+        pub direct: Vec<LeftPosition> = list(direct),
+    }
+}
+
+record! {
+    /// A position, or a part of one, that a kill switch does not close.
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+    pub struct LeftPosition from v1::LeftPosition {
+        pub account: String,
+        pub symbol: String,
+        #[schema(value_type = PositionSide)]
+        pub position_side: &'static str = PositionSide::or_both(position_side),
+        /// Negative if it is short.
+        pub quantity: String,
+        pub cause: String,
+    }
+}
+
+/// The market orders that a kill switch with `flatten` would send now, and the positions that it would leave.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct FlattenPlan {
+    pub orders: Vec<PlannedClose>,
+    pub left: Vec<LeftPosition>,
+}
+
+record! {
+    /// A market order that closes a position.
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct PlannedClose from v1::PlannedClose {
+        pub account: String,
+        pub strategy: String,
+        pub symbol: String,
+        #[schema(value_type = PositionSide)]
+        pub position_side: &'static str = PositionSide::or_both(position_side),
+        #[schema(value_type = Option<Side>)]
+        pub side: Option<&'static str> = Side::word(side),
+        pub quantity: String,
+    }
+}
+
+impl From<v1::PlanFlattenResponse> for FlattenPlan {
+    fn from(v1::PlanFlattenResponse { header: _, orders, left }: v1::PlanFlattenResponse) -> Self {
+        Self { orders: list(orders), left: list(left) }
     }
 }
 
@@ -234,6 +302,8 @@ pub struct Engage {
     pub cancel: bool,
     /// Only with `cancel`: protective stops stay.
     pub keep_stops: bool,
+    /// Cancels the open orders, and then closes the positions of the scope with market orders. Not with `keep_stops`.
+    pub flatten: bool,
     pub actor: String,
     pub reason: String,
     pub request_id: Option<String>,

@@ -36,9 +36,9 @@ pub struct ListedSymbol {
 pub struct VenueCheck {
     /// The name of the node.
     node: String,
-    /// `way`, `clock`, `key` or `events`.
+    /// `way`, `clock`, `key`, `events` or `settings`.
     check: String,
-    /// The venue of a way or a clock; the account of a key or an event stream.
+    /// The venue of a way or a clock; the account of the others.
     subject: String,
     /// `ok`; `warning`; `critical` if the node cannot trade, or the check could not be made.
     status: String,

@@ -38,6 +38,17 @@ words! {
     TimeInForce = "TIME_IN_FORCE_", "The time in force of a limit order. A request can have it in lower case.";
     SelfTradePrevention = "SELF_TRADE_PREVENTION_", "What the exchange does when an order would trade with another one of its owner. A request can have it in lower case.";
     OrderStatus = "ORDER_STATUS_", "The status of an order.";
+    PositionSide = "POSITION_SIDE_", "`LONG` or `SHORT` on a futures account in hedge mode, otherwise `BOTH`. A request can have it in lower case.";
+    WorkingType = "WORKING_TYPE_", "The price that triggers a stop on futures. A request can have it in lower case.";
+    ForcedCause = "FORCED_CAUSE_", "The reason why the exchange itself has placed an order.";
+    AmendmentState = "AMENDMENT_STATE_", "The outcome of an amendment. The leader resolves an `UNKNOWN` one by a query.";
+}
+
+impl PositionSide {
+    /// Returns the side of a position. Nodes before 0.4.0 send none, and have only `BOTH`.
+    pub(crate) fn or_both(number: i32) -> &'static str {
+        Self::word(number).unwrap_or("BOTH")
+    }
 }
 
 fn schema(about: &str, words: Vec<&str>) -> RefOr<Schema> {

@@ -103,6 +103,10 @@ fn rule(code: Option<Code>, name: &str) -> Option<(&str, Duration)> {
         | Code::ModeRestricted
         | Code::LossLimitReached
         | Code::BalanceDiffers
+        | Code::PositionDiffers
+        | Code::PositionLiquidated
+        | Code::LiquidationNear
+        | Code::StopFailed
         | Code::ExitRefused
         | Code::StopCanceled => (name, Duration::ZERO),
 
@@ -113,6 +117,8 @@ fn rule(code: Option<Code>, name: &str) -> Option<(&str, Duration)> {
         | Code::AccountClosed
         | Code::SymbolsClosed
         | Code::OrdersNotSent
+        | Code::SettingsDiffer
+        | Code::FlattenWaiting
         | Code::StandbysMissing
         | Code::LeaseInOtherDatabase
         | Code::LeaseOfWrongType
@@ -157,6 +163,9 @@ pub(crate) fn is_aftermath(topic: &str, cause: &str) -> bool {
         Code::OrdersUnresolved,
         Code::EventsInterrupted,
         Code::ComparisonFailed,
+        Code::CountdownFailed,
+        Code::IncomeUnread,
+        Code::SettingsUnread,
     ]);
 
     match cause {

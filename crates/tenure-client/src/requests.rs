@@ -1,7 +1,7 @@
 //! Orders and switches. Each method chooses the failover that is safe for its request.
 
 use bytes::Bytes;
-use tenure_proto::level::OCO_LIST;
+use tenure_proto::level::{AMENDMENT, FUTURES_LEVEL, OCO_LIST, flatten_level_too_low};
 
 use crate::failover::Hedge;
 use crate::{Client, Error, request_id, v1};
@@ -74,6 +74,16 @@ impl Client {
         self.call_hedged(Hedge::Order, call).await
     }
 
+    /// Changes the quantity or the price of a limit order on futures, and waits for the exchange. Check `amendment.state` of the
+    /// response: the exchange can refuse it.
+    ///
+    /// It goes to one node only, which has just answered: a silent node could execute it much later, and undo a later amendment.
+    pub async fn amend(&self, request: v1::AmendRequest) -> Result<v1::AmendResponse, Error> {
+        self.require_level(&[AMENDMENT]).await?;
+        let request = &v1::AmendRequest { request_id: or_new(request.request_id), ..request };
+        self.call_repeatable(|node| async move { Self::orders(node).amend(request.clone()).await }).await
+    }
+
     /// Reports the answers of an exchange about orders of a direct account.
     pub async fn report(&self, request: v1::ReportRequest) -> Result<v1::ReportResponse, Error> {
         let request = &v1::ReportRequest { request_id: or_new(request.request_id), ..request };
@@ -99,14 +109,34 @@ impl Client {
 /// Switches. A request that stops trading goes to the next node as well when one is silent. A request that may resume trading
 /// goes only to one node, which has just answered: a silent node could execute it much later, and undo a stop.
 impl Client {
-    /// Engages or releases a kill switch.
+    /// Engages or releases a kill switch. With `flatten` it goes to one node only: a late copy would close new positions.
     pub async fn set_kill_switch(
         &self,
         request: v1::SetKillSwitchRequest,
     ) -> Result<v1::SetKillSwitchResponse, Error> {
+        // A node of 0.3.0 would skip the field, and leave the positions open.
+        if request.flatten && !self.has_level(FUTURES_LEVEL).await? {
+            return Err(flatten_level_too_low().into());
+        }
+
         let request = &v1::SetKillSwitchRequest { request_id: or_new(request.request_id), ..request };
         let call = |node| async move { Self::config(node).set_kill_switch(request.clone()).await };
-        if request.engaged { self.call_any(call).await } else { self.call(call).await }
+        match (request.engaged, request.flatten) {
+            (true, false) => self.call_any(call).await,
+            (true, true) => self.call_repeatable(call).await,
+            (false, _) => self.call(call).await,
+        }
+    }
+
+    /// Returns the market orders that a kill switch with `flatten` would send now, and sends none.
+    pub async fn plan_flatten(&self, subject: v1::Subject) -> Result<v1::PlanFlattenResponse, Error> {
+        if !self.has_level(FUTURES_LEVEL).await? {
+            return Err(flatten_level_too_low().into());
+        }
+
+        let request = &v1::PlanFlattenRequest { subject: Some(subject) };
+        let call = |node| async move { Self::config(node).plan_flatten(request.clone()).await };
+        self.call_hedged(Hedge::Read, call).await
     }
 
     /// Sets a trading mode. Only `Halted` counts as a stop: any other mode may allow more than the current one.

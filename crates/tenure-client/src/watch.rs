@@ -23,6 +23,25 @@ impl Client {
         strategy: &str,
         after: Option<u64>,
     ) -> Result<OrderWatch, Error> {
+        let request = v1::WatchOrdersRequest {
+            account: account.into(),
+            strategy: strategy.into(),
+            ..Default::default()
+        };
+        self.open_order_watch(request, after).await
+    }
+
+    /// Does the same as [`Self::watch_orders`] with all filters of a request, such as `include_owned`.
+    pub async fn watch_orders_with(&self, request: v1::WatchOrdersRequest) -> Result<OrderWatch, Error> {
+        let after = Some(request.after_serial).filter(|serial| *serial > 0);
+        self.open_order_watch(request, after).await
+    }
+
+    async fn open_order_watch(
+        &self,
+        request: v1::WatchOrdersRequest,
+        after: Option<u64>,
+    ) -> Result<OrderWatch, Error> {
         let after_serial = match after {
             Some(after) => after,
             // Take a fixed start: a watch that breaks before its first change must not miss any when it is reopened. A node
@@ -32,12 +51,8 @@ impl Client {
                 self.list_orders(request).await?.header.unwrap_or_default().serial
             }
         };
-        let request = v1::WatchOrdersRequest {
-            account: account.into(),
-            strategy: strategy.into(),
-            after_serial,
-            progress: true,
-        };
+
+        let request = v1::WatchOrdersRequest { after_serial, progress: true, ..request };
         let stream = Resuming::open(self.with_keepalive().nodes, request).await?;
         Ok(OrderWatch { stream, returned: BTreeSet::new() })
     }

@@ -1,4 +1,4 @@
-//! The parts of order requests that need feature level 6, and their refusal below it.
+//! The parts of requests that need feature level 6, and their refusal below it.
 //!
 //! A node of 0.3.0 skips fields that it does not know, and would place another order. So clients and nodes both refuse them, in the
 //! same words, until the cluster has this level: from then on it has no such node.
@@ -13,6 +13,12 @@ pub const ORDER_OPTIONS_LEVEL: u32 = 6;
 /// Name of an OCO list in a refusal.
 pub const OCO_LIST: &str = "OCO list";
 
+/// Name of an amendment in a refusal.
+pub const AMENDMENT: &str = "amendment";
+
+/// Feature level from which a cluster takes futures accounts, and closes positions for a kill switch.
+pub const FUTURES_LEVEL: u32 = 6;
+
 /// Returns the names of the set fields that need [`ORDER_OPTIONS_LEVEL`].
 pub fn newer_fields(order: &v1::NewOrder) -> Vec<&'static str> {
     let fields = [
@@ -21,6 +27,9 @@ pub fn newer_fields(order: &v1::NewOrder) -> Vec<&'static str> {
         ("venue_strategy_id", order.venue_strategy_id.is_some()),
         ("venue_strategy_type", order.venue_strategy_type.is_some()),
         ("quote_quantity", order.quote_quantity.is_some()),
+        ("position_side", order.position_side > i32::from(v1::PositionSide::Both)),
+        ("working_type", order.working_type != 0),
+        ("close_position", order.close_position),
     ];
     fields.into_iter().filter_map(|(name, is_set)| is_set.then_some(name)).collect()
 }
@@ -30,5 +39,19 @@ pub fn level_too_low(parts: &[&str]) -> Status {
     Reason::InvalidOrder.status(format!(
         "{}: needs feature level {ORDER_OPTIONS_LEVEL}, and nothing was placed; upgrade every node to 0.4.0 or later, then run `tenure upgrade finish`",
         parts.join(", ")
+    ))
+}
+
+/// Returns the message that refuses a setting or a field of futures below [`FUTURES_LEVEL`].
+pub fn futures_level_too_low(part: &str) -> String {
+    format!(
+        "{part}: needs feature level {FUTURES_LEVEL}, and nothing was changed; upgrade every node to 0.4.0 or later, then run `tenure upgrade finish`"
+    )
+}
+
+/// Returns the refusal of a kill switch that closes positions, by a cluster below [`FUTURES_LEVEL`].
+pub fn flatten_level_too_low() -> Status {
+    Reason::Refused.status(format!(
+        "flatten: needs feature level {FUTURES_LEVEL}, and the kill switch is NOT engaged; engage it without flatten, and close the positions at the exchange"
     ))
 }

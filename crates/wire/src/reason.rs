@@ -3,7 +3,10 @@
 //! The table of reason codes is in `tenure-proto`, which clients share; the server's crates use it through this module.
 
 use domain::orders::reason::{Field, Reason as OrderReason};
-pub use tenure_proto::level::{OCO_LIST, level_too_low, newer_fields};
+pub use tenure_proto::level::{
+    AMENDMENT, FUTURES_LEVEL, OCO_LIST, flatten_level_too_low, futures_level_too_low, level_too_low,
+    newer_fields,
+};
 pub use tenure_proto::reason::{
     DOMAIN, FIELDS, LIMITS, Reason, all_reasons, denials, reason_of, retry_after,
 };

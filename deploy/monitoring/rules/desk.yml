@@ -95,6 +95,28 @@ groups:
           summary: "A balance of account {{ $labels.account }} differs from the log."
           runbook: docs/runbooks.md#tenurebalanceunexplained
 
+      # The desk file has the threshold. Unlike the distance itself, the problem needs no login.
+      - alert: TenureLiquidationNear
+        expr: max by (cluster, code) (tenure_problems{code="liquidation_near"} unless on (cluster, instance) instance:tenure_cut_off) > 0
+        labels: { severity: critical, team: desk }
+        annotations:
+          summary: "A futures position is near its liquidation price."
+          runbook: docs/runbooks.md#tenureliquidationnear
+
+      - alert: TenureSymbolRestricted
+        expr: max by (cluster, code) (tenure_problems{code=~"position_liquidated|position_differs"} unless on (cluster, instance) instance:tenure_cut_off) > 0
+        labels: { severity: critical, team: desk }
+        annotations:
+          summary: "A futures symbol takes only reducing orders: {{ $labels.code }}."
+          runbook: docs/runbooks.md#tenuresymbolrestricted
+
+      - alert: TenureStopFailed
+        expr: max by (cluster, code) (tenure_problems{code="stop_failed"} unless on (cluster, instance) instance:tenure_cut_off) > 0
+        labels: { severity: critical, team: desk }
+        annotations:
+          summary: "The exchange has refused a stop at its trigger."
+          runbook: docs/runbooks.md#tenurestopfailed
+
       - alert: TenureRiskLimitNear
         expr: max by (cluster, account, limit) (tenure_limit_use_ratio unless on (cluster, instance) instance:tenure_cut_off) > 0.9
         for: 2m
@@ -133,7 +155,7 @@ groups:
         expr: |
           max by (cluster, code) (
             tenure_problems{
-              code=~"order_store_full|standbys_missing|lease_in_other_database|lease_of_wrong_type|exit_refused|price_ignored|stop_canceled|trades_unassigned|coins_missing|position_stranded|day_ahead|mode_restricted|symbols_closed|loss_limit_reached|orders_restored|orders_abandoned|orders_not_sent|events_interrupted|comparison_failed|venue_kind_unknown|assets_differ"
+              code=~"order_store_full|standbys_missing|lease_in_other_database|lease_of_wrong_type|exit_refused|price_ignored|stop_canceled|trades_unassigned|coins_missing|position_stranded|day_ahead|mode_restricted|symbols_closed|loss_limit_reached|orders_restored|orders_abandoned|orders_not_sent|events_interrupted|comparison_failed|venue_kind_unknown|assets_differ|settings_differ|flatten_waiting|countdown_failed|income_unread|settings_unread"
             } unless on (cluster, instance) instance:tenure_cut_off
           ) > 0
         for: 2m

@@ -147,6 +147,35 @@ tests:
           - exp_labels: { cluster: a, account: main, severity: critical, team: desk }
             exp_annotations: { summary: "A balance of account main differs from the log.", runbook: "docs/runbooks.md#tenurebalanceunexplained" }
 
+  - name: a position nears its liquidation, its stop fails, and it is liquidated
+    interval: 1m
+    input_series:
+      - { series: 'tenure_problems{cluster="a", instance="a1", code="liquidation_near"}', values: 0 1 1 0x6 }
+      - { series: 'tenure_problems{cluster="a", instance="a2", code="liquidation_near"}', values: 0 1 1 0x6 }
+      - { series: 'tenure_problems{cluster="a", instance="a1", code="stop_failed"}', values: 0 0 1x7 }
+      - { series: 'tenure_problems{cluster="a", instance="a1", code="position_liquidated"}', values: 0 0 0 1x6 }
+      - { series: 'tenure_problems{cluster="a", instance="a1", code="position_differs"}', values: 0x9 }
+    alert_rule_test:
+      - { alertname: TenureLiquidationNear, eval_time: 45s, exp_alerts: [] }
+      - alertname: TenureLiquidationNear
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { cluster: a, code: liquidation_near, severity: critical, team: desk }
+            exp_annotations: { summary: "A futures position is near its liquidation price.", runbook: "docs/runbooks.md#tenureliquidationnear" }
+      - { alertname: TenureStopFailed, eval_time: 105s, exp_alerts: [] }
+      - alertname: TenureStopFailed
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { cluster: a, code: stop_failed, severity: critical, team: desk }
+            exp_annotations: { summary: "The exchange has refused a stop at its trigger.", runbook: "docs/runbooks.md#tenurestopfailed" }
+      - { alertname: TenureSymbolRestricted, eval_time: 165s, exp_alerts: [] }
+      - alertname: TenureSymbolRestricted
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { cluster: a, code: position_liquidated, severity: critical, team: desk }
+            exp_annotations: { summary: "A futures symbol takes only reducing orders: position_liquidated.", runbook: "docs/runbooks.md#tenuresymbolrestricted" }
+      - { alertname: TenureProblem, eval_time: 9m, exp_alerts: [] }
+
   - name: a limit is almost used, and the leader changes
     interval: 1m
     input_series:

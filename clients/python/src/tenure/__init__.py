@@ -14,9 +14,27 @@ from tenure._clock import now
 from tenure._errors import Closed, Denial, Error, LeaseHeld, LeaseLost, NotExecuted, OutcomeUnknown, Refused
 from tenure._order import Terms, order_key
 from tenure._settings import Tls
-from tenure._values import Amount, Balance, Fill, LeaseState, Mode, OrderStatus, OrderType, Position, Side, TimeInForce
+from tenure._values import (
+    AccountMargin,
+    Amendment,
+    Amount,
+    Balance,
+    Fill,
+    LeaseState,
+    Mode,
+    OrderStatus,
+    OrderType,
+    Position,
+    PositionMargin,
+    PositionSide,
+    Side,
+    TimeInForce,
+    WorkingType,
+)
 
 __all__ = [
+    "AccountMargin",
+    "Amendment",
     "Amount",
     "Balance",
     "Client",
@@ -35,6 +53,8 @@ __all__ = [
     "OrderType",
     "OutcomeUnknown",
     "Position",
+    "PositionMargin",
+    "PositionSide",
     "Refused",
     "Side",
     "Strategy",
@@ -42,6 +62,7 @@ __all__ = [
     "TimeInForce",
     "Tls",
     "Watch",
+    "WorkingType",
     "aio",
     "now",
     "order_key",

@@ -41,6 +41,7 @@ class Strategy(BaseStrategy[Order]):
     sell = blocking(BaseStrategy[Order]._sell)
     oco = blocking(BaseStrategy[Order]._oco)
     replace = blocking(BaseStrategy[Order]._replace)
+    amend = blocking(BaseStrategy[Order]._amend)
     cancel = blocking(BaseStrategy[Order]._cancel)
     authorize = blocking(BaseStrategy[Order]._authorize)
     report = blocking(BaseStrategy[Order]._report)
@@ -126,13 +127,14 @@ class Client(BaseClient[Order]):
         """
         return Strategy(self._session, lease, token, name, account, trader, algorithm)
 
-    def watch_orders(self, *, account: str = "", strategy: str = "", after: int | None = None) -> Watch[Order]:
+    def watch_orders(self, *, account: str = "", strategy: str = "", after: int | None = None, include_owned: bool = False) -> Watch[Order]:
         """Watches the changes of orders from now on, or after a sequence number such as `Watch.resume_after`.
 
         No change appears twice. An order that changes twice quickly may appear only in its newer state, which has all its fills.
         A closed order appears again when details of its fills arrive. A name that the desk does not have raises `Refused`.
+        `include_owned` adds the external orders that count for the strategy, such as liquidations.
         """
-        return Watch(self._session.watches, run(self._order_cursor(account, strategy, after)), self._session.calls.first)
+        return Watch(self._session.watches, run(self._order_cursor(account, strategy, after, include_owned)), self._session.calls.first)
 
     def watch_lease(self, name: str) -> Watch[LeaseState]:
         """Watches a lease: its present state, then each change of holder or token. Of those during a failover only the last appears."""
@@ -143,10 +145,12 @@ class Client(BaseClient[Order]):
     orders = blocking(BaseClient[Order]._orders)
     positions = blocking(BaseClient[Order]._positions)
     balances = blocking(BaseClient[Order]._balances)
+    margins = blocking(BaseClient[Order]._margins)
 
     status = blocking(BaseClient[Order]._status)
     switches = blocking(BaseClient[Order]._switches)
     engage_kill_switch = blocking(BaseClient[Order]._engage_kill_switch)
+    plan_flatten = blocking(BaseClient[Order]._plan_flatten)
     release_kill_switch = blocking(BaseClient[Order]._release_kill_switch)
     set_mode = blocking(BaseClient[Order]._set_mode)
     trip_breaker = blocking(BaseClient[Order]._trip_breaker)

@@ -17,7 +17,7 @@ from tenure._plan import Plan
 from tenure._session import Session
 from tenure._settings import Tls
 from tenure._transport import Nodes
-from tenure._values import MODES, SCOPES, STATUSES, Balance, LeaseState, Mode, OrderStatus, Position
+from tenure._values import MODES, SCOPES, STATUSES, AccountMargin, Balance, LeaseState, Mode, OrderStatus, Position
 from tenure._watch import Cursor, LeaseCursor, OrderCursor
 from tenure.v1 import account_pb2, cluster_pb2, common_pb2, config_pb2, lease_pb2, order_pb2
 
@@ -80,9 +80,12 @@ class BaseClient(Generic[OrderT]):
         symbol: str = "",
         statuses: Iterable[OrderStatus] = (),
         unresolved: bool = False,
+        include_owned: bool = False,
         limit: int | None = 100,
     ) -> Plan[list[OrderT]]:
         """Returns the newest orders that match every filter, or with `limit=None` all. `unresolved` ones need attention.
+
+        `include_owned` adds the external orders that count for the strategy, such as liquidations.
 
         If none matches and the desk does not have one of the names, it raises `Refused` with the reason UNKNOWN_NAME.
         """
@@ -90,7 +93,9 @@ class BaseClient(Generic[OrderT]):
             raise TypeError(f"statuses must be a list such as [{statuses!r}], not the str {statuses!r}")
 
         numbers = [STATUSES.number(status) for status in statuses]
-        request = order_pb2.ListOrdersRequest(account=account, strategy=strategy, symbol=symbol, statuses=numbers, unresolved=unresolved)
+        request = order_pb2.ListOrdersRequest(
+            account=account, strategy=strategy, symbol=symbol, statuses=numbers, unresolved=unresolved, include_owned=include_owned
+        )
         messages = yield from list_orders(self._session, request, limit)
         return [self._order(message) for message in messages]
 
@@ -106,6 +111,12 @@ class BaseClient(Generic[OrderT]):
         response: account_pb2.BalancesResponse = yield from self._session.call("AccountService.Balances", request)
         return [Balance._of(balance) for balance in response.balances]
 
+    def _margins(self, *, account: str = "") -> Plan[list[AccountMargin]]:
+        """Returns the margins of futures accounts."""
+        request = account_pb2.BalancesRequest(account=account)
+        response: account_pb2.BalancesResponse = yield from self._session.call("AccountService.Balances", request)
+        return [AccountMargin._of(margin) for margin in response.margins]
+
     def _status(self) -> Plan[cluster_pb2.Diagnosis]:
         """Returns the nodes, the `leader` and the `problems`, as `tenure status` does. It works without a quorum."""
         response: cluster_pb2.DiagnoseResponse = yield from self._session.call("ClusterService.Diagnose", cluster_pb2.DiagnoseRequest())
@@ -116,21 +127,26 @@ class BaseClient(Generic[OrderT]):
         return self._session.call("ConfigService.Switches", config_pb2.SwitchesRequest())
 
     def _engage_kill_switch(
-        self, scope: str = "all", *, reason: str = "", cancel: bool = False, keep_stops: bool = False
+        self, scope: str = "all", *, reason: str = "", cancel: bool = False, keep_stops: bool = False, flatten: bool = False
     ) -> Plan[config_pb2.SetKillSwitchResponse]:
         """Refuses new orders in a scope: `all`, `venue:NAME`, `account:NAME`, `strategy:NAME`, `trader:NAME` or `symbol:NAME`.
 
-        With `cancel` the cluster also cancels the open orders, with `keep_stops` except for protective stops. `switches` shows the
-        progress.
+        With `cancel` the cluster also cancels the open orders, with `keep_stops` except for protective stops. With `flatten` it cancels
+        them and closes the positions at the market; that call goes to one node only. `switches` shows the progress.
         """
         request = config_pb2.SetKillSwitchRequest(
             subject=_subject(scope),
             engaged=True,
             reason=_audit(reason),
             cancel=cancel and not keep_stops,
-            cancel_except_stops=cancel and keep_stops,
+            cancel_except_stops=(cancel or flatten) and keep_stops,
+            flatten=flatten,
         )
-        return self._session.call("ConfigService.SetKillSwitch", request)
+        return self._call("ConfigService.SetKillSwitch", request)
+
+    def _plan_flatten(self, scope: str = "all") -> Plan[config_pb2.PlanFlattenResponse]:
+        """Returns the market `orders` that `engage_kill_switch` with `flatten` would send now, and the positions that are `left`."""
+        return self._session.call("ConfigService.PlanFlatten", config_pb2.PlanFlattenRequest(subject=_subject(scope)))
 
     def _release_kill_switch(self, scope: str = "all", *, reason: str) -> Plan[config_pb2.SetKillSwitchResponse]:
         """Allows new orders in a scope again. It goes to one node only: after `OutcomeUnknown`, read `switches`."""
@@ -164,7 +180,7 @@ class BaseClient(Generic[OrderT]):
         Pass the revision of `show_desk` as `expected`: if the desk has changed since, the reason of the refusal is STALE_REVISION.
         """
         request = config_pb2.ApplyRequest(configuration=configuration, reason=_audit(reason), expected=expected, dry_run=dry_run)
-        return self._session.call("ConfigService.Apply", request)
+        return self._call("ConfigService.Apply", request)
 
     def _call(self, method: str, request: Message) -> Plan[Any]:
         """Calls any unary method of `tenure.v1`, with the failover that is safe for it, and returns its response.
@@ -178,20 +194,18 @@ class BaseClient(Generic[OrderT]):
             raise TypeError(f"{method} takes a {described.request_type.__name__}, not a {type(request).__name__}")
 
         # A node of 0.3.0 refuses the methods that it lacks, but would skip these fields.
-        orders = [getattr(request, "order", None), *getattr(request, "orders", ())]
-        fields = [field for order in orders if isinstance(order, order_pb2.NewOrder) for field in newer_fields(order)]
-        yield from self._session.require_order_options(fields)
+        yield from self._session.require_order_options(_newer_parts(request))
 
         return (yield from self._session.call(method, copy.deepcopy(request)))
 
-    def _order_cursor(self, account: str, strategy: str, after: int | None) -> Plan[Cursor[OrderT]]:
+    def _order_cursor(self, account: str, strategy: str, after: int | None, include_owned: bool = False) -> Plan[Cursor[OrderT]]:
         yield from self._session.require_names(account, strategy, "")
 
         # The start must be fixed now: a watch that breaks before its first message must not miss a change.
         if after is None:
             page: order_pb2.ListOrdersResponse = yield from self._session.call("OrderService.List", order_pb2.ListOrdersRequest(limit=1))
             after = page.header.serial
-        return OrderCursor(account, strategy, after, self._order)
+        return OrderCursor(account, strategy, after, self._order, include_owned)
 
     def _lease_cursor(self, name: str) -> Plan[Cursor[LeaseState]]:
         # The read finds a node that answers, and reports a refusal before the first iteration.
@@ -200,6 +214,20 @@ class BaseClient(Generic[OrderT]):
 
     def _order(self, message: order_pb2.Order) -> OrderT:
         return self._order_type(self._session, message)
+
+
+def _newer_parts(request: Message) -> list[str]:
+    """Returns the names of the set fields whose loss would change the effect of a request."""
+    match request:
+        case config_pb2.SetKillSwitchRequest(flatten=True):
+            return ["flatten"]
+        case config_pb2.ApplyRequest() if any(account.HasField("futures") for account in request.configuration.accounts):
+            return ["futures"]
+        case account_pb2.AdjustPositionRequest() if request.position_side > common_pb2.POSITION_SIDE_BOTH:
+            return ["position_side"]
+        case _:
+            orders = [getattr(request, "order", None), *getattr(request, "orders", ())]
+            return [field for order in orders if isinstance(order, order_pb2.NewOrder) for field in newer_fields(order)]
 
 
 def _subject(scope: str) -> common_pb2.Subject:

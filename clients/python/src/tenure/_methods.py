@@ -46,7 +46,7 @@ _LINEARIZABLE_READS = (
     _of("Lease", "Get List")
     | _of("Order", "Get List Check")
     | _of("Account", "Positions Balances Report Overview Series")
-    | _of("Config", "Show Switches Audits")
+    | _of("Config", "Show Switches Audits PlanFlatten")
     | _of("Cluster", "Members History")
     | _of("Access", "ListUsers ListTokens")
 )
@@ -96,7 +96,8 @@ def request_id() -> bytes:
 def _stops_trading(name: str, request: Any) -> bool:
     match name:
         case "ConfigService.SetKillSwitch":
-            return bool(request.engaged)
+            # A late copy with `flatten` would close new positions.
+            return bool(request.engaged and not request.flatten)
         case "ConfigService.SetBreaker":
             return bool(request.forced_open)
         case "ConfigService.SetMode":

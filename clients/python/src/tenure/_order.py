@@ -14,15 +14,19 @@ from tenure._plan import Plan
 from tenure._session import Session
 from tenure._values import (
     ORDER_TYPES,
+    POSITION_SIDES,
     SELF_TRADE_PREVENTIONS,
     SIDES,
     TIMES_IN_FORCE,
+    WORKING_TYPES,
     Amount,
     OrderType,
     OrderValue,
+    PositionSide,
     SelfTradePrevention,
     Side,
     TimeInForce,
+    WorkingType,
     amount_text,
 )
 from tenure._watch import OrderCursor
@@ -34,7 +38,13 @@ _AMOUNTS = {"quantity", "price", "stop_price", "quote_quantity"}
 _INTEGERS = {"trailing_delta_bps", "venue_strategy_id", "venue_strategy_type"}
 # The terms from which the type of an order follows.
 TYPE_TERMS = {"price", "stop_price", "trailing_delta_bps"}
-_ENUMS = {"type": ORDER_TYPES, "time_in_force": TIMES_IN_FORCE, "self_trade_prevention": SELF_TRADE_PREVENTIONS}
+_ENUMS = {
+    "type": ORDER_TYPES,
+    "time_in_force": TIMES_IN_FORCE,
+    "self_trade_prevention": SELF_TRADE_PREVENTIONS,
+    "position_side": POSITION_SIDES,
+    "working_type": WORKING_TYPES,
+}
 
 
 class Terms(TypedDict, total=False):
@@ -51,6 +61,9 @@ class Terms(TypedDict, total=False):
     self_trade_prevention: SelfTradePrevention | None
     venue_strategy_id: int | None
     venue_strategy_type: int | None
+    position_side: PositionSide | None
+    working_type: WorkingType | None
+    close_position: bool
 
 
 def order_key() -> str:
@@ -70,8 +83,8 @@ def new_order(side: Side, symbol: str, quantity: Amount | None, terms: Terms) ->
             # A failed lookup of a price must not buy at the market.
             raise TypeError(f"{name} is None, which would change the type of the order; pass a value, omit {name}, or pass `type`")
 
-    if "quantity" not in fields and "quote_quantity" not in fields:
-        raise TypeError("an order needs a quantity or a quote_quantity")
+    if "quantity" not in fields and "quote_quantity" not in fields and not fields.get("close_position"):
+        raise TypeError("an order needs a quantity, a quote_quantity or close_position")
     if "key" not in fields:
         fields["key"] = order_key()
     if "type" not in fields:

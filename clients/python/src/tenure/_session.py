@@ -50,7 +50,7 @@ class Session:
         self._known_names.add(names)
 
     def require_order_options(self, parts: Sequence[str]) -> Plan[None]:
-        """Refuses these parts of an order unless the cluster has their feature level.
+        """Refuses these parts of a request unless the cluster has their feature level.
 
         A node of 0.3.0 skips fields that it does not know, and would place another order. A level never falls.
         """
@@ -63,7 +63,7 @@ class Session:
 
         if self._seen_level < ORDER_OPTIONS_LEVEL:
             raise Refused(
-                f"{', '.join(parts)}: needs feature level {ORDER_OPTIONS_LEVEL}, and nothing was placed; "
+                f"{', '.join(parts)}: needs feature level {ORDER_OPTIONS_LEVEL}, and nothing was executed; "
                 "upgrade every node to 0.4.0 or later, then run `tenure upgrade finish`",
                 "INVALID_ORDER",
             )

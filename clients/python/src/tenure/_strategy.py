@@ -12,7 +12,20 @@ from tenure._limits import FAILOVER_HOLD, HOLD_PAUSE_MAX, HOLD_PAUSE_MIN
 from tenure._order import TYPE_TERMS, OrderT, Terms, list_orders, new_order, newer_fields
 from tenure._plan import Plan, Wait
 from tenure._session import Session
-from tenure._values import CANCEL_OUTCOMES, STATUSES, UNKNOWN_CAUSES, Amount, Fill, OpenStatus, OrderValue, Position, Side, amount_text
+from tenure._values import (
+    CANCEL_OUTCOMES,
+    POSITION_SIDES,
+    STATUSES,
+    UNKNOWN_CAUSES,
+    Amount,
+    Fill,
+    OpenStatus,
+    OrderValue,
+    Position,
+    PositionSide,
+    Side,
+    amount_text,
+)
 from tenure.v1 import account_pb2, order_pb2
 
 if TYPE_CHECKING:
@@ -65,6 +78,9 @@ class BaseStrategy(Generic[OrderT]):
             reduce_only: Refuses the order unless it reduces the strategy's position.
             quote_quantity: The amount that a market buy spends, in place of `quantity`.
             self_trade_prevention, venue_strategy_id, venue_strategy_type: Passed on to the exchange.
+            position_side: "LONG" or "SHORT", on a futures account in hedge mode.
+            working_type: "MARK_PRICE" lets the mark price trigger a stop on futures.
+            close_position: Lets a stop on futures close the whole position, in place of `quantity`.
 
         Raises:
             LeaseLost: Stop trading.
@@ -73,7 +89,7 @@ class BaseStrategy(Generic[OrderT]):
         """
         return self._submit("BUY", symbol, quantity, hold, terms)
 
-    def _sell(self, symbol: str, quantity: Amount, *, hold: float = 0, **terms: "Unpack[Terms]") -> Plan[OrderT]:
+    def _sell(self, symbol: str, quantity: Amount | None = None, *, hold: float = 0, **terms: "Unpack[Terms]") -> Plan[OrderT]:
         """Sells on a gateway account. Arguments and errors are those of `buy`."""
         return self._submit("SELL", symbol, quantity, hold, terms)
 
@@ -95,10 +111,10 @@ class BaseStrategy(Generic[OrderT]):
         response: order_pb2.OcoResponse = yield from self._place("OrderService.SubmitOco", request, request.stop, hold)
         return self._order(response.stop, response.existing), self._order(response.target, response.existing)
 
-    def _replace(self, order: OrderValue | int, quantity: Amount, **terms: "Unpack[Terms]") -> Plan[OrderT]:
-        """Cancels an order, and places one of the same side and symbol with the terms of `buy`. Both happen or neither.
+    def _replace(self, order: OrderValue | int, quantity: Amount | None = None, **terms: "Unpack[Terms]") -> Plan[OrderT]:
+        """Cancels an order, and places one of the same side and position with the terms of `buy`. Both happen or neither.
 
-        `order` can be an id. No term is taken from the old order, so a MARKET order needs `type="MARKET"`. It waits until the
+        `order` can be an id. No other term is taken from the old order, so a MARKET order needs `type="MARKET"`. It waits until the
         exchange has the old order, and returns the new one.
         """
         if terms.get("type") is None and TYPE_TERMS.isdisjoint(terms):
@@ -107,6 +123,9 @@ class BaseStrategy(Generic[OrderT]):
         if not isinstance(order, OrderValue):
             read: order_pb2.GetOrderResponse = yield from self._session.call("OrderService.Get", order_pb2.GetOrderRequest(order_id=_id_of(order)))
             order = self._order(read.order)
+
+        if order.position_side != "BOTH":
+            terms.setdefault("position_side", order.position_side)
 
         request = order_pb2.ReplaceRequest(order_id=order.order_id, order=new_order(order.side, order.symbol, quantity, terms))
         try:
@@ -121,6 +140,34 @@ class BaseStrategy(Generic[OrderT]):
             response = yield from self._place("OrderService.Replace", request, request.order, 0)
 
         return self._order(response.order, response.existing)
+
+    def _amend(self, order: OrderValue | int, *, quantity: Amount | None = None, price: Amount | None = None) -> Plan[OrderT]:
+        """Changes the total quantity or the price of a limit order on futures. Returns the order once the exchange has applied it.
+
+        It goes to one node only, because a late copy could undo a later amendment.
+
+        Raises:
+            Refused: A limit or the exchange has refused it.
+            OutcomeUnknown: The exchange has not answered. `Order.amendment` shows the outcome when the leader has found it.
+        """
+        if quantity is None and price is None:
+            raise TypeError("an amendment needs a quantity or a price")
+
+        request = order_pb2.AmendRequest(
+            order_id=_id_of(order),
+            quantity=amount_text("quantity", quantity),
+            price=amount_text("price", price),
+            lease=self._origin.lease,
+            token=self._origin.token,
+        )
+        yield from self._session.require_order_options(["amendment"])
+        response: order_pb2.AmendResponse = yield from self._call_under_lease("OrderService.Amend", request)
+
+        if response.amendment.state == order_pb2.AMENDMENT_STATE_APPLIED:
+            return self._order(response.order)
+        if response.amendment.state == order_pb2.AMENDMENT_STATE_NOT_APPLIED:
+            raise Refused(f"order {request.order_id} was not amended: {response.amendment.reason}", "REFUSED")
+        raise OutcomeUnknown(f"it is not known yet whether the exchange has amended order {request.order_id}", "OUTCOME_UNKNOWN")
 
     def _cancel(self, order: OrderValue | int) -> Plan[OrderT]:
         """Cancels an order, or the one with this id. It can still be filled until `wait` shows it closed.
@@ -160,6 +207,9 @@ class BaseStrategy(Generic[OrderT]):
         unknown: Literal["TIMEOUT", "RESET", "SERVER_ERROR", "SENDER_LOST", "NOT_UNDERSTOOD"] | None = None,
         not_sent: bool = False,
         cancel: Literal["DONE", "REFUSED", "UNKNOWN"] | None = None,
+        position_side: PositionSide | None = None,
+        venue_stop_id: str | None = None,
+        trigger_failed: bool = False,
     ) -> Plan[OrderT]:
         """Reports the exchange's answer about an order of a direct account, also after the lease is lost. Returns the order.
 
@@ -177,6 +227,9 @@ class BaseStrategy(Generic[OrderT]):
             unknown=UNKNOWN_CAUSES.number(unknown),
             not_sent=not_sent,
             cancel=CANCEL_OUTCOMES.number(cancel),
+            position_side=POSITION_SIDES.number(position_side),
+            venue_stop_id=venue_stop_id,
+            trigger_failed=trigger_failed,
         )
         response: order_pb2.ReportResponse = yield from self._session.call("OrderService.Report", order_pb2.ReportRequest(reports=[report]))
 
@@ -207,8 +260,11 @@ class BaseStrategy(Generic[OrderT]):
         messages = yield from list_orders(self._session, request, None)
         return [self._order(message) for message in messages]
 
-    def _position(self, symbol: str) -> Plan[Position]:
-        """Returns the strategy's position. It is zero in a symbol that the strategy has never traded."""
+    def _position(self, symbol: str, position_side: PositionSide = "BOTH") -> Plan[Position]:
+        """Returns the strategy's position. It is zero in a symbol that the strategy has never traded.
+
+        In hedge mode, pass "LONG" or "SHORT": without a side it raises `ValueError` while one of them is open.
+        """
         require_text("symbol", symbol)
         if not symbol:
             raise ValueError("symbol is empty; `Client.positions` returns the positions in all symbols")
@@ -216,10 +272,16 @@ class BaseStrategy(Generic[OrderT]):
         request = account_pb2.PositionsRequest(account=self.account, strategy=self.name, symbol=symbol)
         response: account_pb2.PositionsResponse = yield from self._session.call("AccountService.Positions", request)
 
-        for position in response.positions:
-            if position.strategy == self.name:
-                return Position._of(position)
-        return Position._of(account_pb2.Position(account=self.account, strategy=self.name, symbol=symbol))
+        own = [Position._of(position) for position in response.positions if position.strategy == self.name]
+        side = POSITION_SIDES.number(position_side)
+        for position in own:
+            if POSITION_SIDES.number(position.position_side) == side:
+                return position
+
+        # A zero would hide the positions that the strategy has.
+        if any((position.position_side == "BOTH") != (side == POSITION_SIDES.number("BOTH")) and position.quantity for position in own):
+            raise ValueError(f"account {self.account} has no position side {position_side}; its position in {symbol} is {own[0].position_side}")
+        return Position._of(account_pb2.Position(account=self.account, strategy=self.name, symbol=symbol, position_side=side))
 
     def _submit(self, side: Side, symbol: str, quantity: Amount | None, hold: float, terms: Terms) -> Plan[OrderT]:
         request = order_pb2.SubmitRequest(order=new_order(side, symbol, quantity, terms))

@@ -1,4 +1,4 @@
-"""Orders, positions, balances and leases as values. Amounts are `Decimal`, and enums are their names in upper case."""
+"""Orders, positions, balances, margins and leases as values. Amounts are `Decimal`, and enums are their names in upper case."""
 
 import re
 from collections.abc import Mapping
@@ -15,6 +15,11 @@ Side: TypeAlias = Literal["BUY", "SELL"]
 OrderType: TypeAlias = Literal["LIMIT", "LIMIT_MAKER", "MARKET", "STOP_LOSS", "STOP_LOSS_LIMIT", "TAKE_PROFIT", "TAKE_PROFIT_LIMIT"]
 TimeInForce: TypeAlias = Literal["GTC", "IOC", "FOK"]
 SelfTradePrevention: TypeAlias = Literal["NONE", "EXPIRE_MAKER", "EXPIRE_TAKER", "EXPIRE_BOTH", "DECREMENT", "TRANSFER"]
+PositionSide: TypeAlias = Literal["BOTH", "LONG", "SHORT"]
+WorkingType: TypeAlias = Literal["CONTRACT_PRICE", "MARK_PRICE"]
+MarginType: TypeAlias = Literal["CROSS", "ISOLATED"]
+ForcedCause: TypeAlias = Literal["LIQUIDATION", "ADL", "SETTLEMENT"]
+AmendmentState: TypeAlias = Literal["PENDING", "UNKNOWN", "APPLIED", "NOT_APPLIED"]
 Mode: TypeAlias = Literal["NORMAL", "REDUCE_ONLY", "CANCEL_ONLY", "HALTED"]
 OpenStatus: TypeAlias = Literal["SUBMITTING", "SUBMIT_UNKNOWN", "OPEN", "PARTIALLY_FILLED", "PENDING_CANCEL"]
 ClosedStatus: TypeAlias = Literal["DENIED", "FILLED", "CANCELED", "EXPIRED", "REJECTED", "NEVER_PLACED"]
@@ -48,6 +53,11 @@ SIDES = Names("side", order_pb2.Side, "SIDE_")
 ORDER_TYPES = Names("type", order_pb2.OrderType, "ORDER_TYPE_")
 TIMES_IN_FORCE = Names("time_in_force", order_pb2.TimeInForce, "TIME_IN_FORCE_")
 SELF_TRADE_PREVENTIONS = Names("self_trade_prevention", order_pb2.SelfTradePrevention, "SELF_TRADE_PREVENTION_")
+POSITION_SIDES = Names("position_side", common_pb2.PositionSide, "POSITION_SIDE_")
+WORKING_TYPES = Names("working_type", order_pb2.WorkingType, "WORKING_TYPE_")
+MARGIN_TYPES = Names("margin_type", common_pb2.MarginType, "MARGIN_TYPE_")
+FORCED_CAUSES = Names("forced", order_pb2.ForcedCause, "FORCED_CAUSE_")
+AMENDMENT_STATES = Names("state", order_pb2.AmendmentState, "AMENDMENT_STATE_")
 STATUSES = Names("status", order_pb2.OrderStatus, "ORDER_STATUS_")
 UNKNOWN_CAUSES = Names("unknown", order_pb2.UnknownCause, "UNKNOWN_CAUSE_")
 CANCEL_OUTCOMES = Names("cancel", order_pb2.CancelOutcome, "CANCEL_OUTCOME_")
@@ -78,7 +88,8 @@ def amount_text(field: str, amount: Amount | None) -> str | None:
 class Fill:
     """A trade of an order. `bust` means that the exchange has reversed the trade.
 
-    Two fills of one trade are equal, and a `set` keeps one. Commission, `maker` and `time` can come later, so they are not compared.
+    Two fills of one trade are equal, and a `set` keeps one. Commission, `maker`, `time` and `realized_profit`, which only
+    futures have, can come later, so they are not compared.
     """
 
     trade_id: str
@@ -89,6 +100,7 @@ class Fill:
     maker: bool | None = field(default=None, compare=False)
     time: datetime | None = field(default=None, compare=False)
     bust: bool = False
+    realized_profit: Decimal | None = field(default=None, compare=False)
 
     @classmethod
     def _of(cls, fill: order_pb2.Fill) -> "Fill":
@@ -101,6 +113,7 @@ class Fill:
             maker=fill.maker if fill.HasField("maker") else None,
             time=_time(fill.time_ms),
             bust=fill.bust,
+            realized_profit=_decimal(fill.realized_profit),
         )
 
     def _message(self) -> order_pb2.Fill:
@@ -113,6 +126,36 @@ class Fill:
             maker=self.maker,
             time_ms=round(self.time.timestamp() * 1000) if self.time else None,
             bust=self.bust,
+            realized_profit=amount_text("realized_profit", self.realized_profit),
+        )
+
+
+@dataclass(frozen=True)
+class PositionMargin:
+    """The exchange's figures for a futures position at `time`. Without a `liquidation_price`, no price liquidates it."""
+
+    entry_price: Decimal
+    mark_price: Decimal
+    margin: Decimal
+    maintenance_margin: Decimal
+    leverage: int
+    margin_type: MarginType
+    liquidation_price: Decimal | None
+    liquidation_distance_bps: int | None
+    time: datetime | None
+
+    @classmethod
+    def _of(cls, margin: account_pb2.PositionMargin) -> "PositionMargin":
+        return cls(
+            entry_price=Decimal(margin.entry_price or 0),
+            mark_price=Decimal(margin.mark_price or 0),
+            margin=Decimal(margin.margin or 0),
+            maintenance_margin=Decimal(margin.maintenance_margin or 0),
+            leverage=margin.leverage,
+            margin_type=cast(MarginType, MARGIN_TYPES.name(margin.margin_type)),
+            liquidation_price=_decimal(margin.liquidation_price),
+            liquidation_distance_bps=margin.liquidation_distance_bps if margin.HasField("liquidation_distance_bps") else None,
+            time=_time(margin.at_ms),
         )
 
 
@@ -122,6 +165,8 @@ class Position:
 
     `quantity` is bought less sold, after fees. `open_buy` and `open_sell` can still be filled; unknown orders count. `cost`,
     `price` and `profit` are in the quote asset, and None until the symbol has a price.
+
+    In hedge mode LONG and SHORT are two positions. Only futures have `funding`, and only their open positions a `margin`.
     """
 
     account: str
@@ -134,6 +179,9 @@ class Position:
     price: Decimal | None
     profit: Decimal | None
     fees: Mapping[str, Decimal]
+    position_side: PositionSide = "BOTH"
+    funding: Decimal | None = None
+    margin: PositionMargin | None = None
 
     @classmethod
     def _of(cls, position: account_pb2.Position) -> "Position":
@@ -148,6 +196,9 @@ class Position:
             price=_decimal(position.price),
             profit=_decimal(position.profit),
             fees={asset: Decimal(fee) for asset, fee in position.fees.items()},
+            position_side=_position_side(position.position_side),
+            funding=_decimal(position.funding),
+            margin=PositionMargin._of(position.margin) if position.HasField("margin") else None,
         )
 
 
@@ -164,6 +215,38 @@ class Balance:
     @classmethod
     def _of(cls, balance: account_pb2.Balance) -> "Balance":
         return cls(balance.account, balance.asset, Decimal(balance.expected or 0), Decimal(balance.actual or 0), balance.state)
+
+
+@dataclass(frozen=True)
+class AccountMargin:
+    """The exchange's figures for a futures account at `time`. Below `maintenance_margin`, its `margin_balance` is liquidated."""
+
+    account: str
+    asset: str
+    margin_balance: Decimal
+    maintenance_margin: Decimal
+    available: Decimal
+    time: datetime | None
+
+    @classmethod
+    def _of(cls, margin: account_pb2.AccountMargin) -> "AccountMargin":
+        amounts = (Decimal(margin.margin_balance), Decimal(margin.maintenance_margin), Decimal(margin.available))
+        return cls(margin.account, margin.asset, *amounts, _time(margin.at_ms))
+
+
+@dataclass(frozen=True)
+class Amendment:
+    """A change of an order's size. `quantity` includes fills, and `reason` says why it is NOT_APPLIED."""
+
+    state: AmendmentState
+    quantity: Decimal
+    price: Decimal
+    reason: str | None
+
+    @classmethod
+    def _of(cls, amendment: order_pb2.Amendment) -> "Amendment":
+        state = cast(AmendmentState, AMENDMENT_STATES.name(amendment.state))
+        return cls(state, Decimal(amendment.quantity), Decimal(amendment.price), amendment.reason or None)
 
 
 @dataclass(frozen=True)
@@ -255,6 +338,38 @@ class OrderValue:
         return _decimal(self.message.stop_price)
 
     @property
+    def position_side(self) -> PositionSide:
+        return _position_side(self.message.position_side)
+
+    @property
+    def working_type(self) -> WorkingType | None:
+        return cast(WorkingType | None, WORKING_TYPES.name(self.message.working_type))
+
+    @property
+    def close_position(self) -> bool:
+        """Whether the stop closes the whole position. Its `quantity` is 0 then."""
+        return self.message.close_position
+
+    @property
+    def venue_stop_id(self) -> str | None:
+        """The exchange's id of a stop on futures. It has a `venue_order_id` only once it has `triggered`."""
+        return self.message.venue_stop_id or None
+
+    @property
+    def triggered(self) -> bool:
+        return self.message.triggered
+
+    @property
+    def forced(self) -> ForcedCause | None:
+        """The cause, if the exchange itself has placed the order."""
+        return cast(ForcedCause | None, FORCED_CAUSES.name(self.message.forced))
+
+    @property
+    def amendment(self) -> Amendment | None:
+        """The last amendment. Once it is applied, `quantity` and `price` are the amended ones."""
+        return Amendment._of(self.message.amendment) if self.message.HasField("amendment") else None
+
+    @property
     def status(self) -> OrderStatus:
         return cast(OrderStatus, STATUSES.name(self.message.status))
 
@@ -314,6 +429,11 @@ class OrderValue:
 
 def _decimal(text: str) -> Decimal | None:
     return Decimal(text) if text else None
+
+
+def _position_side(number: int) -> PositionSide:
+    # A node of 0.3.0 sends none.
+    return cast(PositionSide, POSITION_SIDES.name(number) or "BOTH")
 
 
 def _time(time_ms: int) -> datetime | None:

@@ -40,9 +40,10 @@ class Cursor(Protocol[T_co]):
 class OrderCursor(Generic[T]):
     method = "OrderService.Watch"
 
-    def __init__(self, account: str, strategy: str, after: int, convert: Callable[[order_pb2.Order], T]) -> None:
+    def __init__(self, account: str, strategy: str, after: int, convert: Callable[[order_pb2.Order], T], include_owned: bool = False) -> None:
         self._account = account
         self._strategy = strategy
+        self._include_owned = include_owned
         self._convert = convert
         # To a node, 0 means "from now on", which would leave a gap at each reopening. The first command is never an order.
         self.resume_after = max(after, 1)
@@ -50,7 +51,9 @@ class OrderCursor(Generic[T]):
         self._returned: set[tuple[int, int]] = set()
 
     def request(self) -> Message:
-        return order_pb2.WatchOrdersRequest(account=self._account, strategy=self._strategy, after_serial=self.resume_after, progress=True)
+        return order_pb2.WatchOrdersRequest(
+            account=self._account, strategy=self._strategy, after_serial=self.resume_after, progress=True, include_owned=self._include_owned
+        )
 
     def advance(self, response: order_pb2.WatchOrdersResponse) -> T | None:
         change = (response.order.serial, response.order.order_id)

@@ -55,6 +55,7 @@ class Strategy(BaseStrategy[Order]):
     sell = awaitable(BaseStrategy[Order]._sell)
     oco = awaitable(BaseStrategy[Order]._oco)
     replace = awaitable(BaseStrategy[Order]._replace)
+    amend = awaitable(BaseStrategy[Order]._amend)
     cancel = awaitable(BaseStrategy[Order]._cancel)
     authorize = awaitable(BaseStrategy[Order]._authorize)
     report = awaitable(BaseStrategy[Order]._report)
@@ -122,9 +123,9 @@ class Client(BaseClient[Order], _AsyncOnly):
         """Returns a strategy under a lease that another process holds. See `tenure.Client.strategy`."""
         return Strategy(self._session, lease, token, name, account, trader, algorithm)
 
-    async def watch_orders(self, *, account: str = "", strategy: str = "", after: int | None = None) -> Watch[Order]:
+    async def watch_orders(self, *, account: str = "", strategy: str = "", after: int | None = None, include_owned: bool = False) -> Watch[Order]:
         """Watches the changes of orders. See `tenure.Client.watch_orders`."""
-        return Watch(self._session.watches, await run_async(self._order_cursor(account, strategy, after)), self._session.calls.first)
+        return Watch(self._session.watches, await run_async(self._order_cursor(account, strategy, after, include_owned)), self._session.calls.first)
 
     async def watch_lease(self, name: str) -> Watch[LeaseState]:
         """Watches a lease. See `tenure.Client.watch_lease`."""
@@ -135,10 +136,12 @@ class Client(BaseClient[Order], _AsyncOnly):
     orders = awaitable(BaseClient[Order]._orders)
     positions = awaitable(BaseClient[Order]._positions)
     balances = awaitable(BaseClient[Order]._balances)
+    margins = awaitable(BaseClient[Order]._margins)
 
     status = awaitable(BaseClient[Order]._status)
     switches = awaitable(BaseClient[Order]._switches)
     engage_kill_switch = awaitable(BaseClient[Order]._engage_kill_switch)
+    plan_flatten = awaitable(BaseClient[Order]._plan_flatten)
     release_kill_switch = awaitable(BaseClient[Order]._release_kill_switch)
     set_mode = awaitable(BaseClient[Order]._set_mode)
     trip_breaker = awaitable(BaseClient[Order]._trip_breaker)

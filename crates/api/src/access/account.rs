@@ -23,10 +23,11 @@ guarded! {
     async fn balances(&self, request: Request<v1::BalancesRequest>) -> Result<Response<v1::BalancesResponse>, Status> {
         self.account(&request.get_ref().account)?;
         let mut shown = self.service.balances(request).await?;
-        let v1::BalancesResponse { header: _, balances, findings, transfers } = shown.get_mut();
+        let v1::BalancesResponse { header: _, balances, findings, transfers, margins } = shown.get_mut();
         self.retain_own(balances, |it| &it.account);
         self.retain_own(findings, |it| &it.account);
         self.retain_own(transfers, |it| &it.account);
+        self.retain_own(margins, |it| &it.account);
         Ok(shown)
     }
 

@@ -12,6 +12,7 @@ guarded! {
     ConfigService {
         apply(ApplyRequest, signs reason) -> ApplyResponse = |_, _| Ok(());
         set_kill_switch(SetKillSwitchRequest, signs reason) -> SetKillSwitchResponse = |guard, request| guard.switch(request.subject.as_ref());
+        plan_flatten(PlanFlattenRequest) -> PlanFlattenResponse = |guard, request| guard.switch(request.subject.as_ref());
         set_mode(SetModeRequest, signs reason) -> SetModeResponse = |guard, request| guard.switch(request.subject.as_ref());
         set_breaker(SetBreakerRequest, signs reason) -> SetBreakerResponse = |guard, _| guard.switch(None);
         set_day(SetDayRequest, signs reason) -> SetDayResponse = |guard, _| guard.switch(None);

@@ -50,6 +50,16 @@ guarded! {
         self.service.replace(request).await
     }
 
+    async fn amend(&self, request: Request<v1::AmendRequest>) -> Result<Response<v1::AmendResponse>, Status> {
+        self.lease(&request.get_ref().lease)?;
+        let which = request.get_ref().which.clone().map(|which| match which {
+            v1::amend_request::Which::OrderId(id) => Which::OrderId(id),
+            v1::amend_request::Which::ClientOrderId(id) => Which::ClientOrderId(id),
+        });
+        self.order(which).await?;
+        self.service.amend(request).await
+    }
+
     async fn report(&self, request: Request<v1::ReportRequest>) -> Result<Response<v1::ReportResponse>, Status> {
         for report in &request.get_ref().reports {
             self.order(report.which.clone().map(|which| match which {

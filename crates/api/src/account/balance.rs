@@ -1,15 +1,17 @@
-//! Converts balances, findings and transfers to protobuf.
+//! Converts balances, margins and transfers to protobuf.
 
 use domain::AccountId;
 use domain::trading::Trading;
-use domain::trading::balance::{Balances, Difference, Finding, Transfer};
+use domain::trading::balance::{Balances, Transfer};
+use domain::trading::futures::margin::{AssetMargin, Margins};
 use wire::v1;
+
+use super::finding;
 
 pub(super) fn list(trading: &Trading, accounts: &[&AccountId]) -> v1::BalancesResponse {
     let mut shown = v1::BalancesResponse::default();
     for (account, balances) in trading.balances.iter().filter(|(account, _)| accounts.contains(account)) {
         shown.balances.extend(balances_of(account, balances));
-        shown.findings.extend(findings_of(trading, account, balances));
         shown.transfers.extend(balances.transfers.iter().map(|Transfer { venue_ms, asset, amount }| {
             v1::Transfer {
                 account: account.to_string(),
@@ -19,11 +21,13 @@ pub(super) fn list(trading: &Trading, accounts: &[&AccountId]) -> v1::BalancesRe
             }
         }));
     }
-    shown
-}
 
-pub(crate) fn findings(trading: &Trading) -> Vec<v1::Finding> {
-    trading.balances.iter().flat_map(|(account, balances)| findings_of(trading, account, balances)).collect()
+    for account in accounts {
+        shown.findings.extend(finding::of_account(trading, account));
+        let margins = trading.futures.get(*account).map(|books| &books.margins);
+        shown.margins.extend(margins.into_iter().flat_map(|margins| margins_of(account, margins)));
+    }
+    shown
 }
 
 fn balances_of(account: &AccountId, balances: &Balances) -> impl Iterator<Item = v1::Balance> {
@@ -49,19 +53,15 @@ fn balances_of(account: &AccountId, balances: &Balances) -> impl Iterator<Item =
     })
 }
 
-fn findings_of(trading: &Trading, account: &AccountId, balances: &Balances) -> Vec<v1::Finding> {
-    let effect = trading.configuration.account(account).map(|it| it.on_difference).unwrap_or_default();
-    let findings = balances.findings.iter().map(|(asset, finding)| {
-        let Finding { id, difference: Difference { expected, actual, since_ms } } = finding;
-        v1::Finding {
-            id: id.0,
+fn margins_of(account: &AccountId, margins: &Margins) -> impl Iterator<Item = v1::AccountMargin> {
+    margins.assets.iter().map(
+        move |(asset, AssetMargin { margin_balance, maintenance_margin, available })| v1::AccountMargin {
             account: account.to_string(),
             asset: asset.to_string(),
-            expected: expected.to_string(),
-            actual: actual.to_string(),
-            since_ms: *since_ms,
-            effect: effect.to_string(),
-        }
-    });
-    findings.collect()
+            margin_balance: margin_balance.to_string(),
+            maintenance_margin: maintenance_margin.to_string(),
+            available: available.to_string(),
+            at_ms: margins.venue_ms,
+        },
+    )
 }

@@ -87,9 +87,10 @@ impl DeskFigures {
             return figures;
         }
 
-        let is_same_symbol =
-            |one: &PositionKey, next: &PositionKey| one.account == next.account && one.symbol == next.symbol;
-        let symbols = Vec::from_iter(keys.chunk_by(is_same_symbol));
+        // LONG and SHORT are two positions, which must not offset each other.
+        let is_same_position =
+            |one: &PositionKey, next: &PositionKey| one.held_by(next.holder.clone()) == *next;
+        let symbols = Vec::from_iter(keys.chunk_by(is_same_position));
         visit_all(replica, &symbols, |state, holders| figures.add_symbol(state, holders)).await;
 
         // One lock covers the day and its profits, so that they belong together at midnight too.
@@ -104,7 +105,7 @@ impl DeskFigures {
         self.by_owner.remove(owner).unwrap_or_default()
     }
 
-    /// Adds the positions in one symbol of one account: together to the account, and each to its strategy.
+    /// Adds the positions on one side of one symbol of one account: together to the account, and each to its strategy.
     fn add_symbol(&mut self, state: &State, holders: &[PositionKey]) {
         let PositionKey { account, symbol, .. } = &holders[0];
         let Some(instrument) = state.trading().configuration.instrument_of(account, symbol) else { return };
@@ -137,7 +138,7 @@ impl Figures {
         self.unpriced == 0 && !self.is_outdated
     }
 
-    /// Adds the holders in one symbol of one account as one position, in which long and short offset each other.
+    /// Adds the holders of one position of an account. Their quantities offset each other, as they do at the exchange.
     fn add_position(&mut self, state: &State, holders: &[PositionKey], instrument: &Instrument) {
         let trading = state.trading();
         let mut quantity = Total::ZERO;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use consensus::Replica;
+use domain::orders::PositionSide;
 use domain::orders::reason::{Limit, LimitScope};
 use domain::trading::check::Usage;
 use domain::trading::venue::Instrument;
@@ -11,15 +12,17 @@ use domain::{AccountId, State, Symbol};
 use wire::v1;
 
 use super::figures::visit_all;
+use crate::order::enums::position_side_to_wire;
 
 #[derive(Default)]
 pub(super) struct LimitUses(BTreeMap<Owner, BTreeMap<Limit, v1::LimitUse>>);
 
-/// An owner in one symbol. The account decides the venue, and so the symbol's assets.
+/// An owner in one position. The account decides the venue, and so the symbol's assets.
 struct Place<'a> {
     owner: Owner,
     account: &'a AccountId,
     symbol: &'a Symbol,
+    side: PositionSide,
 }
 
 impl LimitUses {
@@ -40,13 +43,13 @@ impl LimitUses {
         uses
     }
 
-    fn add(&mut self, state: &State, Place { owner, account, symbol }: &Place<'_>) {
+    fn add(&mut self, state: &State, Place { owner, account, symbol, side }: &Place<'_>) {
         let Some(instrument) = state.trading().configuration.instrument_of(account, symbol) else { return };
 
-        for usage in state.desk().usage(owner, symbol, instrument) {
+        for usage in state.desk().usage(owner, (symbol, *side), instrument) {
             let greatest = self.0.entry(owner.clone()).or_default();
             if greatest.get(&usage.limit).is_none_or(|known| share(usage) > known.share) {
-                greatest.insert(usage.limit, to_wire(usage, symbol, instrument));
+                greatest.insert(usage.limit, to_wire(usage, (symbol, *side), instrument));
             }
         }
     }
@@ -54,10 +57,11 @@ impl LimitUses {
 
 fn traded_places(keys: &[PositionKey]) -> Vec<Place<'_>> {
     let mut places = Vec::new();
-    for PositionKey { account, symbol, holder } in keys {
-        places.push(Place { owner: Owner::Account(account.clone()), account, symbol });
+    for PositionKey { account, symbol, position_side, holder } in keys {
+        let side = *position_side;
+        places.push(Place { owner: Owner::Account(account.clone()), account, symbol, side });
         if let Some(strategy) = holder.strategy() {
-            places.push(Place { owner: Owner::Strategy(strategy.clone()), account, symbol });
+            places.push(Place { owner: Owner::Strategy(strategy.clone()), account, symbol, side });
         }
     }
     places
@@ -69,10 +73,18 @@ fn configured_places(configuration: &Configuration) -> Vec<Place<'_>> {
         configuration.venue(&configuration.account(account)?.venue)?.symbols.keys().next()
     };
 
+    // In hedge mode this side is never traded, so it stands for either one without a position.
+    let side = PositionSide::Both;
+
     let mut places = Vec::new();
     for account in configuration.accounts() {
         for symbol in account.symbol_limits.keys().chain(first_symbol(&account.id)) {
-            places.push(Place { owner: Owner::Account(account.id.clone()), account: &account.id, symbol });
+            places.push(Place {
+                owner: Owner::Account(account.id.clone()),
+                account: &account.id,
+                symbol,
+                side,
+            });
         }
     }
 
@@ -81,14 +93,14 @@ fn configured_places(configuration: &Configuration) -> Vec<Place<'_>> {
         for symbol in strategy.symbol_limits.keys().chain(any_symbol) {
             let has_symbol = |account: &&AccountId| configuration.instrument_of(account, symbol).is_some();
             if let Some(account) = strategy.accounts.iter().find(has_symbol) {
-                places.push(Place { owner: Owner::Strategy(strategy.id.clone()), account, symbol });
+                places.push(Place { owner: Owner::Strategy(strategy.id.clone()), account, symbol, side });
             }
         }
     }
     places
 }
 
-fn to_wire(usage: Usage, symbol: &Symbol, instrument: &Instrument) -> v1::LimitUse {
+fn to_wire(usage: Usage, (symbol, side): (&Symbol, PositionSide), instrument: &Instrument) -> v1::LimitUse {
     let asset = match usage.limit {
         Limit::Position | Limit::Quantity => Some(&instrument.base),
         Limit::DailyLoss | Limit::DailyNotional | Limit::Notional | Limit::PriceCollar => {
@@ -101,6 +113,8 @@ fn to_wire(usage: Usage, symbol: &Symbol, instrument: &Instrument) -> v1::LimitU
     let is_of_symbol = usage.limit == Limit::Position
         || matches!(usage.scope, LimitScope::AccountSymbol | LimitScope::StrategySymbol);
 
+    let is_of_side = usage.limit == Limit::Position && side != PositionSide::Both;
+
     v1::LimitUse {
         limit: usage.limit.to_string(),
         symbol: is_of_symbol.then(|| symbol.to_string()),
@@ -108,6 +122,8 @@ fn to_wire(usage: Usage, symbol: &Symbol, instrument: &Instrument) -> v1::LimitU
         used: usage.used.to_string(),
         allowed: usage.allowed.to_string(),
         share: share(usage),
+        position_side: if is_of_side { position_side_to_wire(side) } else { v1::PositionSide::Unspecified }
+            .into(),
     }
 }
 

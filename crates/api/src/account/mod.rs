@@ -1,7 +1,7 @@
 //! `tenure.v1.AccountService`: positions, balances, findings, the reconciliation report, and the trader's overview.
 //!
-//! `position`, `balance`, `report`, `overview` and `series` build the answers. The overview reads `figures` and `limit_use`, and
-//! `sampler` records the figures for the series. A change needs a reason, and is recorded in the audit history.
+//! `position`, `balance`, `finding`, `report`, `overview` and `series` build the answers. The overview reads `figures` and
+//! `limit_use`, and `sampler` records the figures for the series. A change needs a reason, and is recorded in the audit history.
 
 use access::Sight;
 use consensus::Replica;
@@ -18,11 +18,12 @@ use crate::faults::RequestErrors;
 use crate::refusal::{Reason, from_read};
 use crate::write_id::WriteId;
 
-pub(crate) mod balance;
+mod balance;
 mod figures;
+pub(crate) mod finding;
 mod limit_use;
 mod overview;
-mod position;
+pub(crate) mod position;
 mod report;
 mod sampler;
 mod series;
@@ -103,7 +104,7 @@ impl AccountService for Accounts {
     ) -> Result<Response<v1::PositionsResponse>, Status> {
         let filter = position::Filter::try_from(request.get_ref())?;
         let (header, positions) = self.read(|state, _| filter.list(state)).await?;
-        let positions = positions.into_iter().map(position::to_wire).collect();
+        let positions = position::all_to_wire(&self.replica, positions);
         Ok(Response::new(v1::PositionsResponse { header, positions }))
     }
 
@@ -122,7 +123,7 @@ impl AccountService for Accounts {
         let positions = position::in_symbol(&self.replica.local(), &adjustment);
         match answer {
             TradingAnswer::Switched(SwitchResult::Changed) => {
-                let positions = positions.into_iter().map(position::to_wire).collect();
+                let positions = position::all_to_wire(&self.replica, positions);
                 Ok(Response::new(v1::AdjustPositionResponse { header: Some(header), positions }))
             }
             TradingAnswer::Stale => Err(position::not_held(&adjustment, &positions)),

@@ -1,6 +1,9 @@
 //! Lists positions, and parses and checks their adjustments. A malformed request is refused as `INVALID`, with all its errors.
 
+use consensus::Replica;
+use domain::orders::PositionSide;
 use domain::trading::command::Adjustment;
+use domain::trading::futures::margin::{MarginView, PositionMargin};
 use domain::trading::position::Position;
 use domain::trading::{Holder, PositionKey};
 use domain::trading::{Subject, Total, Unassigned};
@@ -9,7 +12,9 @@ use tonic::Status;
 use wire::v1;
 
 use super::unknown;
+use crate::config::futures::margin_type_to_wire;
 use crate::faults::RequestErrors;
+use crate::order::enums::{position_side, position_side_to_wire};
 use crate::refusal::Reason;
 
 pub(super) struct Filter {
@@ -83,20 +88,30 @@ pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustme
     if price.is_some_and(|price| !price.is_positive()) {
         faults.add_error("price", "must be above zero");
     }
+    let position_side = position_side(request.position_side, &mut faults);
     faults.into_result(Reason::Invalid)?;
     let ((account, symbol), quantity) = account.zip(symbol).zip(quantity).expect("the request has no errors");
-    Ok(Adjustment { account, symbol, from, to, quantity, price })
+    Ok(Adjustment { account, symbol, position_side, from, to, quantity, price })
 }
 
 /// Rejects an adjustment for a strategy that could never trade the position, unless it takes a position away from it.
 pub(super) fn check(state: &State, adjustment: &Adjustment) -> Result<(), Status> {
-    let Adjustment { account, symbol, to, .. } = adjustment;
+    let Adjustment { account, symbol, position_side, to, .. } = adjustment;
     if moves_towards_zero(state, adjustment) {
         return Ok(());
     }
 
     let configuration = &state.trading().configuration;
-    let venue = &configuration.account(account).ok_or_else(|| unknown("account", account))?.venue;
+    let settings = configuration.account(account).ok_or_else(|| unknown("account", account))?;
+    if !settings.has_position_side(*position_side) {
+        let (allowed, mode) =
+            if *position_side == PositionSide::Both { ("LONG or SHORT", "is") } else { ("BOTH", "is not") };
+        return Err(Reason::Invalid.status(format!(
+            "position_side: must be {allowed}, because account {account} {mode} in hedge mode"
+        )));
+    }
+
+    let venue = &settings.venue;
     let Some(id) = to else { return Ok(()) };
     let strategy = configuration.strategy(id).ok_or_else(|| unknown("strategy", id))?;
     configuration
@@ -111,7 +126,7 @@ pub(super) fn check(state: &State, adjustment: &Adjustment) -> Result<(), Status
 /// Returns whether an adjustment only lowers an existing position. That works under names that the desk no longer has.
 fn moves_towards_zero(
     state: &State,
-    Adjustment { account, symbol, from, to, quantity, .. }: &Adjustment,
+    Adjustment { account, symbol, position_side, from, to, quantity, .. }: &Adjustment,
 ) -> bool {
     let (holder, change) = match (to, from) {
         (Some(strategy), _) => (Holder::Strategy(strategy.clone()), Total::from(*quantity)),
@@ -119,29 +134,36 @@ fn moves_towards_zero(
         (None, None) => return false,
     };
 
-    let key = PositionKey { account: account.clone(), symbol: symbol.clone(), holder };
+    let key = PositionKey {
+        account: account.clone(),
+        symbol: symbol.clone(),
+        position_side: *position_side,
+        holder,
+    };
     let before = state.trading().quantity(&key);
     state.is_left_behind(&key)
         && (before.min(Total::ZERO)..=before.max(Total::ZERO)).contains(&before.plus(change))
 }
 
 pub(super) fn audit_subject(
-    Adjustment { account, symbol, from, to, quantity, price }: &Adjustment,
+    Adjustment { account, symbol, position_side, from, to, quantity, price }: &Adjustment,
 ) -> String {
     let to = to.as_ref().map_or_else(|| "the holdings".to_owned(), |id| format!("strategy {id}"));
     let at = price.map(|price| format!(" at {price}")).unwrap_or_default();
+    let symbol = name(symbol, *position_side);
     format!("{quantity} {symbol}{at} on account {account}, from {} to {to}", source(*from))
 }
 
 /// Returns the refusal for an adjustment whose source does not hold the quantity.
 pub(super) fn not_held(
-    Adjustment { account, symbol, from, quantity, .. }: &Adjustment,
+    Adjustment { account, symbol, position_side, from, quantity, .. }: &Adjustment,
     positions: &[Position],
 ) -> Status {
     let held = positions
-        .first()
+        .iter()
+        .find(|it| it.position_side == *position_side)
         .map(|it| if *from == Some(Unassigned::Restored) { it.restored } else { it.by_hand });
-    let (source, held) = (source(*from), held.unwrap_or_default());
+    let (source, held, symbol) = (source(*from), held.unwrap_or_default(), name(symbol, *position_side));
     Reason::Refused.status(format!(
         "by: must be between 0 and {held}, the position of {source} in {symbol} on account {account}, and is {quantity}"
     ))
@@ -155,9 +177,51 @@ fn source(from: Option<Unassigned>) -> &'static str {
     }
 }
 
-pub(super) fn to_wire(position: Position) -> v1::Position {
-    let Position { account, symbol, strategy, quantity, by_hand, restored, open, fees, value, limits } =
-        position;
+/// Returns the name of a position for people: its symbol, and in hedge mode its side.
+pub(crate) fn name(symbol: &Symbol, side: PositionSide) -> String {
+    if side == PositionSide::Both { symbol.to_string() } else { format!("{symbol} {side}") }
+}
+
+/// Returns the options that name a position in a command.
+pub(crate) fn options(PositionKey { account, symbol, position_side, .. }: &PositionKey) -> String {
+    format!("--account {account} --symbol {symbol}{}", side_option(*position_side))
+}
+
+/// Returns the option for the side of a position, with a space before it; nothing unless the account is in hedge mode.
+pub(crate) fn side_option(side: PositionSide) -> String {
+    if side == PositionSide::Both {
+        String::new()
+    } else {
+        format!(" --position-side {}", side.as_str().to_lowercase())
+    }
+}
+
+pub(super) fn all_to_wire(replica: &Replica, positions: Vec<Position>) -> Vec<v1::Position> {
+    let configuration = replica.local().trading().configuration.clone();
+    let convert = |position: Position| {
+        let is_futures =
+            configuration.account(&position.account).is_some_and(|account| account.futures.is_some());
+        to_wire(position, is_futures)
+    };
+    positions.into_iter().map(convert).collect()
+}
+
+fn to_wire(position: Position, is_futures: bool) -> v1::Position {
+    let Position {
+        account,
+        symbol,
+        position_side,
+        strategy,
+        quantity,
+        by_hand,
+        restored,
+        open,
+        fees,
+        income,
+        value,
+        margin,
+        limits,
+    } = position;
     let limits = limits.into_iter().map(|it| {
         let (used, allowed) = (it.used.to_string(), it.allowed.to_string());
         let share = used.parse().unwrap_or(0.0) / allowed.parse().unwrap_or(1.0);
@@ -177,5 +241,26 @@ pub(super) fn to_wire(position: Position) -> v1::Position {
         profit: value.map(|it| it.profit.to_string()),
         fees: fees.iter().map(|(asset, fee)| (asset.to_string(), fee.to_string())).collect(),
         limits: limits.collect(),
+        position_side: position_side_to_wire(position_side).into(),
+        funding: is_futures.then(|| income.to_string()),
+        margin: margin.map(margin_to_wire),
+    }
+}
+
+fn margin_to_wire(
+    MarginView { figures, venue_ms, settings, liquidation_distance_bps }: MarginView,
+) -> v1::PositionMargin {
+    let PositionMargin { entry_price, mark_price, margin, maintenance_margin, liquidation_price } = figures;
+    let text = |amount: Decimal| Total::from(amount).to_string();
+    v1::PositionMargin {
+        entry_price: text(entry_price),
+        mark_price: text(mark_price),
+        margin: text(margin),
+        maintenance_margin: text(maintenance_margin),
+        leverage: settings.leverage,
+        margin_type: margin_type_to_wire(settings.margin_type).into(),
+        liquidation_price: liquidation_price.map(text),
+        liquidation_distance_bps,
+        at_ms: venue_ms,
     }
 }

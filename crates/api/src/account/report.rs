@@ -6,11 +6,12 @@ use std::fmt::Display;
 
 use domain::orders::order::TermAndTime;
 use domain::state::GatewayAccount;
-use domain::trading::balance::{Balances, Difference};
+use domain::trading::balance::Balances;
 use domain::trading::{BlockCause, Holder};
 use domain::{AccountId, State};
 use wire::v1;
 
+use super::{finding, position};
 use crate::limits::REPORT_NAMES_MAX;
 
 pub(super) fn of(state: &State, term: u64, accounts: &[&AccountId]) -> Vec<v1::AccountReport> {
@@ -22,7 +23,9 @@ pub(super) fn of(state: &State, term: u64, accounts: &[&AccountId]) -> Vec<v1::A
         found.extend(named(unresolved.map(|it| it.id)).map(|orders| {
             line("unresolved", format!("orders with an unknown outcome: {orders}"), "tenure order unresolved")
         }));
+        found.extend(findings(state, account));
         found.extend(balances(state.trading().balances.get(*account)));
+        found.extend(settings(state, account));
         found.extend(unassigned(state, account));
         v1::AccountReport { account: account.to_string(), discrepancies: found }
     };
@@ -46,11 +49,6 @@ fn balances(balances: Option<&Balances>) -> Vec<v1::Discrepancy> {
             "wait, and see `tenure status`",
         )];
     };
-    let findings = balances.findings.iter().map(|(asset, finding)| {
-        let (id, Difference { expected, actual, .. }) = (finding.id, finding.difference);
-        let what = format!("finding {id}: the exchange has {actual} {asset}, the log expects {expected}");
-        line("finding", what, &format!("tenure reconcile accept {id} --reason WHY"))
-    });
     let pending = balances
         .assets
         .iter()
@@ -62,7 +60,25 @@ fn balances(balances: Option<&Balances>) -> Vec<v1::Discrepancy> {
             "wait up to 90 s",
         )
     });
-    findings.chain(pending).collect()
+    Vec::from_iter(pending)
+}
+
+fn findings(state: &State, account: &AccountId) -> impl Iterator<Item = v1::Discrepancy> {
+    finding::of_account(state.trading(), account).into_iter().map(|v1::Finding { id, what, .. }| {
+        line(
+            "finding",
+            format!("finding {id}: {what}"),
+            &format!("tenure reconcile accept {id} --reason WHY"),
+        )
+    })
+}
+
+fn settings(state: &State, account: &AccountId) -> Option<v1::Discrepancy> {
+    let trading = state.trading();
+    let differences =
+        named(trading.futures.get(account)?.setting_differences.values().map(|text| text.as_str()))?;
+    let venue = &trading.configuration.account(account)?.venue;
+    Some(line("settings", differences, &format!("tenure venue configure {venue} --account {account}")))
 }
 
 fn unassigned(state: &State, account: &AccountId) -> Vec<v1::Discrepancy> {
@@ -82,9 +98,10 @@ fn unassigned(state: &State, account: &AccountId) -> Vec<v1::Discrepancy> {
             Holder::Restored => ("restored_position", "orders from after the backup", "restored"),
             Holder::Strategy(_) => return None,
         };
-        let (symbol, quantity) = (&key.symbol, Some(trading.quantity(key)).filter(|it| !it.is_zero())?);
+        let quantity = Some(trading.quantity(key)).filter(|it| !it.is_zero())?;
+        let (symbol, options) = (position::name(&key.symbol, key.position_side), position::options(key));
         let next = format!(
-            "tenure position adjust --account {account} --symbol {symbol} --from {from} --by {quantity} [--strategy S] --reason WHY"
+            "tenure position adjust {options} --from {from} --by {quantity} [--strategy S] --reason WHY"
         );
         Some(line(code, format!("{quantity} in {symbol} from {source} belongs to no strategy"), &next))
     });

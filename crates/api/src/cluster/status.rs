@@ -12,7 +12,7 @@ use wire::v1;
 
 use super::gateway::gateway_accounts;
 use super::{Cluster, LocalFacts, contact_to_wire, member_to_wire};
-use crate::account::balance::findings;
+use crate::account::finding;
 use crate::call::local_header;
 use crate::config::switch::{breaker_state, engaged_switches};
 use crate::limits::QUORUM_WAIT_MAX;
@@ -41,7 +41,7 @@ impl Cluster {
             let switches = &state.trading().switches;
             (
                 gateway_accounts(&state, status.term),
-                findings(state.trading()),
+                finding::all(state.trading()),
                 unclosed_breakers(&state),
                 engaged_switches(switches),
                 [

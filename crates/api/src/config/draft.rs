@@ -12,10 +12,11 @@ use domain::trading::Draft;
 use domain::trading::account::{Account, AccountMode, OnDifference};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::strategy::Strategy;
-use domain::trading::venue::{Instrument, Venue};
+use domain::trading::venue::{Instrument, Market, Venue};
 use domain::{Decimal, LeaseName, Symbol};
 use wire::v1;
 
+use super::futures;
 use crate::faults::RequestErrors;
 use crate::order::enums::{order_type, order_type_to_wire};
 
@@ -93,6 +94,8 @@ fn instrument(it: &v1::Instrument, faults: &mut RequestErrors) -> Option<Instrum
         order_types: each_once("order_types", order_types, |it| it.as_str(), faults)?,
         reference_price,
         contract_size: contract_size.unwrap_or(Decimal::ONE),
+        // The configuration derives the market from the accounts of the venue.
+        market: Market::Spot,
     })
 }
 
@@ -111,6 +114,7 @@ fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account>
     let lease = account.lease.as_deref().map(|name| lease(name, faults));
     let limits_of_all = limits(account.limits.as_ref(), faults);
     let symbol_limits = symbol_limits(&at, &account.symbol_limits, faults);
+    let futures = account.futures.as_ref().and_then(|settings| futures::from_wire(&at, settings, faults));
     faults.set_prefix(&at);
     faults.known::<v1::OnDifference>("on_difference", account.on_difference);
     let mode = mode?;
@@ -133,6 +137,7 @@ fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account>
         },
         limits: limits_of_all,
         symbol_limits,
+        futures,
     })
 }
 
@@ -273,6 +278,7 @@ fn account_to_wire(account: &Account) -> v1::Account {
         on_difference: on_difference.into(),
         limits: Some(limits_to_wire(&account.limits)),
         symbol_limits: symbol_limits_to_wire(&account.symbol_limits),
+        futures: account.futures.as_ref().map(futures::to_wire),
     }
 }
 

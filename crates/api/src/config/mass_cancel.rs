@@ -5,12 +5,21 @@ use domain::trading::Subject;
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use wire::v1;
 
+use super::flatten;
 use crate::limits::NOT_CANCELED_LISTED_MAX;
 
 /// Returns the progress in a scope; `None` unless its kill switch cancels orders.
 pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCancel> {
-    let MassCancel { stage, ref open, canceled, filled, never_placed, ref kept_stops, canceled_stops } =
-        *state.trading().switches.mass_cancels.get(subject)?;
+    let MassCancel {
+        stage,
+        ref open,
+        canceled,
+        filled,
+        never_placed,
+        ref kept_stops,
+        canceled_stops,
+        ref flatten,
+    } = *state.trading().switches.mass_cancels.get(subject)?;
     let orders = state.orders();
     let is_known = |id| orders.get(id).is_some_and(|it| orders.is_resting(it) && !it.flags().forgotten);
     let (resting, unknown): (Vec<_>, Vec<_>) = open.values().flatten().copied().partition(|id| is_known(*id));
@@ -32,10 +41,12 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         not_canceled_orders,
         stops_kept: confirmed_stops as u64,
         stops_canceled: canceled_stops,
+        flatten: flatten.as_ref().map(|progress| flatten::progress(state, subject, progress)),
     })
 }
 
 /// Returns the progress for a node that has not applied the command yet.
-pub(super) fn begun() -> v1::MassCancel {
-    v1::MassCancel { stage: Stage::Engaged.to_string(), ..v1::MassCancel::default() }
+pub(super) fn begun(flattens: bool) -> v1::MassCancel {
+    let flatten = flattens.then(v1::Flatten::default);
+    v1::MassCancel { stage: Stage::Engaged.to_string(), flatten, ..v1::MassCancel::default() }
 }

@@ -24,6 +24,8 @@ use crate::write_id::WriteId;
 
 mod day;
 mod draft;
+mod flatten;
+pub(crate) mod futures;
 mod mass_cancel;
 pub(crate) mod switch;
 
@@ -152,12 +154,17 @@ impl ConfigService for Config {
 
         // Validate without the lock: it takes long for thousands of records.
         let new = Configuration::try_from(draft.clone()).map_err(|problems| misconfigured(&problems))?;
-        let compare = |state: &State| (state.trading().configuration.clone(), risk::warnings(state, &new));
-        let (header, (now, risks)) = self.read(compare).await?;
+        let compare = |state: &State| {
+            (state.trading().configuration.clone(), risk::warnings(state, &new), state.level())
+        };
+        let (header, (now, risks, level)) = self.read(compare).await?;
+        futures::require_level(&new, level)?;
 
         let changes = now.diff(&new).iter().map(ToString::to_string).collect();
-        let (revision, warnings) =
-            (new.revision().to_string(), [draft::warnings(&configuration), risks].concat());
+        let (revision, warnings) = (
+            new.revision().to_string(),
+            [draft::warnings(&configuration), futures::warnings(&new), risks].concat(),
+        );
         let response = v1::ApplyResponse { header: None, changes, revision, warnings };
         if dry_run {
             return match expected {
@@ -202,12 +209,20 @@ impl ConfigService for Config {
             request_id: _,
             cancel,
             cancel_except_stops: keep_stops,
+            flatten,
         } = request.into_inner();
         let subject = switch::subject(subject)?;
-        let cancel = cancel || keep_stops;
+        let cancel = cancel || keep_stops || flatten;
         if cancel && !engaged {
-            return Err(Reason::Invalid.status("cancel: must not be true when the kill switch is released"));
+            let field = if flatten { "flatten" } else { "cancel" };
+            return Err(
+                Reason::Invalid.status(format!("{field}: must not be true when the kill switch is released"))
+            );
         }
+        if flatten {
+            flatten::check(&self.replica.local(), &subject, keep_stops)?;
+        }
+
         let reason = if engaged { cut(reason) } else { require_reason(reason)? };
         let action = if engaged { "kill-switch engage" } else { "kill-switch release" };
         let audit = self.audit(action, subject.to_string(), reason);
@@ -215,7 +230,7 @@ impl ConfigService for Config {
         let needed = if keep_stops { level::RISK_RULES } else { level::MASS_CANCELS };
         let cancels = cancel && self.replica.local().level() >= needed;
         let set = match cancels {
-            true => TradingAction::KillAndCancel { subject: subject.clone(), keep_stops, audit },
+            true => TradingAction::KillAndCancel { subject: subject.clone(), keep_stops, flatten, audit },
             false => TradingAction::SetKillSwitch { subject: subject.clone(), engaged, audit },
         };
         let (header, changed) = if engaged {
@@ -230,13 +245,24 @@ impl ConfigService for Config {
         } else {
             String::new()
         };
-        if cancels {
-            has_applied(&self.replica, Serial(header.serial)).await;
-        }
-        let mass_cancel = cancels.then(|| {
-            mass_cancel::progress(&self.replica.local(), &subject).unwrap_or_else(mass_cancel::begun)
-        });
+
+        // A node that lags behind could show an earlier mass cancel of the scope as finished.
+        let is_applied = cancels && has_applied(&self.replica, Serial(header.serial)).await;
+        let progress = is_applied.then(|| mass_cancel::progress(&self.replica.local(), &subject)).flatten();
+        let mass_cancel = cancels.then(|| progress.unwrap_or_else(|| mass_cancel::begun(flatten)));
         Ok(Response::new(v1::SetKillSwitchResponse { header: Some(header), changed, warning, mass_cancel }))
+    }
+
+    async fn plan_flatten(
+        &self,
+        request: Request<v1::PlanFlattenRequest>,
+    ) -> Result<Response<v1::PlanFlattenResponse>, Status> {
+        let subject = switch::subject(request.into_inner().subject)?;
+        let plan = |state: &State| {
+            flatten::check(state, &subject, false).and_then(|()| flatten::plan(state, &subject))
+        };
+        let (header, plan) = self.read(plan).await?;
+        Ok(Response::new(v1::PlanFlattenResponse { header: Some(header), ..plan? }))
     }
 
     async fn set_mode(

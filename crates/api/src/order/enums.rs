@@ -2,8 +2,10 @@
 //!
 //! A missing value without a default becomes an error of the request, and the client gets all errors at once.
 
+use domain::orders::PositionSide;
+use domain::orders::external::ForcedCause;
 use domain::orders::intent::{OrderType, Side, TimeInForce};
-use domain::orders::options::SelfTradePrevention;
+use domain::orders::options::{SelfTradePrevention, WorkingType};
 use domain::orders::status::Status;
 use wire::v1;
 
@@ -80,7 +82,50 @@ pub(super) fn self_trade_prevention_to_wire(mode: Option<SelfTradePrevention>) -
     }
 }
 
-pub(super) fn side_to_wire(side: Side) -> v1::Side {
+/// Converts a position side. Without one it is BOTH.
+pub(crate) fn position_side(number: i32, faults: &mut RequestErrors) -> PositionSide {
+    faults.known::<v1::PositionSide>("position_side", number);
+    match v1::PositionSide::try_from(number).unwrap_or_default() {
+        v1::PositionSide::Unspecified | v1::PositionSide::Both => PositionSide::Both,
+        v1::PositionSide::Long => PositionSide::Long,
+        v1::PositionSide::Short => PositionSide::Short,
+    }
+}
+
+pub(crate) fn position_side_to_wire(side: PositionSide) -> v1::PositionSide {
+    match side {
+        PositionSide::Both => v1::PositionSide::Both,
+        PositionSide::Long => v1::PositionSide::Long,
+        PositionSide::Short => v1::PositionSide::Short,
+    }
+}
+
+pub(super) fn working_type(working_type: v1::WorkingType) -> Option<WorkingType> {
+    match working_type {
+        v1::WorkingType::Unspecified => None,
+        v1::WorkingType::ContractPrice => Some(WorkingType::ContractPrice),
+        v1::WorkingType::MarkPrice => Some(WorkingType::MarkPrice),
+    }
+}
+
+pub(super) fn working_type_to_wire(working_type: Option<WorkingType>) -> v1::WorkingType {
+    match working_type {
+        None => v1::WorkingType::Unspecified,
+        Some(WorkingType::ContractPrice) => v1::WorkingType::ContractPrice,
+        Some(WorkingType::MarkPrice) => v1::WorkingType::MarkPrice,
+    }
+}
+
+pub(super) fn forced_to_wire(cause: Option<ForcedCause>) -> v1::ForcedCause {
+    match cause {
+        None => v1::ForcedCause::Unspecified,
+        Some(ForcedCause::Liquidation) => v1::ForcedCause::Liquidation,
+        Some(ForcedCause::Adl) => v1::ForcedCause::Adl,
+        Some(ForcedCause::Settlement) => v1::ForcedCause::Settlement,
+    }
+}
+
+pub(crate) fn side_to_wire(side: Side) -> v1::Side {
     match side {
         Side::Buy => v1::Side::Buy,
         Side::Sell => v1::Side::Sell,

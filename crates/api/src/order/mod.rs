@@ -1,4 +1,4 @@
-//! `tenure.v1.OrderService`: submits, authorises, cancels, replaces, reports, lists and watches orders.
+//! `tenure.v1.OrderService`: submits, authorises, cancels, replaces, amends, reports, lists and watches orders.
 //!
 //! `request` and `report` parse requests; `view`, `get` and `page` build answers; `watch` streams changes. Only the state decides
 //! whether an order may be sent.
@@ -33,6 +33,7 @@ use crate::order::view::{Grant, View, archived, denials, granted};
 use crate::refusal::{Reason, from_read, from_reasons};
 use crate::write_id::WriteId;
 
+mod amend;
 mod check;
 pub(crate) mod enums;
 mod get;
@@ -208,7 +209,7 @@ impl Orders {
                 counts.push(None);
                 continue;
             };
-            let reports = told.reports(&found.row);
+            let reports = told.reports(&found.row, &mut faults);
             reports.iter().flat_map(|report| report.faults()).for_each(|reason| faults.add(reason));
             counts.push(Some(reports.len()));
             actions.extend(reports.into_iter().map(|report| action(OrderAction::Report(report))));
@@ -257,6 +258,7 @@ fn result(view: View<'_>, answer: &OrderAnswer, key: Option<&StrategyKey>) -> v1
         OrderAnswer::Authorized { order, .. }
         | OrderAnswer::Existing { order }
         | OrderAnswer::Canceling { order, .. }
+        | OrderAnswer::Amending { order, .. }
         | OrderAnswer::Withdrawn { order }
         | OrderAnswer::Replacing { order, .. }
         | OrderAnswer::Reported { order } => (Some(*order), &[][..]),
@@ -416,6 +418,11 @@ impl OrderService for Orders {
     ) -> Result<Response<v1::ReplaceResponse>, Status> {
         let write_id = WriteId::of(Method::OrderReplace, &request);
         self.replace_order(&write_id, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn amend(&self, request: Request<v1::AmendRequest>) -> Result<Response<v1::AmendResponse>, Status> {
+        let write_id = WriteId::of(Method::OrderAmend, &request);
+        self.amend_order(&write_id, request.into_inner()).await.map(Response::new)
     }
 
     async fn resolve(

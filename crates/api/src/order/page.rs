@@ -28,10 +28,19 @@ use crate::refusal::{Reason, from_archive, from_read};
 /// A list request: filter, position and page size.
 #[derive(Debug)]
 pub(super) struct Listing {
-    filter: Filter,
+    selection: Selection,
     unresolved: bool,
     before: OrderId,
     limit: usize,
+}
+
+/// The orders that a list or a watch shows.
+#[derive(Debug)]
+pub(super) struct Selection {
+    filter: Filter,
+    /// The filter of a strategy also selects the external orders that count for it. A bot gets them only on request, because it
+    /// cannot cancel them.
+    include_owned: bool,
 }
 
 /// The page that is being built, with orders of descending ids.
@@ -51,12 +60,22 @@ struct PageStep {
     present: TermAndTime,
 }
 
-pub(super) fn filter_of_watch(request: &v1::WatchOrdersRequest) -> Result<Filter, Status> {
-    let mut faults = RequestErrors::default();
-    let account = faults.filter("account", &request.account);
-    let strategy = faults.filter("strategy", &request.strategy);
-    faults.into_result(Reason::Invalid)?;
-    Ok(Filter { account, strategy, ..Filter::default() })
+impl Selection {
+    pub(super) fn of_watch(request: &v1::WatchOrdersRequest) -> Result<Self, Status> {
+        let mut faults = RequestErrors::default();
+        let account = faults.filter("account", &request.account);
+        let strategy = faults.filter("strategy", &request.strategy);
+        faults.into_result(Reason::Invalid)?;
+        Ok(Self {
+            filter: Filter { account, strategy, ..Filter::default() },
+            include_owned: request.include_owned,
+        })
+    }
+
+    pub(super) fn meets(&self, order: &Order, present: TermAndTime) -> bool {
+        let is_unwanted = self.filter.strategy.is_some() && !self.include_owned && order.intent().is_none();
+        !is_unwanted && self.filter.meets(order, present)
+    }
 }
 
 impl TryFrom<&v1::ListOrdersRequest> for Listing {
@@ -82,7 +101,8 @@ impl TryFrom<&v1::ListOrdersRequest> for Listing {
             0 => ORDER_ROWS_DEFAULT,
             limit => limit.min(ORDER_ROWS_MAX),
         };
-        Ok(Self { filter, unresolved: request.unresolved, before: OrderId(Serial(before)), limit })
+        let selection = Selection { filter, include_owned: request.include_owned };
+        Ok(Self { selection, unresolved: request.unresolved, before: OrderId(Serial(before)), limit })
     }
 }
 
@@ -95,7 +115,8 @@ impl Listing {
     fn look(&self, view: View<'_>, before: OrderId, room: usize) -> PageStep {
         let (mut orders, mut bytes, mut decided_from) = (Vec::new(), 0, before);
         // A settled order is never unresolved, so it can be skipped without reading it.
-        let wanted = |stage: Stage| self.filter.may_match(stage) && !(self.unresolved && stage.is_settled);
+        let wanted =
+            |stage: Stage| self.selection.filter.may_match(stage) && !(self.unresolved && stage.is_settled);
         let mut rows = view.state.orders().before(before, wanted).enumerate();
         let decided_from = loop {
             let Some((looks, order)) = rows.next() else { break OrderId(Serial(0)) };
@@ -110,13 +131,13 @@ impl Listing {
             }
         };
         // Unresolved orders are always in memory.
-        let may_be_history = self.filter.may_be_history() && !self.unresolved;
+        let may_be_history = self.selection.filter.may_be_history() && !self.unresolved;
         let history = may_be_history.then(|| HistoryExtent::of(view.state));
         PageStep { orders, complete_from: decided_from, history, present: view.present }
     }
 
     fn meets(&self, order: &Order, view: View<'_>) -> bool {
-        self.filter.meets(order, view.present)
+        self.selection.meets(order, view.present)
             && (!self.unresolved || order.is_unresolved(view.present) || view.state.is_orphaned(order))
     }
 }
@@ -173,14 +194,16 @@ impl Orders {
         };
         let PageStep { mut orders, complete_from: decided_from, history, present } = look;
         let Some(cut) = history else { return Ok((header, orders, decided_from)) };
-        let query = Query { filter: listing.filter.clone(), before, from: decided_from, limit: room };
+        let query =
+            Query { filter: listing.selection.filter.clone(), before, from: decided_from, limit: room };
         let past = self.replica.archive().list(&cut, query).await.map_err(|error| from_archive(&error))?;
         if !past.orders.is_empty() {
             let _turn = self.listings.acquire().await.expect("the semaphore is never closed");
             let wall_zero: WallClockOffset = reading.wall_zero;
             let state = reading.state();
             let view = View { state: &state, present, wall_zero };
-            orders.extend(past.orders.iter().map(|order| view.of_history(order)));
+            let selected = past.orders.iter().filter(|order| listing.selection.meets(order, present));
+            orders.extend(selected.map(|order| view.of_history(order)));
         }
         Ok((header, orders, decided_from.max(past.decided_from)))
     }
@@ -188,7 +211,11 @@ impl Orders {
 
 /// Returns the orders that changed after a sequence number, in the order of their changes, and the number after which to
 /// continue. `None` means that there are no more.
-pub(super) fn changes(view: View<'_>, after: Serial, filter: &Filter) -> (Vec<v1::Order>, Option<Serial>) {
+pub(super) fn changes(
+    view: View<'_>,
+    after: Serial,
+    selection: &Selection,
+) -> (Vec<v1::Order>, Option<Serial>) {
     let (mut orders, mut bytes, mut last) = (Vec::new(), 0, after);
     for (looks, order) in view.state.orders().changed_after(after).enumerate() {
         let is_enough =
@@ -199,7 +226,7 @@ pub(super) fn changes(view: View<'_>, after: Serial, filter: &Filter) -> (Vec<v1
             return (orders, Some(last));
         }
         last = order.revision;
-        if filter.meets(order, view.present) {
+        if selection.meets(order, view.present) {
             let shown = view.order(order);
             bytes += bytes_of(&shown);
             orders.push(shown);

@@ -2,15 +2,18 @@
 //!
 //! If one report is malformed, the call is refused with all errors, and nothing is recorded.
 
+use domain::orders::PositionSide;
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::order::Order;
 use domain::orders::report::{
     CancelOutcome, Fact, Rejection, Report, ReportSource, Text, UnknownCause, VenueStatus,
 };
+use domain::trading::Market;
 use domain::{Decimal, VenueOrderId};
 use wire::v1;
 
 use crate::faults::RequestErrors;
+use crate::order::enums::position_side;
 use crate::order::request::OrderRef;
 
 /// The facts of one report, before its order is looked up.
@@ -19,6 +22,9 @@ pub(super) struct ParsedReport {
     pub(super) name: OrderRef,
     venue_ms: Option<i64>,
     venue_order_id: Option<VenueOrderId>,
+    position_side: Option<PositionSide>,
+    /// Whether it states something that only a stop on futures has.
+    is_of_stop: bool,
     facts: Vec<Fact>,
     cancel: Option<CancelOutcome>,
 }
@@ -32,6 +38,9 @@ impl ParsedReport {
             None => OrderRef::missing(faults),
         };
         let venue_order_id = faults.optional("venue_order_id", report.venue_order_id.as_ref());
+        let venue_stop_id = stop_id(report, faults);
+        let is_of_stop = venue_stop_id.is_some() || report.trigger_failed;
+        let position_side = (report.position_side != 0).then(|| position_side(report.position_side, faults));
         faults.known::<v1::OrderStatus>("ended", report.ended);
         faults.known::<v1::UnknownCause>("unknown", report.unknown);
         faults.known::<v1::CancelOutcome>("cancel", report.cancel);
@@ -43,7 +52,15 @@ impl ParsedReport {
             faults.add_error("acknowledged", "missing; a report must contain at least one fact");
         }
         let venue_ms = (report.time_ms != 0).then_some(report.time_ms);
-        Some(Self { name: name?, venue_ms, venue_order_id, facts, cancel })
+        Some(Self {
+            name: name?,
+            venue_ms,
+            venue_order_id: venue_order_id.or(venue_stop_id),
+            position_side,
+            is_of_stop,
+            facts,
+            cancel,
+        })
     }
 
     /// Returns the number of facts.
@@ -53,8 +70,23 @@ impl ParsedReport {
 
     /// Returns the facts as reports for this order. The outcome of a cancel belongs to the order's last cancel. If none was
     /// authorised, it only describes the state of the order.
-    pub(super) fn reports(self, order: &Order) -> Vec<Report> {
-        let Self { name: _, venue_ms, venue_order_id, mut facts, cancel } = self;
+    pub(super) fn reports(self, order: &Order, faults: &mut RequestErrors) -> Vec<Report> {
+        let Self { name: _, venue_ms, venue_order_id, position_side, is_of_stop, mut facts, cancel } = self;
+
+        // The fills would be booked to another position than at the exchange.
+        if let Some(reported) = position_side.filter(|reported| *reported != order.position_side()) {
+            let ordered = order.position_side();
+            faults.add_error(
+                "position_side",
+                format!("is {reported}, but order {} was authorised for {ordered}", order.id),
+            );
+        }
+
+        if is_of_stop && order.market == Market::Spot {
+            faults
+                .add_error("venue_stop_id", "this and trigger_failed are only for stops of futures accounts");
+        }
+
         let attempt = order.cancels.last().copied().unwrap_or_default();
         facts.extend(cancel.map(|outcome| Fact::Cancel { cancel: attempt, outcome }));
         let report = |fact| Report {
@@ -66,14 +98,39 @@ impl ParsedReport {
     }
 }
 
+/// Parses the id of a stop. A statement is about either the stop or the order that it has triggered.
+fn stop_id(report: &v1::OrderReport, faults: &mut RequestErrors) -> Option<VenueOrderId> {
+    let text = report.venue_stop_id.as_ref()?;
+    if report.venue_order_id.is_some() {
+        faults.add_error(
+            "venue_stop_id",
+            "must not be set with venue_order_id; report the stop and its order separately",
+        );
+    }
+
+    let id = VenueOrderId::of_stop(text);
+    if id.is_none() {
+        faults.add_error("venue_stop_id", "is not a valid id");
+    }
+    id
+}
+
 fn facts(report: &v1::OrderReport, of: Option<&VenueOrderId>, faults: &mut RequestErrors) -> Vec<Fact> {
     let trades: Option<Vec<_>> = report.fills.iter().map(|fill| trade(fill, of, faults)).collect();
     let trades = trades.filter(|trades| !trades.is_empty());
     let cumulative = faults.optional("cumulative_quantity", report.cumulative_quantity.as_ref());
     let stands = reported_status(report, cumulative, faults);
     let unknown = unknown_cause(report.unknown()).map(Fact::Unknown);
-    let said = [report.acknowledged.then_some(Fact::Acknowledged), trades.map(Fact::Trades), stands];
-    said.into_iter().flatten().chain(unknown).chain(report.not_sent.then_some(Fact::NotSent)).collect()
+
+    let facts = [
+        report.acknowledged.then_some(Fact::Acknowledged),
+        report.trigger_failed.then(|| Fact::TriggerFailed(Text::new(&report.reason))),
+        trades.map(Fact::Trades),
+        stands,
+        unknown,
+        report.not_sent.then_some(Fact::NotSent),
+    ];
+    facts.into_iter().flatten().collect()
 }
 
 /// Returns the status that the report names: open, or a final one.
@@ -143,6 +200,7 @@ fn trade(fill: &v1::Fill, of: Option<&VenueOrderId>, faults: &mut RequestErrors)
     let price = faults.parse("fills.price", &fill.price);
     let amount = faults.optional("fills.commission", fill.commission.as_ref());
     let asset = faults.optional("fills.commission_asset", fill.commission_asset.as_ref());
+    let realized_profit = faults.optional("fills.realized_profit", fill.realized_profit.as_ref());
     if fill.commission.is_some() != fill.commission_asset.is_some() {
         faults.add_error("fills.commission", "must be set together with commission_asset");
     }
@@ -159,6 +217,7 @@ fn trade(fill: &v1::Fill, of: Option<&VenueOrderId>, faults: &mut RequestErrors)
             commission,
             maker,
             venue_ms,
+            realized_profit,
         },
     ))
 }

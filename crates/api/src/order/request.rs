@@ -14,7 +14,9 @@ use domain::{Decimal, LeaseName, Serial, Token};
 use wire::v1;
 
 use crate::faults::RequestErrors;
-use crate::order::enums::{order_type, self_trade_prevention, side, time_in_force};
+use crate::order::enums::{
+    order_type, position_side, self_trade_prevention, side, time_in_force, working_type,
+};
 
 /// Parses a new order. Returns `None` if it is malformed, after adding the errors.
 pub(super) fn submit(
@@ -37,6 +39,7 @@ pub(super) fn submit(
 fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
     faults.known::<v1::TimeInForce>("time_in_force", order.time_in_force);
     faults.known::<v1::SelfTradePrevention>("self_trade_prevention", order.self_trade_prevention);
+    faults.known::<v1::WorkingType>("working_type", order.working_type);
     let side = side(order.side(), faults);
     let order_type = order_type("type", order.r#type(), faults);
     let v1::NewOrder {
@@ -61,6 +64,9 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         venue_strategy_id,
         venue_strategy_type,
         quote_quantity,
+        position_side: _,
+        working_type: _,
+        close_position,
     } = order;
     let time_in_force = time_in_force(order.time_in_force(), order_type);
     let key = faults.parse("key", key);
@@ -69,8 +75,12 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
     let algorithm = faults.parse("algorithm", algorithm);
     let trader = faults.parse("trader", trader);
     let symbol = faults.parse("symbol", symbol);
-    let has_no_estimate = quote_quantity.is_some() && quantity.is_empty();
-    let quantity = if has_no_estimate { Some(Decimal::ZERO) } else { faults.parse("quantity", quantity) };
+    let needs_no_quantity = quote_quantity.is_some() || *close_position;
+    let quantity = if needs_no_quantity && quantity.is_empty() {
+        Some(Decimal::ZERO)
+    } else {
+        faults.parse("quantity", quantity)
+    };
     let price = faults.optional("price", price.as_ref());
     let stop_price = faults.optional("stop_price", stop_price.as_ref());
     let options = Options {
@@ -80,6 +90,9 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         venue_strategy_type: *venue_strategy_type,
         quote_quantity: faults.optional("quote_quantity", quote_quantity.as_ref()),
         list_name: None,
+        position_side: position_side(order.position_side, faults),
+        working_type: working_type(order.working_type()),
+        close_position: *close_position,
     };
     let (lease, token) = authority(lease, *token, faults).unzip();
     Some(Intent {

@@ -16,13 +16,15 @@ use domain::orders::reason::Reason;
 use domain::orders::report::Terms;
 use domain::orders::status::{self, Flags};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
-use domain::trading::{Configuration, Total};
+use domain::trading::{Configuration, Market, Total};
 use domain::{AccountId, Asset, LogTime, Made, State, WallClockOffset, level};
 use wire::v1;
 
 use crate::limits::REPLY_FILLS_MAX;
+use crate::order::amend;
 use crate::order::enums::{
-    order_type_to_wire, self_trade_prevention_to_wire, side_to_wire, status_to_wire, time_in_force_to_wire,
+    forced_to_wire, order_type_to_wire, position_side_to_wire, self_trade_prevention_to_wire, side_to_wire,
+    status_to_wire, time_in_force_to_wire, working_type_to_wire,
 };
 
 /// Flag of an order whose status or filled quantity only a bot has reported, not the exchange.
@@ -39,6 +41,9 @@ const RESTORED: &str = "restored";
 
 /// Flag of a stop of a gateway account that covers its strategy's position.
 const PROTECTIVE_STOP: &str = "protective_stop";
+
+/// Flag of an order that a kill switch has sent to close a position.
+const CLOSING: &str = "closing";
 
 /// A consistent view of the state, from which orders are converted.
 #[derive(Clone, Copy)]
@@ -93,6 +98,9 @@ impl View<'_> {
             venue_strategy_id,
             venue_strategy_type,
             quote_quantity,
+            working_type,
+            close_position,
+            position_side: _,
             account: _,
             symbol: _,
             hold_ms: _,
@@ -102,6 +110,15 @@ impl View<'_> {
         let is_quantity_known =
             quote_quantity.is_some() && !order.is_open() && evidence.filled().is_positive();
         let quantity = if is_quantity_known { evidence.filled().to_string() } else { quantity };
+        let (quantity, price) = match order.size().filter(|_| order.amendment.is_some()) {
+            Some(size) => (size.quantity.to_string(), Some(size.price.to_string())),
+            None => (quantity, price),
+        };
+
+        // On futures the order of a stop exists only after its trigger.
+        let venue_order_id = order.venue_order_id();
+        let is_futures_stop = order.market == Market::Linear
+            && order.intent().is_some_and(|intent| intent.order_type.has_stop());
 
         v1::Order {
             order_id: order.id.0.0,
@@ -124,7 +141,7 @@ impl View<'_> {
             flags: self.flags(order, &evidence, fills_max),
             reason: explanation::of(order, &evidence),
             filled_quantity: evidence.filled().to_string(),
-            venue_order_id: evidence.venue_order_ids.first().map(ToString::to_string),
+            venue_order_id: venue_order_id.as_ref().map(ToString::to_string),
             lease,
             token,
             authorized_serial: order.authorization.map(|authorization| authorization.serial.0),
@@ -148,6 +165,14 @@ impl View<'_> {
                 .map(ToString::to_string),
             other_leg_id: order.other_leg().map(|leg| leg.0.0),
             replaced_id: order.chain.as_ref().and_then(|chain| chain.replaces).map(|replaced| replaced.0.0),
+            position_side: position_side_to_wire(order.position_side()).into(),
+            working_type,
+            close_position,
+            venue_stop_id: order.venue_stop_id().and_then(|id| id.as_stop().map(str::to_owned)),
+            triggered: is_futures_stop && venue_order_id.is_some(),
+            forced: forced_to_wire(order.forced()).into(),
+            owner: order.strategy().filter(|_| order.is_external()).map(ToString::to_string),
+            amendment: order.amendment.as_deref().map(|amendment| amend::to_wire(amendment, self.present)),
         }
     }
 
@@ -169,13 +194,18 @@ impl View<'_> {
         let is_protective = self.state.level() >= level::RISK_RULES
             && self.state.is_gateway_order(order)
             && self.state.is_protective_stop(order);
+
+        let further = [
+            unconfirmed,
+            omitted,
+            orphaned,
+            restored,
+            is_protective.then_some(PROTECTIVE_STOP),
+            order.is_closing.then_some(CLOSING),
+        ];
         status::flags(order, evidence)
             .words()
-            .chain(
-                [unconfirmed, omitted, orphaned, restored, is_protective.then_some(PROTECTIVE_STOP)]
-                    .into_iter()
-                    .flatten(),
-            )
+            .chain(further.into_iter().flatten())
             .map(str::to_owned)
             .collect()
     }
@@ -255,6 +285,9 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
         venue_strategy_type,
         quote_quantity,
         list_name: _,
+        position_side,
+        working_type,
+        close_position,
     } = options;
     v1::NewOrder {
         key: key.to_string(),
@@ -278,12 +311,17 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
         venue_strategy_id: *venue_strategy_id,
         venue_strategy_type: *venue_strategy_type,
         quote_quantity: quote_quantity.map(|amount| amount.to_string()),
+        position_side: position_side_to_wire(*position_side).into(),
+        working_type: working_type_to_wire(*working_type).into(),
+        close_position: *close_position,
     }
 }
 
 /// Returns the request of an external order, as far as its venue has described it.
 fn described_by_venue(evidence: &Evidence) -> v1::NewOrder {
-    let Some((_, Terms { side, order_type, time_in_force, quantity, price })) = &evidence.terms else {
+    let Some((_, Terms { side, order_type, time_in_force, quantity, price, position_side: _ })) =
+        &evidence.terms
+    else {
         return v1::NewOrder::default();
     };
     v1::NewOrder {
@@ -319,7 +357,8 @@ fn fees(fills: &Fills) -> HashMap<String, String> {
 }
 
 pub fn fill((key, fill): (&FillKey, &Fill)) -> v1::Fill {
-    let Fill { quantity, price, quote_quantity, is_bust, commission, maker, venue_ms } = fill;
+    let Fill { quantity, price, quote_quantity, is_bust, commission, maker, venue_ms, realized_profit } =
+        fill;
     let (commission, asset) = commission.clone().map(|Commission { amount, asset }| (amount, asset)).unzip();
     v1::Fill {
         trade_id: key.trade.to_string(),
@@ -332,5 +371,6 @@ pub fn fill((key, fill): (&FillKey, &Fill)) -> v1::Fill {
         time_ms: *venue_ms,
         bust: *is_bust,
         quote_quantity: quote_quantity.map(|amount| amount.to_string()),
+        realized_profit: realized_profit.map(|amount| amount.to_string()),
     }
 }

@@ -9,7 +9,6 @@ use std::time::Duration;
 use consensus::Reading;
 use consensus::archive::{ArchiveError, HistoryExtent};
 use domain::Serial;
-use domain::orders::Filter;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
@@ -19,7 +18,7 @@ use wire::v1;
 use super::Orders;
 use crate::call::read_state;
 use crate::limits::{WATCH_BUFFER, WATCH_FILLS_UNPACED, WATCH_PAUSE_PER_FILL, WATCH_SILENCE_MAX};
-use crate::order::page::{changes, filter_of_watch};
+use crate::order::page::{Selection, changes};
 use crate::progress::Progress;
 use crate::refusal::{Reason, from_archive, from_read};
 
@@ -28,7 +27,7 @@ type Message = Result<v1::WatchOrdersResponse, Status>;
 /// The state of one watch.
 struct Watcher {
     orders: Orders,
-    filter: Filter,
+    selection: Selection,
     /// The watcher has received all changes up to this one.
     after: Serial,
     /// Changes do not restart this timer: the rights of the caller may hide them.
@@ -44,7 +43,7 @@ impl Orders {
         &self,
         request: &v1::WatchOrdersRequest,
     ) -> Result<ReceiverStream<Message>, Status> {
-        let filter = filter_of_watch(request)?;
+        let selection = Selection::of_watch(request)?;
         let reading = self.replica.read().await.map_err(from_read)?;
         let newest = reading.state().serial();
         let after = match request.after_serial {
@@ -58,7 +57,7 @@ impl Orders {
         };
         let (tx, rx) = mpsc::channel(WATCH_BUFFER);
         let progress = Progress::new(request.progress);
-        let mut watcher = Watcher { orders: self.clone(), filter, after, progress, tx };
+        let mut watcher = Watcher { orders: self.clone(), selection, after, progress, tx };
         tokio::spawn(async move {
             // The task always ends with `Err`, and the stream ends with it.
             let Err(StreamClosed) = watcher.tell_all(reading).await;
@@ -159,7 +158,7 @@ impl Watcher {
         let (header, (mut orders, more_after, cut)) = {
             let _turn = self.orders.listings.acquire().await.expect("the semaphore is never closed");
             self.orders.look(reading, |view| {
-                let (orders, more_after) = changes(view, self.after, &self.filter);
+                let (orders, more_after) = changes(view, self.after, &self.selection);
                 let cut = HistoryExtent::may_have_changed(view.state, self.after)
                     .then(|| HistoryExtent::of(view.state));
                 (orders, more_after, cut)
@@ -169,7 +168,7 @@ impl Watcher {
         let mut past = self.orders.replica.archive().changed_after(&cut, self.after).await?;
         past.retain(|row| more_after.is_none_or(|last| row.revision <= last));
         self.orders.look(reading, |view| {
-            let asked = past.iter().filter(|row| self.filter.meets(row, view.present));
+            let asked = past.iter().filter(|row| self.selection.meets(row, view.present));
             orders.extend(asked.map(|row| view.of_history(row)));
         });
         orders.sort_by_key(|order| (order.serial, order.order_id));

@@ -26,6 +26,15 @@ pub enum RiskCode {
     /// The trading day is ahead of the clocks.
     /// * Next: `tenure desk set-day`
     DayAhead,
+    /// The exchange has refused the order of a futures stop at its trigger.
+    /// * Next: Place a new stop, or close the position.
+    StopFailed,
+    /// A futures position is nearer to its liquidation price than `liquidation_distance_min_bps`.
+    /// * Next: Add margin, or reduce the position.
+    LiquidationNear,
+    /// The position mode, a leverage or a margin type at the exchange differs from the desk file. Only reducing orders pass.
+    /// * Next: `tenure venue configure`, or correct the file.
+    SettingsDiffer,
     /// Fees in an asset without a price do not count towards `daily_loss_max`.
     /// * Severity: note
     /// * Next: None.
@@ -34,7 +43,7 @@ pub enum RiskCode {
 
 impl RiskCode {
     /// All codes of problems. The other one is a note, which no health check reports.
-    pub const PROBLEMS: [Self; 7] = [
+    pub const PROBLEMS: [Self; 10] = [
         Self::ExitRefused,
         Self::PriceIgnored,
         Self::StopCanceled,
@@ -42,6 +51,9 @@ impl RiskCode {
         Self::CoinsMissing,
         Self::PositionStranded,
         Self::DayAhead,
+        Self::StopFailed,
+        Self::LiquidationNear,
+        Self::SettingsDiffer,
     ];
 
     pub fn as_str(self) -> &'static str {
@@ -53,6 +65,9 @@ impl RiskCode {
             Self::CoinsMissing => "coins_missing",
             Self::PositionStranded => "position_stranded",
             Self::DayAhead => "day_ahead",
+            Self::StopFailed => "stop_failed",
+            Self::LiquidationNear => "liquidation_near",
+            Self::SettingsDiffer => "settings_differ",
             Self::FeesLeftOut => "fees_left_out",
         }
     }

@@ -5,14 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
+use domain::orders::PositionSide;
 use domain::orders::reason::Field;
 use domain::state::{RiskProblem, Stranded};
 use domain::trading::incident::IgnoredPrice;
 use domain::trading::limits::Limits;
-use domain::trading::{Configuration, Day, LimitKey, Owner, PositionKey, Total};
+use domain::trading::{BlockCause, Configuration, Day, LimitKey, Owner, PositionKey, Total};
 use domain::{State, StrategyId, Symbol, level};
 use wire::v1;
 
+use crate::account::position::{name, options, side_option};
 use crate::limits::RISK_NOTES_PER_CODE_MAX;
 
 mod code;
@@ -20,14 +22,21 @@ mod code;
 pub use code::RiskCode;
 
 /// Returns the observations about positions and limits at a wall-clock time.
-pub(crate) fn notes(state: &State, wall_ms: i64) -> Vec<v1::TradingNote> {
+pub fn notes(state: &State, wall_ms: i64) -> Vec<v1::TradingNote> {
     let mut by_code: BTreeMap<String, Vec<v1::TradingNote>> = BTreeMap::new();
-    for note in state.risk_problems(wall_ms).iter().map(|problem| note(state, problem)) {
+    let problems = state.risk_problems(wall_ms);
+    for note in problems.iter().filter(|problem| !is_of_finding(problem)).map(|problem| note(state, problem))
+    {
         by_code.entry(note.code.clone()).or_default().push(note);
     }
 
     by_code.values_mut().for_each(limit_notes);
     by_code.into_values().flatten().collect()
+}
+
+/// Whether a finding causes the problem. The diagnosis reports the finding itself, with the id that ends it.
+fn is_of_finding(problem: &RiskProblem) -> bool {
+    matches!(problem, RiskProblem::Restricted { block, .. } if block.cause != BlockCause::Settings)
 }
 
 /// Keeps the first [`RISK_NOTES_PER_CODE_MAX`] notes of one code. The last of them counts the others.
@@ -59,13 +68,16 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
             format!("the cluster has canceled stop {order} of {}, which has no bot", named(position)),
             format!("start the bot, or close the position: {}", closing_command(state, position)),
         ),
-        RiskProblem::Unassigned { position: PositionKey { account, symbol, .. }, quantity } => (
+        RiskProblem::Unassigned { position, quantity } => (
             RiskCode::TradesUnassigned,
             format!(
-                "trades by hand of {quantity} in {symbol} on account {account} lower what its strategies can reduce; assign them to the holdings, or with --strategy to a strategy"
+                "trades by hand of {quantity} in {} on account {} lower what its strategies can reduce; assign them to the holdings, or with --strategy to a strategy",
+                name(&position.symbol, position.position_side),
+                position.account
             ),
             format!(
-                "tenure position adjust --account {account} --symbol {symbol} --from by-hand --by {quantity} --reason WHY"
+                "tenure position adjust {} --from by-hand --by {quantity} --reason WHY",
+                options(position)
             ),
         ),
         RiskProblem::CoinsMissing { account, asset, positions, balance } => (
@@ -89,6 +101,53 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
                 date(*today)
             ),
             "check the clocks, then: tenure desk set-day --reason WHY".into(),
+        ),
+        RiskProblem::StopFailed { position, order } => (
+            RiskCode::StopFailed,
+            format!(
+                "stop {order} of {} has triggered, and the exchange has refused its order",
+                named(position)
+            ),
+            format!(
+                "tenure order get {order}; place a new stop, or close the position: {}",
+                closing_command(state, position)
+            ),
+        ),
+        RiskProblem::NearLiquidation {
+            account,
+            symbol,
+            position_side,
+            mark_price,
+            liquidation_price,
+            distance_bps,
+        } => (
+            RiskCode::LiquidationNear,
+            format!(
+                "the position in {} on account {account} is {}.{:02} % from its liquidation at {}: the mark price is {}",
+                name(symbol, *position_side),
+                distance_bps / 100,
+                distance_bps % 100,
+                Total::from(*liquidation_price),
+                Total::from(*mark_price)
+            ),
+            format!(
+                "add margin, reduce the position, or close all: tenure kill-switch engage --scope account:{account} --flatten"
+            ),
+        ),
+        RiskProblem::Restricted { account, symbol, block } => (
+            RiskCode::SettingsDiffer,
+            format!(
+                "{}account {account}: {block}",
+                symbol.as_ref().map(|symbol| format!("{symbol} on ")).unwrap_or_default()
+            ),
+            format!(
+                "correct the desk file, or: tenure venue configure {} --account {account}",
+                state
+                    .trading()
+                    .configuration
+                    .account(account)
+                    .map_or("VENUE", |account| account.venue.as_str())
+            ),
         ),
         RiskProblem::FeesLeftOut { account, asset, amount } => (
             RiskCode::FeesLeftOut,
@@ -116,7 +175,13 @@ fn subject(problem: &RiskProblem) -> String {
         RiskProblem::ExitRefused { position, .. }
         | RiskProblem::PriceIgnored { position, .. }
         | RiskProblem::StopCanceled { position, .. }
+        | RiskProblem::StopFailed { position, .. }
         | RiskProblem::Unassigned { position, .. } => named(position),
+        RiskProblem::NearLiquidation { account, symbol, position_side, .. } => {
+            format!("{account} {}", name(symbol, *position_side))
+        }
+        RiskProblem::Restricted { account, symbol: Some(symbol), .. } => format!("{account} {symbol}"),
+        RiskProblem::Restricted { account, symbol: None, .. } => account.to_string(),
         RiskProblem::CoinsMissing { account, asset, .. }
         | RiskProblem::FeesLeftOut { account, asset, .. } => {
             format!("{account} {asset}")
@@ -170,6 +235,7 @@ pub(crate) fn upgrade_effects(state: &State, wall_ms: i64) -> Vec<String> {
             "fees in a third asset count towards daily_loss_max, and a sale by hand that the holdings cover makes nobody short",
             "a bot that keeps crashing no longer restarts cancel_after_lease_loss_ms",
             "an order that is unknown after a failover counts at its worst, and closes its symbol only with close_on_unknown",
+            "futures accounts and kill-switch engage --flatten become possible; an account without position_mode stays as it is",
         ]
         .map(String::from),
     );
@@ -230,12 +296,13 @@ fn describe(Stranded { position, missing, quantity, open_orders }: &Stranded) ->
 
 /// Returns the command for the next step: first the orders, which can still change the position.
 fn way_out(state: &State, Stranded { position, missing, quantity, open_orders }: &Stranded) -> String {
-    let PositionKey { account, symbol, holder } = position;
+    let PositionKey { account, symbol, holder, .. } = position;
     let strategy = holder.strategy().map_or("", |strategy| strategy.as_str());
     if *open_orders == 0 {
         let by = Total::ZERO.minus(*quantity);
         return format!(
-            "tenure position adjust --account {account} --strategy {strategy} --symbol {symbol} --by {by} --reason WHY"
+            "tenure position adjust --account {account} --strategy {strategy} --symbol {symbol}{} --by {by} --reason WHY",
+            side_option(position.position_side)
         );
     }
 
@@ -251,7 +318,7 @@ fn way_out(state: &State, Stranded { position, missing, quantity, open_orders }:
 
 /// Returns the command that closes a position by a market order.
 fn closing_command(state: &State, position: &PositionKey) -> String {
-    let PositionKey { account, symbol, holder } = position;
+    let PositionKey { account, symbol, position_side, holder } = position;
     let strategy = holder.strategy().map_or("", |strategy| strategy.as_str());
     let lease = lease_name(state, position);
 
@@ -260,9 +327,15 @@ fn closing_command(state: &State, position: &PositionKey) -> String {
     let step = state.trading().configuration.instrument_of(account, symbol).map(|instrument| instrument.step);
     let quantity = step.map_or(size.decimal(), |step| size.decimal().rounded_down_to(step));
 
+    // In hedge mode the side of the position makes the order reducing.
+    let reducing = if *position_side == PositionSide::Both {
+        " --reduce-only".into()
+    } else {
+        side_option(*position_side)
+    };
     format!(
         "tenure lease exec {lease} -- tenure order submit --account {account} --strategy {strategy} --symbol {symbol} \
-         --side {side} --type market --quantity {quantity} --reduce-only --key close-{}",
+         --side {side} --type market --quantity {quantity}{reducing} --key close-{}",
         state.serial().0
     )
 }
@@ -274,9 +347,9 @@ fn lease_name(state: &State, position: &PositionKey) -> String {
 }
 
 fn named(position: &PositionKey) -> String {
-    let PositionKey { account, symbol, holder } = position;
+    let PositionKey { account, symbol, position_side, holder } = position;
     let strategy = holder.strategy().map_or("", |strategy| strategy.as_str());
-    format!("strategy {strategy} in {symbol} on account {account}")
+    format!("strategy {strategy} in {} on account {account}", name(symbol, *position_side))
 }
 
 /// Returns the name of a table of limits in the desk file.

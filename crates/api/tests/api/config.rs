@@ -215,6 +215,7 @@ async fn repeated_switch_runs_once() {
             reason: reason(),
             request_id,
             cancel_except_stops: false,
+            flatten: false,
         })
     };
     let first = fixture.config().set_kill_switch(request(true)).await.unwrap().into_inner();

@@ -3,9 +3,12 @@
 // Clippy allows unwrap only in functions marked `#[test]`, but helpers belong to the tests, too.
 #![allow(clippy::unwrap_used)]
 
+mod amend;
 mod audits;
 mod config;
 mod fixture;
+mod flatten;
+mod futures;
 mod history;
 mod keys;
 mod many_fills;

@@ -29,6 +29,7 @@ fn trade(number: usize) -> (FillKey, Fill) {
             commission,
             maker: Some(true),
             venue_ms: Some(-1),
+            realized_profit: None,
         },
     )
 }

@@ -10,6 +10,7 @@ use api::limits::{RISK_NOTES_PER_CODE_MAX, ROWS_PER_LOCK_MAX};
 use api::{Accounts, Reason, reason_of};
 use consensus::limits::STANDBY_NAME_BYTES_MAX;
 use domain::limits::MARKET_PRICE_AGE_MS_MAX;
+use domain::orders::PositionSide;
 use domain::orders::fill::Commission;
 use domain::orders::{Fact, Fill, FillKey};
 use domain::trading::command::{Adjustment, TradingAction};
@@ -85,6 +86,7 @@ impl Desk {
             commission: Some(Commission { amount: name("0.5"), asset: name(fee_asset) }),
             maker: None,
             venue_ms: Some(WALL_MS - 3_600_000),
+            realized_profit: None,
         };
         let key = FillKey { trade: name("1"), venue_order_id: name(symbol) };
         self.fixture.venue_reports(id, Fact::Trades(vec![(key, fill)])).await;
@@ -99,6 +101,7 @@ impl Desk {
             to: Some(name("mm")),
             quantity: name(quantity),
             price: None,
+            position_side: PositionSide::Both,
         };
         self.fixture.trading(TradingAction::AdjustPosition { adjustment, audit: audit() }).await;
     }

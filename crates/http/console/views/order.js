@@ -4,10 +4,10 @@
 /** @import {Child} from "../dom.js" */
 /** @import {Order} from "../types.js" */
 
-import { amount, averagePrice, byAsset, exact, instrumentOf, price } from "../amounts.js";
+import { amount, averagePrice, byAsset, exact, instrumentOf, price, profit } from "../amounts.js";
 import { get } from "../api.js";
 import { h } from "../dom.js";
-import { NONE, duration, printable } from "../format.js";
+import { NONE, duration, positionName, printable } from "../format.js";
 import { address, facts, moment, panel, table } from "../parts.js";
 import { side, size, status } from "./orders.js";
 
@@ -28,7 +28,7 @@ function terms(it) {
   return facts([
     ["Status", status(it)],
     ["Order", [side(it), " ", size(it)]],
-    ["Symbol", it.symbol],
+    ["Symbol", positionName(it)],
     ["Type", [it.type, it.time_in_force].join(" ")],
     ["Price", price(it.price, instrument)],
     ["Average price", averagePrice(it.average_price, instrument)],
@@ -36,7 +36,7 @@ function terms(it) {
     ["Fees", byAsset(Object.entries(it.fees))],
     ...options(it),
     ["Account", `${it.account} at ${it.venue}`],
-    ["Strategy", it.strategy],
+    ["Strategy", it.strategy ?? it.owner],
     ["Algorithm", it.algorithm],
     ["Trader", it.trader],
     ["Key", it.key],
@@ -54,10 +54,14 @@ function terms(it) {
 function options(shown) {
   const link = (/** @type {number | null} */ id) => id && h("a", { href: address("order", { id: String(id) }) }, `Order ${id}`);
   const leg = shown.list_id === shown.order_id ? "stop" : "target";
+  const { amendment } = shown;
 
   /** @type {Parameters<typeof facts>[0]} */
   const rows = [
     ["Stop price", shown.stop_price && price(shown.stop_price, instrumentOf(shown))],
+    ["Triggered by", shown.working_type],
+    ["Exchange's stop id", shown.venue_stop_id && `${printable(shown.venue_stop_id)}, ${shown.triggered ? "triggered" : "not triggered"}`],
+    ["Amendment", amendment && printable(`${amendment.state}: ${amendment.quantity} at ${amendment.price} ${amendment.reason ?? ""}`)],
     ["Trails by", shown.trailing_delta_bps && `${shown.trailing_delta_bps} bps`],
     ["OCO list", shown.list_name && `${shown.list_name}, ${leg} leg`],
     ["Other leg", link(shown.other_leg_id)],
@@ -101,6 +105,7 @@ function fills(it) {
       ["Quantity", ({ quantity }) => exact(quantity, instrument.base), "number"],
       ["Price", (fill) => price(fill.price, instrument), "number"],
       ["Fee", ({ commission, commission_asset }) => amount(commission, commission_asset), "number"],
+      ["Realised", ({ realized_profit }) => profit(realized_profit, instrument.quote), "number"],
       ["Liquidity", ({ maker, bust }) => (bust ? "reversed" : maker === null ? NONE : maker ? "maker" : "taker"), "prose"],
     ],
     "The order has no fills.",

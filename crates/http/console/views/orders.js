@@ -9,7 +9,7 @@ import { averagePrice, exact, instrumentOf, price } from "../amounts.js";
 import { MEDIUM_POLL_MS, desk, get, symbolOf } from "../api.js";
 import { signOf } from "../decimal.js";
 import { h } from "../dom.js";
-import { NONE, printable, words } from "../format.js";
+import { NONE, positionName, printable, words } from "../format.js";
 import { ROWS_MAX, action, address, badge, filters, label, moment, pages, panel, table } from "../parts.js";
 
 /** @type {Record<string, Tone>} */
@@ -32,7 +32,7 @@ const TONES = {
 const COLUMNS = [
   ["Order", ({ order_id }) => h("a", { href: address("order", { id: String(order_id) }) }, order_id), "number"],
   ["Submitted (UTC)", ({ submitted_at }) => moment(submitted_at)],
-  ["Symbol", ({ symbol }) => label(symbol)],
+  ["Symbol", (order) => label(positionName(order))],
   ["Side", side],
   ["Type", ({ type }) => type],
   ["Quantity", size, "number"],
@@ -40,7 +40,7 @@ const COLUMNS = [
   ["Filled", (order) => (signOf(order.filled_quantity) === 0 ? NONE : exact(order.filled_quantity, instrumentOf(order).base)), "number"],
   ["Status", status],
   ["Account", ({ account }) => label(account)],
-  ["Strategy", ({ strategy }) => label(strategy)],
+  ["Strategy", ({ strategy, owner }) => label(strategy ?? owner)],
   ["Reason", ({ reason }) => printable(reason), "prose"],
 ];
 
@@ -50,7 +50,7 @@ const LATEST_MAX = 5;
 /** @param {URLSearchParams} query */
 export function orders(query) {
   const { accounts = {}, strategies = {} } = desk().body?.configuration ?? {};
-  const scope = { account: query.get("account"), strategy: query.get("strategy"), symbol: symbolOf(query.get("symbol")), limit: ROWS_MAX };
+  const scope = { account: query.get("account"), strategy: query.get("strategy"), symbol: symbolOf(query.get("symbol")), include_owned: query.get("strategy") && "true", limit: ROWS_MAX };
   /** @type {Answer<Order[]>[]} */
   const [unresolved, listed] = [
     get("api/v1/orders", { ...scope, unresolved: "true" }, MEDIUM_POLL_MS),
@@ -102,6 +102,7 @@ export function side({ side }) {
  */
 export function size(order) {
   const { base, quote } = instrumentOf(order);
+  if (order.close_position) return h("small", {}, "whole position");
   return order.quote_quantity ? exact(order.quote_quantity, quote) : exact(order.quantity, base);
 }
 
@@ -118,6 +119,6 @@ function shownPrice(order) {
 }
 
 /** @param {Order} order */
-export function status({ status, flags }) {
-  return [badge(TONES[status ?? ""] ?? "idle", status ?? ""), flags.map((flag) => badge("warn", words(flag)))];
+export function status({ status, flags, forced }) {
+  return [badge(TONES[status ?? ""] ?? "idle", status ?? ""), flags.map((flag) => badge("warn", words(flag))), forced && badge("bad", forced)];
 }

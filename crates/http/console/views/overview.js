@@ -3,7 +3,7 @@
 /** @import {Answer} from "../api.js" */
 /** @import {Cluster, Desk, KillSwitch, Member, Order, Overview} from "../types.js" */
 
-import { drain, releaseKillSwitch, setBreaker, setMode, transferLeadership } from "../actions.js";
+import { drain, leftOpen, releaseKillSwitch, setBreaker, setMode, transferLeadership } from "../actions.js";
 import { MEDIUM_POLL_MS, cluster, desk, get, isStale } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, counted, decimal, printable, words } from "../format.js";
@@ -145,9 +145,18 @@ function switches({ kill_switches, modes }) {
 /** @param {KillSwitch | undefined} engaged */
 function progress(engaged) {
   if (!engaged?.stage) return NONE;
-  const { stage, canceled, filled, open, unknown, not_canceled } = engaged;
-  const direct = not_canceled ? `; ${not_canceled} of direct accounts stay open` : "";
-  return `${stage === "canceled" ? "done" : "canceling"}: ${canceled} canceled, ${filled} filled, ${open} open, ${unknown} unknown${direct}`;
+  const { stage, canceled, filled, open, unknown, not_canceled, stops_kept, flatten } = engaged;
+  const phase = stage !== "canceled" ? "canceling" : flatten?.pending_accounts.length ? "closing positions" : "done";
+  const left = [...(flatten?.rests ?? []), ...(flatten?.direct ?? [])];
+  return [
+    `${phase}: ${canceled} canceled, ${filled} filled, ${open} open, ${unknown} unknown`,
+    not_canceled && `${not_canceled} of direct accounts stay open`,
+    stops_kept && `${stops_kept} stops kept`,
+    flatten && `${flatten.orders} closing orders`,
+    ...left.map(leftOpen),
+  ]
+    .filter(Boolean)
+    .join("; ");
 }
 
 /** @param {Cluster} state */

@@ -1,13 +1,13 @@
-// Positions: findings with both sides, positions with their profit, the use of limits, and balances.
+// Positions: findings with both sides, positions with their profit, margins of futures, the use of limits, and balances.
 
 /** @import {Answer} from "../api.js" */
-/** @import {Balance, Finding, Position} from "../types.js" */
+/** @import {AccountMargin, Balance, Desk, Finding, Position} from "../types.js" */
 
-import { amount, byAsset, exact, instrumentOf, price, profit, totals } from "../amounts.js";
+import { amount, averagePrice, byAsset, exact, instrumentOf, price, profit, totals } from "../amounts.js";
 import { desk, get, symbolOf } from "../api.js";
 import { difference, signOf } from "../decimal.js";
 import { h } from "../dom.js";
-import { NONE, percent, printable } from "../format.js";
+import { NONE, percent, positionName, printable } from "../format.js";
 import { badge, bar, facts, filters, label, moment, panel, table } from "../parts.js";
 
 /** These lists have no pages, and a large desk has thousands of rows. */
@@ -23,10 +23,13 @@ export function positions(query) {
     get("api/v1/balances", { account }, POLL_MS),
     get("api/v1/findings", { account }, POLL_MS),
   ];
+  /** @type {Answer<AccountMargin[]> | false} */
+  const margins = Object.values(accounts).some(({ position_mode }) => position_mode) && get("api/v1/margins", { account }, POLL_MS);
   return [
     filters("positions", query, [["account", "Account", Object.keys(accounts)], ["strategy", "Strategy", Object.keys(strategies)], ["symbol", "Symbol"]]),
     Boolean(found.body?.length) && panel("Findings", found, findings),
     panel("Positions", held, (rows) => [sums(rows), quantities(rows)], h("span.faint", {}, "since the first trade")),
+    margins && [panel("Futures", held, (rows) => futures(rows, accounts)), panel("Margin", margins, accountMargins)],
     h("div.columns", {}, panel("Limits", held, limits), panel("Balances", compared, (rows) => [balances(rows), holdings(rows)])),
   ];
 }
@@ -38,10 +41,10 @@ function findings(rows) {
     ({ id }) => id,
     [
       ["Account", ({ account }) => label(account)],
-      ["Asset", ({ asset }) => printable(asset)],
-      ["Log expects", ({ expected, asset }) => exact(expected, asset), "number"],
-      ["Exchange has", ({ actual, asset }) => exact(actual, asset), "number"],
-      ["Difference", ({ expected, actual, asset }) => profit(difference(actual, expected), asset), "number"],
+      ["Asset", (row) => printable(row.symbol ? `${positionName(row)}: ${row.kind}` : row.asset)],
+      ["Log expects", ({ expected, asset }) => exact(expected || null, asset), "number"],
+      ["Exchange has", ({ actual, asset }) => exact(actual || null, asset), "number"],
+      ["Difference", ({ expected, actual, asset }) => (actual ? profit(difference(actual, expected), asset) : NONE), "number"],
       ["Since (UTC)", ({ since }) => moment(since)],
       ["Effect", ({ effect }) => badge(effect === "warn" ? "warn" : "bad", effect)],
       ["Next step", ({ id }) => `check it at the exchange, then: tenure reconcile accept ${id} --reason WHY`, "prose"],
@@ -69,10 +72,10 @@ function sums(rows) {
 function quantities(rows) {
   return table(
     rows,
-    ({ account, strategy, symbol }) => `${account} ${strategy} ${symbol}`,
+    (row) => `${row.account} ${row.strategy} ${positionName(row)}`,
     [
       ["Account", ({ account }) => label(account)],
-      ["Symbol", ({ symbol }) => label(symbol)],
+      ["Symbol", (row) => label(positionName(row))],
       ["Strategy", ({ strategy }) => (strategy ? label(strategy) : h("strong", {}, "whole account"))],
       ["Position", (row) => amount(row.quantity, instrumentOf(row).base), "number"],
       ["Open to buy", (row) => amount(row.open_buy, instrumentOf(row).base), "number"],
@@ -86,15 +89,66 @@ function quantities(rows) {
 }
 
 /**
+ * Lists each futures position once, the nearest to its liquidation first.
+ * @param {Position[]} rows
+ * @param {Desk["accounts"]} accounts
+ */
+function futures(rows, accounts) {
+  const key = (/** @type {Position} */ row) => `${row.account} ${positionName(row)}`;
+  const bps = (/** @type {Position} */ { margin }) => margin?.liquidation_distance_bps ?? Number.MAX_VALUE;
+  const distance = (/** @type {Position} */ row) => {
+    if (!row.margin?.liquidation_price) return NONE;
+    const isNear = bps(row) < (accounts[row.account]?.liquidation_distance_min_bps ?? 0);
+    return badge(isNear ? "bad" : "good", `${(bps(row) / 100).toFixed(2)} %`);
+  };
+
+  // The first row of a position is that of the whole account, unless a filter hides it.
+  const first = rows.filter((row, index) => row.funding !== null && (index === 0 || key(rows[index - 1]) !== key(row)));
+  return table(
+    first.sort((one, other) => bps(one) - bps(other)),
+    key,
+    [
+      ["Account", ({ account }) => label(account)],
+      ["Symbol", (row) => label(positionName(row))],
+      ["Entry price", (row) => averagePrice(row.margin?.entry_price, instrumentOf(row)), "number"],
+      ["Mark price", (row) => averagePrice(row.margin?.mark_price, instrumentOf(row)), "number"],
+      ["Liquidation price", (row) => averagePrice(row.margin?.liquidation_price, instrumentOf(row)), "number"],
+      ["Distance", distance],
+      ["Leverage", ({ margin }) => (margin ? `${margin.leverage}× ${margin.margin_type}` : NONE)],
+      ["Margin", (row) => amount(row.margin?.margin, instrumentOf(row).quote), "number"],
+      ["Funding", (row) => profit(row.funding, instrumentOf(row).quote), "number"],
+    ],
+    "No futures position matches.",
+  );
+}
+
+/** @param {AccountMargin[]} rows */
+function accountMargins(rows) {
+  return table(
+    rows,
+    ({ account, asset }) => `${account} ${asset}`,
+    [
+      ["Account", ({ account }) => label(account)],
+      ["Margin balance", ({ margin_balance, asset }) => amount(margin_balance, asset), "number"],
+      ["Maintenance margin", ({ maintenance_margin, asset }) => amount(maintenance_margin, asset), "number"],
+      ["Available", ({ available, asset }) => amount(available, asset), "number"],
+      ["As of (UTC)", ({ at }) => moment(at)],
+    ],
+    "No margin is known.",
+  );
+}
+
+/**
  * Lists each limit once, the fullest first. The API repeats a limit in every position that it covers.
  * @param {Position[]} rows
  */
 function limits(rows) {
-  const usages = rows.flatMap(({ account, strategy, symbol, limits }) =>
+  const usages = rows.flatMap(({ account, strategy, symbol, position_side, limits }) =>
     limits.map((usage) => {
       const owner = usage.scope.startsWith("account") ? `account ${account}` : `strategy ${strategy}`;
       const isOfSymbol = usage.scope.endsWith("symbol") || usage.limit === "position_max";
-      const of = isOfSymbol ? `${owner}, ${symbol}` : owner;
+      const name = usage.limit === "position_max" ? positionName({ symbol, position_side }) : symbol;
+      const of = isOfSymbol ? `${owner}, ${name}` : owner;
       const { base, quote } = instrumentOf({ account, symbol });
       const asset = { position_max: base, daily_notional_max: quote, daily_loss_max: quote }[usage.limit];
       return { ...usage, of, asset, key: `${of} ${usage.scope} ${usage.limit} ${usage.used} ${asset}` };

@@ -22,8 +22,11 @@ const RUNBOOKS = Object.entries({
   "TenureAccountClosed": ["account_closed"],
   "TenureOrdersUnresolved": ["orders_unresolved"],
   "TenureBalanceUnexplained": ["balance_differs"],
+  "TenureLiquidationNear": ["liquidation_near"],
+  "TenureSymbolRestricted": ["position_liquidated", "position_differs"],
+  "TenureStopFailed": ["stop_failed"],
   "TenureKillSwitchEngaged": ["kill_switch_engaged"],
-  "TenureDeskProblem": ["symbols_closed", "mode_restricted", "loss_limit_reached", "events_interrupted", "comparison_failed"],
+  "TenureDeskProblem": ["symbols_closed", "mode_restricted", "loss_limit_reached", "events_interrupted", "comparison_failed", "settings_differ"],
 });
 
 const DAY_MS = 86_400_000;

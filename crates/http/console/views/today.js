@@ -94,8 +94,8 @@ function meter(limit) {
 }
 
 /** @param {LimitUse} limit */
-function nameOf({ limit, symbol }) {
-  return [LIMIT_NAMES[limit] ?? words(limit), symbol].filter(Boolean).join(" ");
+function nameOf({ limit, symbol, position_side }) {
+  return [LIMIT_NAMES[limit] ?? words(limit), symbol, position_side].filter(Boolean).join(" ");
 }
 
 /**

@@ -15,7 +15,8 @@ const HEAD: &str = "\
 ";
 
 /// The schemas of the answers that the console reads. The schemas of their fields are added.
-const ANSWERS: [&str; 14] = [
+const ANSWERS: [&str; 16] = [
+    "AccountMargin",
     "AuditRecord",
     "Availability",
     "Balance",
@@ -23,6 +24,7 @@ const ANSWERS: [&str; 14] = [
     "Diagnosis",
     "Error",
     "Finding",
+    "FlattenPlan",
     "LeaderChange",
     "Lease",
     "Login",

@@ -232,3 +232,56 @@ async fn stopping_trading_needs_no_body() {
         node.post_as("", &go_on, "").await.assert_refused(415, "INVALID", "content type");
     }
 }
+
+fn futures_desk(keys: &Value) -> Value {
+    let mut desk = desk();
+    desk["venues"]["sim"]["kind"] = "binance-usdm".into();
+    let account = desk["accounts"]["bots"].as_object_mut().unwrap();
+    account.extend(keys.as_object().unwrap().clone());
+    desk
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn futures_keys_are_applied_and_shown() {
+    let node = single().await;
+    let desk = futures_desk(&json!({
+        "position_mode": "one-way", "leverage": 5, "margin_type": "cross", "liquidation_distance_min_bps": 900,
+        "symbols": {"BTCUSDT": {"leverage": 3, "margin_type": "isolated"}},
+    }));
+    set(&node, json!({"configuration": desk, "reason": "open"})).await;
+    assert_eq!(node.get(PATH).await.json()["configuration"], desk);
+
+    assert_eq!(node.get("/api/v1/margins").await.json(), json!([]));
+    assert_eq!(
+        node.get("/api/v1/kill-switches/all/flatten-plan").await.json(),
+        json!({"orders": [], "left": []})
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn incomplete_futures_keys_are_named() {
+    let node = single().await;
+    for (keys, message) in [
+        (json!({"leverage": 5}), "accounts.bots.position_mode: missing"),
+        (json!({"position_mode": "hedge", "margin_type": "cross"}), "accounts.bots.leverage: missing"),
+        (json!({"position_mode": "hedge", "leverage": 5}), "accounts.bots.margin_type: missing"),
+    ] {
+        let body = json!({"configuration": futures_desk(&keys), "dry_run": true});
+        node.put(PATH, &body.to_string()).await.assert_refused(400, "INVALID", message);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn flatten_shows_its_progress() {
+    let node = single().await;
+    set(&node, json!({"configuration": desk(), "reason": "open"})).await;
+    let path = "/api/v1/kill-switches/all/engage";
+
+    node.post(path, r#"{"flatten": true, "keep_stops": true}"#).await.assert_refused(
+        400,
+        "INVALID",
+        "flatten: cannot keep stops",
+    );
+    let engaged = node.post(path, r#"{"flatten": true}"#).await.json();
+    assert_eq!(engaged["flatten"], json!({"pending_accounts": [], "orders": 0, "rests": [], "direct": []}));
+}

@@ -1,4 +1,4 @@
-//! Positions, profit and use of limits of each account, in a number of series that does not grow with its symbols.
+//! Positions, profit, margin and use of limits of each account, in a number of series that does not grow with its symbols.
 //!
 //! The state is locked for a few symbols at a time, so that a large desk does not hold up the log.
 
@@ -6,12 +6,18 @@ use std::collections::BTreeMap;
 
 use access::Sight;
 use consensus::Replica;
+use domain::orders::PositionSide;
 use domain::orders::reason::Limit;
 use domain::trading::Total;
+use domain::trading::futures::margin::{AssetMargin, MarginView};
 use domain::trading::position::Position;
-use domain::{AccountId, Asset, Symbol};
+use domain::trading::venue::{Instrument, Market};
+use domain::{AccountId, Asset, Decimal, State, Symbol};
 
-/// Maximum number of positions of an account that have a series of their own: those of the greatest value.
+use super::instrument::{Labels, Samples, by};
+
+/// Maximum number of positions of an account that have a series of their own: those of the greatest value, or the nearest to
+/// liquidation.
 const POSITION_SERIES_MAX: usize = 100;
 
 /// Maximum number of symbols that are read under one lock.
@@ -19,8 +25,12 @@ const SYMBOLS_PER_LOCK_MAX: usize = 100;
 
 #[derive(Default)]
 pub(super) struct AccountFigures {
-    /// Open positions: symbol, quantity, and value in the quote asset.
-    open: Vec<(Symbol, f64, f64)>,
+    /// Open positions, the greatest value first: labels, quantity, and value in the quote asset.
+    open: Vec<(Labels, f64, f64)>,
+    /// Open futures positions, the nearest to liquidation first.
+    leveraged: Vec<(Labels, MarginView)>,
+    margins: BTreeMap<Asset, AssetMargin>,
+    pub(super) funding: BTreeMap<Asset, f64>,
     pub(super) profit: BTreeMap<Asset, f64>,
     /// The greatest used share of each kind of limit.
     pub(super) limits: BTreeMap<Limit, f64>,
@@ -32,7 +42,7 @@ pub(super) fn read(replica: &Replica, sight: &Sight) -> BTreeMap<AccountId, Acco
         let state = replica.local();
         let accounts = state.trading().configuration.accounts().filter(|it| sight.has_account(&it.id));
         (
-            accounts.map(|it| (it.id.clone(), Default::default())).collect(),
+            accounts.map(|it| (it.id.clone(), AccountFigures::new(&state, &it.id))).collect(),
             Vec::from_iter(state.desk().traded_symbols()),
         )
     };
@@ -44,28 +54,46 @@ pub(super) fn read(replica: &Replica, sight: &Sight) -> BTreeMap<AccountId, Acco
         };
         for position in state.desk().positions(is_wanted) {
             let instrument = state.trading().configuration.instrument_of(&position.account, &position.symbol);
-            figures
-                .entry(position.account.clone())
-                .or_default()
-                .add(position, instrument.map(|it| &it.quote));
+            figures.entry(position.account.clone()).or_default().add(position, instrument);
         }
     }
     for account in figures.values_mut() {
         account.open.sort_by(|a, b| b.2.total_cmp(&a.2));
+        account.leveraged.sort_by_key(|(_, margin)| margin.liquidation_distance_bps.unwrap_or(u32::MAX));
     }
     figures
 }
 
 impl AccountFigures {
+    fn new(state: &State, account: &AccountId) -> Self {
+        let margins = state.trading().futures.get(account).map(|books| books.margins.assets.clone());
+        Self { margins: margins.unwrap_or_default(), ..Self::default() }
+    }
+
     pub(super) fn open_count(&self) -> u64 {
         self.open.len() as u64
     }
 
-    pub(super) fn largest(&self) -> impl Iterator<Item = (&Symbol, f64)> {
-        self.open.iter().take(POSITION_SERIES_MAX).map(|(symbol, quantity, _)| (symbol, *quantity))
+    pub(super) fn largest(&self) -> Samples {
+        self.open
+            .iter()
+            .take(POSITION_SERIES_MAX)
+            .map(|(labels, quantity, _)| (labels.clone(), *quantity))
+            .collect()
     }
 
-    fn add(&mut self, position: Position, quote: Option<&Asset>) {
+    /// Returns a figure of the futures positions that are nearest to liquidation.
+    pub(super) fn riskiest(&self, figure: fn(&MarginView) -> Option<f64>) -> Samples {
+        let riskiest = self.leveraged.iter().take(POSITION_SERIES_MAX);
+        riskiest.filter_map(|(labels, margin)| Some((labels.clone(), figure(margin)?))).collect()
+    }
+
+    /// Returns a figure of the account's margin in each asset.
+    pub(super) fn margin(&self, figure: fn(&AssetMargin) -> Decimal) -> Samples {
+        by("asset", self.margins.iter().map(|(asset, margin)| (asset, float(figure(margin).into()))))
+    }
+
+    fn add(&mut self, position: Position, instrument: Option<&Instrument>) {
         for usage in &position.limits {
             let share = float(usage.used) / float(usage.allowed.into());
             let greatest = self.limits.entry(usage.limit).or_default();
@@ -76,17 +104,44 @@ impl AccountFigures {
         if position.strategy.is_some() {
             return;
         }
-        if let Some((value, quote)) = position.value.zip(quote) {
-            *self.profit.entry(quote.clone()).or_default() += float(value.profit);
+        if let Some((value, instrument)) = position.value.zip(instrument) {
+            *self.profit.entry(instrument.quote.clone()).or_default() += float(value.profit);
         }
+        if let Some(instrument) = instrument.filter(|instrument| instrument.market == Market::Linear) {
+            *self.funding.entry(instrument.quote.clone()).or_default() += float(position.income);
+        }
+
+        let labels = labels(&position.symbol, position.position_side);
+        self.leveraged.extend(position.margin.map(|margin| (labels.clone(), margin)));
         if !position.quantity.is_zero() {
             let (quantity, price) =
                 (float(position.quantity), position.value.map_or(0.0, |it| float(it.price.into())));
-            self.open.push((position.symbol, quantity, (quantity * price).abs()));
+            self.open.push((labels, quantity, (quantity * price).abs()));
         }
     }
 }
 
-fn float(amount: Total) -> f64 {
+/// Returns the labels of a position. Only hedge mode has `position_side`, so the series of other accounts stay as they are.
+fn labels(symbol: &Symbol, side: PositionSide) -> Labels {
+    let side = (side != PositionSide::Both).then(|| ("position_side", side.to_string()));
+    [("symbol", symbol.to_string())].into_iter().chain(side).collect()
+}
+
+pub(super) fn float(amount: Total) -> f64 {
     amount.to_string().parse().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_hedge_mode_labels_its_sides() {
+        let [both, long, short] = PositionSide::ALL.map(|side| labels(&"BTCUSDT".parse().unwrap(), side));
+        assert_eq!(both, [("symbol", "BTCUSDT".to_owned())]);
+        assert_eq!(
+            [&long[1], &short[1]],
+            [&("position_side", "LONG".to_owned()), &("position_side", "SHORT".to_owned())]
+        );
+    }
 }

@@ -1,16 +1,18 @@
-//! `tenure balance`: lists the balances and the transfers of gateway accounts and watched ones.
+//! `tenure balance`: lists the balances, the margins and the transfers of gateway accounts and watched ones.
 
 use anyhow::Result;
 use clap::Subcommand;
 use cli_common::output::{Format, Table, or_dash};
 use tenure_client::Client;
-use tenure_json::account::{Balance, Transfer};
+use tenure_json::account::{AccountMargin, Balance, Transfer};
 use wire::v1;
 
 #[derive(Subcommand, Debug)]
 pub enum BalanceCommand {
     /// Show for each asset what the log expects, what the exchange has last answered, and the parts of the expected balance.
     List(AccountFilter),
+    /// Show the margin of each futures account, as the exchange has last answered.
+    Margin(AccountFilter),
     /// Show the last 100 deposits and withdrawals that the exchange has reported for each account.
     Transfers(AccountFilter),
 }
@@ -27,6 +29,10 @@ pub async fn run(client: &Client, command: BalanceCommand, format: Format) -> Re
         BalanceCommand::List(filter) => {
             let balances = read(client, filter).await?.balances.into_iter().map(Balance::from);
             Ok(format.many(&Vec::from_iter(balances), balance_table)?)
+        }
+        BalanceCommand::Margin(filter) => {
+            let margins = read(client, filter).await?.margins.into_iter().map(AccountMargin::from);
+            Ok(format.many(&Vec::from_iter(margins), margin_table)?)
         }
         BalanceCommand::Transfers(filter) => {
             let transfers = read(client, filter).await?.transfers.into_iter().map(Transfer::from);
@@ -58,6 +64,15 @@ fn balance_table(balances: &[Balance]) -> Table {
         balances
     {
         table.row([account, asset, expected, actual, state, opening, fills, fees, transfers, adjustments]);
+    }
+    table
+}
+
+fn margin_table(margins: &[AccountMargin]) -> Table {
+    let mut table =
+        Table::with_head(&["account", "asset", "margin_balance", "maintenance_margin", "available", "at"]);
+    for AccountMargin { account, asset, margin_balance, maintenance_margin, available, at } in margins {
+        table.row([account, asset, margin_balance, maintenance_margin, available, &or_dash(at.as_ref())]);
     }
     table
 }

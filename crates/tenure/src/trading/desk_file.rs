@@ -17,10 +17,6 @@ use wire::v1;
 
 const NEXT: &str = "tenure desk schema";
 
-/// Venue kinds that have an adapter. The cluster accepts others, so that a desk can be configured before the adapter is
-/// installed.
-const KINDS: [&str; 1] = [domain::VenueKind::BINANCE_SPOT];
-
 /// Prefix of the first line that `tenure desk show` prints.
 const REVISION: &str = "# revision ";
 
@@ -99,12 +95,15 @@ impl DeskFile {
     /// Returns warnings about settings that are valid but probably typing errors.
     pub fn warnings(&self) -> Vec<String> {
         let desk: v1::Configuration = self.desk.clone().into();
+
+        // The cluster accepts other kinds, so that a desk can be configured before the adapter is installed.
+        let kinds = domain::VenueKind::KNOWN.map(|(kind, _)| kind);
         let unknown = desk
             .venues
             .iter()
-            .filter(|venue| !KINDS.iter().any(|kind| kind.eq_ignore_ascii_case(&venue.kind)));
+            .filter(|venue| !kinds.iter().any(|kind| kind.eq_ignore_ascii_case(&venue.kind)));
         let warning = |venue: &v1::Venue| {
-            let known = KINDS.join(", ");
+            let known = kinds.join(", ");
             let kind = &venue.kind;
             self.located(&format!("venues.{}.kind: no adapter for {kind:?}; supported: {known}", venue.id))
         };
@@ -248,6 +247,11 @@ mod tests {
             "cancel_after_lease_loss_ms",
             "keep_stops",
             "close_on_unknown",
+            "position_mode",
+            "leverage",
+            "margin_type",
+            "countdown_ms",
+            "liquidation_distance_min_bps",
             "standbys_min",
             "daily_loss_max",
             "limit_exits",

@@ -1,4 +1,4 @@
-//! `tenure kill-switch engage --cancel`: follows the cancels through failovers, and reports their counts.
+//! `tenure kill-switch engage --cancel` and `--flatten`: follows the cancels and the closing orders through failovers, and reports their counts.
 //!
 //! It begins once the kill switch is engaged. The cluster goes on if this command ends. Progress goes to standard error.
 
@@ -7,13 +7,14 @@ use std::time::Duration;
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::Format;
-use domain::trading::mass_cancel::Stage;
+use cli_common::requests::show_desk;
 use tenure_client::Client;
 use tenure_json::switch::{KillSwitch, MassCancel, SwitchedKillSwitch};
 use tokio::time::{Instant, sleep, timeout};
 use wire::switch::Scope;
 use wire::v1;
 
+use super::flatten;
 use super::order::count_protective_stops;
 use super::switch::switches;
 
@@ -41,7 +42,18 @@ pub(super) async fn stops_at_stake(client: &Client, Scope(subject): &Scope) -> S
         v1::Scope::Symbol => order.symbol == subject.name,
     };
 
-    match timeout(COUNT_WITHIN, count_protective_stops(client, Default::default(), is_covered)).await {
+    // The stops of a futures account stay in any case.
+    let count = async {
+        let accounts = show_desk(client).await?.configuration.unwrap_or_default().accounts;
+        let is_futures =
+            |name: &str| accounts.iter().any(|account| account.id == name && account.futures.is_some());
+        count_protective_stops(client, Default::default(), |order| {
+            is_covered(order) && !is_futures(&order.account)
+        })
+        .await
+    };
+
+    match timeout(COUNT_WITHIN, count).await {
         Ok(Ok(0)) => String::new(),
         Ok(Ok(count)) => format!(" That cancels {count} protective stops; --keep-stops leaves them."),
         _ => {
@@ -63,19 +75,22 @@ pub(super) async fn follow(client: &Client, mut switched: SwitchedKillSwitch, fo
         .into());
     };
     let waited = wait(client, &scope, progress).await;
-    let (counts, outcome) = (counts(progress), waited.and_then(|()| all_canceled(progress)));
-    format.one(&switched, |_| format!("{scope}: engaged; {counts}"))?;
+    let positions = progress.flatten.as_ref();
+    let outcome = waited
+        .and_then(|()| positions.map_or(Ok(()), flatten::all_closed))
+        .and_then(|()| all_canceled(progress));
+
+    let mut lines = vec![format!("{scope}: engaged; {}", counts(progress))];
+    lines.extend(positions.into_iter().flat_map(flatten::left_lines));
+    format.one(&switched, |_| lines.join("\n"))?;
     Ok(outcome?)
 }
 
 async fn wait(client: &Client, scope: &str, progress: &mut MassCancel) -> Result<(), Failure> {
     let (mut changed, mut printed) = (Instant::now(), Instant::now());
-    while progress.stage != Stage::Canceled.as_str() {
+    while !progress.is_finished() {
         if changed.elapsed() >= STALL_MAX {
-            let message = format!(
-                "{} orders are still open, and {} unknown; the cluster goes on canceling them",
-                progress.open, progress.unknown
-            );
+            let message = stalled(progress);
             return Err(Failure::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, "tenure status"));
         }
         sleep(POLL_PAUSE).await;
@@ -93,8 +108,10 @@ async fn wait(client: &Client, scope: &str, progress: &mut MassCancel) -> Result
                 "tenure audit list",
             )
         };
-        let now = now.ok_or_else(released)?;
-        if (now.open, now.unknown) != (progress.open, progress.unknown) {
+        // A switch that was released and engaged again may no longer close positions.
+        let now =
+            now.filter(|now| now.flatten.is_some() || progress.flatten.is_none()).ok_or_else(released)?;
+        if (now.open, now.unknown, &now.flatten) != (progress.open, progress.unknown, &progress.flatten) {
             changed = Instant::now();
         }
         if now != *progress && printed.elapsed() >= PROGRESS_PAUSE {
@@ -104,6 +121,20 @@ async fn wait(client: &Client, scope: &str, progress: &mut MassCancel) -> Result
         *progress = now;
     }
     Ok(())
+}
+
+/// Returns what the cluster is still working on.
+fn stalled(progress: &MassCancel) -> String {
+    let MassCancel { open, unknown, .. } = progress;
+    match progress.flatten.as_ref().filter(|flatten| !flatten.pending_accounts.is_empty()) {
+        None => {
+            format!("{open} orders are still open, and {unknown} unknown; the cluster goes on canceling them")
+        }
+        Some(flatten) => format!(
+            "the positions of {} are not closed yet, and {open} orders are open, {unknown} unknown; the cluster goes on",
+            flatten.pending_accounts.join(", ")
+        ),
+    }
 }
 
 fn all_canceled(MassCancel { not_canceled, not_canceled_orders, .. }: &MassCancel) -> Result<(), Failure> {
@@ -135,5 +166,17 @@ pub(super) fn counts(progress: &MassCancel) -> String {
         [(progress.canceled, "canceled"), (progress.filled, "filled"), (progress.unknown, "unknown")]
             .into_iter();
     let counts = counts.chain(rare.into_iter().filter(|(count, _)| *count > 0));
-    counts.map(|(count, what)| format!("{count} {what}")).collect::<Vec<_>>().join(", ")
+    let mut parts: Vec<_> = counts.map(|(count, what)| format!("{count} {what}")).collect();
+
+    if let Some(flatten) = &progress.flatten {
+        parts.push(format!("{} closing orders", flatten.orders));
+        let open = [
+            (flatten.pending_accounts.len(), "accounts pending"),
+            (flatten.rests.len() + flatten.direct.len(), "positions left"),
+        ];
+        parts.extend(
+            open.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")),
+        );
+    }
+    parts.join(", ")
 }

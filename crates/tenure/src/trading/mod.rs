@@ -2,7 +2,7 @@
 //!
 //! * the desk: [`desk`], [`desk_file`], [`desk_symbols`], [`venue`](mod@self::venue);
 //! * orders: [`order`];
-//! * stop trading: [`switch`], [`mass_cancel`], [`break_glass`];
+//! * stop trading: [`switch`], [`mass_cancel`], [`flatten`], [`break_glass`];
 //! * accounts: [`position`], [`balance`], [`reconcile`].
 
 pub mod balance;
@@ -10,6 +10,7 @@ mod break_glass;
 pub mod desk;
 pub mod desk_file;
 mod desk_symbols;
+mod flatten;
 mod mass_cancel;
 pub mod order;
 pub mod position;

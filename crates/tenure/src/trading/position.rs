@@ -7,15 +7,18 @@ use clap::{Subcommand, ValueEnum};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, or_dash};
 use tenure_client::{Client, request_id};
-use tenure_json::account::Position;
+use tenure_json::account::{Position, position_name};
 use wire::v1;
 
+use super::desk::require_futures;
+use super::order::words::position_sides;
 use crate::args::Why;
 use crate::command::confirmed;
 
 #[derive(Subcommand, Debug)]
 pub enum PositionCommand {
-    /// Show the position of each account and strategy in each symbol, after fees.
+    /// Show the position of each account and strategy in each symbol, after fees. On futures also its margin and its
+    /// distance to liquidation.
     List {
         /// Only positions of this account.
         #[arg(long)]
@@ -39,6 +42,9 @@ pub enum PositionCommand {
         /// Symbol, as in the desk file.
         #[arg(long)]
         symbol: String,
+        /// The position: long or short on a futures account in hedge mode. A short one has a negative quantity. Default: both.
+        #[arg(long, ignore_case = true, value_parser = position_sides())]
+        position_side: Option<v1::PositionSide>,
         /// Quantity to add; negative to subtract.
         #[arg(long, value_name = "QUANTITY", allow_negative_numbers = true)]
         by: String,
@@ -71,12 +77,19 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
                 .await?
                 .positions
         }
-        PositionCommand::Adjust { account, strategy, symbol, by, from, price, why } => {
+        PositionCommand::Adjust { account, strategy, symbol, position_side, by, from, price, why } => {
+            let side = position_side.unwrap_or(v1::PositionSide::Both);
+            // A node of 0.3.0 would skip the side, and adjust another position.
+            if side != v1::PositionSide::Both {
+                require_futures(client, "position_side").await?;
+            }
+
+            let name = position_name(&symbol, side.as_str_name().trim_start_matches("POSITION_SIDE_"));
             let target = strategy
                 .as_ref()
                 .map_or_else(|| "the holdings".to_owned(), |name| format!("strategy {name}"));
             let reason = Some(
-                confirmed(client, why, &format!("Assign {by} in {symbol} on account {account} to {target}?"))
+                confirmed(client, why, &format!("Assign {by} in {name} on account {account} to {target}?"))
                     .await?,
             );
             let from = match from {
@@ -85,8 +98,17 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
                 Some(Source::Restored) => v1::PositionSource::Restored,
             };
             let (strategy, from, request_id) = (strategy.unwrap_or_default(), from.into(), request_id());
-            let request =
-                v1::AdjustPositionRequest { account, strategy, symbol, by, from, price, reason, request_id };
+            let request = v1::AdjustPositionRequest {
+                account,
+                strategy,
+                symbol,
+                by,
+                from,
+                price,
+                reason,
+                request_id,
+                position_side: position_side.unwrap_or_default().into(),
+            };
             let call = async |channel| Client::accounts(channel).adjust_position(request.clone()).await;
             // After an unknown outcome a second command would add the quantity again.
             let adjusted =
@@ -99,7 +121,63 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
             adjusted?.positions
         }
     };
-    Ok(format.many(&Vec::from_iter(positions.into_iter().map(Position::from)), table)?)
+
+    let positions = Vec::from_iter(positions.into_iter().map(Position::from));
+    match format {
+        Format::Table => Ok(format.one(&positions, |positions| tables(positions))?),
+        Format::Json | Format::Jsonl => Ok(format.many(&positions, table)?),
+    }
+}
+
+/// Returns the positions, followed by the margins of those on futures.
+fn tables(positions: &[Position]) -> String {
+    if positions.iter().all(|position| position.funding.is_none()) {
+        return table(positions).to_string();
+    }
+    format!("{}\n{}", table(positions), futures_table(positions))
+}
+
+fn futures_table(positions: &[Position]) -> Table {
+    let head = [
+        "account",
+        "symbol",
+        "funding",
+        "entry_price",
+        "mark_price",
+        "leverage",
+        "margin",
+        "liquidation_price",
+        "distance",
+    ];
+    let mut table = Table::with_head(&head);
+
+    // The exchange has one position, so the first row of each stands for it: that of the account, unless a filter hides it.
+    let is_same = |one: &Position, next: &Position| {
+        (&one.account, &one.symbol, one.position_side) == (&next.account, &next.symbol, next.position_side)
+    };
+    for position in positions.chunk_by(is_same).map(|rows| &rows[0]) {
+        let Some(funding) = &position.funding else { continue };
+        let mut cells = vec![
+            position.account.clone(),
+            position_name(&position.symbol, position.position_side),
+            funding.clone(),
+        ];
+
+        if let Some(margin) = &position.margin {
+            let distance =
+                margin.liquidation_distance_bps.map(|bps| format!("{:.2} %", f64::from(bps) / 100.0));
+            cells.extend([
+                margin.entry_price.clone(),
+                margin.mark_price.clone(),
+                format!("{}x {}", margin.leverage, margin.margin_type),
+                margin.margin.clone(),
+                or_dash(margin.liquidation_price.as_ref()),
+                or_dash(distance),
+            ]);
+        }
+        table.row(cells);
+    }
+    table
 }
 
 fn table(positions: &[Position]) -> Table {
@@ -124,15 +202,10 @@ fn table(positions: &[Position]) -> Table {
         let [fees, limits] = [Vec::from_iter(fees), Vec::from_iter(limits)]
             .map(|all| Some(all.join(", ")).filter(|list| !list.is_empty()));
         let strategy = position.strategy.as_deref().unwrap_or("(all)");
-        let known = [
-            &position.account,
-            strategy,
-            &position.symbol,
-            &position.quantity,
-            &position.open_buy,
-            &position.open_sell,
-        ]
-        .map(str::to_owned);
+        let name = position_name(&position.symbol, position.position_side);
+        let known =
+            [&position.account, strategy, &name, &position.quantity, &position.open_buy, &position.open_sell]
+                .map(str::to_owned);
         table.row(
             known.into_iter().chain(
                 [&position.cost, &position.price, &position.profit, &fees, &limits]
@@ -141,9 +214,42 @@ fn table(positions: &[Position]) -> Table {
         );
         for (holder, quantity) in [("(by hand)", &position.by_hand), ("(restored)", &position.restored)] {
             if quantity != "0" {
-                table.row([&position.account, holder, &position.symbol, quantity]);
+                table.row([&position.account, holder, &name, quantity]);
             }
         }
     }
     table
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn futures_get_a_table_of_margins() {
+        let spot = v1::Position { account: "main".into(), symbol: "BTCUSDT".into(), ..Default::default() };
+        assert!(!tables(&[spot.clone().into()]).contains("liquidation"));
+
+        let margin = v1::PositionMargin {
+            leverage: 5,
+            margin_type: v1::MarginType::Cross.into(),
+            liquidation_distance_bps: Some(1234),
+            ..Default::default()
+        };
+        let long = v1::Position {
+            position_side: v1::PositionSide::Long.into(),
+            funding: Some("-3".into()),
+            margin: Some(margin),
+            ..spot
+        };
+        let of_strategy = v1::Position { strategy: Some("grid".into()), ..long.clone() };
+
+        let text = tables(&[long.into(), of_strategy.into()]);
+        assert_eq!(
+            (text.matches("BTCUSDT LONG").count(), text.matches("5x cross").count()),
+            (3, 1),
+            "{text}"
+        );
+        assert!(text.contains("12.34 %"), "{text}");
+    }
 }

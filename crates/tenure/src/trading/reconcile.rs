@@ -9,7 +9,7 @@ use cli_common::hint::for_target;
 use cli_common::output::{Format, Table, or_dash};
 use serde::Serialize;
 use tenure_client::{Client, request_id};
-use tenure_json::account::{Accepted, Finding, Report};
+use tenure_json::account::{Accepted, Finding, Report, position_name};
 use tenure_json::order::View;
 use tenure_json::trading::GatewayAccount;
 use wire::v1;
@@ -34,9 +34,11 @@ pub enum ReconcileCommand {
         #[command(flatten)]
         why: Why,
     },
-    /// Show the balances that differ from the log, and that no trade or transfer explains.
+    /// Show the balances that differ from the log, and that no trade or transfer explains. On futures also such positions, and
+    /// liquidations.
     Findings(AccountFilter),
-    /// Accept a finding after you have checked it at the exchange: its amount is booked as an adjustment. Needs --reason.
+    /// Accept a finding after you have checked it at the exchange: its amount is booked as an adjustment, and it no longer limits
+    /// trading. Needs --reason.
     Accept {
         /// Id of the finding, as `tenure reconcile findings` shows it.
         id: u64,
@@ -100,7 +102,7 @@ async fn show(client: &Client, format: Format) -> Result<()> {
                 .map(|closed| format!("{}: {}", closed.symbol, closed.closure.cause));
             let restricting = findings.iter().filter(|finding| finding.effect == "reduce-only");
             let findings = restricting.map(|finding| {
-                format!("only reducing orders pass: finding {} in {}", finding.id, finding.asset)
+                format!("only reducing orders pass: finding {} in {}", finding.id, subject(finding))
             });
             let mut closed = whole.chain(findings).chain(symbols);
             let first = closed.next().unwrap_or_default();
@@ -123,12 +125,32 @@ async fn findings(client: &Client, filter: AccountFilter, format: Format) -> Res
     let findings = balance::read(client, filter).await?.findings.into_iter().map(Finding::from);
     Ok(format.many(&Vec::from_iter(findings), |findings| {
         let mut table =
-            Table::with_head(&["id", "account", "asset", "expected", "actual", "since", "effect"]);
-        for Finding { id, account, asset, expected, actual, since, effect } in findings {
-            table.row([&id.to_string(), account, asset, expected, actual, &or_dash(since.as_ref()), effect]);
+            Table::with_head(&["id", "account", "asset", "expected", "actual", "since", "effect", "kind"]);
+        for finding in findings {
+            let Finding { id, account, expected, actual, since, effect, kind, .. } = finding;
+            let [expected, actual] =
+                [expected, actual].map(|amount| or_dash(Some(amount).filter(|amount| !amount.is_empty())));
+            table.row([
+                &id.to_string(),
+                account,
+                &subject(finding),
+                &expected,
+                &actual,
+                &or_dash(since.as_ref()),
+                effect,
+                kind,
+            ]);
         }
         table
     })?)
+}
+
+/// Returns the asset, the symbol or the position that a finding is about.
+fn subject(finding: &Finding) -> String {
+    match &finding.symbol {
+        Some(symbol) => position_name(symbol, finding.position_side.unwrap_or("BOTH")),
+        None => finding.asset.clone(),
+    }
 }
 
 async fn accept(client: &Client, id: u64, why: Why, format: Format) -> Result<()> {
@@ -145,14 +167,19 @@ async fn accept(client: &Client, id: u64, why: Why, format: Format) -> Result<()
 
 async fn question_to_accept(client: &Client, id: u64) -> Result<String> {
     let findings = balance::read(client, AccountFilter { account: None }).await?.findings;
-    let Some(v1::Finding { account, asset, expected, actual, .. }) =
-        findings.iter().find(|finding| finding.id == id)
-    else {
+    let Some(finding) = findings.into_iter().find(|finding| finding.id == id).map(Finding::from) else {
         let message =
             format!("there is no finding {id}: it has ended, or its amount and its id have changed");
         return Err(Failure::new(Exit::NotFound, "NOT_FOUND", message, "tenure reconcile findings").into());
     };
-    Ok(format!("Accept finding {id}? Account {account} then has {actual} {asset} instead of {expected}."))
+
+    let (Finding { account, expected, actual, what, .. }, subject) = (&finding, subject(&finding));
+    let effect = if actual.is_empty() {
+        format!("It no longer limits {subject} to reducing orders: {what}")
+    } else {
+        format!("Account {account} then has {actual} {subject} instead of {expected}")
+    };
+    Ok(format!("Accept finding {id}? {effect}."))
 }
 
 async fn report(client: &Client, filter: AccountFilter, format: Format) -> Result<()> {

@@ -22,7 +22,7 @@ use tenure_json::switch::{
 use wire::switch::{self, Scope};
 use wire::v1;
 
-use super::mass_cancel;
+use super::{flatten, mass_cancel};
 use crate::access::audits;
 use crate::args::Why;
 use crate::command::{confirmed, reason};
@@ -37,9 +37,16 @@ pub enum KillSwitchCommand {
         /// after a minute without progress, 8 if orders of direct accounts stay open.
         #[arg(long)]
         cancel: bool,
-        /// Leave the stop orders that protect positions.
-        #[arg(long, requires = "cancel")]
+        /// Leave the stop orders that protect positions. On futures accounts reducing stops always stay.
+        #[arg(long, requires = "cancel", conflicts_with = "flatten")]
         keep_stops: bool,
+        /// Cancel as --cancel does, then close the positions of the scope with market orders, and wait for that. Exit code 8 if a
+        /// position is left. Not for a trader's scope.
+        #[arg(long)]
+        flatten: bool,
+        /// With --flatten: only list the market orders that it would send.
+        #[arg(long, requires = "flatten")]
+        dry_run: bool,
         #[command(flatten)]
         why: Why,
     },
@@ -125,7 +132,26 @@ pub struct ScopeFilter {
 pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Format) -> Result<()> {
     let (ScopeArgument { scope }, request) = match command {
         KillSwitchCommand::Show { scope } => return show_kill_switches(client, scope, format).await,
-        KillSwitchCommand::Engage { scope, cancel, keep_stops, why } => {
+        KillSwitchCommand::Engage { scope, dry_run: true, .. } => {
+            return flatten::dry_run(client, &scope.scope, format).await;
+        }
+        KillSwitchCommand::Engage { scope, flatten: true, why, .. } => {
+            // An operator who has confirmed already must not wait for a list.
+            let question =
+                if why.yes { String::new() } else { flatten::question(client, &scope.scope).await? };
+            let reason = Some(confirmed(client, why, &question).await?);
+            (
+                scope,
+                v1::SetKillSwitchRequest {
+                    engaged: true,
+                    cancel: true,
+                    flatten: true,
+                    reason,
+                    ..Default::default()
+                },
+            )
+        }
+        KillSwitchCommand::Engage { scope, cancel, keep_stops, why, .. } => {
             let question = match (cancel, keep_stops) {
                 (true, true) => format!(
                     "Stop all new orders, and cancel the open ones except protective stops ({})?",

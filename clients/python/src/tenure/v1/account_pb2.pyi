@@ -78,7 +78,7 @@ class PositionsResponse(google.protobuf.message.Message):
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
     @property
     def positions(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Position]:
-        """Sorted by account and symbol. The row of the whole account comes before those of its strategies."""
+        """Sorted by account, symbol and position side. The row of the whole account comes before those of its strategies."""
 
     def __init__(
         self,
@@ -93,7 +93,7 @@ global___PositionsResponse = PositionsResponse
 
 @typing.final
 class Position(google.protobuf.message.Message):
-    """The position of a strategy, or of a whole account, in one symbol."""
+    """The position of a strategy, or of a whole account, in one symbol. In hedge mode LONG and SHORT have a row each."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -126,6 +126,9 @@ class Position(google.protobuf.message.Message):
     PROFIT_FIELD_NUMBER: builtins.int
     FEES_FIELD_NUMBER: builtins.int
     LIMITS_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    FUNDING_FIELD_NUMBER: builtins.int
+    MARGIN_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     """Unset: the whole account."""
@@ -141,9 +144,13 @@ class Position(google.protobuf.message.Message):
     cost: builtins.str
     """The quote asset paid less that received, before fees. This and the next two are unset until the symbol has a price."""
     price: builtins.str
-    """The market price at which the position is valued."""
+    """The market price at which the position is valued. On futures: the mark price."""
     profit: builtins.str
-    """Realised and unrealised profit in the quote asset, after fees in the base and the quote asset."""
+    """Realised and unrealised profit in the quote asset, after fees in the base and the quote asset, with `funding`."""
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    """BOTH on Spot and in one-way mode. This and the rest since 0.4.0."""
+    funding: builtins.str
+    """Only on futures: funding received, less funding and liquidation fees paid."""
     @property
     def fees(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
         """Fees by asset."""
@@ -151,6 +158,10 @@ class Position(google.protobuf.message.Message):
     @property
     def limits(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___LimitUsage]:
         """The limits of the account or strategy that cover the symbol and add up."""
+
+    @property
+    def margin(self) -> global___PositionMargin:
+        """Only for an open position on futures, once the exchange has shown it."""
 
     def __init__(
         self,
@@ -168,11 +179,16 @@ class Position(google.protobuf.message.Message):
         profit: builtins.str | None = ...,
         fees: collections.abc.Mapping[builtins.str, builtins.str] | None = ...,
         limits: collections.abc.Iterable[global___LimitUsage] | None = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
+        funding: builtins.str | None = ...,
+        margin: global___PositionMargin | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_cost", b"_cost", "_price", b"_price", "_profit", b"_profit", "_strategy", b"_strategy", "cost", b"cost", "price", b"price", "profit", b"profit", "strategy", b"strategy"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cost", b"_cost", "_price", b"_price", "_profit", b"_profit", "_strategy", b"_strategy", "account", b"account", "by_hand", b"by_hand", "cost", b"cost", "fees", b"fees", "limits", b"limits", "open_buy", b"open_buy", "open_sell", b"open_sell", "price", b"price", "profit", b"profit", "quantity", b"quantity", "restored", b"restored", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_cost", b"_cost", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_strategy", b"_strategy", "cost", b"cost", "funding", b"funding", "margin", b"margin", "price", b"price", "profit", b"profit", "strategy", b"strategy"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_cost", b"_cost", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_strategy", b"_strategy", "account", b"account", "by_hand", b"by_hand", "cost", b"cost", "fees", b"fees", "funding", b"funding", "limits", b"limits", "margin", b"margin", "open_buy", b"open_buy", "open_sell", b"open_sell", "position_side", b"position_side", "price", b"price", "profit", b"profit", "quantity", b"quantity", "restored", b"restored", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_cost", b"_cost"]) -> typing.Literal["cost"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_funding", b"_funding"]) -> typing.Literal["funding"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
     @typing.overload
@@ -181,6 +197,56 @@ class Position(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_strategy", b"_strategy"]) -> typing.Literal["strategy"] | None: ...
 
 global___Position = Position
+
+@typing.final
+class PositionMargin(google.protobuf.message.Message):
+    """The exchange's figures for the account's whole position on one side, as of the leader's last read."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ENTRY_PRICE_FIELD_NUMBER: builtins.int
+    MARK_PRICE_FIELD_NUMBER: builtins.int
+    MARGIN_FIELD_NUMBER: builtins.int
+    MAINTENANCE_MARGIN_FIELD_NUMBER: builtins.int
+    LEVERAGE_FIELD_NUMBER: builtins.int
+    MARGIN_TYPE_FIELD_NUMBER: builtins.int
+    LIQUIDATION_PRICE_FIELD_NUMBER: builtins.int
+    LIQUIDATION_DISTANCE_BPS_FIELD_NUMBER: builtins.int
+    AT_MS_FIELD_NUMBER: builtins.int
+    entry_price: builtins.str
+    mark_price: builtins.str
+    margin: builtins.str
+    """The margin that the position uses, and the margin below which it is liquidated."""
+    maintenance_margin: builtins.str
+    leverage: builtins.int
+    """As in the desk file."""
+    margin_type: tenure.v1.common_pb2.MarginType.ValueType
+    liquidation_price: builtins.str
+    """Both are unset if no price liquidates the position. The distance is in basis points of the mark price."""
+    liquidation_distance_bps: builtins.int
+    at_ms: builtins.int
+    """The exchange's time of the read, in milliseconds since 1970."""
+    def __init__(
+        self,
+        *,
+        entry_price: builtins.str = ...,
+        mark_price: builtins.str = ...,
+        margin: builtins.str = ...,
+        maintenance_margin: builtins.str = ...,
+        leverage: builtins.int = ...,
+        margin_type: tenure.v1.common_pb2.MarginType.ValueType = ...,
+        liquidation_price: builtins.str | None = ...,
+        liquidation_distance_bps: builtins.int | None = ...,
+        at_ms: builtins.int = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_liquidation_distance_bps", b"_liquidation_distance_bps", "_liquidation_price", b"_liquidation_price", "liquidation_distance_bps", b"liquidation_distance_bps", "liquidation_price", b"liquidation_price"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_liquidation_distance_bps", b"_liquidation_distance_bps", "_liquidation_price", b"_liquidation_price", "at_ms", b"at_ms", "entry_price", b"entry_price", "leverage", b"leverage", "liquidation_distance_bps", b"liquidation_distance_bps", "liquidation_price", b"liquidation_price", "maintenance_margin", b"maintenance_margin", "margin", b"margin", "margin_type", b"margin_type", "mark_price", b"mark_price"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_liquidation_distance_bps", b"_liquidation_distance_bps"]) -> typing.Literal["liquidation_distance_bps"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_liquidation_price", b"_liquidation_price"]) -> typing.Literal["liquidation_price"] | None: ...
+
+global___PositionMargin = PositionMargin
 
 @typing.final
 class LimitUsage(google.protobuf.message.Message):
@@ -224,6 +290,7 @@ class AdjustPositionRequest(google.protobuf.message.Message):
     PRICE_FIELD_NUMBER: builtins.int
     REASON_FIELD_NUMBER: builtins.int
     REQUEST_ID_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     """Empty: the quantity goes to the holdings. Only with a source."""
@@ -236,6 +303,8 @@ class AdjustPositionRequest(google.protobuf.message.Message):
     """The cost of one unit. Unset: the market price."""
     request_id: builtins.bytes
     """16 bytes, a UUIDv7. Repeated under the same id within 30 s of its first sending, the call is executed once."""
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    """As in NewOrder. Needs feature level 6. Since 0.4.0."""
     @property
     def reason(self) -> tenure.v1.cluster_pb2.Reason: ...
     def __init__(
@@ -248,9 +317,10 @@ class AdjustPositionRequest(google.protobuf.message.Message):
         price: builtins.str | None = ...,
         reason: tenure.v1.cluster_pb2.Reason | None = ...,
         request_id: builtins.bytes = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_price", b"_price", "price", b"price", "reason", b"reason"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_price", b"_price", "account", b"account", "by", b"by", "from", b"from", "price", b"price", "reason", b"reason", "request_id", b"request_id", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_price", b"_price", "account", b"account", "by", b"by", "from", b"from", "position_side", b"position_side", "price", b"price", "reason", b"reason", "request_id", b"request_id", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
 
 global___AdjustPositionRequest = AdjustPositionRequest
@@ -302,6 +372,7 @@ class BalancesResponse(google.protobuf.message.Message):
     BALANCES_FIELD_NUMBER: builtins.int
     FINDINGS_FIELD_NUMBER: builtins.int
     TRANSFERS_FIELD_NUMBER: builtins.int
+    MARGINS_FIELD_NUMBER: builtins.int
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
     @property
@@ -314,6 +385,10 @@ class BalancesResponse(google.protobuf.message.Message):
     def transfers(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Transfer]:
         """The last 100 of each account, the oldest first."""
 
+    @property
+    def margins(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___AccountMargin]:
+        """Of futures accounts, sorted by account and asset. Since 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -321,15 +396,54 @@ class BalancesResponse(google.protobuf.message.Message):
         balances: collections.abc.Iterable[global___Balance] | None = ...,
         findings: collections.abc.Iterable[tenure.v1.common_pb2.Finding] | None = ...,
         transfers: collections.abc.Iterable[global___Transfer] | None = ...,
+        margins: collections.abc.Iterable[global___AccountMargin] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["balances", b"balances", "findings", b"findings", "header", b"header", "transfers", b"transfers"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["balances", b"balances", "findings", b"findings", "header", b"header", "margins", b"margins", "transfers", b"transfers"]) -> None: ...
 
 global___BalancesResponse = BalancesResponse
 
 @typing.final
+class AccountMargin(google.protobuf.message.Message):
+    """The exchange's figures for the margin of a futures account in one asset. They are shown, and never compared with the log."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ACCOUNT_FIELD_NUMBER: builtins.int
+    ASSET_FIELD_NUMBER: builtins.int
+    MARGIN_BALANCE_FIELD_NUMBER: builtins.int
+    MAINTENANCE_MARGIN_FIELD_NUMBER: builtins.int
+    AVAILABLE_FIELD_NUMBER: builtins.int
+    AT_MS_FIELD_NUMBER: builtins.int
+    account: builtins.str
+    asset: builtins.str
+    margin_balance: builtins.str
+    """The wallet balance plus the unrealised profit."""
+    maintenance_margin: builtins.str
+    """The margin balance below which positions are liquidated."""
+    available: builtins.str
+    """The margin that new orders can use."""
+    at_ms: builtins.int
+    """The exchange's time of the read, in milliseconds since 1970."""
+    def __init__(
+        self,
+        *,
+        account: builtins.str = ...,
+        asset: builtins.str = ...,
+        margin_balance: builtins.str = ...,
+        maintenance_margin: builtins.str = ...,
+        available: builtins.str = ...,
+        at_ms: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "asset", b"asset", "at_ms", b"at_ms", "available", b"available", "maintenance_margin", b"maintenance_margin", "margin_balance", b"margin_balance"]) -> None: ...
+
+global___AccountMargin = AccountMargin
+
+@typing.final
 class Balance(google.protobuf.message.Message):
-    """The balance of one asset, free and locked together."""
+    """The balance of one asset, free and locked together. On futures it is the wallet balance: `fills` is the realised profit, and
+    `transfers` includes funding and all other income.
+    """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -511,7 +625,7 @@ class Discrepancy(google.protobuf.message.Message):
     WHAT_FIELD_NUMBER: builtins.int
     NEXT_FIELD_NUMBER: builtins.int
     code: builtins.str
-    """One of not_compared, closed, unresolved, balance_pending, finding, restored_orders, restored_position, by_hand."""
+    """One of not_compared, closed, unresolved, balance_pending, finding, settings, restored_orders, restored_position, by_hand."""
     what: builtins.str
     """The discrepancy and the operator's next step, for people."""
     next: builtins.str

@@ -79,8 +79,8 @@ class AccountServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def AcceptFinding(self, request, context):
-        """Books the amount of a finding as an adjustment, which ends it. Needs a reason. Fails with NOT_FOUND if the finding has ended
-        or changed.
+        """Ends a finding, and books its amount, if it has one, as an adjustment. Needs a reason. Fails with NOT_FOUND if the finding has
+        ended or changed.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

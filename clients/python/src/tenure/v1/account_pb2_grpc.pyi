@@ -48,8 +48,8 @@ class AccountServiceStub:
         tenure.v1.account_pb2.AcceptFindingRequest,
         tenure.v1.account_pb2.AcceptFindingResponse,
     ]
-    """Books the amount of a finding as an adjustment, which ends it. Needs a reason. Fails with NOT_FOUND if the finding has ended
-    or changed.
+    """Ends a finding, and books its amount, if it has one, as an adjustment. Needs a reason. Fails with NOT_FOUND if the finding has
+    ended or changed.
     """
 
     Report: grpc.UnaryUnaryMultiCallable[
@@ -95,8 +95,8 @@ class AccountServiceAsyncStub:
         tenure.v1.account_pb2.AcceptFindingRequest,
         tenure.v1.account_pb2.AcceptFindingResponse,
     ]
-    """Books the amount of a finding as an adjustment, which ends it. Needs a reason. Fails with NOT_FOUND if the finding has ended
-    or changed.
+    """Ends a finding, and books its amount, if it has one, as an adjustment. Needs a reason. Fails with NOT_FOUND if the finding has
+    ended or changed.
     """
 
     Report: grpc.aio.UnaryUnaryMultiCallable[
@@ -150,8 +150,8 @@ class AccountServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.account_pb2.AcceptFindingRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.account_pb2.AcceptFindingResponse, collections.abc.Awaitable[tenure.v1.account_pb2.AcceptFindingResponse]]:
-        """Books the amount of a finding as an adjustment, which ends it. Needs a reason. Fails with NOT_FOUND if the finding has ended
-        or changed.
+        """Ends a finding, and books its amount, if it has one, as an adjustment. Needs a reason. Fails with NOT_FOUND if the finding has
+        ended or changed.
         """
 
     @abc.abstractmethod

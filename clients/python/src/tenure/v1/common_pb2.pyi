@@ -112,6 +112,54 @@ BREAKER_STATE_FORCED_OPEN: BreakerState.ValueType  # 7
 """An operator forced the breaker open. No orders pass until it is reset; cancels do."""
 global___BreakerState = BreakerState
 
+class _PositionSide:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _PositionSideEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_PositionSide.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    POSITION_SIDE_UNSPECIFIED: _PositionSide.ValueType  # 0
+    """In a request: BOTH."""
+    POSITION_SIDE_BOTH: _PositionSide.ValueType  # 1
+    """The only position of a Spot account, or of a futures account in one-way mode."""
+    POSITION_SIDE_LONG: _PositionSide.ValueType  # 2
+    """The two positions of a futures account in hedge mode. They are never netted. The quantity of SHORT is negative."""
+    POSITION_SIDE_SHORT: _PositionSide.ValueType  # 3
+
+class PositionSide(_PositionSide, metaclass=_PositionSideEnumTypeWrapper):
+    """Names one of the positions in a symbol. Since 0.4.0."""
+
+POSITION_SIDE_UNSPECIFIED: PositionSide.ValueType  # 0
+"""In a request: BOTH."""
+POSITION_SIDE_BOTH: PositionSide.ValueType  # 1
+"""The only position of a Spot account, or of a futures account in one-way mode."""
+POSITION_SIDE_LONG: PositionSide.ValueType  # 2
+"""The two positions of a futures account in hedge mode. They are never netted. The quantity of SHORT is negative."""
+POSITION_SIDE_SHORT: PositionSide.ValueType  # 3
+global___PositionSide = PositionSide
+
+class _MarginType:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _MarginTypeEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_MarginType.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    MARGIN_TYPE_UNSPECIFIED: _MarginType.ValueType  # 0
+    MARGIN_TYPE_CROSS: _MarginType.ValueType  # 1
+    """The whole wallet."""
+    MARGIN_TYPE_ISOLATED: _MarginType.ValueType  # 2
+    """Only the margin that is assigned to the position."""
+
+class MarginType(_MarginType, metaclass=_MarginTypeEnumTypeWrapper):
+    """The collateral of a futures position. Since 0.4.0."""
+
+MARGIN_TYPE_UNSPECIFIED: MarginType.ValueType  # 0
+MARGIN_TYPE_CROSS: MarginType.ValueType  # 1
+"""The whole wallet."""
+MARGIN_TYPE_ISOLATED: MarginType.ValueType  # 2
+"""Only the margin that is assigned to the position."""
+global___MarginType = MarginType
+
 class _Scope:
     ValueType = typing.NewType("ValueType", builtins.int)
     V: typing_extensions.TypeAlias = ValueType
@@ -295,6 +343,7 @@ class MassCancel(google.protobuf.message.Message):
     NOT_CANCELED_ORDERS_FIELD_NUMBER: builtins.int
     STOPS_KEPT_FIELD_NUMBER: builtins.int
     STOPS_CANCELED_FIELD_NUMBER: builtins.int
+    FLATTEN_FIELD_NUMBER: builtins.int
     stage: builtins.str
     """`engaged`; `drained` when no order of the scope is being sent; `canceled` when all are closed."""
     canceled: builtins.int
@@ -315,6 +364,10 @@ class MassCancel(google.protobuf.message.Message):
     stops_canceled: builtins.int
     @property
     def not_canceled_orders(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]: ...
+    @property
+    def flatten(self) -> global___Flatten:
+        """Only for a kill switch that also closes positions. Since 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -328,14 +381,85 @@ class MassCancel(google.protobuf.message.Message):
         not_canceled_orders: collections.abc.Iterable[builtins.int] | None = ...,
         stops_kept: builtins.int = ...,
         stops_canceled: builtins.int = ...,
+        flatten: global___Flatten | None = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["canceled", b"canceled", "filled", b"filled", "never_placed", b"never_placed", "not_canceled", b"not_canceled", "not_canceled_orders", b"not_canceled_orders", "open", b"open", "stage", b"stage", "stops_canceled", b"stops_canceled", "stops_kept", b"stops_kept", "unknown", b"unknown"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["flatten", b"flatten"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["canceled", b"canceled", "filled", b"filled", "flatten", b"flatten", "never_placed", b"never_placed", "not_canceled", b"not_canceled", "not_canceled_orders", b"not_canceled_orders", "open", b"open", "stage", b"stage", "stops_canceled", b"stops_canceled", "stops_kept", b"stops_kept", "unknown", b"unknown"]) -> None: ...
 
 global___MassCancel = MassCancel
 
 @typing.final
+class Flatten(google.protobuf.message.Message):
+    """The progress of closing the positions of a scope. It is finished when the stage is `canceled` and no account is pending."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    PENDING_ACCOUNTS_FIELD_NUMBER: builtins.int
+    ORDERS_FIELD_NUMBER: builtins.int
+    RESTS_FIELD_NUMBER: builtins.int
+    DIRECT_FIELD_NUMBER: builtins.int
+    orders: builtins.int
+    """The number of market orders so far."""
+    @property
+    def pending_accounts(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """The gateway accounts on which the cluster is still closing positions."""
+
+    @property
+    def rests(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___LeftPosition]:
+        """The positions that the cluster has given up, on accounts that are no longer pending. They keep their stops on futures."""
+
+    @property
+    def direct(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___LeftPosition]:
+        """The positions of direct accounts, which only their bots can close."""
+
+    def __init__(
+        self,
+        *,
+        pending_accounts: collections.abc.Iterable[builtins.str] | None = ...,
+        orders: builtins.int = ...,
+        rests: collections.abc.Iterable[global___LeftPosition] | None = ...,
+        direct: collections.abc.Iterable[global___LeftPosition] | None = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["direct", b"direct", "orders", b"orders", "pending_accounts", b"pending_accounts", "rests", b"rests"]) -> None: ...
+
+global___Flatten = Flatten
+
+@typing.final
+class LeftPosition(google.protobuf.message.Message):
+    """A position, or a part of one, that a kill switch does not close."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ACCOUNT_FIELD_NUMBER: builtins.int
+    SYMBOL_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    QUANTITY_FIELD_NUMBER: builtins.int
+    CAUSE_FIELD_NUMBER: builtins.int
+    account: builtins.str
+    symbol: builtins.str
+    position_side: global___PositionSide.ValueType
+    quantity: builtins.str
+    """Negative if it is short."""
+    cause: builtins.str
+    """The cause, for people."""
+    def __init__(
+        self,
+        *,
+        account: builtins.str = ...,
+        symbol: builtins.str = ...,
+        position_side: global___PositionSide.ValueType = ...,
+        quantity: builtins.str = ...,
+        cause: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "cause", b"cause", "position_side", b"position_side", "quantity", b"quantity", "symbol", b"symbol"]) -> None: ...
+
+global___LeftPosition = LeftPosition
+
+@typing.final
 class Finding(google.protobuf.message.Message):
-    """A difference that has outlasted the exchange's read lag, and that no trade or transfer explains."""
+    """A difference that has outlasted the exchange's read lag, and that no trade or transfer explains. On a futures account also an
+    event in a symbol that an operator must acknowledge.
+    """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -346,17 +470,33 @@ class Finding(google.protobuf.message.Message):
     ACTUAL_FIELD_NUMBER: builtins.int
     SINCE_MS_FIELD_NUMBER: builtins.int
     EFFECT_FIELD_NUMBER: builtins.int
+    KIND_FIELD_NUMBER: builtins.int
+    SYMBOL_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    ORDER_ID_FIELD_NUMBER: builtins.int
+    WHAT_FIELD_NUMBER: builtins.int
     id: builtins.int
     """Another amount gets another id."""
     account: builtins.str
     asset: builtins.str
+    """Empty for a finding of a symbol."""
     expected: builtins.str
-    """Both as they were when the difference was found."""
+    """Both as they were when the difference was found. Empty unless the kind is `balance` or `position`."""
     actual: builtins.str
     since_ms: builtins.int
     """The exchange's time at which it was first seen, in milliseconds since 1970."""
     effect: builtins.str
-    """The account's on_difference: warn, reduce-only or cancel-only."""
+    """The account's on_difference: warn, reduce-only or cancel-only. A finding of a symbol makes that symbol reduce-only."""
+    kind: builtins.str
+    """One of balance, position, liquidation, adl, trades_lost. This and the rest since 0.4.0: empty means balance."""
+    symbol: builtins.str
+    """Set for every kind but `balance`."""
+    position_side: global___PositionSide.ValueType
+    """Set for the kind `position`."""
+    order_id: builtins.int
+    """The forced order of a liquidation or an ADL."""
+    what: builtins.str
+    """The finding, for people."""
     def __init__(
         self,
         *,
@@ -367,7 +507,17 @@ class Finding(google.protobuf.message.Message):
         actual: builtins.str = ...,
         since_ms: builtins.int = ...,
         effect: builtins.str = ...,
+        kind: builtins.str = ...,
+        symbol: builtins.str | None = ...,
+        position_side: global___PositionSide.ValueType = ...,
+        order_id: builtins.int | None = ...,
+        what: builtins.str = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["account", b"account", "actual", b"actual", "asset", b"asset", "effect", b"effect", "expected", b"expected", "id", b"id", "since_ms", b"since_ms"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_order_id", b"_order_id", "_symbol", b"_symbol", "order_id", b"order_id", "symbol", b"symbol"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_order_id", b"_order_id", "_symbol", b"_symbol", "account", b"account", "actual", b"actual", "asset", b"asset", "effect", b"effect", "expected", b"expected", "id", b"id", "kind", b"kind", "order_id", b"order_id", "position_side", b"position_side", "since_ms", b"since_ms", "symbol", b"symbol", "what", b"what"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_order_id", b"_order_id"]) -> typing.Literal["order_id"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_symbol", b"_symbol"]) -> typing.Literal["symbol"] | None: ...
 
 global___Finding = Finding

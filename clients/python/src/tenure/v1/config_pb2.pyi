@@ -48,6 +48,27 @@ ACCOUNT_MODE_DIRECT: AccountMode.ValueType  # 2
 """Bots send the orders themselves after the cluster has authorised them."""
 global___AccountMode = AccountMode
 
+class _PositionMode:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _PositionModeEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_PositionMode.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    POSITION_MODE_UNSPECIFIED: _PositionMode.ValueType  # 0
+    POSITION_MODE_ONE_WAY: _PositionMode.ValueType  # 1
+    """Each symbol has one position, long or short."""
+    POSITION_MODE_HEDGE: _PositionMode.ValueType  # 2
+    """Each symbol has a LONG and a SHORT position."""
+
+class PositionMode(_PositionMode, metaclass=_PositionModeEnumTypeWrapper): ...
+
+POSITION_MODE_UNSPECIFIED: PositionMode.ValueType  # 0
+POSITION_MODE_ONE_WAY: PositionMode.ValueType  # 1
+"""Each symbol has one position, long or short."""
+POSITION_MODE_HEDGE: PositionMode.ValueType  # 2
+"""Each symbol has a LONG and a SHORT position."""
+global___PositionMode = PositionMode
+
 class _OnDifference:
     ValueType = typing.NewType("ValueType", builtins.int)
     V: typing_extensions.TypeAlias = ValueType
@@ -214,6 +235,7 @@ class Account(google.protobuf.message.Message):
     WATCH_FIELD_NUMBER: builtins.int
     ON_DIFFERENCE_FIELD_NUMBER: builtins.int
     CLOSE_ON_UNKNOWN_FIELD_NUMBER: builtins.int
+    FUTURES_FIELD_NUMBER: builtins.int
     id: builtins.str
     venue: builtins.str
     mode: global___AccountMode.ValueType
@@ -241,6 +263,10 @@ class Account(google.protobuf.message.Message):
     def symbol_limits(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___SymbolLimits]:
         """Limits for single symbols, in addition to `limits`."""
 
+    @property
+    def futures(self) -> global___FuturesSettings:
+        """Makes it a futures account. Needs feature level 6. Since 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -256,9 +282,10 @@ class Account(google.protobuf.message.Message):
         watch: builtins.bool = ...,
         on_difference: global___OnDifference.ValueType = ...,
         close_on_unknown: builtins.bool = ...,
+        futures: global___FuturesSettings | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_lease", b"_lease", "_reconciliation", b"_reconciliation", "_window_ms", b"_window_ms", "lease", b"lease", "limits", b"limits", "reconciliation", b"reconciliation", "window_ms", b"window_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_lease", b"_lease", "_reconciliation", b"_reconciliation", "_window_ms", b"_window_ms", "close_on_unknown", b"close_on_unknown", "id", b"id", "lease", b"lease", "limits", b"limits", "mode", b"mode", "on_difference", b"on_difference", "reconciliation", b"reconciliation", "symbol_limits", b"symbol_limits", "trust_bot_reports", b"trust_bot_reports", "venue", b"venue", "watch", b"watch", "window_ms", b"window_ms"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_lease", b"_lease", "_reconciliation", b"_reconciliation", "_window_ms", b"_window_ms", "futures", b"futures", "lease", b"lease", "limits", b"limits", "reconciliation", b"reconciliation", "window_ms", b"window_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_lease", b"_lease", "_reconciliation", b"_reconciliation", "_window_ms", b"_window_ms", "close_on_unknown", b"close_on_unknown", "futures", b"futures", "id", b"id", "lease", b"lease", "limits", b"limits", "mode", b"mode", "on_difference", b"on_difference", "reconciliation", b"reconciliation", "symbol_limits", b"symbol_limits", "trust_bot_reports", b"trust_bot_reports", "venue", b"venue", "watch", b"watch", "window_ms", b"window_ms"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_lease", b"_lease"]) -> typing.Literal["lease"] | None: ...
     @typing.overload
@@ -267,6 +294,77 @@ class Account(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_window_ms", b"_window_ms"]) -> typing.Literal["window_ms"] | None: ...
 
 global___Account = Account
+
+@typing.final
+class FuturesSettings(google.protobuf.message.Message):
+    """The settings that a futures account must have at its exchange. A symbol whose settings differ takes only reducing orders."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    POSITION_MODE_FIELD_NUMBER: builtins.int
+    LEVERAGE_FIELD_NUMBER: builtins.int
+    MARGIN_TYPE_FIELD_NUMBER: builtins.int
+    SYMBOLS_FIELD_NUMBER: builtins.int
+    COUNTDOWN_MS_FIELD_NUMBER: builtins.int
+    LIQUIDATION_DISTANCE_MIN_BPS_FIELD_NUMBER: builtins.int
+    position_mode: global___PositionMode.ValueType
+    """Required."""
+    leverage: builtins.int
+    """Both are required. They hold for every symbol without an exception."""
+    margin_type: tenure.v1.common_pb2.MarginType.ValueType
+    countdown_ms: builtins.int
+    """The exchange cancels all orders of the account's symbols, also those placed by hand, if no leader has reached it for this
+    long. At least 60000. Only for gateway accounts. Unset: never.
+    """
+    liquidation_distance_min_bps: builtins.int
+    """A position that is nearer to its liquidation price is a problem. In basis points of the mark price. Unset: 500."""
+    @property
+    def symbols(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___SymbolMargin]: ...
+    def __init__(
+        self,
+        *,
+        position_mode: global___PositionMode.ValueType = ...,
+        leverage: builtins.int | None = ...,
+        margin_type: tenure.v1.common_pb2.MarginType.ValueType = ...,
+        symbols: collections.abc.Iterable[global___SymbolMargin] | None = ...,
+        countdown_ms: builtins.int | None = ...,
+        liquidation_distance_min_bps: builtins.int | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_countdown_ms", b"_countdown_ms", "_leverage", b"_leverage", "_liquidation_distance_min_bps", b"_liquidation_distance_min_bps", "countdown_ms", b"countdown_ms", "leverage", b"leverage", "liquidation_distance_min_bps", b"liquidation_distance_min_bps"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_countdown_ms", b"_countdown_ms", "_leverage", b"_leverage", "_liquidation_distance_min_bps", b"_liquidation_distance_min_bps", "countdown_ms", b"countdown_ms", "leverage", b"leverage", "liquidation_distance_min_bps", b"liquidation_distance_min_bps", "margin_type", b"margin_type", "position_mode", b"position_mode", "symbols", b"symbols"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_countdown_ms", b"_countdown_ms"]) -> typing.Literal["countdown_ms"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_leverage", b"_leverage"]) -> typing.Literal["leverage"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_liquidation_distance_min_bps", b"_liquidation_distance_min_bps"]) -> typing.Literal["liquidation_distance_min_bps"] | None: ...
+
+global___FuturesSettings = FuturesSettings
+
+@typing.final
+class SymbolMargin(google.protobuf.message.Message):
+    """The exception for one symbol. An unset field is as in FuturesSettings."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SYMBOL_FIELD_NUMBER: builtins.int
+    LEVERAGE_FIELD_NUMBER: builtins.int
+    MARGIN_TYPE_FIELD_NUMBER: builtins.int
+    symbol: builtins.str
+    leverage: builtins.int
+    margin_type: tenure.v1.common_pb2.MarginType.ValueType
+    def __init__(
+        self,
+        *,
+        symbol: builtins.str = ...,
+        leverage: builtins.int | None = ...,
+        margin_type: tenure.v1.common_pb2.MarginType.ValueType = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_leverage", b"_leverage", "leverage", b"leverage"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_leverage", b"_leverage", "leverage", b"leverage", "margin_type", b"margin_type", "symbol", b"symbol"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_leverage", b"_leverage"]) -> typing.Literal["leverage"] | None: ...
+
+global___SymbolMargin = SymbolMargin
 
 @typing.final
 class Strategy(google.protobuf.message.Message):
@@ -580,6 +678,7 @@ class SetKillSwitchRequest(google.protobuf.message.Message):
     REQUEST_ID_FIELD_NUMBER: builtins.int
     CANCEL_FIELD_NUMBER: builtins.int
     CANCEL_EXCEPT_STOPS_FIELD_NUMBER: builtins.int
+    FLATTEN_FIELD_NUMBER: builtins.int
     engaged: builtins.bool
     """True refuses new orders, false allows them again."""
     request_id: builtins.bytes
@@ -588,6 +687,11 @@ class SetKillSwitchRequest(google.protobuf.message.Message):
     """Only with `engaged`: the cluster also cancels the open orders of the scope. Switches shows the progress. Since 0.3.0."""
     cancel_except_stops: builtins.bool
     """In place of `cancel`: the same, but protective stops stay. An older node then only engages the switch. Since 0.4.0."""
+    flatten: builtins.bool
+    """With `engaged`; implies `cancel`: after the cancels the cluster closes the positions of the scope with market orders. Refused,
+    and nothing is engaged, with `cancel_except_stops`, for a trader, and below feature level 6. Since 0.4.0: an older node
+    ignores it, and its reply has no `mass_cancel.flatten`.
+    """
     @property
     def subject(self) -> tenure.v1.common_pb2.Subject:
         """The scope of the switch."""
@@ -605,9 +709,10 @@ class SetKillSwitchRequest(google.protobuf.message.Message):
         request_id: builtins.bytes = ...,
         cancel: builtins.bool = ...,
         cancel_except_stops: builtins.bool = ...,
+        flatten: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["reason", b"reason", "subject", b"subject"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["cancel", b"cancel", "cancel_except_stops", b"cancel_except_stops", "engaged", b"engaged", "reason", b"reason", "request_id", b"request_id", "subject", b"subject"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["cancel", b"cancel", "cancel_except_stops", b"cancel_except_stops", "engaged", b"engaged", "flatten", b"flatten", "reason", b"reason", "request_id", b"request_id", "subject", b"subject"]) -> None: ...
 
 global___SetKillSwitchRequest = SetKillSwitchRequest
 
@@ -641,6 +746,86 @@ class SetKillSwitchResponse(google.protobuf.message.Message):
     def ClearField(self, field_name: typing.Literal["changed", b"changed", "header", b"header", "mass_cancel", b"mass_cancel", "warning", b"warning"]) -> None: ...
 
 global___SetKillSwitchResponse = SetKillSwitchResponse
+
+@typing.final
+class PlanFlattenRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SUBJECT_FIELD_NUMBER: builtins.int
+    @property
+    def subject(self) -> tenure.v1.common_pb2.Subject:
+        """As in SetKillSwitchRequest."""
+
+    def __init__(
+        self,
+        *,
+        subject: tenure.v1.common_pb2.Subject | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["subject", b"subject"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["subject", b"subject"]) -> None: ...
+
+global___PlanFlattenRequest = PlanFlattenRequest
+
+@typing.final
+class PlanFlattenResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    ORDERS_FIELD_NUMBER: builtins.int
+    LEFT_FIELD_NUMBER: builtins.int
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def orders(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___PlannedClose]:
+        """Sorted by account and symbol. On futures the leader closes the positions that the exchange shows after the cancels."""
+
+    @property
+    def left(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.LeftPosition]:
+        """The positions of direct accounts, and quantities below the exchange's minimum."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        orders: collections.abc.Iterable[global___PlannedClose] | None = ...,
+        left: collections.abc.Iterable[tenure.v1.common_pb2.LeftPosition] | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["header", b"header", "left", b"left", "orders", b"orders"]) -> None: ...
+
+global___PlanFlattenResponse = PlanFlattenResponse
+
+@typing.final
+class PlannedClose(google.protobuf.message.Message):
+    """A market order that closes a position. The leader splits it at the exchange's largest quantity."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ACCOUNT_FIELD_NUMBER: builtins.int
+    STRATEGY_FIELD_NUMBER: builtins.int
+    SYMBOL_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    SIDE_FIELD_NUMBER: builtins.int
+    QUANTITY_FIELD_NUMBER: builtins.int
+    account: builtins.str
+    strategy: builtins.str
+    symbol: builtins.str
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    side: tenure.v1.order_pb2.Side.ValueType
+    quantity: builtins.str
+    def __init__(
+        self,
+        *,
+        account: builtins.str = ...,
+        strategy: builtins.str = ...,
+        symbol: builtins.str = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
+        side: tenure.v1.order_pb2.Side.ValueType = ...,
+        quantity: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "position_side", b"position_side", "quantity", b"quantity", "side", b"side", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+
+global___PlannedClose = PlannedClose
 
 @typing.final
 class SetModeRequest(google.protobuf.message.Message):

@@ -30,6 +30,11 @@ class ConfigServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_config__pb2.SetKillSwitchRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_config__pb2.SetKillSwitchResponse.FromString,
                 )
+        self.PlanFlatten = channel.unary_unary(
+                '/tenure.v1.ConfigService/PlanFlatten',
+                request_serializer=tenure_dot_v1_dot_config__pb2.PlanFlattenRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_config__pb2.PlanFlattenResponse.FromString,
+                )
         self.SetMode = channel.unary_unary(
                 '/tenure.v1.ConfigService/SetMode',
                 request_serializer=tenure_dot_v1_dot_config__pb2.SetModeRequest.SerializeToString,
@@ -78,6 +83,14 @@ class ConfigServiceServicer(object):
 
     def SetKillSwitch(self, request, context):
         """Engages or releases a kill switch. An engaged one refuses new orders and lets cancels pass. To release it needs a reason.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def PlanFlatten(self, request, context):
+        """Returns the market orders that SetKillSwitch with `flatten` would send now, by the log's positions, and changes nothing. Fails
+        as that call would. Linearizable. Since 0.4.0.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -136,6 +149,11 @@ def add_ConfigServiceServicer_to_server(servicer, server):
                     servicer.SetKillSwitch,
                     request_deserializer=tenure_dot_v1_dot_config__pb2.SetKillSwitchRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_config__pb2.SetKillSwitchResponse.SerializeToString,
+            ),
+            'PlanFlatten': grpc.unary_unary_rpc_method_handler(
+                    servicer.PlanFlatten,
+                    request_deserializer=tenure_dot_v1_dot_config__pb2.PlanFlattenRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_config__pb2.PlanFlattenResponse.SerializeToString,
             ),
             'SetMode': grpc.unary_unary_rpc_method_handler(
                     servicer.SetMode,
@@ -221,6 +239,23 @@ class ConfigService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.ConfigService/SetKillSwitch',
             tenure_dot_v1_dot_config__pb2.SetKillSwitchRequest.SerializeToString,
             tenure_dot_v1_dot_config__pb2.SetKillSwitchResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def PlanFlatten(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.ConfigService/PlanFlatten',
+            tenure_dot_v1_dot_config__pb2.PlanFlattenRequest.SerializeToString,
+            tenure_dot_v1_dot_config__pb2.PlanFlattenResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

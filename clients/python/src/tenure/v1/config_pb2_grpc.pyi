@@ -45,6 +45,14 @@ class ConfigServiceStub:
     ]
     """Engages or releases a kill switch. An engaged one refuses new orders and lets cancels pass. To release it needs a reason."""
 
+    PlanFlatten: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.config_pb2.PlanFlattenRequest,
+        tenure.v1.config_pb2.PlanFlattenResponse,
+    ]
+    """Returns the market orders that SetKillSwitch with `flatten` would send now, by the log's positions, and changes nothing. Fails
+    as that call would. Linearizable. Since 0.4.0.
+    """
+
     SetMode: grpc.UnaryUnaryMultiCallable[
         tenure.v1.config_pb2.SetModeRequest,
         tenure.v1.config_pb2.SetModeResponse,
@@ -99,6 +107,14 @@ class ConfigServiceAsyncStub:
         tenure.v1.config_pb2.SetKillSwitchResponse,
     ]
     """Engages or releases a kill switch. An engaged one refuses new orders and lets cancels pass. To release it needs a reason."""
+
+    PlanFlatten: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.config_pb2.PlanFlattenRequest,
+        tenure.v1.config_pb2.PlanFlattenResponse,
+    ]
+    """Returns the market orders that SetKillSwitch with `flatten` would send now, by the log's positions, and changes nothing. Fails
+    as that call would. Linearizable. Since 0.4.0.
+    """
 
     SetMode: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.config_pb2.SetModeRequest,
@@ -160,6 +176,16 @@ class ConfigServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.config_pb2.SetKillSwitchResponse, collections.abc.Awaitable[tenure.v1.config_pb2.SetKillSwitchResponse]]:
         """Engages or releases a kill switch. An engaged one refuses new orders and lets cancels pass. To release it needs a reason."""
+
+    @abc.abstractmethod
+    def PlanFlatten(
+        self,
+        request: tenure.v1.config_pb2.PlanFlattenRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.config_pb2.PlanFlattenResponse, collections.abc.Awaitable[tenure.v1.config_pb2.PlanFlattenResponse]]:
+        """Returns the market orders that SetKillSwitch with `flatten` would send now, by the log's positions, and changes nothing. Fails
+        as that call would. Linearizable. Since 0.4.0.
+        """
 
     @abc.abstractmethod
     def SetMode(

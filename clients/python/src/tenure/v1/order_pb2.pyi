@@ -7,7 +7,7 @@ The account decides who sends its orders:
 
 | account mode | who sends to the exchange | calls                                                              |
 |--------------|---------------------------|--------------------------------------------------------------------|
-| gateway      | the elected node          | Submit, SubmitBatch, SubmitOco, Cancel, Replace                    |
+| gateway      | the elected node          | Submit, SubmitBatch, SubmitOco, Cancel, Replace, Amend             |
 | direct       | the bot                   | Authorize or AuthorizeOco, then send, then Report; Cancel, Replace |
 
 Decimals are strings of digits with at most one point: at most 20 digits, 18 of them behind the point. Names (keys, accounts,
@@ -153,6 +153,54 @@ SELF_TRADE_PREVENTION_TRANSFER: SelfTradePrevention.ValueType  # 6
 """As DECREMENT; between two accounts the assets move all the same."""
 global___SelfTradePrevention = SelfTradePrevention
 
+class _WorkingType:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _WorkingTypeEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_WorkingType.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    WORKING_TYPE_UNSPECIFIED: _WorkingType.ValueType  # 0
+    """The exchange's default, which is CONTRACT_PRICE."""
+    WORKING_TYPE_CONTRACT_PRICE: _WorkingType.ValueType  # 1
+    """The price of the last trade."""
+    WORKING_TYPE_MARK_PRICE: _WorkingType.ValueType  # 2
+
+class WorkingType(_WorkingType, metaclass=_WorkingTypeEnumTypeWrapper):
+    """The price that triggers a stop or a take-profit on futures. Since 0.4.0."""
+
+WORKING_TYPE_UNSPECIFIED: WorkingType.ValueType  # 0
+"""The exchange's default, which is CONTRACT_PRICE."""
+WORKING_TYPE_CONTRACT_PRICE: WorkingType.ValueType  # 1
+"""The price of the last trade."""
+WORKING_TYPE_MARK_PRICE: WorkingType.ValueType  # 2
+global___WorkingType = WorkingType
+
+class _ForcedCause:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _ForcedCauseEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_ForcedCause.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    FORCED_CAUSE_UNSPECIFIED: _ForcedCause.ValueType  # 0
+    """The order is not forced."""
+    FORCED_CAUSE_LIQUIDATION: _ForcedCause.ValueType  # 1
+    FORCED_CAUSE_ADL: _ForcedCause.ValueType  # 2
+    """Auto-deleveraging."""
+    FORCED_CAUSE_SETTLEMENT: _ForcedCause.ValueType  # 3
+    """The contract was delisted."""
+
+class ForcedCause(_ForcedCause, metaclass=_ForcedCauseEnumTypeWrapper):
+    """The reason why the exchange itself has placed an order on a futures account. Since 0.4.0."""
+
+FORCED_CAUSE_UNSPECIFIED: ForcedCause.ValueType  # 0
+"""The order is not forced."""
+FORCED_CAUSE_LIQUIDATION: ForcedCause.ValueType  # 1
+FORCED_CAUSE_ADL: ForcedCause.ValueType  # 2
+"""Auto-deleveraging."""
+FORCED_CAUSE_SETTLEMENT: ForcedCause.ValueType  # 3
+"""The contract was delisted."""
+global___ForcedCause = ForcedCause
+
 class _OrderStatus:
     ValueType = typing.NewType("ValueType", builtins.int)
     V: typing_extensions.TypeAlias = ValueType
@@ -212,6 +260,32 @@ ORDER_STATUS_REJECTED: OrderStatus.ValueType  # 11
 ORDER_STATUS_NEVER_PLACED: OrderStatus.ValueType  # 12
 """Closed: it is proven that the exchange never had the order."""
 global___OrderStatus = OrderStatus
+
+class _AmendmentState:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _AmendmentStateEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_AmendmentState.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    AMENDMENT_STATE_UNSPECIFIED: _AmendmentState.ValueType  # 0
+    AMENDMENT_STATE_PENDING: _AmendmentState.ValueType  # 1
+    """Authorised. It may be on its way to the exchange."""
+    AMENDMENT_STATE_UNKNOWN: _AmendmentState.ValueType  # 2
+    """It is not known whether the exchange has applied it. The leader resolves that by a query."""
+    AMENDMENT_STATE_APPLIED: _AmendmentState.ValueType  # 3
+    AMENDMENT_STATE_NOT_APPLIED: _AmendmentState.ValueType  # 4
+
+class AmendmentState(_AmendmentState, metaclass=_AmendmentStateEnumTypeWrapper):
+    """While an amendment is PENDING or UNKNOWN, the larger of both sizes counts towards limits."""
+
+AMENDMENT_STATE_UNSPECIFIED: AmendmentState.ValueType  # 0
+AMENDMENT_STATE_PENDING: AmendmentState.ValueType  # 1
+"""Authorised. It may be on its way to the exchange."""
+AMENDMENT_STATE_UNKNOWN: AmendmentState.ValueType  # 2
+"""It is not known whether the exchange has applied it. The leader resolves that by a query."""
+AMENDMENT_STATE_APPLIED: AmendmentState.ValueType  # 3
+AMENDMENT_STATE_NOT_APPLIED: AmendmentState.ValueType  # 4
+global___AmendmentState = AmendmentState
 
 class _UnknownCause:
     ValueType = typing.NewType("ValueType", builtins.int)
@@ -299,6 +373,9 @@ class NewOrder(google.protobuf.message.Message):
     VENUE_STRATEGY_ID_FIELD_NUMBER: builtins.int
     VENUE_STRATEGY_TYPE_FIELD_NUMBER: builtins.int
     QUOTE_QUANTITY_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    WORKING_TYPE_FIELD_NUMBER: builtins.int
+    CLOSE_POSITION_FIELD_NUMBER: builtins.int
     key: builtins.str
     """The idempotency key: the bot's own name for the order, unique in its strategy. Submitted again under the same key, it is the
     same order. Use keys that begin with a timestamp: a UUIDv7, or thirteen digits of milliseconds since 1970 and a `-`. Such a
@@ -316,13 +393,17 @@ class NewOrder(google.protobuf.message.Message):
     type: global___OrderType.ValueType
     time_in_force: global___TimeInForce.ValueType
     quantity: builtins.str
-    """In units of the symbol. A multiple of its `step`. With `quote_quantity` it is optional, and only an estimate."""
+    """In units of the symbol. A multiple of its `step`. With `quote_quantity` it is optional, and only an estimate.
+    With `close_position` it must be empty.
+    """
     price: builtins.str
     """Required by limit orders, refused for others. A multiple of the symbol's `tick`."""
     stop_price: builtins.str
     """Required by stop and take-profit orders unless they trail, refused for others. A multiple of the symbol's `tick`."""
     reduce_only: builtins.bool
-    """The order may only reduce the position of its strategy. Otherwise it is refused."""
+    """The order may only reduce the position of its strategy. Otherwise it is refused. On futures the exchange enforces this. In
+    hedge mode it is invalid: a SELL on LONG and a BUY on SHORT always reduce.
+    """
     lease: builtins.str
     """The lease of the strategy."""
     token: builtins.int
@@ -347,6 +428,12 @@ class NewOrder(google.protobuf.message.Message):
     """Only for a MARKET BUY: the amount of the quote asset to spend, which is sent in place of `quantity`. It is the order's notional.
     Its quantity counts as the greater of `quantity` and what the amount buys at the market price, plus the tightest price collar.
     """
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    """LONG or SHORT on a futures account in hedge mode, and invalid on all others."""
+    working_type: global___WorkingType.ValueType
+    """Only for stops and take-profits on futures."""
+    close_position: builtins.bool
+    """Only for STOP_LOSS and TAKE_PROFIT on futures: at its trigger the order closes the whole position, whatever its size is then."""
     def __init__(
         self,
         *,
@@ -371,9 +458,12 @@ class NewOrder(google.protobuf.message.Message):
         venue_strategy_id: builtins.int | None = ...,
         venue_strategy_type: builtins.int | None = ...,
         quote_quantity: builtins.str | None = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
+        working_type: global___WorkingType.ValueType = ...,
+        close_position: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_price", b"_price", "_quote_quantity", b"_quote_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "price", b"price", "quote_quantity", b"quote_quantity", "stop_price", b"stop_price", "trailing_delta_bps", b"trailing_delta_bps", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_price", b"_price", "_quote_quantity", b"_quote_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "account", b"account", "algorithm", b"algorithm", "hold_ms", b"hold_ms", "key", b"key", "lease", b"lease", "price", b"price", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "reduce_only", b"reduce_only", "self_trade_prevention", b"self_trade_prevention", "side", b"side", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol", "time_in_force", b"time_in_force", "token", b"token", "trader", b"trader", "trailing_delta_bps", b"trailing_delta_bps", "type", b"type", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_price", b"_price", "_quote_quantity", b"_quote_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "account", b"account", "algorithm", b"algorithm", "close_position", b"close_position", "hold_ms", b"hold_ms", "key", b"key", "lease", b"lease", "position_side", b"position_side", "price", b"price", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "reduce_only", b"reduce_only", "self_trade_prevention", b"self_trade_prevention", "side", b"side", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol", "time_in_force", b"time_in_force", "token", b"token", "trader", b"trader", "trailing_delta_bps", b"trailing_delta_bps", "type", b"type", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "working_type", b"working_type"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
     @typing.overload
@@ -455,6 +545,7 @@ class Fill(google.protobuf.message.Message):
     TIME_MS_FIELD_NUMBER: builtins.int
     BUST_FIELD_NUMBER: builtins.int
     QUOTE_QUANTITY_FIELD_NUMBER: builtins.int
+    REALIZED_PROFIT_FIELD_NUMBER: builtins.int
     trade_id: builtins.str
     """The exchange's id of the trade."""
     venue_order_id: builtins.str
@@ -474,6 +565,8 @@ class Fill(google.protobuf.message.Message):
     """The amount in the quote asset, as the exchange has rounded it. Unset until the exchange has shown it to the cluster; ignored in
     a report. Since 0.4.0.
     """
+    realized_profit: builtins.str
+    """On futures: the profit that the trade has realised, before fees, as the exchange has computed it. Since 0.4.0."""
     def __init__(
         self,
         *,
@@ -487,9 +580,10 @@ class Fill(google.protobuf.message.Message):
         time_ms: builtins.int | None = ...,
         bust: builtins.bool = ...,
         quote_quantity: builtins.str | None = ...,
+        realized_profit: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_commission", b"_commission", "_commission_asset", b"_commission_asset", "_maker", b"_maker", "_quote_quantity", b"_quote_quantity", "_time_ms", b"_time_ms", "commission", b"commission", "commission_asset", b"commission_asset", "maker", b"maker", "quote_quantity", b"quote_quantity", "time_ms", b"time_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_commission", b"_commission", "_commission_asset", b"_commission_asset", "_maker", b"_maker", "_quote_quantity", b"_quote_quantity", "_time_ms", b"_time_ms", "bust", b"bust", "commission", b"commission", "commission_asset", b"commission_asset", "maker", b"maker", "price", b"price", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "time_ms", b"time_ms", "trade_id", b"trade_id", "venue_order_id", b"venue_order_id"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_commission", b"_commission", "_commission_asset", b"_commission_asset", "_maker", b"_maker", "_quote_quantity", b"_quote_quantity", "_realized_profit", b"_realized_profit", "_time_ms", b"_time_ms", "commission", b"commission", "commission_asset", b"commission_asset", "maker", b"maker", "quote_quantity", b"quote_quantity", "realized_profit", b"realized_profit", "time_ms", b"time_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_commission", b"_commission", "_commission_asset", b"_commission_asset", "_maker", b"_maker", "_quote_quantity", b"_quote_quantity", "_realized_profit", b"_realized_profit", "_time_ms", b"_time_ms", "bust", b"bust", "commission", b"commission", "commission_asset", b"commission_asset", "maker", b"maker", "price", b"price", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "realized_profit", b"realized_profit", "time_ms", b"time_ms", "trade_id", b"trade_id", "venue_order_id", b"venue_order_id"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_commission", b"_commission"]) -> typing.Literal["commission"] | None: ...
     @typing.overload
@@ -498,6 +592,8 @@ class Fill(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_maker", b"_maker"]) -> typing.Literal["maker"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_quote_quantity", b"_quote_quantity"]) -> typing.Literal["quote_quantity"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_realized_profit", b"_realized_profit"]) -> typing.Literal["realized_profit"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_time_ms", b"_time_ms"]) -> typing.Literal["time_ms"] | None: ...
 
@@ -566,6 +662,14 @@ class Order(google.protobuf.message.Message):
     LIST_NAME_FIELD_NUMBER: builtins.int
     OTHER_LEG_ID_FIELD_NUMBER: builtins.int
     REPLACED_ID_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    WORKING_TYPE_FIELD_NUMBER: builtins.int
+    CLOSE_POSITION_FIELD_NUMBER: builtins.int
+    VENUE_STOP_ID_FIELD_NUMBER: builtins.int
+    TRIGGERED_FIELD_NUMBER: builtins.int
+    FORCED_FIELD_NUMBER: builtins.int
+    OWNER_FIELD_NUMBER: builtins.int
+    AMENDMENT_FIELD_NUMBER: builtins.int
     order_id: builtins.int
     """Assigned when the order is recorded: the serial of that command."""
     key: builtins.str
@@ -582,7 +686,9 @@ class Order(google.protobuf.message.Message):
     type: global___OrderType.ValueType
     time_in_force: global___TimeInForce.ValueType
     quantity: builtins.str
-    """With `quote_quantity`: the estimate that counts towards limits, and once the order is closed with fills, their quantity."""
+    """With `quote_quantity`: the estimate that counts towards limits, and once the order is closed with fills, their quantity.
+    With `close_position`: 0. After an applied amendment, this and `price` are the amended ones.
+    """
     price: builtins.str
     stop_price: builtins.str
     reduce_only: builtins.bool
@@ -591,7 +697,7 @@ class Order(google.protobuf.message.Message):
     """Why the order was denied, rejected or closed, why it is unresolved, or why an operator resolved it."""
     filled_quantity: builtins.str
     venue_order_id: builtins.str
-    """The exchange's id of the order."""
+    """The exchange's id of the order. A stop on futures has it only after its trigger."""
     lease: builtins.str
     """The lease and the token under which the order was submitted."""
     token: builtins.int
@@ -625,6 +731,18 @@ class Order(google.protobuf.message.Message):
     other_leg_id: builtins.int
     replaced_id: builtins.int
     """Of a conditional replacement, which is placed only if the old order has no fills: the id of that order."""
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    """As in NewOrder. The position side is BOTH on Spot and in one-way mode."""
+    working_type: global___WorkingType.ValueType
+    close_position: builtins.bool
+    venue_stop_id: builtins.str
+    """Of a stop or a take-profit on futures: the exchange's id of it, and whether it has triggered an order. If the exchange refuses
+    that order, the stop is EXPIRED with a `reason`.
+    """
+    triggered: builtins.bool
+    forced: global___ForcedCause.ValueType
+    owner: builtins.str
+    """Of an external order on futures: the strategy that owns the symbol, for which its fills count."""
     @property
     def flags(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
         """Any of:
@@ -641,12 +759,17 @@ class Order(google.protobuf.message.Message):
         - `fills_omitted`: `fills` is incomplete. The reply to a write lists none of more than 1,024; other calls list up to 10,000.
         - `archived`: moved to the history. The reply to a write then has only the key and the filled quantity; Get returns the rest.
         - `unconfirmed`: the status or the filled quantity rests on a bot's report alone.
+        - `closing`: a kill switch has sent the order to close a position. Since 0.4.0.
         """
 
     @property
     def fills(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Fill]: ...
     @property
     def fees(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]: ...
+    @property
+    def amendment(self) -> global___Amendment:
+        """The last amendment."""
+
     def __init__(
         self,
         *,
@@ -691,9 +814,17 @@ class Order(google.protobuf.message.Message):
         list_name: builtins.str | None = ...,
         other_leg_id: builtins.int | None = ...,
         replaced_id: builtins.int | None = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
+        working_type: global___WorkingType.ValueType = ...,
+        close_position: builtins.bool = ...,
+        venue_stop_id: builtins.str | None = ...,
+        triggered: builtins.bool = ...,
+        forced: global___ForcedCause.ValueType = ...,
+        owner: builtins.str | None = ...,
+        amendment: global___Amendment | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_authorized_serial", b"_authorized_serial", "_average_price", b"_average_price", "_list_id", b"_list_id", "_list_name", b"_list_name", "_other_leg_id", b"_other_leg_id", "_price", b"_price", "_quote_quantity", b"_quote_quantity", "_reason", b"_reason", "_replaced_id", b"_replaced_id", "_stop_price", b"_stop_price", "_submitted_at_ms", b"_submitted_at_ms", "_timestamp_ms", b"_timestamp_ms", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_order_id", b"_venue_order_id", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "_window_ms", b"_window_ms", "authorized_serial", b"authorized_serial", "average_price", b"average_price", "list_id", b"list_id", "list_name", b"list_name", "other_leg_id", b"other_leg_id", "price", b"price", "quote_quantity", b"quote_quantity", "reason", b"reason", "replaced_id", b"replaced_id", "stop_price", b"stop_price", "submitted_at_ms", b"submitted_at_ms", "timestamp_ms", b"timestamp_ms", "trailing_delta_bps", b"trailing_delta_bps", "venue_order_id", b"venue_order_id", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "window_ms", b"window_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_authorized_serial", b"_authorized_serial", "_average_price", b"_average_price", "_list_id", b"_list_id", "_list_name", b"_list_name", "_other_leg_id", b"_other_leg_id", "_price", b"_price", "_quote_quantity", b"_quote_quantity", "_reason", b"_reason", "_replaced_id", b"_replaced_id", "_stop_price", b"_stop_price", "_submitted_at_ms", b"_submitted_at_ms", "_timestamp_ms", b"_timestamp_ms", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_order_id", b"_venue_order_id", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "_window_ms", b"_window_ms", "account", b"account", "algorithm", b"algorithm", "authorized_serial", b"authorized_serial", "average_price", b"average_price", "client_order_id", b"client_order_id", "fees", b"fees", "filled_quantity", b"filled_quantity", "fills", b"fills", "flags", b"flags", "key", b"key", "lease", b"lease", "list_id", b"list_id", "list_name", b"list_name", "order_id", b"order_id", "other_leg_id", b"other_leg_id", "price", b"price", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "reason", b"reason", "reduce_only", b"reduce_only", "replaced_id", b"replaced_id", "self_trade_prevention", b"self_trade_prevention", "serial", b"serial", "side", b"side", "status", b"status", "stop_price", b"stop_price", "strategy", b"strategy", "submitted_at_ms", b"submitted_at_ms", "symbol", b"symbol", "time_in_force", b"time_in_force", "timestamp_ms", b"timestamp_ms", "token", b"token", "trader", b"trader", "trailing_delta_bps", b"trailing_delta_bps", "type", b"type", "updated_at_ms", b"updated_at_ms", "venue", b"venue", "venue_order_id", b"venue_order_id", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "window_ms", b"window_ms"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_authorized_serial", b"_authorized_serial", "_average_price", b"_average_price", "_list_id", b"_list_id", "_list_name", b"_list_name", "_other_leg_id", b"_other_leg_id", "_owner", b"_owner", "_price", b"_price", "_quote_quantity", b"_quote_quantity", "_reason", b"_reason", "_replaced_id", b"_replaced_id", "_stop_price", b"_stop_price", "_submitted_at_ms", b"_submitted_at_ms", "_timestamp_ms", b"_timestamp_ms", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_order_id", b"_venue_order_id", "_venue_stop_id", b"_venue_stop_id", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "_window_ms", b"_window_ms", "amendment", b"amendment", "authorized_serial", b"authorized_serial", "average_price", b"average_price", "list_id", b"list_id", "list_name", b"list_name", "other_leg_id", b"other_leg_id", "owner", b"owner", "price", b"price", "quote_quantity", b"quote_quantity", "reason", b"reason", "replaced_id", b"replaced_id", "stop_price", b"stop_price", "submitted_at_ms", b"submitted_at_ms", "timestamp_ms", b"timestamp_ms", "trailing_delta_bps", b"trailing_delta_bps", "venue_order_id", b"venue_order_id", "venue_stop_id", b"venue_stop_id", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "window_ms", b"window_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_authorized_serial", b"_authorized_serial", "_average_price", b"_average_price", "_list_id", b"_list_id", "_list_name", b"_list_name", "_other_leg_id", b"_other_leg_id", "_owner", b"_owner", "_price", b"_price", "_quote_quantity", b"_quote_quantity", "_reason", b"_reason", "_replaced_id", b"_replaced_id", "_stop_price", b"_stop_price", "_submitted_at_ms", b"_submitted_at_ms", "_timestamp_ms", b"_timestamp_ms", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_order_id", b"_venue_order_id", "_venue_stop_id", b"_venue_stop_id", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "_window_ms", b"_window_ms", "account", b"account", "algorithm", b"algorithm", "amendment", b"amendment", "authorized_serial", b"authorized_serial", "average_price", b"average_price", "client_order_id", b"client_order_id", "close_position", b"close_position", "fees", b"fees", "filled_quantity", b"filled_quantity", "fills", b"fills", "flags", b"flags", "forced", b"forced", "key", b"key", "lease", b"lease", "list_id", b"list_id", "list_name", b"list_name", "order_id", b"order_id", "other_leg_id", b"other_leg_id", "owner", b"owner", "position_side", b"position_side", "price", b"price", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "reason", b"reason", "reduce_only", b"reduce_only", "replaced_id", b"replaced_id", "self_trade_prevention", b"self_trade_prevention", "serial", b"serial", "side", b"side", "status", b"status", "stop_price", b"stop_price", "strategy", b"strategy", "submitted_at_ms", b"submitted_at_ms", "symbol", b"symbol", "time_in_force", b"time_in_force", "timestamp_ms", b"timestamp_ms", "token", b"token", "trader", b"trader", "trailing_delta_bps", b"trailing_delta_bps", "triggered", b"triggered", "type", b"type", "updated_at_ms", b"updated_at_ms", "venue", b"venue", "venue_order_id", b"venue_order_id", "venue_stop_id", b"venue_stop_id", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "window_ms", b"window_ms", "working_type", b"working_type"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_authorized_serial", b"_authorized_serial"]) -> typing.Literal["authorized_serial"] | None: ...
     @typing.overload
@@ -704,6 +835,8 @@ class Order(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_list_name", b"_list_name"]) -> typing.Literal["list_name"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_other_leg_id", b"_other_leg_id"]) -> typing.Literal["other_leg_id"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_owner", b"_owner"]) -> typing.Literal["owner"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
     @typing.overload
@@ -723,6 +856,8 @@ class Order(google.protobuf.message.Message):
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_venue_order_id", b"_venue_order_id"]) -> typing.Literal["venue_order_id"] | None: ...
     @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_venue_stop_id", b"_venue_stop_id"]) -> typing.Literal["venue_stop_id"] | None: ...
+    @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_venue_strategy_id", b"_venue_strategy_id"]) -> typing.Literal["venue_strategy_id"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_venue_strategy_type", b"_venue_strategy_type"]) -> typing.Literal["venue_strategy_type"] | None: ...
@@ -730,6 +865,47 @@ class Order(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_window_ms", b"_window_ms"]) -> typing.Literal["window_ms"] | None: ...
 
 global___Order = Order
+
+@typing.final
+class Amendment(google.protobuf.message.Message):
+    """A change of the quantity and the price of an order. Since 0.4.0."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SERIAL_FIELD_NUMBER: builtins.int
+    STATE_FIELD_NUMBER: builtins.int
+    QUANTITY_FIELD_NUMBER: builtins.int
+    PRICE_FIELD_NUMBER: builtins.int
+    PREVIOUS_QUANTITY_FIELD_NUMBER: builtins.int
+    PREVIOUS_PRICE_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    serial: builtins.int
+    """The serial of its authorisation."""
+    state: global___AmendmentState.ValueType
+    quantity: builtins.str
+    """The requested size. The quantity includes fills."""
+    price: builtins.str
+    previous_quantity: builtins.str
+    """The size before."""
+    previous_price: builtins.str
+    reason: builtins.str
+    """With NOT_APPLIED: the exchange's code and message, or the cause."""
+    def __init__(
+        self,
+        *,
+        serial: builtins.int = ...,
+        state: global___AmendmentState.ValueType = ...,
+        quantity: builtins.str = ...,
+        price: builtins.str = ...,
+        previous_quantity: builtins.str = ...,
+        previous_price: builtins.str = ...,
+        reason: builtins.str | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_reason", b"_reason", "reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_reason", b"_reason", "previous_price", b"previous_price", "previous_quantity", b"previous_quantity", "price", b"price", "quantity", b"quantity", "reason", b"reason", "serial", b"serial", "state", b"state"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_reason", b"_reason"]) -> typing.Literal["reason"] | None: ...
+
+global___Amendment = Amendment
 
 @typing.final
 class OrderResult(google.protobuf.message.Message):
@@ -1181,6 +1357,84 @@ class ReplaceResponse(google.protobuf.message.Message):
 global___ReplaceResponse = ReplaceResponse
 
 @typing.final
+class AmendRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ORDER_ID_FIELD_NUMBER: builtins.int
+    CLIENT_ORDER_ID_FIELD_NUMBER: builtins.int
+    QUANTITY_FIELD_NUMBER: builtins.int
+    PRICE_FIELD_NUMBER: builtins.int
+    LEASE_FIELD_NUMBER: builtins.int
+    TOKEN_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    WAIT_MS_FIELD_NUMBER: builtins.int
+    order_id: builtins.int
+    client_order_id: builtins.str
+    quantity: builtins.str
+    """The new total quantity, fills included, and the new price. Set at least one: the other stays. The exchange cancels the order
+    if that quantity is filled already, or if a LIMIT_MAKER would trade at that price.
+    """
+    price: builtins.str
+    lease: builtins.str
+    """As in CancelRequest."""
+    token: builtins.int
+    request_id: builtins.bytes
+    """As in SubmitRequest. A repeated call waits for the same amendment."""
+    wait_ms: builtins.int
+    """How long to wait for the outcome: at most 10000. Unset: 3000. 0: returns once the amendment is authorised."""
+    def __init__(
+        self,
+        *,
+        order_id: builtins.int = ...,
+        client_order_id: builtins.str = ...,
+        quantity: builtins.str | None = ...,
+        price: builtins.str | None = ...,
+        lease: builtins.str = ...,
+        token: builtins.int = ...,
+        request_id: builtins.bytes = ...,
+        wait_ms: builtins.int | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_price", b"_price", "_quantity", b"_quantity", "_wait_ms", b"_wait_ms", "client_order_id", b"client_order_id", "order_id", b"order_id", "price", b"price", "quantity", b"quantity", "wait_ms", b"wait_ms", "which", b"which"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_price", b"_price", "_quantity", b"_quantity", "_wait_ms", b"_wait_ms", "client_order_id", b"client_order_id", "lease", b"lease", "order_id", b"order_id", "price", b"price", "quantity", b"quantity", "request_id", b"request_id", "token", b"token", "wait_ms", b"wait_ms", "which", b"which"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_quantity", b"_quantity"]) -> typing.Literal["quantity"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_wait_ms", b"_wait_ms"]) -> typing.Literal["wait_ms"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["which", b"which"]) -> typing.Literal["order_id", "client_order_id"] | None: ...
+
+global___AmendRequest = AmendRequest
+
+@typing.final
+class AmendResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    ORDER_FIELD_NUMBER: builtins.int
+    AMENDMENT_FIELD_NUMBER: builtins.int
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def order(self) -> global___Order: ...
+    @property
+    def amendment(self) -> global___Amendment:
+        """The amendment of this call. If it is PENDING or UNKNOWN, Get and Watch show what became of it."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        order: global___Order | None = ...,
+        amendment: global___Amendment | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["amendment", b"amendment", "header", b"header", "order", b"order"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["amendment", b"amendment", "header", b"header", "order", b"order"]) -> None: ...
+
+global___AmendResponse = AmendResponse
+
+@typing.final
 class GetOrderRequest(google.protobuf.message.Message):
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -1262,6 +1516,7 @@ class ListOrdersRequest(google.protobuf.message.Message):
     BEFORE_FIELD_NUMBER: builtins.int
     LIMIT_FIELD_NUMBER: builtins.int
     UNRESOLVED_FIELD_NUMBER: builtins.int
+    INCLUDE_OWNED_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     symbol: builtins.str
@@ -1276,6 +1531,8 @@ class ListOrdersRequest(google.protobuf.message.Message):
     """Only orders that need attention: it is not known whether the exchange has the order (also if a cancel is pending) or whether
     its last cancel was executed, fills are missing, or the order is quarantined.
     """
+    include_owned: builtins.bool
+    """With `strategy`: also the external orders whose `owner` it is, such as liquidations. Since 0.4.0."""
     @property
     def statuses(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[global___OrderStatus.ValueType]:
         """Orders with any of these statuses. Empty: all."""
@@ -1292,9 +1549,10 @@ class ListOrdersRequest(google.protobuf.message.Message):
         before: builtins.int = ...,
         limit: builtins.int = ...,
         unresolved: builtins.bool = ...,
+        include_owned: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_from_ms", b"_from_ms", "_to_ms", b"_to_ms", "from_ms", b"from_ms", "to_ms", b"to_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_from_ms", b"_from_ms", "_to_ms", b"_to_ms", "account", b"account", "before", b"before", "from_ms", b"from_ms", "limit", b"limit", "statuses", b"statuses", "strategy", b"strategy", "symbol", b"symbol", "to_ms", b"to_ms", "unresolved", b"unresolved"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_from_ms", b"_from_ms", "_to_ms", b"_to_ms", "account", b"account", "before", b"before", "from_ms", b"from_ms", "include_owned", b"include_owned", "limit", b"limit", "statuses", b"statuses", "strategy", b"strategy", "symbol", b"symbol", "to_ms", b"to_ms", "unresolved", b"unresolved"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_from_ms", b"_from_ms"]) -> typing.Literal["from_ms"] | None: ...
     @typing.overload
@@ -1337,6 +1595,7 @@ class WatchOrdersRequest(google.protobuf.message.Message):
     STRATEGY_FIELD_NUMBER: builtins.int
     AFTER_SERIAL_FIELD_NUMBER: builtins.int
     PROGRESS_FIELD_NUMBER: builtins.int
+    INCLUDE_OWNED_FIELD_NUMBER: builtins.int
     account: builtins.str
     """Only orders of this account. Empty: all."""
     strategy: builtins.str
@@ -1348,6 +1607,8 @@ class WatchOrdersRequest(google.protobuf.message.Message):
     stream. Further ones come so that at most 15 s pass between two messages. A stream that is silent for longer is broken: resume
     at another node. Since 0.4.0.
     """
+    include_owned: builtins.bool
+    """As in ListOrdersRequest. Since 0.4.0."""
     def __init__(
         self,
         *,
@@ -1355,8 +1616,9 @@ class WatchOrdersRequest(google.protobuf.message.Message):
         strategy: builtins.str = ...,
         after_serial: builtins.int = ...,
         progress: builtins.bool = ...,
+        include_owned: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["account", b"account", "after_serial", b"after_serial", "progress", b"progress", "strategy", b"strategy"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "after_serial", b"after_serial", "include_owned", b"include_owned", "progress", b"progress", "strategy", b"strategy"]) -> None: ...
 
 global___WatchOrdersRequest = WatchOrdersRequest
 
@@ -1466,6 +1728,9 @@ class OrderReport(google.protobuf.message.Message):
     NOT_SENT_FIELD_NUMBER: builtins.int
     CANCEL_FIELD_NUMBER: builtins.int
     TIME_MS_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    VENUE_STOP_ID_FIELD_NUMBER: builtins.int
+    TRIGGER_FAILED_FIELD_NUMBER: builtins.int
     order_id: builtins.int
     client_order_id: builtins.str
     acknowledged: builtins.bool
@@ -1488,6 +1753,17 @@ class OrderReport(google.protobuf.message.Message):
     """The outcome of the last cancel of the order."""
     time_ms: builtins.int
     """The exchange's time in milliseconds since 1970. 0 if not known."""
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    """The fields below are for futures, and need feature level 6. Since 0.4.0.
+
+    The position side that the exchange shows. If it differs from the order's, the report is malformed.
+    """
+    venue_stop_id: builtins.str
+    """The exchange's id of a stop (`algoId` at Binance), for a statement about the stop itself. Statements about the order that
+    it has triggered have `venue_order_id` instead.
+    """
+    trigger_failed: builtins.bool
+    """The stop has triggered, and the exchange has refused its order for `reason`. It becomes EXPIRED."""
     @property
     def fills(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Fill]: ...
     def __init__(
@@ -1506,13 +1782,18 @@ class OrderReport(google.protobuf.message.Message):
         not_sent: builtins.bool = ...,
         cancel: global___CancelOutcome.ValueType = ...,
         time_ms: builtins.int = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
+        venue_stop_id: builtins.str | None = ...,
+        trigger_failed: builtins.bool = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_cumulative_quantity", b"_cumulative_quantity", "_venue_order_id", b"_venue_order_id", "client_order_id", b"client_order_id", "cumulative_quantity", b"cumulative_quantity", "order_id", b"order_id", "venue_order_id", b"venue_order_id", "which", b"which"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cumulative_quantity", b"_cumulative_quantity", "_venue_order_id", b"_venue_order_id", "acknowledged", b"acknowledged", "cancel", b"cancel", "client_order_id", b"client_order_id", "code", b"code", "cumulative_quantity", b"cumulative_quantity", "ended", b"ended", "fills", b"fills", "not_sent", b"not_sent", "order_id", b"order_id", "reason", b"reason", "time_ms", b"time_ms", "unknown", b"unknown", "venue_order_id", b"venue_order_id", "which", b"which"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_cumulative_quantity", b"_cumulative_quantity", "_venue_order_id", b"_venue_order_id", "_venue_stop_id", b"_venue_stop_id", "client_order_id", b"client_order_id", "cumulative_quantity", b"cumulative_quantity", "order_id", b"order_id", "venue_order_id", b"venue_order_id", "venue_stop_id", b"venue_stop_id", "which", b"which"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_cumulative_quantity", b"_cumulative_quantity", "_venue_order_id", b"_venue_order_id", "_venue_stop_id", b"_venue_stop_id", "acknowledged", b"acknowledged", "cancel", b"cancel", "client_order_id", b"client_order_id", "code", b"code", "cumulative_quantity", b"cumulative_quantity", "ended", b"ended", "fills", b"fills", "not_sent", b"not_sent", "order_id", b"order_id", "position_side", b"position_side", "reason", b"reason", "time_ms", b"time_ms", "trigger_failed", b"trigger_failed", "unknown", b"unknown", "venue_order_id", b"venue_order_id", "venue_stop_id", b"venue_stop_id", "which", b"which"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_cumulative_quantity", b"_cumulative_quantity"]) -> typing.Literal["cumulative_quantity"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_venue_order_id", b"_venue_order_id"]) -> typing.Literal["venue_order_id"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_venue_stop_id", b"_venue_stop_id"]) -> typing.Literal["venue_stop_id"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["which", b"which"]) -> typing.Literal["order_id", "client_order_id"] | None: ...
 

@@ -45,6 +45,11 @@ class OrderServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_order__pb2.ReplaceRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_order__pb2.ReplaceResponse.FromString,
                 )
+        self.Amend = channel.unary_unary(
+                '/tenure.v1.OrderService/Amend',
+                request_serializer=tenure_dot_v1_dot_order__pb2.AmendRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_order__pb2.AmendResponse.FromString,
+                )
         self.Get = channel.unary_unary(
                 '/tenure.v1.OrderService/Get',
                 request_serializer=tenure_dot_v1_dot_order__pb2.GetOrderRequest.SerializeToString,
@@ -128,6 +133,15 @@ class OrderServiceServicer(object):
     def Replace(self, request, context):
         """Cancels an order and submits another one in its place. Both are authorised or neither. Account, strategy and symbol must be
         the same.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Amend(self, request, context):
+        """Changes the quantity or the price of an open limit order of a futures gateway account. The order keeps its ids. The new size is
+        checked like an order. Waits for the exchange's answer: read `amendment.state`. Fails with ORDER_STATE while another amendment
+        of the order has no outcome. Needs feature level 6. Since 0.4.0.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -223,6 +237,11 @@ def add_OrderServiceServicer_to_server(servicer, server):
                     servicer.Replace,
                     request_deserializer=tenure_dot_v1_dot_order__pb2.ReplaceRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_order__pb2.ReplaceResponse.SerializeToString,
+            ),
+            'Amend': grpc.unary_unary_rpc_method_handler(
+                    servicer.Amend,
+                    request_deserializer=tenure_dot_v1_dot_order__pb2.AmendRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_order__pb2.AmendResponse.SerializeToString,
             ),
             'Get': grpc.unary_unary_rpc_method_handler(
                     servicer.Get,
@@ -369,6 +388,23 @@ class OrderService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.OrderService/Replace',
             tenure_dot_v1_dot_order__pb2.ReplaceRequest.SerializeToString,
             tenure_dot_v1_dot_order__pb2.ReplaceResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Amend(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.OrderService/Amend',
+            tenure_dot_v1_dot_order__pb2.AmendRequest.SerializeToString,
+            tenure_dot_v1_dot_order__pb2.AmendResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

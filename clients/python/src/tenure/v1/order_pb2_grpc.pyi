@@ -7,7 +7,7 @@ The account decides who sends its orders:
 
 | account mode | who sends to the exchange | calls                                                              |
 |--------------|---------------------------|--------------------------------------------------------------------|
-| gateway      | the elected node          | Submit, SubmitBatch, SubmitOco, Cancel, Replace                    |
+| gateway      | the elected node          | Submit, SubmitBatch, SubmitOco, Cancel, Replace, Amend             |
 | direct       | the bot                   | Authorize or AuthorizeOco, then send, then Report; Cancel, Replace |
 
 Decimals are strings of digits with at most one point: at most 20 digits, 18 of them behind the point. Names (keys, accounts,
@@ -77,6 +77,15 @@ class OrderServiceStub:
     ]
     """Cancels an order and submits another one in its place. Both are authorised or neither. Account, strategy and symbol must be
     the same.
+    """
+
+    Amend: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.order_pb2.AmendRequest,
+        tenure.v1.order_pb2.AmendResponse,
+    ]
+    """Changes the quantity or the price of an open limit order of a futures gateway account. The order keeps its ids. The new size is
+    checked like an order. Waits for the exchange's answer: read `amendment.state`. Fails with ORDER_STATE while another amendment
+    of the order has no outcome. Needs feature level 6. Since 0.4.0.
     """
 
     Get: grpc.UnaryUnaryMultiCallable[
@@ -181,6 +190,15 @@ class OrderServiceAsyncStub:
     ]
     """Cancels an order and submits another one in its place. Both are authorised or neither. Account, strategy and symbol must be
     the same.
+    """
+
+    Amend: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.order_pb2.AmendRequest,
+        tenure.v1.order_pb2.AmendResponse,
+    ]
+    """Changes the quantity or the price of an open limit order of a futures gateway account. The order keeps its ids. The new size is
+    checked like an order. Waits for the exchange's answer: read `amendment.state`. Fails with ORDER_STATE while another amendment
+    of the order has no outcome. Needs feature level 6. Since 0.4.0.
     """
 
     Get: grpc.aio.UnaryUnaryMultiCallable[
@@ -297,6 +315,17 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[tenure.v1.order_pb2.ReplaceResponse, collections.abc.Awaitable[tenure.v1.order_pb2.ReplaceResponse]]:
         """Cancels an order and submits another one in its place. Both are authorised or neither. Account, strategy and symbol must be
         the same.
+        """
+
+    @abc.abstractmethod
+    def Amend(
+        self,
+        request: tenure.v1.order_pb2.AmendRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.order_pb2.AmendResponse, collections.abc.Awaitable[tenure.v1.order_pb2.AmendResponse]]:
+        """Changes the quantity or the price of an open limit order of a futures gateway account. The order keeps its ids. The new size is
+        checked like an order. Waits for the exchange's answer: read `amendment.state`. Fails with ORDER_STATE while another amendment
+        of the order has no outcome. Needs feature level 6. Since 0.4.0.
         """
 
     @abc.abstractmethod

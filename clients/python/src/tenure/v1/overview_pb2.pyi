@@ -218,6 +218,7 @@ class LimitUse(google.protobuf.message.Message):
     USED_FIELD_NUMBER: builtins.int
     ALLOWED_FIELD_NUMBER: builtins.int
     SHARE_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
     limit: builtins.str
     """As in the desk file: position_max, open_orders_max, daily_notional_max or daily_loss_max."""
     symbol: builtins.str
@@ -228,6 +229,8 @@ class LimitUse(google.protobuf.message.Message):
     allowed: builtins.str
     share: builtins.float
     """Used divided by allowed; 1 if nothing is allowed."""
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    """LONG or SHORT if the limit counts one side of a position in hedge mode. Otherwise unset."""
     def __init__(
         self,
         *,
@@ -237,9 +240,10 @@ class LimitUse(google.protobuf.message.Message):
         used: builtins.str = ...,
         allowed: builtins.str = ...,
         share: builtins.float = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_asset", b"_asset", "_symbol", b"_symbol", "asset", b"asset", "symbol", b"symbol"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_asset", b"_asset", "_symbol", b"_symbol", "allowed", b"allowed", "asset", b"asset", "limit", b"limit", "share", b"share", "symbol", b"symbol", "used", b"used"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_asset", b"_asset", "_symbol", b"_symbol", "allowed", b"allowed", "asset", b"asset", "limit", b"limit", "position_side", b"position_side", "share", b"share", "symbol", b"symbol", "used", b"used"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_asset", b"_asset"]) -> typing.Literal["asset"] | None: ...
     @typing.overload

@@ -16,7 +16,7 @@ from tenure.v1 import common_pb2 as tenure_dot_v1_dot_common__pb2
 from tenure.v1 import order_pb2 as tenure_dot_v1_dot_order__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15tenure/v1/probe.proto\x12\ttenure.v1\x1a\x16tenure/v1/common.proto\x1a\x15tenure/v1/order.proto\"\xbf\x03\n\x0cProbeRequest\x12%\n\x04open\x18\x01 \x01(\x0b\x32\x15.tenure.v1.OpenProbesH\x00\x12\'\n\x06market\x18\x02 \x01(\x0b\x32\x15.tenure.v1.PlainProbeH\x00\x12+\n\x05order\x18\x03 \x01(\x0b\x32\x1a.tenure.v1.ExchangeOrderIdH\x00\x12,\n\x0bopen_orders\x18\x04 \x01(\x0b\x32\x15.tenure.v1.PlainProbeH\x00\x12\x18\n\x0etrades_from_ms\x18\x05 \x01(\x03H\x00\x12)\n\x08\x62\x61lances\x18\x06 \x01(\x0b\x32\x15.tenure.v1.PlainProbeH\x00\x12\'\n\x06\x65vents\x18\x07 \x01(\x0b\x32\x15.tenure.v1.PlainProbeH\x00\x12,\n\x06\x63\x61ncel\x18\x08 \x01(\x0b\x32\x1a.tenure.v1.ExchangeOrderIdH\x00\x12+\n\nlate_order\x18\t \x01(\x0b\x32\x15.tenure.v1.ProbeOrderH\x00\x12\x32\n\x0breplacement\x18\n \x01(\x0b\x32\x1b.tenure.v1.ProbeReplacementH\x00\x42\x07\n\x05probe\"<\n\nOpenProbes\x12\r\n\x05venue\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\x0e\n\x06symbol\x18\x03 \x01(\t\"\x0c\n\nPlainProbe\"s\n\x0f\x45xchangeOrderId\x12\x1c\n\x0f\x63lient_order_id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x1b\n\x0evenue_order_id\x18\x02 \x01(\tH\x01\x88\x01\x01\x42\x12\n\x10_client_order_idB\x11\n\x0f_venue_order_id\"-\n\nProbeOrder\x12\x10\n\x08quantity\x18\x01 \x01(\t\x12\r\n\x05price\x18\x02 \x01(\t\"d\n\x10ProbeReplacement\x12*\n\x06\x63losed\x18\x01 \x01(\x0b\x32\x1a.tenure.v1.ExchangeOrderId\x12$\n\x05order\x18\x02 \x01(\x0b\x32\x15.tenure.v1.ProbeOrder\"\xee\x03\n\rProbeResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x14\n\x07\x66\x61ilure\x18\x02 \x01(\tH\x00\x88\x01\x01\x12%\n\x05venue\x18\x03 \x01(\x0b\x32\x16.tenure.v1.ProbedVenue\x12\'\n\x06market\x18\x04 \x01(\x0b\x32\x17.tenure.v1.ProbedMarket\x12(\n\x06orders\x18\x05 \x03(\x0b\x32\x18.tenure.v1.ExchangeOrder\x12\x1f\n\x06trades\x18\x06 \x03(\x0b\x32\x0f.tenure.v1.Fill\x12\x38\n\x08\x62\x61lances\x18\x07 \x03(\x0b\x32&.tenure.v1.ProbeResponse.BalancesEntry\x12 \n\x13\x62\x61lances_updated_ms\x18\x08 \x01(\x03H\x01\x88\x01\x01\x12\'\n\x06\x63\x61ncel\x18\t \x01(\x0b\x32\x17.tenure.v1.ProbeOutcome\x12*\n\tplacement\x18\n \x01(\x0b\x32\x17.tenure.v1.ProbeOutcome\x1a/\n\rBalancesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\n\n\x08_failureB\x16\n\x14_balances_updated_ms\"L\n\x0bProbedVenue\x12\x11\n\x04live\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x0c\n\x04host\x18\x02 \x01(\t\x12\x13\n\x0bread_lag_ms\x18\x03 \x01(\x04\x42\x07\n\x05_live\"\xfb\x01\n\x0cProbedMarket\x12\x10\n\x03\x62id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x10\n\x03\x61sk\x18\x02 \x01(\tH\x01\x88\x01\x01\x12\x11\n\x04last\x18\x03 \x01(\tH\x02\x88\x01\x01\x12\x1a\n\rbuy_price_min\x18\x04 \x01(\tH\x03\x88\x01\x01\x12\x1a\n\rbuy_price_max\x18\x05 \x01(\tH\x04\x88\x01\x01\x12\x1b\n\x0esell_price_min\x18\x06 \x01(\tH\x05\x88\x01\x01\x12\x0f\n\x07has_oco\x18\x07 \x01(\x08\x42\x06\n\x04_bidB\x06\n\x04_askB\x07\n\x05_lastB\x10\n\x0e_buy_price_minB\x10\n\x0e_buy_price_maxB\x11\n\x0f_sell_price_min\"\xfc\x01\n\rExchangeOrder\x12\x1c\n\x0f\x63lient_order_id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x16\n\x0evenue_order_id\x18\x02 \x01(\t\x12&\n\x06status\x18\x03 \x01(\x0e\x32\x16.tenure.v1.OrderStatus\x12\x15\n\x08quantity\x18\x04 \x01(\tH\x01\x88\x01\x01\x12\x12\n\x05price\x18\x05 \x01(\tH\x02\x88\x01\x01\x12\x17\n\x0f\x66illed_quantity\x18\x06 \x01(\t\x12\x1e\n\x05\x66ills\x18\x07 \x03(\x0b\x32\x0f.tenure.v1.FillB\x12\n\x10_client_order_idB\x0b\n\t_quantityB\x08\n\x06_price\"G\n\x0cProbeOutcome\x12&\n\x06result\x18\x01 \x01(\x0e\x32\x16.tenure.v1.ProbeResult\x12\x0f\n\x07message\x18\x02 \x01(\t*\xb0\x01\n\x0bProbeResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x19\n\x15PROBE_RESULT_EXECUTED\x10\x01\x12\x18\n\x14PROBE_RESULT_REFUSED\x10\x02\x12\x19\n\x15PROBE_RESULT_TOO_LATE\x10\x03\x12\x19\n\x15PROBE_RESULT_NOT_SENT\x10\x04\x12\x18\n\x14PROBE_RESULT_UNKNOWN\x10\x05\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15tenure/v1/probe.proto\x12\ttenure.v1\x1a\x16tenure/v1/common.proto\x1a\x15tenure/v1/order.proto\"\xd7\x03\n\x0cProbeRequest\x12%\n\x04open\x18\x01 \x01(\x0b\x32\x15.tenure.v1.OpenProbesH\x00\x12\'\n\x06market\x18\x02 \x01(\x0b\x32\x15.tenure.v1.PlainProbeH\x00\x12+\n\x05order\x18\x03 \x01(\x0b\x32\x1a.tenure.v1.ExchangeOrderIdH\x00\x12,\n\x0bopen_orders\x18\x04 \x01(\x0b\x32\x15.tenure.v1.PlainProbeH\x00\x12\x18\n\x0etrades_from_ms\x18\x05 \x01(\x03H\x00\x12)\n\x08\x62\x61lances\x18\x06 \x01(\x0b\x32\x15.tenure.v1.PlainProbeH\x00\x12\'\n\x06\x65vents\x18\x07 \x01(\x0b\x32\x15.tenure.v1.PlainProbeH\x00\x12,\n\x06\x63\x61ncel\x18\x08 \x01(\x0b\x32\x1a.tenure.v1.ExchangeOrderIdH\x00\x12+\n\nlate_order\x18\t \x01(\x0b\x32\x15.tenure.v1.ProbeOrderH\x00\x12\x32\n\x0breplacement\x18\n \x01(\x0b\x32\x1b.tenure.v1.ProbeReplacementH\x00\x12\x16\n\x0c\x63ountdown_ms\x18\x0b \x01(\x04H\x00\x42\x07\n\x05probe\"<\n\nOpenProbes\x12\r\n\x05venue\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\x0e\n\x06symbol\x18\x03 \x01(\t\"\x0c\n\nPlainProbe\"\xb2\x01\n\x0f\x45xchangeOrderId\x12\x1c\n\x0f\x63lient_order_id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x1b\n\x0evenue_order_id\x18\x02 \x01(\tH\x01\x88\x01\x01\x12\x1a\n\rvenue_stop_id\x18\x03 \x01(\tH\x02\x88\x01\x01\x12\x0f\n\x07is_stop\x18\x04 \x01(\x08\x42\x12\n\x10_client_order_idB\x11\n\x0f_venue_order_idB\x10\n\x0e_venue_stop_id\"f\n\nProbeOrder\x12\x10\n\x08quantity\x18\x01 \x01(\t\x12\r\n\x05price\x18\x02 \x01(\t\x12\x17\n\nstop_price\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x0f\n\x07is_long\x18\x04 \x01(\x08\x42\r\n\x0b_stop_price\"d\n\x10ProbeReplacement\x12*\n\x06\x63losed\x18\x01 \x01(\x0b\x32\x1a.tenure.v1.ExchangeOrderId\x12$\n\x05order\x18\x02 \x01(\x0b\x32\x15.tenure.v1.ProbeOrder\"\xdc\x04\n\rProbeResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x14\n\x07\x66\x61ilure\x18\x02 \x01(\tH\x00\x88\x01\x01\x12%\n\x05venue\x18\x03 \x01(\x0b\x32\x16.tenure.v1.ProbedVenue\x12\'\n\x06market\x18\x04 \x01(\x0b\x32\x17.tenure.v1.ProbedMarket\x12(\n\x06orders\x18\x05 \x03(\x0b\x32\x18.tenure.v1.ExchangeOrder\x12\x1f\n\x06trades\x18\x06 \x03(\x0b\x32\x0f.tenure.v1.Fill\x12\x38\n\x08\x62\x61lances\x18\x07 \x03(\x0b\x32&.tenure.v1.ProbeResponse.BalancesEntry\x12 \n\x13\x62\x61lances_updated_ms\x18\x08 \x01(\x03H\x01\x88\x01\x01\x12\'\n\x06\x63\x61ncel\x18\t \x01(\x0b\x32\x17.tenure.v1.ProbeOutcome\x12*\n\tplacement\x18\n \x01(\x0b\x32\x17.tenure.v1.ProbeOutcome\x12:\n\tpositions\x18\x0b \x03(\x0b\x32\'.tenure.v1.ProbeResponse.PositionsEntry\x1a/\n\rBalancesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x1a\x30\n\x0ePositionsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\n\n\x08_failureB\x16\n\x14_balances_updated_ms\"L\n\x0bProbedVenue\x12\x11\n\x04live\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x0c\n\x04host\x18\x02 \x01(\t\x12\x13\n\x0bread_lag_ms\x18\x03 \x01(\x04\x42\x07\n\x05_live\"\xfb\x01\n\x0cProbedMarket\x12\x10\n\x03\x62id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x10\n\x03\x61sk\x18\x02 \x01(\tH\x01\x88\x01\x01\x12\x11\n\x04last\x18\x03 \x01(\tH\x02\x88\x01\x01\x12\x1a\n\rbuy_price_min\x18\x04 \x01(\tH\x03\x88\x01\x01\x12\x1a\n\rbuy_price_max\x18\x05 \x01(\tH\x04\x88\x01\x01\x12\x1b\n\x0esell_price_min\x18\x06 \x01(\tH\x05\x88\x01\x01\x12\x0f\n\x07has_oco\x18\x07 \x01(\x08\x42\x06\n\x04_bidB\x06\n\x04_askB\x07\n\x05_lastB\x10\n\x0e_buy_price_minB\x10\n\x0e_buy_price_maxB\x11\n\x0f_sell_price_min\"\x8f\x02\n\rExchangeOrder\x12\x1c\n\x0f\x63lient_order_id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x16\n\x0evenue_order_id\x18\x02 \x01(\t\x12&\n\x06status\x18\x03 \x01(\x0e\x32\x16.tenure.v1.OrderStatus\x12\x15\n\x08quantity\x18\x04 \x01(\tH\x01\x88\x01\x01\x12\x12\n\x05price\x18\x05 \x01(\tH\x02\x88\x01\x01\x12\x17\n\x0f\x66illed_quantity\x18\x06 \x01(\t\x12\x1e\n\x05\x66ills\x18\x07 \x03(\x0b\x32\x0f.tenure.v1.Fill\x12\x11\n\ttriggered\x18\x08 \x01(\x08\x42\x12\n\x10_client_order_idB\x0b\n\t_quantityB\x08\n\x06_price\"G\n\x0cProbeOutcome\x12&\n\x06result\x18\x01 \x01(\x0e\x32\x16.tenure.v1.ProbeResult\x12\x0f\n\x07message\x18\x02 \x01(\t*\xb0\x01\n\x0bProbeResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x19\n\x15PROBE_RESULT_EXECUTED\x10\x01\x12\x18\n\x14PROBE_RESULT_REFUSED\x10\x02\x12\x19\n\x15PROBE_RESULT_TOO_LATE\x10\x03\x12\x19\n\x15PROBE_RESULT_NOT_SENT\x10\x04\x12\x18\n\x14PROBE_RESULT_UNKNOWN\x10\x05\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -25,30 +25,34 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   DESCRIPTOR._options = None
   _globals['_PROBERESPONSE_BALANCESENTRY']._options = None
   _globals['_PROBERESPONSE_BALANCESENTRY']._serialized_options = b'8\001'
-  _globals['_PROBERESULT']._serialized_start=2033
-  _globals['_PROBERESULT']._serialized_end=2209
+  _globals['_PROBERESPONSE_POSITIONSENTRY']._options = None
+  _globals['_PROBERESPONSE_POSITIONSENTRY']._serialized_options = b'8\001'
+  _globals['_PROBERESULT']._serialized_start=2307
+  _globals['_PROBERESULT']._serialized_end=2483
   _globals['_PROBEREQUEST']._serialized_start=84
-  _globals['_PROBEREQUEST']._serialized_end=531
-  _globals['_OPENPROBES']._serialized_start=533
-  _globals['_OPENPROBES']._serialized_end=593
-  _globals['_PLAINPROBE']._serialized_start=595
-  _globals['_PLAINPROBE']._serialized_end=607
-  _globals['_EXCHANGEORDERID']._serialized_start=609
-  _globals['_EXCHANGEORDERID']._serialized_end=724
-  _globals['_PROBEORDER']._serialized_start=726
-  _globals['_PROBEORDER']._serialized_end=771
-  _globals['_PROBEREPLACEMENT']._serialized_start=773
-  _globals['_PROBEREPLACEMENT']._serialized_end=873
-  _globals['_PROBERESPONSE']._serialized_start=876
-  _globals['_PROBERESPONSE']._serialized_end=1370
-  _globals['_PROBERESPONSE_BALANCESENTRY']._serialized_start=1287
-  _globals['_PROBERESPONSE_BALANCESENTRY']._serialized_end=1334
-  _globals['_PROBEDVENUE']._serialized_start=1372
-  _globals['_PROBEDVENUE']._serialized_end=1448
-  _globals['_PROBEDMARKET']._serialized_start=1451
-  _globals['_PROBEDMARKET']._serialized_end=1702
-  _globals['_EXCHANGEORDER']._serialized_start=1705
-  _globals['_EXCHANGEORDER']._serialized_end=1957
-  _globals['_PROBEOUTCOME']._serialized_start=1959
-  _globals['_PROBEOUTCOME']._serialized_end=2030
+  _globals['_PROBEREQUEST']._serialized_end=555
+  _globals['_OPENPROBES']._serialized_start=557
+  _globals['_OPENPROBES']._serialized_end=617
+  _globals['_PLAINPROBE']._serialized_start=619
+  _globals['_PLAINPROBE']._serialized_end=631
+  _globals['_EXCHANGEORDERID']._serialized_start=634
+  _globals['_EXCHANGEORDERID']._serialized_end=812
+  _globals['_PROBEORDER']._serialized_start=814
+  _globals['_PROBEORDER']._serialized_end=916
+  _globals['_PROBEREPLACEMENT']._serialized_start=918
+  _globals['_PROBEREPLACEMENT']._serialized_end=1018
+  _globals['_PROBERESPONSE']._serialized_start=1021
+  _globals['_PROBERESPONSE']._serialized_end=1625
+  _globals['_PROBERESPONSE_BALANCESENTRY']._serialized_start=1492
+  _globals['_PROBERESPONSE_BALANCESENTRY']._serialized_end=1539
+  _globals['_PROBERESPONSE_POSITIONSENTRY']._serialized_start=1541
+  _globals['_PROBERESPONSE_POSITIONSENTRY']._serialized_end=1589
+  _globals['_PROBEDVENUE']._serialized_start=1627
+  _globals['_PROBEDVENUE']._serialized_end=1703
+  _globals['_PROBEDMARKET']._serialized_start=1706
+  _globals['_PROBEDMARKET']._serialized_end=1957
+  _globals['_EXCHANGEORDER']._serialized_start=1960
+  _globals['_EXCHANGEORDER']._serialized_end=2231
+  _globals['_PROBEOUTCOME']._serialized_start=2233
+  _globals['_PROBEOUTCOME']._serialized_end=2304
 # @@protoc_insertion_point(module_scope)

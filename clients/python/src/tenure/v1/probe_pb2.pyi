@@ -67,8 +67,11 @@ class ProbeRequest(google.protobuf.message.Message):
     CANCEL_FIELD_NUMBER: builtins.int
     LATE_ORDER_FIELD_NUMBER: builtins.int
     REPLACEMENT_FIELD_NUMBER: builtins.int
+    COUNTDOWN_MS_FIELD_NUMBER: builtins.int
     trades_from_ms: builtins.int
     """Answered with `trades`: the first page of the account's trades from this time on."""
+    countdown_ms: builtins.int
+    """Futures: lets the exchange cancel all orders of the symbol after this time. 0 ends the countdown."""
     @property
     def open(self) -> global___OpenProbes: ...
     @property
@@ -85,7 +88,7 @@ class ProbeRequest(google.protobuf.message.Message):
 
     @property
     def balances(self) -> global___PlainProbe:
-        """Answered with `balances`."""
+        """Answered with `balances` and `positions`."""
 
     @property
     def events(self) -> global___PlainProbe:
@@ -116,10 +119,11 @@ class ProbeRequest(google.protobuf.message.Message):
         cancel: global___ExchangeOrderId | None = ...,
         late_order: global___ProbeOrder | None = ...,
         replacement: global___ProbeReplacement | None = ...,
+        countdown_ms: builtins.int = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["balances", b"balances", "cancel", b"cancel", "events", b"events", "late_order", b"late_order", "market", b"market", "open", b"open", "open_orders", b"open_orders", "order", b"order", "probe", b"probe", "replacement", b"replacement", "trades_from_ms", b"trades_from_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["balances", b"balances", "cancel", b"cancel", "events", b"events", "late_order", b"late_order", "market", b"market", "open", b"open", "open_orders", b"open_orders", "order", b"order", "probe", b"probe", "replacement", b"replacement", "trades_from_ms", b"trades_from_ms"]) -> None: ...
-    def WhichOneof(self, oneof_group: typing.Literal["probe", b"probe"]) -> typing.Literal["open", "market", "order", "open_orders", "trades_from_ms", "balances", "events", "cancel", "late_order", "replacement"] | None: ...
+    def HasField(self, field_name: typing.Literal["balances", b"balances", "cancel", b"cancel", "countdown_ms", b"countdown_ms", "events", b"events", "late_order", b"late_order", "market", b"market", "open", b"open", "open_orders", b"open_orders", "order", b"order", "probe", b"probe", "replacement", b"replacement", "trades_from_ms", b"trades_from_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["balances", b"balances", "cancel", b"cancel", "countdown_ms", b"countdown_ms", "events", b"events", "late_order", b"late_order", "market", b"market", "open", b"open", "open_orders", b"open_orders", "order", b"order", "probe", b"probe", "replacement", b"replacement", "trades_from_ms", b"trades_from_ms"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["probe", b"probe"]) -> typing.Literal["open", "market", "order", "open_orders", "trades_from_ms", "balances", "events", "cancel", "late_order", "replacement", "countdown_ms"] | None: ...
 
 global___ProbeRequest = ProbeRequest
 
@@ -164,20 +168,30 @@ class ExchangeOrderId(google.protobuf.message.Message):
 
     CLIENT_ORDER_ID_FIELD_NUMBER: builtins.int
     VENUE_ORDER_ID_FIELD_NUMBER: builtins.int
+    VENUE_STOP_ID_FIELD_NUMBER: builtins.int
+    IS_STOP_FIELD_NUMBER: builtins.int
     client_order_id: builtins.str
     venue_order_id: builtins.str
+    venue_stop_id: builtins.str
+    """Futures: the id of a stop, before and after its trigger."""
+    is_stop: builtins.bool
+    """Futures: whether the order was placed as a stop."""
     def __init__(
         self,
         *,
         client_order_id: builtins.str | None = ...,
         venue_order_id: builtins.str | None = ...,
+        venue_stop_id: builtins.str | None = ...,
+        is_stop: builtins.bool = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_venue_order_id", b"_venue_order_id", "client_order_id", b"client_order_id", "venue_order_id", b"venue_order_id"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_venue_order_id", b"_venue_order_id", "client_order_id", b"client_order_id", "venue_order_id", b"venue_order_id"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_venue_order_id", b"_venue_order_id", "_venue_stop_id", b"_venue_stop_id", "client_order_id", b"client_order_id", "venue_order_id", b"venue_order_id", "venue_stop_id", b"venue_stop_id"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_venue_order_id", b"_venue_order_id", "_venue_stop_id", b"_venue_stop_id", "client_order_id", b"client_order_id", "is_stop", b"is_stop", "venue_order_id", b"venue_order_id", "venue_stop_id", b"venue_stop_id"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_client_order_id", b"_client_order_id"]) -> typing.Literal["client_order_id"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_venue_order_id", b"_venue_order_id"]) -> typing.Literal["venue_order_id"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_venue_stop_id", b"_venue_stop_id"]) -> typing.Literal["venue_stop_id"] | None: ...
 
 global___ExchangeOrderId = ExchangeOrderId
 
@@ -189,15 +203,25 @@ class ProbeOrder(google.protobuf.message.Message):
 
     QUANTITY_FIELD_NUMBER: builtins.int
     PRICE_FIELD_NUMBER: builtins.int
+    STOP_PRICE_FIELD_NUMBER: builtins.int
+    IS_LONG_FIELD_NUMBER: builtins.int
     quantity: builtins.str
     price: builtins.str
+    stop_price: builtins.str
+    """Makes it a stop. If the exchange accepts it, the node cancels it at once."""
+    is_long: builtins.bool
+    """Futures in hedge mode: the order is for the LONG position."""
     def __init__(
         self,
         *,
         quantity: builtins.str = ...,
         price: builtins.str = ...,
+        stop_price: builtins.str | None = ...,
+        is_long: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["price", b"price", "quantity", b"quantity"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_stop_price", b"_stop_price", "stop_price", b"stop_price"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_stop_price", b"_stop_price", "is_long", b"is_long", "price", b"price", "quantity", b"quantity", "stop_price", b"stop_price"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_stop_price", b"_stop_price"]) -> typing.Literal["stop_price"] | None: ...
 
 global___ProbeOrder = ProbeOrder
 
@@ -244,6 +268,22 @@ class ProbeResponse(google.protobuf.message.Message):
         ) -> None: ...
         def ClearField(self, field_name: typing.Literal["key", b"key", "value", b"value"]) -> None: ...
 
+    @typing.final
+    class PositionsEntry(google.protobuf.message.Message):
+        DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+        KEY_FIELD_NUMBER: builtins.int
+        VALUE_FIELD_NUMBER: builtins.int
+        key: builtins.str
+        value: builtins.str
+        def __init__(
+            self,
+            *,
+            key: builtins.str = ...,
+            value: builtins.str = ...,
+        ) -> None: ...
+        def ClearField(self, field_name: typing.Literal["key", b"key", "value", b"value"]) -> None: ...
+
     HEADER_FIELD_NUMBER: builtins.int
     FAILURE_FIELD_NUMBER: builtins.int
     VENUE_FIELD_NUMBER: builtins.int
@@ -254,6 +294,7 @@ class ProbeResponse(google.protobuf.message.Message):
     BALANCES_UPDATED_MS_FIELD_NUMBER: builtins.int
     CANCEL_FIELD_NUMBER: builtins.int
     PLACEMENT_FIELD_NUMBER: builtins.int
+    POSITIONS_FIELD_NUMBER: builtins.int
     failure: builtins.str
     """The reason why the question has no answer. The call goes on."""
     balances_updated_ms: builtins.int
@@ -278,6 +319,10 @@ class ProbeResponse(google.protobuf.message.Message):
     def cancel(self) -> global___ProbeOutcome: ...
     @property
     def placement(self) -> global___ProbeOutcome: ...
+    @property
+    def positions(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
+        """Futures: the signed positions in the symbol, by BOTH, LONG or SHORT. A missing one is zero."""
+
     def __init__(
         self,
         *,
@@ -291,9 +336,10 @@ class ProbeResponse(google.protobuf.message.Message):
         balances_updated_ms: builtins.int | None = ...,
         cancel: global___ProbeOutcome | None = ...,
         placement: global___ProbeOutcome | None = ...,
+        positions: collections.abc.Mapping[builtins.str, builtins.str] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_balances_updated_ms", b"_balances_updated_ms", "_failure", b"_failure", "balances_updated_ms", b"balances_updated_ms", "cancel", b"cancel", "failure", b"failure", "header", b"header", "market", b"market", "placement", b"placement", "venue", b"venue"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_balances_updated_ms", b"_balances_updated_ms", "_failure", b"_failure", "balances", b"balances", "balances_updated_ms", b"balances_updated_ms", "cancel", b"cancel", "failure", b"failure", "header", b"header", "market", b"market", "orders", b"orders", "placement", b"placement", "trades", b"trades", "venue", b"venue"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_balances_updated_ms", b"_balances_updated_ms", "_failure", b"_failure", "balances", b"balances", "balances_updated_ms", b"balances_updated_ms", "cancel", b"cancel", "failure", b"failure", "header", b"header", "market", b"market", "orders", b"orders", "placement", b"placement", "positions", b"positions", "trades", b"trades", "venue", b"venue"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_balances_updated_ms", b"_balances_updated_ms"]) -> typing.Literal["balances_updated_ms"] | None: ...
     @typing.overload
@@ -387,14 +433,18 @@ class ExchangeOrder(google.protobuf.message.Message):
     PRICE_FIELD_NUMBER: builtins.int
     FILLED_QUANTITY_FIELD_NUMBER: builtins.int
     FILLS_FIELD_NUMBER: builtins.int
+    TRIGGERED_FIELD_NUMBER: builtins.int
     client_order_id: builtins.str
     """Unset if no cluster has placed the order."""
     venue_order_id: builtins.str
+    """Futures: that of a stop begins with "stop:"."""
     status: tenure.v1.order_pb2.OrderStatus.ValueType
     """OPEN (also with fills), FILLED, CANCELED, EXPIRED or REJECTED."""
     quantity: builtins.str
     price: builtins.str
     filled_quantity: builtins.str
+    triggered: builtins.bool
+    """Futures: a stop that has triggered. Its order is an entry of its own."""
     @property
     def fills(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.order_pb2.Fill]: ...
     def __init__(
@@ -407,9 +457,10 @@ class ExchangeOrder(google.protobuf.message.Message):
         price: builtins.str | None = ...,
         filled_quantity: builtins.str = ...,
         fills: collections.abc.Iterable[tenure.v1.order_pb2.Fill] | None = ...,
+        triggered: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_price", b"_price", "_quantity", b"_quantity", "client_order_id", b"client_order_id", "price", b"price", "quantity", b"quantity"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_price", b"_price", "_quantity", b"_quantity", "client_order_id", b"client_order_id", "filled_quantity", b"filled_quantity", "fills", b"fills", "price", b"price", "quantity", b"quantity", "status", b"status", "venue_order_id", b"venue_order_id"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_client_order_id", b"_client_order_id", "_price", b"_price", "_quantity", b"_quantity", "client_order_id", b"client_order_id", "filled_quantity", b"filled_quantity", "fills", b"fills", "price", b"price", "quantity", b"quantity", "status", b"status", "triggered", b"triggered", "venue_order_id", b"venue_order_id"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_client_order_id", b"_client_order_id"]) -> typing.Literal["client_order_id"] | None: ...
     @typing.overload

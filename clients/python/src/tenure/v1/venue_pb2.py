@@ -12,12 +12,13 @@ from google.protobuf.internal import builder as _builder
 _sym_db = _symbol_database.Default()
 
 
+from tenure.v1 import cluster_pb2 as tenure_dot_v1_dot_cluster__pb2
 from tenure.v1 import common_pb2 as tenure_dot_v1_dot_common__pb2
 from tenure.v1 import config_pb2 as tenure_dot_v1_dot_config__pb2
 from tenure.v1 import probe_pb2 as tenure_dot_v1_dot_probe__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15tenure/v1/venue.proto\x12\ttenure.v1\x1a\x16tenure/v1/common.proto\x1a\x16tenure/v1/config.proto\x1a\x15tenure/v1/probe.proto\"0\n\x0eSymbolsRequest\x12\r\n\x05venue\x18\x01 \x01(\t\x12\x0f\n\x07symbols\x18\x02 \x03(\t\"c\n\x0fSymbolsResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12(\n\x07symbols\x18\x02 \x03(\x0b\x32\x17.tenure.v1.ListedSymbol\"J\n\x0cListedSymbol\x12)\n\ninstrument\x18\x01 \x01(\x0b\x32\x15.tenure.v1.Instrument\x12\x0f\n\x07trading\x18\x02 \x01(\x08\"1\n\x11\x43heckVenueRequest\x12\x12\n\x05venue\x18\x01 \x01(\tH\x00\x88\x01\x01\x42\x08\n\x06_venue\"g\n\x12\x43heckVenueResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12)\n\x08\x66indings\x18\x02 \x03(\x0b\x32\x17.tenure.v1.VenueFinding\"\x83\x01\n\x0cVenueFinding\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\r\n\x05\x63heck\x18\x02 \x01(\t\x12\x0f\n\x07subject\x18\x03 \x01(\t\x12&\n\x05level\x18\x04 \x01(\x0e\x32\x17.tenure.v1.FindingLevel\x12\x0f\n\x07message\x18\x05 \x01(\t\x12\x0c\n\x04next\x18\x06 \x01(\t\"\xaf\x01\n\x0cRelayRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x10\n\x08strategy\x18\x02 \x01(\t\x12\x0c\n\x04path\x18\x03 \x01(\t\x12;\n\nparameters\x18\x04 \x03(\x0b\x32\'.tenure.v1.RelayRequest.ParametersEntry\x1a\x31\n\x0fParametersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\x85\x01\n\rRelayResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x0e\n\x06status\x18\x02 \x01(\r\x12\x0c\n\x04\x62ody\x18\x03 \x01(\x0c\x12\x1b\n\x0eretry_after_ms\x18\x04 \x01(\x04H\x00\x88\x01\x01\x42\x11\n\x0f_retry_after_ms\"\'\n\x14WatchBalancesRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\"5\n\x15WatchBalancesResponse\x12\x12\n\x05\x65vent\x18\x01 \x01(\tH\x00\x88\x01\x01\x42\x08\n\x06_event*z\n\x0c\x46indingLevel\x12\x1d\n\x19\x46INDING_LEVEL_UNSPECIFIED\x10\x00\x12\x14\n\x10\x46INDING_LEVEL_OK\x10\x01\x12\x19\n\x15\x46INDING_LEVEL_WARNING\x10\x02\x12\x1a\n\x16\x46INDING_LEVEL_CRITICAL\x10\x03\x32\xe8\x02\n\x0cVenueService\x12@\n\x07Symbols\x12\x19.tenure.v1.SymbolsRequest\x1a\x1a.tenure.v1.SymbolsResponse\x12\x44\n\x05\x43heck\x12\x1c.tenure.v1.CheckVenueRequest\x1a\x1d.tenure.v1.CheckVenueResponse\x12:\n\x05Relay\x12\x17.tenure.v1.RelayRequest\x1a\x18.tenure.v1.RelayResponse\x12T\n\rWatchBalances\x12\x1f.tenure.v1.WatchBalancesRequest\x1a .tenure.v1.WatchBalancesResponse0\x01\x12>\n\x05Probe\x12\x17.tenure.v1.ProbeRequest\x1a\x18.tenure.v1.ProbeResponse(\x01\x30\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15tenure/v1/venue.proto\x12\ttenure.v1\x1a\x17tenure/v1/cluster.proto\x1a\x16tenure/v1/common.proto\x1a\x16tenure/v1/config.proto\x1a\x15tenure/v1/probe.proto\"0\n\x0eSymbolsRequest\x12\r\n\x05venue\x18\x01 \x01(\t\x12\x0f\n\x07symbols\x18\x02 \x03(\t\"c\n\x0fSymbolsResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12(\n\x07symbols\x18\x02 \x03(\x0b\x32\x17.tenure.v1.ListedSymbol\"J\n\x0cListedSymbol\x12)\n\ninstrument\x18\x01 \x01(\x0b\x32\x15.tenure.v1.Instrument\x12\x0f\n\x07trading\x18\x02 \x01(\x08\"1\n\x11\x43heckVenueRequest\x12\x12\n\x05venue\x18\x01 \x01(\tH\x00\x88\x01\x01\x42\x08\n\x06_venue\"g\n\x12\x43heckVenueResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12)\n\x08\x66indings\x18\x02 \x03(\x0b\x32\x17.tenure.v1.VenueFinding\"\x83\x01\n\x0cVenueFinding\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\r\n\x05\x63heck\x18\x02 \x01(\t\x12\x0f\n\x07subject\x18\x03 \x01(\t\x12&\n\x05level\x18\x04 \x01(\x0e\x32\x17.tenure.v1.FindingLevel\x12\x0f\n\x07message\x18\x05 \x01(\t\x12\x0c\n\x04next\x18\x06 \x01(\t\"\x8b\x01\n\x15\x43onfigureVenueRequest\x12\r\n\x05venue\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12/\n\tconfirmed\x18\x03 \x03(\x0b\x32\x1c.tenure.v1.SettingDifference\x12!\n\x06reason\x18\x04 \x01(\x0b\x32\x11.tenure.v1.Reason\"k\n\x16\x43onfigureVenueResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12)\n\x07\x63hanges\x18\x02 \x03(\x0b\x32\x18.tenure.v1.SettingChange\"p\n\x11SettingDifference\x12\x0f\n\x07setting\x18\x01 \x01(\t\x12\x13\n\x06symbol\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x16\n\x0e\x65xchange_value\x18\x03 \x01(\t\x12\x12\n\ndesk_value\x18\x04 \x01(\tB\t\n\x07_symbol\"\x8a\x01\n\rSettingChange\x12\x30\n\ndifference\x18\x01 \x01(\x0b\x32\x1c.tenure.v1.SettingDifference\x12(\n\x06result\x18\x02 \x01(\x0e\x32\x18.tenure.v1.SettingResult\x12\x0f\n\x07message\x18\x03 \x01(\t\x12\x0c\n\x04next\x18\x04 \x01(\t\"\xaf\x01\n\x0cRelayRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\x12\x10\n\x08strategy\x18\x02 \x01(\t\x12\x0c\n\x04path\x18\x03 \x01(\t\x12;\n\nparameters\x18\x04 \x03(\x0b\x32\'.tenure.v1.RelayRequest.ParametersEntry\x1a\x31\n\x0fParametersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\x85\x01\n\rRelayResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x0e\n\x06status\x18\x02 \x01(\r\x12\x0c\n\x04\x62ody\x18\x03 \x01(\x0c\x12\x1b\n\x0eretry_after_ms\x18\x04 \x01(\x04H\x00\x88\x01\x01\x42\x11\n\x0f_retry_after_ms\"\'\n\x14WatchBalancesRequest\x12\x0f\n\x07\x61\x63\x63ount\x18\x01 \x01(\t\"5\n\x15WatchBalancesResponse\x12\x12\n\x05\x65vent\x18\x01 \x01(\tH\x00\x88\x01\x01\x42\x08\n\x06_event*z\n\x0c\x46indingLevel\x12\x1d\n\x19\x46INDING_LEVEL_UNSPECIFIED\x10\x00\x12\x14\n\x10\x46INDING_LEVEL_OK\x10\x01\x12\x19\n\x15\x46INDING_LEVEL_WARNING\x10\x02\x12\x1a\n\x16\x46INDING_LEVEL_CRITICAL\x10\x03*\x9f\x01\n\rSettingResult\x12\x1e\n\x1aSETTING_RESULT_UNSPECIFIED\x10\x00\x12\x1a\n\x16SETTING_RESULT_DIFFERS\x10\x01\x12\x1a\n\x16SETTING_RESULT_CHANGED\x10\x02\x12\x1a\n\x16SETTING_RESULT_REFUSED\x10\x03\x12\x1a\n\x16SETTING_RESULT_UNKNOWN\x10\x04\x32\xba\x03\n\x0cVenueService\x12@\n\x07Symbols\x12\x19.tenure.v1.SymbolsRequest\x1a\x1a.tenure.v1.SymbolsResponse\x12\x44\n\x05\x43heck\x12\x1c.tenure.v1.CheckVenueRequest\x1a\x1d.tenure.v1.CheckVenueResponse\x12:\n\x05Relay\x12\x17.tenure.v1.RelayRequest\x1a\x18.tenure.v1.RelayResponse\x12T\n\rWatchBalances\x12\x1f.tenure.v1.WatchBalancesRequest\x1a .tenure.v1.WatchBalancesResponse0\x01\x12>\n\x05Probe\x12\x17.tenure.v1.ProbeRequest\x1a\x18.tenure.v1.ProbeResponse(\x01\x30\x01\x12P\n\tConfigure\x12 .tenure.v1.ConfigureVenueRequest\x1a!.tenure.v1.ConfigureVenueResponseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -26,30 +27,40 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   DESCRIPTOR._options = None
   _globals['_RELAYREQUEST_PARAMETERSENTRY']._options = None
   _globals['_RELAYREQUEST_PARAMETERSENTRY']._serialized_options = b'8\001'
-  _globals['_FINDINGLEVEL']._serialized_start=1034
-  _globals['_FINDINGLEVEL']._serialized_end=1156
-  _globals['_SYMBOLSREQUEST']._serialized_start=107
-  _globals['_SYMBOLSREQUEST']._serialized_end=155
-  _globals['_SYMBOLSRESPONSE']._serialized_start=157
-  _globals['_SYMBOLSRESPONSE']._serialized_end=256
-  _globals['_LISTEDSYMBOL']._serialized_start=258
-  _globals['_LISTEDSYMBOL']._serialized_end=332
-  _globals['_CHECKVENUEREQUEST']._serialized_start=334
-  _globals['_CHECKVENUEREQUEST']._serialized_end=383
-  _globals['_CHECKVENUERESPONSE']._serialized_start=385
-  _globals['_CHECKVENUERESPONSE']._serialized_end=488
-  _globals['_VENUEFINDING']._serialized_start=491
-  _globals['_VENUEFINDING']._serialized_end=622
-  _globals['_RELAYREQUEST']._serialized_start=625
-  _globals['_RELAYREQUEST']._serialized_end=800
-  _globals['_RELAYREQUEST_PARAMETERSENTRY']._serialized_start=751
-  _globals['_RELAYREQUEST_PARAMETERSENTRY']._serialized_end=800
-  _globals['_RELAYRESPONSE']._serialized_start=803
-  _globals['_RELAYRESPONSE']._serialized_end=936
-  _globals['_WATCHBALANCESREQUEST']._serialized_start=938
-  _globals['_WATCHBALANCESREQUEST']._serialized_end=977
-  _globals['_WATCHBALANCESRESPONSE']._serialized_start=979
-  _globals['_WATCHBALANCESRESPONSE']._serialized_end=1032
-  _globals['_VENUESERVICE']._serialized_start=1159
-  _globals['_VENUESERVICE']._serialized_end=1519
+  _globals['_FINDINGLEVEL']._serialized_start=1565
+  _globals['_FINDINGLEVEL']._serialized_end=1687
+  _globals['_SETTINGRESULT']._serialized_start=1690
+  _globals['_SETTINGRESULT']._serialized_end=1849
+  _globals['_SYMBOLSREQUEST']._serialized_start=132
+  _globals['_SYMBOLSREQUEST']._serialized_end=180
+  _globals['_SYMBOLSRESPONSE']._serialized_start=182
+  _globals['_SYMBOLSRESPONSE']._serialized_end=281
+  _globals['_LISTEDSYMBOL']._serialized_start=283
+  _globals['_LISTEDSYMBOL']._serialized_end=357
+  _globals['_CHECKVENUEREQUEST']._serialized_start=359
+  _globals['_CHECKVENUEREQUEST']._serialized_end=408
+  _globals['_CHECKVENUERESPONSE']._serialized_start=410
+  _globals['_CHECKVENUERESPONSE']._serialized_end=513
+  _globals['_VENUEFINDING']._serialized_start=516
+  _globals['_VENUEFINDING']._serialized_end=647
+  _globals['_CONFIGUREVENUEREQUEST']._serialized_start=650
+  _globals['_CONFIGUREVENUEREQUEST']._serialized_end=789
+  _globals['_CONFIGUREVENUERESPONSE']._serialized_start=791
+  _globals['_CONFIGUREVENUERESPONSE']._serialized_end=898
+  _globals['_SETTINGDIFFERENCE']._serialized_start=900
+  _globals['_SETTINGDIFFERENCE']._serialized_end=1012
+  _globals['_SETTINGCHANGE']._serialized_start=1015
+  _globals['_SETTINGCHANGE']._serialized_end=1153
+  _globals['_RELAYREQUEST']._serialized_start=1156
+  _globals['_RELAYREQUEST']._serialized_end=1331
+  _globals['_RELAYREQUEST_PARAMETERSENTRY']._serialized_start=1282
+  _globals['_RELAYREQUEST_PARAMETERSENTRY']._serialized_end=1331
+  _globals['_RELAYRESPONSE']._serialized_start=1334
+  _globals['_RELAYRESPONSE']._serialized_end=1467
+  _globals['_WATCHBALANCESREQUEST']._serialized_start=1469
+  _globals['_WATCHBALANCESREQUEST']._serialized_end=1508
+  _globals['_WATCHBALANCESRESPONSE']._serialized_start=1510
+  _globals['_WATCHBALANCESRESPONSE']._serialized_end=1563
+  _globals['_VENUESERVICE']._serialized_start=1852
+  _globals['_VENUESERVICE']._serialized_end=2294
 # @@protoc_insertion_point(module_scope)

@@ -3,8 +3,9 @@
 isort:skip_file
 Questions that a node puts to the exchanges in its own file. Since 0.3.0.
 
-The node that gets the call answers it, by its own connections and API keys. Only Probe sends orders. Nothing is sent while
-the exchange has banned or throttles the cluster. Symbols, Check and Probe need neither a quorum nor a desk.
+The node that gets the call answers it, by its own connections and API keys. Only Probe sends orders, and only Configure
+changes settings. Nothing is sent while the exchange has banned or throttles the cluster. Symbols, Check and Probe need neither
+a quorum nor a desk.
 """
 
 import builtins
@@ -14,6 +15,7 @@ import google.protobuf.internal.containers
 import google.protobuf.internal.enum_type_wrapper
 import google.protobuf.message
 import sys
+import tenure.v1.cluster_pb2
 import tenure.v1.common_pb2
 import tenure.v1.config_pb2
 import typing
@@ -47,6 +49,31 @@ FINDING_LEVEL_WARNING: FindingLevel.ValueType  # 2
 FINDING_LEVEL_CRITICAL: FindingLevel.ValueType  # 3
 """The node cannot trade, or the check could not be made."""
 global___FindingLevel = FindingLevel
+
+class _SettingResult:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _SettingResultEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_SettingResult.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    SETTING_RESULT_UNSPECIFIED: _SettingResult.ValueType  # 0
+    SETTING_RESULT_DIFFERS: _SettingResult.ValueType  # 1
+    """Not confirmed, so nothing was sent."""
+    SETTING_RESULT_CHANGED: _SettingResult.ValueType  # 2
+    SETTING_RESULT_REFUSED: _SettingResult.ValueType  # 3
+    """Refused by the exchange, or not sent."""
+    SETTING_RESULT_UNKNOWN: _SettingResult.ValueType  # 4
+
+class SettingResult(_SettingResult, metaclass=_SettingResultEnumTypeWrapper): ...
+
+SETTING_RESULT_UNSPECIFIED: SettingResult.ValueType  # 0
+SETTING_RESULT_DIFFERS: SettingResult.ValueType  # 1
+"""Not confirmed, so nothing was sent."""
+SETTING_RESULT_CHANGED: SettingResult.ValueType  # 2
+SETTING_RESULT_REFUSED: SettingResult.ValueType  # 3
+"""Refused by the exchange, or not sent."""
+SETTING_RESULT_UNKNOWN: SettingResult.ValueType  # 4
+global___SettingResult = SettingResult
 
 @typing.final
 class SymbolsRequest(google.protobuf.message.Message):
@@ -170,9 +197,9 @@ class VenueFinding(google.protobuf.message.Message):
     node: builtins.str
     """The name of the node."""
     check: builtins.str
-    """"way", "clock", "key" or "events"."""
+    """"way", "clock", "key", "events" or "settings"."""
     subject: builtins.str
-    """The venue of a way or a clock; the account of a key or an event stream."""
+    """The venue of a way or a clock; the account of the others."""
     level: global___FindingLevel.ValueType
     message: builtins.str
     """The result or the cause, for people."""
@@ -191,6 +218,115 @@ class VenueFinding(google.protobuf.message.Message):
     def ClearField(self, field_name: typing.Literal["check", b"check", "level", b"level", "message", b"message", "next", b"next", "node", b"node", "subject", b"subject"]) -> None: ...
 
 global___VenueFinding = VenueFinding
+
+@typing.final
+class ConfigureVenueRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    VENUE_FIELD_NUMBER: builtins.int
+    ACCOUNT_FIELD_NUMBER: builtins.int
+    CONFIRMED_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    venue: builtins.str
+    account: builtins.str
+    @property
+    def confirmed(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___SettingDifference]:
+        """The differences to end, from an earlier answer. One whose values have changed since then stays. Empty: only compare."""
+
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason: ...
+    def __init__(
+        self,
+        *,
+        venue: builtins.str = ...,
+        account: builtins.str = ...,
+        confirmed: collections.abc.Iterable[global___SettingDifference] | None = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "confirmed", b"confirmed", "reason", b"reason", "venue", b"venue"]) -> None: ...
+
+global___ConfigureVenueRequest = ConfigureVenueRequest
+
+@typing.final
+class ConfigureVenueResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    CHANGES_FIELD_NUMBER: builtins.int
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def changes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___SettingChange]:
+        """Each difference that the call has found, in the order in which they are changed."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        changes: collections.abc.Iterable[global___SettingChange] | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["changes", b"changes", "header", b"header"]) -> None: ...
+
+global___ConfigureVenueResponse = ConfigureVenueResponse
+
+@typing.final
+class SettingDifference(google.protobuf.message.Message):
+    """A setting of a futures account whose value at the exchange is not that of the desk."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SETTING_FIELD_NUMBER: builtins.int
+    SYMBOL_FIELD_NUMBER: builtins.int
+    EXCHANGE_VALUE_FIELD_NUMBER: builtins.int
+    DESK_VALUE_FIELD_NUMBER: builtins.int
+    setting: builtins.str
+    """"multi_assets", "position_mode", "margin_type" or "leverage"."""
+    symbol: builtins.str
+    """Unset for a setting of the account."""
+    exchange_value: builtins.str
+    desk_value: builtins.str
+    def __init__(
+        self,
+        *,
+        setting: builtins.str = ...,
+        symbol: builtins.str | None = ...,
+        exchange_value: builtins.str = ...,
+        desk_value: builtins.str = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_symbol", b"_symbol", "symbol", b"symbol"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_symbol", b"_symbol", "desk_value", b"desk_value", "exchange_value", b"exchange_value", "setting", b"setting", "symbol", b"symbol"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_symbol", b"_symbol"]) -> typing.Literal["symbol"] | None: ...
+
+global___SettingDifference = SettingDifference
+
+@typing.final
+class SettingChange(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    DIFFERENCE_FIELD_NUMBER: builtins.int
+    RESULT_FIELD_NUMBER: builtins.int
+    MESSAGE_FIELD_NUMBER: builtins.int
+    NEXT_FIELD_NUMBER: builtins.int
+    result: global___SettingResult.ValueType
+    message: builtins.str
+    """The cause of a refusal or an unknown outcome, and its remedy, for people."""
+    next: builtins.str
+    @property
+    def difference(self) -> global___SettingDifference: ...
+    def __init__(
+        self,
+        *,
+        difference: global___SettingDifference | None = ...,
+        result: global___SettingResult.ValueType = ...,
+        message: builtins.str = ...,
+        next: builtins.str = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["difference", b"difference"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["difference", b"difference", "message", b"message", "next", b"next", "result", b"result"]) -> None: ...
+
+global___SettingChange = SettingChange
 
 @typing.final
 class RelayRequest(google.protobuf.message.Message):
@@ -219,7 +355,7 @@ class RelayRequest(google.protobuf.message.Message):
     account: builtins.str
     strategy: builtins.str
     path: builtins.str
-    """The path of a GET request, such as "/api/v3/account"."""
+    """The path of a GET request, such as "/api/v3/account" or "/fapi/v3/positionRisk"."""
     @property
     def parameters(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
         """Without timestamp, recvWindow and signature."""

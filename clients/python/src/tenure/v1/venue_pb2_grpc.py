@@ -41,6 +41,11 @@ class VenueServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_probe__pb2.ProbeRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_probe__pb2.ProbeResponse.FromString,
                 )
+        self.Configure = channel.unary_unary(
+                '/tenure.v1.VenueService/Configure',
+                request_serializer=tenure_dot_v1_dot_venue__pb2.ConfigureVenueRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_venue__pb2.ConfigureVenueResponse.FromString,
+                )
 
 
 class VenueServiceServicer(object):
@@ -63,16 +68,18 @@ class VenueServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def Relay(self, request, context):
-        """Signs a read of balances or fees for a strategy on a gateway account, and returns the exchange's answer. Fails with NOT_LEADER
-        at every node but the leader, with INVALID for a path or a parameter that is not relayed, with LIMIT if the strategy has used its
-        share of the request weight, with BREAKER_OPEN during a pause, and with REFUSED if the exchange does not answer.
+        """Signs a read of balances or fees, or on futures of positions, income or settings, for a strategy on a gateway account, and
+        returns the exchange's answer. Fails with NOT_LEADER at every node but the leader, with INVALID for a path or a parameter that
+        is not relayed, with LIMIT if the strategy has used its share of the request weight, with BREAKER_OPEN during a pause, and with
+        REFUSED if the exchange does not answer.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def WatchBalances(self, request, context):
-        """Streams the exchange's events about the balances of a gateway account, until this node no longer leads. Fails with NOT_LEADER.
+        """Streams the exchange's events about the balances of a gateway account, and on futures about its positions, margin and settings,
+        until this node no longer leads. Fails with NOT_LEADER.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -81,6 +88,15 @@ class VenueServiceServicer(object):
     def Probe(self, request_iterator, context):
         """Puts the questions of `tenure drill exchange` to a venue that is not live, and answers each in turn. Fails with UNKNOWN_NAME
         unless the node's file has the account at that venue. Ends after 3 minutes without a question. Since 0.4.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Configure(self, request, context):
+        """Compares position mode, margin types and leverages of a futures account at the exchange with the desk, and sets the confirmed
+        ones to the desk's values. Writes an audit record first. A repeated call changes nothing more. Fails with UNKNOWN_NAME unless the
+        desk and the node's file have the account at that venue, and with INVALID if it is no futures account. Since 0.4.0.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -113,6 +129,11 @@ def add_VenueServiceServicer_to_server(servicer, server):
                     servicer.Probe,
                     request_deserializer=tenure_dot_v1_dot_probe__pb2.ProbeRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_probe__pb2.ProbeResponse.SerializeToString,
+            ),
+            'Configure': grpc.unary_unary_rpc_method_handler(
+                    servicer.Configure,
+                    request_deserializer=tenure_dot_v1_dot_venue__pb2.ConfigureVenueRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_venue__pb2.ConfigureVenueResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -207,5 +228,22 @@ class VenueService(object):
         return grpc.experimental.stream_stream(request_iterator, target, '/tenure.v1.VenueService/Probe',
             tenure_dot_v1_dot_probe__pb2.ProbeRequest.SerializeToString,
             tenure_dot_v1_dot_probe__pb2.ProbeResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Configure(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.VenueService/Configure',
+            tenure_dot_v1_dot_venue__pb2.ConfigureVenueRequest.SerializeToString,
+            tenure_dot_v1_dot_venue__pb2.ConfigureVenueResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

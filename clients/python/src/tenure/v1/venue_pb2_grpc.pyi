@@ -3,8 +3,9 @@
 isort:skip_file
 Questions that a node puts to the exchanges in its own file. Since 0.3.0.
 
-The node that gets the call answers it, by its own connections and API keys. Only Probe sends orders. Nothing is sent while
-the exchange has banned or throttles the cluster. Symbols, Check and Probe need neither a quorum nor a desk.
+The node that gets the call answers it, by its own connections and API keys. Only Probe sends orders, and only Configure
+changes settings. Nothing is sent while the exchange has banned or throttles the cluster. Symbols, Check and Probe need neither
+a quorum nor a desk.
 """
 
 import abc
@@ -44,16 +45,19 @@ class VenueServiceStub:
         tenure.v1.venue_pb2.RelayRequest,
         tenure.v1.venue_pb2.RelayResponse,
     ]
-    """Signs a read of balances or fees for a strategy on a gateway account, and returns the exchange's answer. Fails with NOT_LEADER
-    at every node but the leader, with INVALID for a path or a parameter that is not relayed, with LIMIT if the strategy has used its
-    share of the request weight, with BREAKER_OPEN during a pause, and with REFUSED if the exchange does not answer.
+    """Signs a read of balances or fees, or on futures of positions, income or settings, for a strategy on a gateway account, and
+    returns the exchange's answer. Fails with NOT_LEADER at every node but the leader, with INVALID for a path or a parameter that
+    is not relayed, with LIMIT if the strategy has used its share of the request weight, with BREAKER_OPEN during a pause, and with
+    REFUSED if the exchange does not answer.
     """
 
     WatchBalances: grpc.UnaryStreamMultiCallable[
         tenure.v1.venue_pb2.WatchBalancesRequest,
         tenure.v1.venue_pb2.WatchBalancesResponse,
     ]
-    """Streams the exchange's events about the balances of a gateway account, until this node no longer leads. Fails with NOT_LEADER."""
+    """Streams the exchange's events about the balances of a gateway account, and on futures about its positions, margin and settings,
+    until this node no longer leads. Fails with NOT_LEADER.
+    """
 
     Probe: grpc.StreamStreamMultiCallable[
         tenure.v1.probe_pb2.ProbeRequest,
@@ -61,6 +65,15 @@ class VenueServiceStub:
     ]
     """Puts the questions of `tenure drill exchange` to a venue that is not live, and answers each in turn. Fails with UNKNOWN_NAME
     unless the node's file has the account at that venue. Ends after 3 minutes without a question. Since 0.4.0.
+    """
+
+    Configure: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.venue_pb2.ConfigureVenueRequest,
+        tenure.v1.venue_pb2.ConfigureVenueResponse,
+    ]
+    """Compares position mode, margin types and leverages of a futures account at the exchange with the desk, and sets the confirmed
+    ones to the desk's values. Writes an audit record first. A repeated call changes nothing more. Fails with UNKNOWN_NAME unless the
+    desk and the node's file have the account at that venue, and with INVALID if it is no futures account. Since 0.4.0.
     """
 
 class VenueServiceAsyncStub:
@@ -84,16 +97,19 @@ class VenueServiceAsyncStub:
         tenure.v1.venue_pb2.RelayRequest,
         tenure.v1.venue_pb2.RelayResponse,
     ]
-    """Signs a read of balances or fees for a strategy on a gateway account, and returns the exchange's answer. Fails with NOT_LEADER
-    at every node but the leader, with INVALID for a path or a parameter that is not relayed, with LIMIT if the strategy has used its
-    share of the request weight, with BREAKER_OPEN during a pause, and with REFUSED if the exchange does not answer.
+    """Signs a read of balances or fees, or on futures of positions, income or settings, for a strategy on a gateway account, and
+    returns the exchange's answer. Fails with NOT_LEADER at every node but the leader, with INVALID for a path or a parameter that
+    is not relayed, with LIMIT if the strategy has used its share of the request weight, with BREAKER_OPEN during a pause, and with
+    REFUSED if the exchange does not answer.
     """
 
     WatchBalances: grpc.aio.UnaryStreamMultiCallable[
         tenure.v1.venue_pb2.WatchBalancesRequest,
         tenure.v1.venue_pb2.WatchBalancesResponse,
     ]
-    """Streams the exchange's events about the balances of a gateway account, until this node no longer leads. Fails with NOT_LEADER."""
+    """Streams the exchange's events about the balances of a gateway account, and on futures about its positions, margin and settings,
+    until this node no longer leads. Fails with NOT_LEADER.
+    """
 
     Probe: grpc.aio.StreamStreamMultiCallable[
         tenure.v1.probe_pb2.ProbeRequest,
@@ -101,6 +117,15 @@ class VenueServiceAsyncStub:
     ]
     """Puts the questions of `tenure drill exchange` to a venue that is not live, and answers each in turn. Fails with UNKNOWN_NAME
     unless the node's file has the account at that venue. Ends after 3 minutes without a question. Since 0.4.0.
+    """
+
+    Configure: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.venue_pb2.ConfigureVenueRequest,
+        tenure.v1.venue_pb2.ConfigureVenueResponse,
+    ]
+    """Compares position mode, margin types and leverages of a futures account at the exchange with the desk, and sets the confirmed
+    ones to the desk's values. Writes an audit record first. A repeated call changes nothing more. Fails with UNKNOWN_NAME unless the
+    desk and the node's file have the account at that venue, and with INVALID if it is no futures account. Since 0.4.0.
     """
 
 class VenueServiceServicer(metaclass=abc.ABCMeta):
@@ -130,9 +155,10 @@ class VenueServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.venue_pb2.RelayRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.venue_pb2.RelayResponse, collections.abc.Awaitable[tenure.v1.venue_pb2.RelayResponse]]:
-        """Signs a read of balances or fees for a strategy on a gateway account, and returns the exchange's answer. Fails with NOT_LEADER
-        at every node but the leader, with INVALID for a path or a parameter that is not relayed, with LIMIT if the strategy has used its
-        share of the request weight, with BREAKER_OPEN during a pause, and with REFUSED if the exchange does not answer.
+        """Signs a read of balances or fees, or on futures of positions, income or settings, for a strategy on a gateway account, and
+        returns the exchange's answer. Fails with NOT_LEADER at every node but the leader, with INVALID for a path or a parameter that
+        is not relayed, with LIMIT if the strategy has used its share of the request weight, with BREAKER_OPEN during a pause, and with
+        REFUSED if the exchange does not answer.
         """
 
     @abc.abstractmethod
@@ -141,7 +167,9 @@ class VenueServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.venue_pb2.WatchBalancesRequest,
         context: _ServicerContext,
     ) -> typing.Union[collections.abc.Iterator[tenure.v1.venue_pb2.WatchBalancesResponse], collections.abc.AsyncIterator[tenure.v1.venue_pb2.WatchBalancesResponse]]:
-        """Streams the exchange's events about the balances of a gateway account, until this node no longer leads. Fails with NOT_LEADER."""
+        """Streams the exchange's events about the balances of a gateway account, and on futures about its positions, margin and settings,
+        until this node no longer leads. Fails with NOT_LEADER.
+        """
 
     @abc.abstractmethod
     def Probe(
@@ -151,6 +179,17 @@ class VenueServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[collections.abc.Iterator[tenure.v1.probe_pb2.ProbeResponse], collections.abc.AsyncIterator[tenure.v1.probe_pb2.ProbeResponse]]:
         """Puts the questions of `tenure drill exchange` to a venue that is not live, and answers each in turn. Fails with UNKNOWN_NAME
         unless the node's file has the account at that venue. Ends after 3 minutes without a question. Since 0.4.0.
+        """
+
+    @abc.abstractmethod
+    def Configure(
+        self,
+        request: tenure.v1.venue_pb2.ConfigureVenueRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.venue_pb2.ConfigureVenueResponse, collections.abc.Awaitable[tenure.v1.venue_pb2.ConfigureVenueResponse]]:
+        """Compares position mode, margin types and leverages of a futures account at the exchange with the desk, and sets the confirmed
+        ones to the desk's values. Writes an audit record first. A repeated call changes nothing more. Fails with UNKNOWN_NAME unless the
+        desk and the node's file have the account at that venue, and with INVALID if it is no futures account. Since 0.4.0.
         """
 
 def add_VenueServiceServicer_to_server(servicer: VenueServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

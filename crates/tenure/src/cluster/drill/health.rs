@@ -43,6 +43,10 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::ModeRestricted
         | Code::SymbolsClosed
         | Code::BalanceDiffers
+        | Code::PositionDiffers
+        | Code::PositionLiquidated
+        | Code::SettingsDiffer
+        | Code::StopFailed
         | Code::ExchangeClockSkew
         | Code::LossLimitReached
         | Code::OrdersRestored
@@ -67,6 +71,9 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         Code::ApiKeyUnusable | Code::ExchangeUnreachable if is_of_learner() => Effect::Harmless,
         Code::ApiKeyUnusable | Code::ExchangeUnreachable => Effect::UnfitNode,
         Code::AccountClosed | Code::OrdersUnresolved | Code::BreakerOpen | Code::OrdersNotSent | Code::ComparisonFailed => {
+            Effect::Trading
+        }
+        Code::LiquidationNear | Code::FlattenWaiting | Code::CountdownFailed | Code::IncomeUnread | Code::SettingsUnread => {
             Effect::Trading
         }
         _ => Effect::Cluster,

@@ -164,10 +164,13 @@ pub(super) fn breakers(document: &mut Document, report: &Reliability) {
 pub(super) fn findings(document: &mut Document, report: &Reliability) {
     document.heading("Findings");
     let open = report.findings.iter().map(|finding| {
-        let text = format!(
-            "finding {}: {} of account {}, expected {}, actual {}",
-            finding.id, finding.asset, finding.account, finding.expected, finding.actual
-        );
+        let text = match finding.symbol {
+            Some(_) => format!("finding {} of account {}: {}", finding.id, finding.account, finding.what),
+            None => format!(
+                "finding {}: {} of account {}, expected {}, actual {}",
+                finding.id, finding.asset, finding.account, finding.expected, finding.actual
+            ),
+        };
         [finding.since.clone().unwrap_or_default(), text, "open".into()]
     });
     let accepted = report.findings_accepted.iter().flatten();

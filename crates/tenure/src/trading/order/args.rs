@@ -5,13 +5,14 @@
 use std::str::FromStr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Subcommand, ValueEnum};
-use domain::orders::options::SelfTradePrevention;
-use domain::orders::report::UnknownCause;
-use domain::orders::status::Status;
-use domain::orders::{OrderType, Side, TimeInForce};
 use wire::v1;
+
+use super::amend::Amend;
+use super::words::{
+    cancel_outcomes, causes, ends, position_sides, self_trade_preventions, sides, statuses, times_in_force,
+    types, working_types,
+};
 
 #[derive(Subcommand, Debug)]
 pub enum Order {
@@ -64,6 +65,9 @@ pub enum Order {
         #[command(flatten)]
         waiting: Waiting,
     },
+    /// Change the quantity or the price of a limit order on futures, and wait for the exchange. Exit code 8 if it refuses, 7 if the
+    /// outcome is unknown.
+    Amend(Amend),
     /// Show one order.
     Get {
         /// Order id, or its client order id at the venue.
@@ -101,6 +105,9 @@ pub enum Order {
         /// Start after this sequence number: the `serial` of the last change you have. Default: now.
         #[arg(long)]
         after: Option<u64>,
+        /// With --strategy: also the external orders that count for it, such as liquidations.
+        #[arg(long, requires = "strategy")]
+        include_owned: bool,
     },
     /// List orders that need attention: their outcome at the venue is unknown, or fills are missing.
     Unresolved {
@@ -143,13 +150,13 @@ pub struct NewOrder {
     #[arg(long)]
     pub symbol: String,
     /// Side of the order.
-    #[arg(long, ignore_case = true, value_parser = words(Side::ALL.map(Side::as_str), "SIDE_", v1::Side::from_str_name))]
+    #[arg(long, ignore_case = true, value_parser = sides())]
     pub side: v1::Side,
     /// Type of the order.
     #[arg(long, ignore_case = true, value_parser = types())]
     pub r#type: v1::OrderType,
     /// Quantity in the base asset, as a decimal number. With --quote-quantity an estimate.
-    #[arg(long, allow_hyphen_values = true, required_unless_present = "quote_quantity")]
+    #[arg(long, allow_hyphen_values = true, required_unless_present_any = ["quote_quantity", "close_position"])]
     pub quantity: Option<String>,
     /// Amount of the quote asset that a market buy spends.
     #[arg(long, allow_hyphen_values = true)]
@@ -178,6 +185,15 @@ pub struct NewOrder {
     /// Only reduce the position, never open or increase one.
     #[arg(long)]
     pub reduce_only: bool,
+    /// Position that the order trades: long or short on a futures account in hedge mode. Default: both.
+    #[arg(long, ignore_case = true, value_parser = position_sides())]
+    pub position_side: Option<v1::PositionSide>,
+    /// Price that triggers a stop on futures. Default: contract, the price of the last trade.
+    #[arg(long, ignore_case = true, value_parser = working_types())]
+    pub working_type: Option<v1::WorkingType>,
+    /// Let a stop_loss or a take_profit on futures close the whole position, in place of --quantity.
+    #[arg(long, conflicts_with = "quantity")]
+    pub close_position: bool,
     /// Idempotency key, unique within the strategy: a second submission returns the same order. Use keys that begin with a
     /// timestamp, such as a UUID version 7: they do not take room forever.
     #[arg(long)]
@@ -275,7 +291,7 @@ pub struct Report {
     /// Total quantity filled so far.
     #[arg(long, allow_hyphen_values = true)]
     pub filled: Option<String>,
-    /// One fill: TRADE_ID,QUANTITY,PRICE or TRADE_ID,QUANTITY,PRICE,COMMISSION,ASSET. Repeatable.
+    /// One fill: TRADE_ID,QUANTITY,PRICE, then optionally ,COMMISSION,ASSET and on futures ,REALIZED_PROFIT. Repeatable.
     #[arg(long)]
     pub fill: Vec<Fill>,
     /// Final status. All but rejected need --filled.
@@ -296,6 +312,15 @@ pub struct Report {
     /// Outcome of the order's last cancel.
     #[arg(long, ignore_case = true, value_parser = cancel_outcomes())]
     pub cancel: Option<v1::CancelOutcome>,
+    /// Position side that the venue shows. It must be that of the order.
+    #[arg(long, ignore_case = true, value_parser = position_sides())]
+    pub position_side: Option<v1::PositionSide>,
+    /// Id that a futures venue assigned to a stop, for a report about the stop itself.
+    #[arg(long, conflicts_with = "venue_order_id")]
+    pub venue_stop_id: Option<String>,
+    /// The venue has refused the order of the stop at its trigger, for --reason.
+    #[arg(long)]
+    pub trigger_failed: bool,
 }
 
 /// Filters are combined: an order must match all of them.
@@ -313,6 +338,9 @@ pub struct Filter {
     /// One or more statuses, separated by commas.
     #[arg(long, ignore_case = true, value_delimiter = ',', value_parser = statuses())]
     pub status: Vec<v1::OrderStatus>,
+    /// With --strategy: also the external orders that count for it, such as liquidations.
+    #[arg(long, requires = "strategy")]
+    pub include_owned: bool,
 }
 
 #[derive(clap::Args, Debug, Clone)]
@@ -377,15 +405,22 @@ impl FromStr for Fill {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let parts: Vec<&str> = text.split(',').map(str::trim).collect();
-        let (trade, commission) = match parts[..] {
-            [trade, quantity, price] => ([trade, quantity, price], None),
-            [trade, quantity, price, amount, asset] => ([trade, quantity, price], Some((amount, asset))),
-            _ => return Err("must be TRADE_ID,QUANTITY,PRICE or TRADE_ID,QUANTITY,PRICE,COMMISSION,ASSET"),
-        };
-        let [trade_id, quantity, price] = trade.map(str::to_owned);
-        let (commission, commission_asset) =
-            commission.map(|(amount, asset)| (amount.to_owned(), asset.to_owned())).unzip();
-        Ok(Self(v1::Fill { trade_id, quantity, price, commission, commission_asset, ..v1::Fill::default() }))
+        if ![3, 5, 6].contains(&parts.len()) {
+            return Err(
+                "must be TRADE_ID,QUANTITY,PRICE or TRADE_ID,QUANTITY,PRICE,COMMISSION,ASSET[,REALIZED_PROFIT]",
+            );
+        }
+
+        let optional = |index: usize| parts.get(index).map(|part| (*part).to_owned());
+        Ok(Self(v1::Fill {
+            trade_id: parts[0].into(),
+            quantity: parts[1].into(),
+            price: parts[2].into(),
+            commission: optional(3),
+            commission_asset: optional(4),
+            realized_profit: optional(5),
+            ..v1::Fill::default()
+        }))
     }
 }
 
@@ -399,153 +434,5 @@ pub fn instant(text: &str) -> Result<i64, String> {
     i64::try_from(since.as_millis()).map_err(|_| "is too far in the future".to_owned())
 }
 
-/// Parses the words of a protocol enum in either case, without the enum's prefix.
-fn words<E: Clone + Send + Sync + 'static>(
-    spelled: impl IntoIterator<Item = &'static str>,
-    list: &'static str,
-    named: fn(&str) -> Option<E>,
-) -> impl TypedValueParser<Value = E> {
-    let spelled = spelled.into_iter().map(str::to_ascii_lowercase);
-    PossibleValuesParser::new(spelled).map(move |word| {
-        named(&format!("{list}{}", word.to_ascii_uppercase()))
-            .expect("the protocol has every word of the state")
-    })
-}
-
-fn types() -> impl TypedValueParser<Value = v1::OrderType> {
-    words(OrderType::ALL.map(OrderType::as_str), "ORDER_TYPE_", v1::OrderType::from_str_name)
-}
-
-fn times_in_force() -> impl TypedValueParser<Value = v1::TimeInForce> {
-    words(TimeInForce::ALL.map(TimeInForce::as_str), "TIME_IN_FORCE_", v1::TimeInForce::from_str_name)
-}
-
-fn self_trade_preventions() -> impl TypedValueParser<Value = v1::SelfTradePrevention> {
-    let modes = SelfTradePrevention::ALL.map(SelfTradePrevention::as_str);
-    words(modes, "SELF_TRADE_PREVENTION_", v1::SelfTradePrevention::from_str_name)
-}
-
-fn statuses() -> impl TypedValueParser<Value = v1::OrderStatus> {
-    words(Status::ALL.map(Status::as_str), "ORDER_STATUS_", v1::OrderStatus::from_str_name)
-}
-
-/// Final statuses that a venue can report.
-fn ends() -> impl TypedValueParser<Value = v1::OrderStatus> {
-    let ends = [Status::Filled, Status::Canceled, Status::Expired, Status::Rejected];
-    words(ends.map(Status::as_str), "ORDER_STATUS_", v1::OrderStatus::from_str_name)
-}
-
-fn causes() -> impl TypedValueParser<Value = v1::UnknownCause> {
-    words(UnknownCause::ALL.map(UnknownCause::as_str), "UNKNOWN_CAUSE_", v1::UnknownCause::from_str_name)
-}
-
-fn cancel_outcomes() -> impl TypedValueParser<Value = v1::CancelOutcome> {
-    words(["DONE", "REFUSED", "UNKNOWN"], "CANCEL_OUTCOME_", v1::CancelOutcome::from_str_name)
-}
-
 #[cfg(test)]
-mod tests {
-    use clap::{CommandFactory, Parser};
-
-    use super::*;
-    use crate::args::{Args, Command};
-
-    fn parse(line: &str) -> Result<Order, clap::Error> {
-        let words = ["tenure", "order"].into_iter().chain(line.split_ascii_whitespace());
-        Args::try_parse_from(words).map(|args| match args.command {
-            Command::Order(order) => order,
-            other => panic!("{other:?}"),
-        })
-    }
-
-    #[test]
-    fn arguments_are_consistent() {
-        Args::command().debug_assert();
-    }
-
-    #[test]
-    fn enum_words_parse_in_either_case() {
-        for status in Status::ALL {
-            let upper = format!("list --status {status}");
-            let lower = format!("list --status {}", status.as_str().to_ascii_lowercase());
-            assert!(parse(&upper).is_ok() && parse(&lower).is_ok(), "{status}");
-        }
-        for order_type in OrderType::ALL.map(OrderType::as_str) {
-            let line = format!(
-                "submit --account a --strategy s --symbol x --side BUY --type {order_type} --quantity -1 --key k --lease l --token 1"
-            );
-            let Ok(Order::Submit { order, .. }) = parse(&line) else { panic!("{line}") };
-            assert_eq!(order.r#type.as_str_name(), format!("ORDER_TYPE_{order_type}"));
-            assert_eq!((order.side, order.quantity.as_deref()), (v1::Side::Buy, Some("-1")));
-        }
-        for cause in UnknownCause::ALL {
-            assert!(parse(&format!("report 1 --unknown {cause}")).is_ok(), "{cause}");
-        }
-        for outcome in ["done", "refused", "unknown"] {
-            assert!(parse(&format!("report 1 --cancel {outcome}")).is_ok(), "{outcome}");
-        }
-    }
-
-    #[test]
-    fn list_and_replacement_can_wait() {
-        let list = "submit-oco --account a --strategy s --symbol x --side sell --type stop_loss --quantity 1 --target-key t";
-        for command in [list, "replace 7"] {
-            let parsed = parse(&format!("{command} --key k --lease l --token 1 --wait acknowledged"));
-            let Ok(Order::SubmitOco { waiting, .. } | Order::Replace { waiting, .. }) = parsed else {
-                panic!("{parsed:?}")
-            };
-            assert!(matches!(waiting.wait, Wait::Acknowledged));
-        }
-    }
-
-    #[test]
-    fn order_is_named_by_either_id() {
-        assert_eq!("17".parse(), Ok(OrderName::Id(17)));
-        assert_eq!("q1ab00000000000z".parse(), Ok(OrderName::Client("q1ab00000000000z".into())));
-        assert!("99999999999999999999".parse::<OrderName>().is_err());
-        assert!(parse("get").is_err() && parse("get --key k").is_err() && parse("get 1 --key k").is_err());
-        assert!(parse("get --key k --strategy s").is_ok());
-    }
-
-    #[test]
-    fn cancel_needs_order_or_strategy() {
-        let parse = |line: &str| parse(&format!("cancel --lease l --token 1 {line}")).is_ok();
-        assert!(
-            parse("17") && parse("--all --strategy s") && parse("--all --strategy s --symbol x --account a")
-        );
-        for wrong in ["", "--all", "--strategy s", "17 --all --strategy s", "17 --symbol x"] {
-            assert!(!parse(wrong), "{wrong}");
-        }
-    }
-
-    #[test]
-    fn fill_parses_without_commission() {
-        let Fill(fill) = "t1,0.5,100".parse().unwrap();
-        assert_eq!((fill.trade_id.as_str(), fill.price.as_str(), fill.commission), ("t1", "100", None));
-        let Fill(fill) = "t1, 0.5, 100, 0.1, BNB".parse().unwrap();
-        assert_eq!(fill.commission_asset.as_deref(), Some("BNB"));
-        assert!("t1,0.5".parse::<Fill>().is_err() && "t1,0.5,100,1".parse::<Fill>().is_err());
-    }
-
-    #[test]
-    fn list_and_export_take_both_periods() {
-        for command in ["list", "export"] {
-            for [start, end] in [["--since", "--until"], ["--from", "--to"]] {
-                let words = ["tenure", "order", command, start, "2h", end, "1h"];
-                assert!(Args::try_parse_from(words).is_ok(), "{words:?}");
-            }
-        }
-    }
-
-    #[test]
-    fn instant_parses_date_time_or_age() {
-        assert_eq!(instant("1970-01-02"), Ok(86_400_000));
-        assert_eq!(instant("1970-01-02T00:00:00Z"), Ok(86_400_000));
-        assert_eq!(instant("1970-01-01 00:00:01"), Ok(1000));
-        let (hour, now) = (instant("1h").unwrap(), instant("0s").unwrap());
-        assert!((3_599_000..=3_601_000).contains(&(now - hour)), "{now} {hour}");
-        for wrong in ["", "yesterday", "1969-12-31", "2026-13-01", "999999999999y"] {
-            assert!(instant(wrong).is_err(), "{wrong}");
-        }
-    }
-}
+mod tests;

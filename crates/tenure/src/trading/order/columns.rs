@@ -3,11 +3,12 @@
 //! Columns are an interface for scripts: never moved or renamed, and new ones are added at the end.
 
 use serde_json::Value;
-use tenure_json::order::View;
+use tenure_json::order::{Amendment, View};
 
 /// Returns the name and the value of each column.
 pub(super) fn order_columns(order: &View) -> Vec<(&'static str, String)> {
-    let json = serde_json::to_value(order).expect("an order has only string keys and whole numbers");
+    let mut json = serde_json::to_value(order).expect("an order has only string keys and whole numbers");
+    json["amendment"] = order.amendment.as_ref().map(amendment).into();
     order_column_names().into_iter().map(|name| (name, cell(&json[name]))).collect()
 }
 
@@ -24,6 +25,17 @@ pub(super) fn order_column_names() -> Vec<&'static str> {
         }
     }
     names
+}
+
+/// Formats an amendment as `APPLIED: 2 at 101, before 1 at 100`.
+fn amendment(amendment: &Amendment) -> String {
+    let Amendment { serial: _, state, quantity, price, previous_quantity, previous_price, reason } =
+        amendment;
+    let because = reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
+    format!(
+        "{}: {quantity} at {price}, before {previous_quantity} at {previous_price}{because}",
+        state.unwrap_or("-")
+    )
 }
 
 /// Formats a value. An unknown one is empty, flags are separated by spaces, and fees read `0.000001 BTC; 0.06 USDT`.

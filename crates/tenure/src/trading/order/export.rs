@@ -18,7 +18,7 @@ use super::columns::{order_column_names, order_columns};
 use super::read::{Pages, request};
 
 /// The columns of fills.
-const FILL_COLUMNS: [&str; 18] = [
+const FILL_COLUMNS: [&str; 20] = [
     "order_id",
     "key",
     "client_order_id",
@@ -37,6 +37,8 @@ const FILL_COLUMNS: [&str; 18] = [
     "bust",
     "at",
     "quote_quantity",
+    "position_side",
+    "realized_profit",
 ];
 
 /// A fill as a row of [`FILL_COLUMNS`], with the fields that identify its order.
@@ -60,6 +62,8 @@ struct FillRow<'a> {
     bust: bool,
     at: &'a Option<String>,
     quote_quantity: &'a Option<String>,
+    position_side: Option<&'static str>,
+    realized_profit: &'a Option<String>,
 }
 
 impl<'a> FillRow<'a> {
@@ -83,6 +87,8 @@ impl<'a> FillRow<'a> {
             bust: fill.bust,
             at: &fill.at,
             quote_quantity: &fill.quote_quantity,
+            position_side: order.position_side,
+            realized_profit: &fill.realized_profit,
         }
     }
 
@@ -187,6 +193,7 @@ mod tests {
             time_ms: Some(1_790_000_000_123),
             bust,
             quote_quantity: Some("6400".into()),
+            realized_profit: Some("-1.5".into()),
         };
         let order = v1::Order {
             order_id: 7,
@@ -255,7 +262,7 @@ mod tests {
         assert_eq!(
             lines.collect::<String>(),
             "7,k1,q1ab00000000000z,,bots,,,,BTCUSDT,BUY,,,0.20,,,false,PARTIALLY_FILLED,fills_pending quarantined,\
-             \"'-2010: said \"\"no\"\", then\nyes\",0.10,,,,,0,1970-01-01T00:00:00.000Z,,,,,,,,,,,,,,\r\n"
+             \"'-2010: said \"\"no\"\", then\nyes\",0.10,,,,,0,1970-01-01T00:00:00.000Z,,,,,,,,,,,,,,,,,false,,false,,,\r\n"
         );
         let mut reader = csv::Reader::from_reader(csv.as_bytes());
         let row = reader.records().next().unwrap().unwrap();
@@ -268,7 +275,7 @@ mod tests {
         let rows: Vec<&str> = csv.lines().skip(1).collect();
         let row = |trade, bust| {
             format!(
-                "7,k1,q1ab00000000000z,,bots,,BTCUSDT,BUY,{trade},v1,0.10,64000.000000000000000001,0.00001,BNB,true,{bust},2026-09-21T14:13:20.123Z,6400"
+                "7,k1,q1ab00000000000z,,bots,,BTCUSDT,BUY,{trade},v1,0.10,64000.000000000000000001,0.00001,BNB,true,{bust},2026-09-21T14:13:20.123Z,6400,,-1.5"
             )
         };
         assert_eq!(rows, [row("t1", false), row("t2", true)]);

@@ -1,5 +1,5 @@
-//! `tenure order …`: submits, authorises, replaces and reports orders. `oco`, `cancel`, `read`, `tail` and `export` have the other
-//! commands.
+//! `tenure order …`: submits, authorises, replaces and reports orders. `oco`, `amend`, `cancel`, `read`, `tail` and `export` have
+//! the other commands.
 //!
 //! The nodes make all decisions. An order that is held or was denied is printed, but the command fails, so that a script does
 //! not take it for an authorisation to send.
@@ -18,6 +18,7 @@ use wire::v1;
 use super::order::args::{Authority, Filter, NewOrder, Order, Replace, Report, Waiting};
 use crate::cluster::lease::millis;
 
+mod amend;
 pub mod args;
 mod cancel;
 mod columns;
@@ -26,6 +27,7 @@ mod oco;
 mod read;
 mod table;
 mod tail;
+pub(super) mod words;
 
 pub(super) use cancel::count_protective_stops;
 
@@ -43,10 +45,11 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
         Order::Cancel { id: Some(id), authority, .. } => cancel::one(client, id, authority, format).await,
         Order::Cancel { id: None, strategy, account, symbol, authority, .. } => {
             let strategy = strategy.expect("the arguments ask for it beside --all");
-            let filter = Filter { account, strategy, symbol, status: Vec::new() };
+            let filter = Filter { account, strategy, symbol, status: Vec::new(), include_owned: false };
             cancel::all(client, filter, authority, format).await
         }
         Order::Replace { new, waiting } => replace(client, new, &waiting, format).await,
+        Order::Amend(amend) => amend::run(client, amend, format).await,
         Order::Get { id, key, strategy } => {
             let which = read::which(id, strategy.zip(key));
             Ok(print(&read::get(client, which).await?.into(), format)?)
@@ -59,7 +62,16 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
             let request = v1::ListOrdersRequest { unresolved: true, ..read::request(filter, None, None) };
             read::list(client, request, None, format).await
         }
-        Order::Tail { account, strategy, after } => tail::run(client, account, strategy, after, format).await,
+        Order::Tail { account, strategy, after, include_owned } => {
+            let request = v1::WatchOrdersRequest {
+                account,
+                strategy,
+                after_serial: after.unwrap_or(0),
+                progress: true,
+                include_owned,
+            };
+            tail::run(client, request, format).await
+        }
         Order::Export(asked) => export::run(client, asked).await,
     };
     match done {
@@ -150,6 +162,9 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
         venue_strategy_id,
         venue_strategy_type,
         quote_quantity,
+        position_side,
+        working_type,
+        close_position,
     } = order;
     let Authority { lease, token } = authority;
     v1::NewOrder {
@@ -175,6 +190,9 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
         venue_strategy_id,
         venue_strategy_type,
         quote_quantity,
+        position_side: position_side.unwrap_or_default().into(),
+        working_type: working_type.unwrap_or_default().into(),
+        close_position,
     }
 }
 
@@ -194,8 +212,9 @@ async fn replace(client: &Client, new: Replace, waiting: &Waiting, format: Forma
         algorithm: algorithm.unwrap_or(old.algorithm),
         trader: trader.unwrap_or(old.trader),
         symbol: old.symbol,
-        // A new quantity takes the place of an amount.
+        // A new quantity takes the place of an amount, or of the whole position.
         quote_quantity: old.quote_quantity.filter(|_| quantity.is_none()),
+        close_position: old.close_position && quantity.is_none(),
         quantity: quantity.unwrap_or(old.quantity),
         price: price.or(old.price),
         stop_price: stop_price.or(old.stop_price),
@@ -207,6 +226,8 @@ async fn replace(client: &Client, new: Replace, waiting: &Waiting, format: Forma
         self_trade_prevention: old.self_trade_prevention,
         venue_strategy_id: old.venue_strategy_id,
         venue_strategy_type: old.venue_strategy_type,
+        position_side: old.position_side,
+        working_type: old.working_type,
     };
     let into_failure = failure_with_lookup(&order);
     let which = Some(id.which(Which::OrderId, Which::ClientOrderId));
@@ -246,6 +267,9 @@ async fn report(client: &Client, told: Report, format: Format) -> Result<()> {
         unknown,
         not_sent,
         cancel,
+        position_side,
+        venue_stop_id,
+        trigger_failed,
     } = told;
     let report = v1::OrderReport {
         which: Some(id.which(Which::OrderId, Which::ClientOrderId)),
@@ -260,6 +284,9 @@ async fn report(client: &Client, told: Report, format: Format) -> Result<()> {
         not_sent,
         cancel: cancel.unwrap_or_default().into(),
         time_ms: 0,
+        position_side: position_side.unwrap_or_default().into(),
+        venue_stop_id,
+        trigger_failed,
     };
     let request = v1::ReportRequest { reports: vec![report], request_id: request_id() };
     let reply = client.report(request).await?;

@@ -31,9 +31,18 @@ pub(super) async fn get(client: &Client, which: Which) -> Result<v1::Order, Fail
 }
 
 pub(super) fn request(filter: Filter, from_ms: Option<i64>, to_ms: Option<i64>) -> v1::ListOrdersRequest {
-    let Filter { account, strategy, symbol, status } = filter;
+    let Filter { account, strategy, symbol, status, include_owned } = filter;
     let statuses = status.into_iter().map(i32::from).collect();
-    v1::ListOrdersRequest { account, strategy, symbol, statuses, from_ms, to_ms, ..Default::default() }
+    v1::ListOrdersRequest {
+        account,
+        strategy,
+        symbol,
+        statuses,
+        from_ms,
+        to_ms,
+        include_owned,
+        ..Default::default()
+    }
 }
 
 /// A list that is fetched page by page.

@@ -38,16 +38,23 @@ pub(super) fn line(order: &View) -> Table {
 
 fn cells(order: &View) -> [String; 12] {
     let View { account, strategy, symbol, side, quantity, price, status, key, updated_at, flags, .. } = order;
-    let status =
-        [&[status.unwrap_or("-")], &flags.iter().map(String::as_str).collect::<Vec<_>>()[..]].concat();
+    let mut status = vec![status.unwrap_or("-")];
+    status.extend(flags.iter().map(String::as_str));
+    status.extend(order.forced);
+
+    let side = match order.position_side {
+        None | Some("BOTH") => or_dash(*side),
+        Some(position_side) => format!("{} {position_side}", or_dash(*side)),
+    };
+    let quantity = if order.close_position { "all".to_owned() } else { or_dash(quantity.as_ref()) };
     [
         order.order_id.to_string(),
         or_dash(account.as_ref()),
         or_dash(strategy.as_ref()),
         or_dash(symbol.as_ref()),
-        or_dash(*side),
+        side,
         or_dash(order.r#type),
-        or_dash(quantity.as_ref()),
+        quantity,
         or_dash(price.as_ref()),
         order.filled_quantity.clone(),
         status.join(","),
@@ -93,7 +100,8 @@ pub(super) fn oco(list: &SubmittedOco) -> Table {
 fn describe(order: &View, table: &mut Table) {
     const FIRST: [&str; 4] = ["order_id", "status", "flags", "reason"];
     let is_shown = |(name, value): &(&str, String)| match *name {
-        "reduce_only" => order.reduce_only,
+        "reduce_only" | "close_position" | "triggered" => value == "true",
+        "position_side" => !value.is_empty() && value != "BOTH",
         "timestamp_ms" | "window_ms" => false,
         _ => !value.is_empty(),
     };
@@ -105,9 +113,11 @@ fn describe(order: &View, table: &mut Table) {
     if let Some((timestamp_ms, window_ms)) = order.timestamp_ms.zip(order.window_ms) {
         table.row(["sign at".to_owned(), format!("{timestamp_ms} ms, for {window_ms} ms")]);
     }
-    for Fill { trade_id, quantity, price, at, bust, .. } in &order.fills {
+    for Fill { trade_id, quantity, price, at, bust, realized_profit, .. } in &order.fills {
         let what = if *bust { "bust" } else { "fill" };
         let at = at.as_ref().map(|at| format!(" at {at}")).unwrap_or_default();
-        table.row([what.to_owned(), format!("{trade_id}: {quantity} for {price}{at}")]);
+        let profit =
+            realized_profit.as_ref().map(|profit| format!(", realised {profit}")).unwrap_or_default();
+        table.row([what.to_owned(), format!("{trade_id}: {quantity} for {price}{at}{profit}")]);
     }
 }

@@ -12,20 +12,15 @@ use cli_common::output::{Format, print_line, print_text};
 use tenure_client::{Client, OrderWatch};
 use tenure_json::order::View;
 use tokio::time::timeout;
+use wire::v1;
 use wire::v1::get_order_request::Which;
 
 use super::args::{Wait, Waiting};
 use super::{read, table};
 use crate::cluster::lease::report_outage;
 
-pub(super) async fn run(
-    client: &Client,
-    account: String,
-    strategy: String,
-    after: Option<u64>,
-    format: Format,
-) -> Result<()> {
-    let mut changes = watch(client, &account, &strategy, after).await?;
+pub(super) async fn run(client: &Client, request: v1::WatchOrdersRequest, format: Format) -> Result<()> {
+    let mut changes = watch(client, request).await?;
     loop {
         let view = View::from(changes.message().await?);
         match format {
@@ -92,7 +87,9 @@ async fn follow(client: &Client, order: &mut View, wait: Wait) -> Result<(), Fai
     }
 
     let [account, strategy] = [&order.account, &order.strategy].map(|name| name.clone().unwrap_or_default());
-    let mut changes = watch(client, &account, &strategy, Some(order.serial)).await?;
+    let request =
+        v1::WatchOrdersRequest { account, strategy, after_serial: order.serial, ..Default::default() };
+    let mut changes = watch(client, request).await?;
     while lacking(order, wait).is_some() {
         let changed = changes.message().await?;
         if changed.order_id == order.order_id {
@@ -102,13 +99,8 @@ async fn follow(client: &Client, order: &mut View, wait: Wait) -> Result<(), Fai
     Ok(())
 }
 
-async fn watch(
-    client: &Client,
-    account: &str,
-    strategy: &str,
-    after: Option<u64>,
-) -> Result<OrderWatch, Failure> {
-    let mut changes = client.watch_orders(account, strategy, after).await?;
+async fn watch(client: &Client, request: v1::WatchOrdersRequest) -> Result<OrderWatch, Failure> {
+    let mut changes = client.watch_orders_with(request).await?;
     changes.on_outage(report_outage);
     Ok(changes)
 }

@@ -1,0 +1,95 @@
+//! Converts the findings of balances and of futures symbols to one message. An operator ends each by its id.
+
+use std::collections::BTreeSet;
+
+use domain::orders::external::ForcedCause;
+use domain::orders::reason::Mode;
+use domain::trading::Trading;
+use domain::trading::balance::{Difference, Finding};
+use domain::trading::futures::books::{FindingKind, SymbolFinding};
+use domain::{AccountId, Asset, Serial};
+use wire::v1;
+
+use super::position::name;
+use crate::order::enums::position_side_to_wire;
+
+pub(crate) fn all(trading: &Trading) -> Vec<v1::Finding> {
+    let accounts: BTreeSet<&AccountId> = trading.balances.keys().chain(trading.futures.keys()).collect();
+    accounts.into_iter().flat_map(|account| of_account(trading, account)).collect()
+}
+
+/// Returns the findings of an account's balances, then those of its symbols.
+pub(super) fn of_account(trading: &Trading, account: &AccountId) -> Vec<v1::Finding> {
+    let effect =
+        trading.configuration.account(account).map(|account| account.on_difference).unwrap_or_default();
+    let of_balances = trading.balances.get(account).into_iter().flat_map(|balances| &balances.findings);
+    let of_balances = of_balances
+        .map(|(asset, finding)| v1::Finding { effect: effect.to_string(), ..of_balance(asset, finding) });
+
+    let of_symbols = trading.futures.get(account).into_iter().flat_map(|books| &books.findings);
+    let of_symbols = of_symbols.map(|(id, finding)| of_symbol(*id, finding));
+
+    of_balances
+        .chain(of_symbols)
+        .map(|finding| v1::Finding { account: account.to_string(), ..finding })
+        .collect()
+}
+
+fn of_balance(asset: &Asset, Finding { id, difference }: &Finding) -> v1::Finding {
+    v1::Finding {
+        id: id.0,
+        kind: "balance".into(),
+        asset: asset.to_string(),
+        ..of_difference(difference, asset.as_str())
+    }
+}
+
+fn of_symbol(id: Serial, SymbolFinding { symbol, kind }: &SymbolFinding) -> v1::Finding {
+    let finding = match kind {
+        FindingKind::Position(side, position) => v1::Finding {
+            kind: "position".into(),
+            position_side: position_side_to_wire(*side).into(),
+            ..of_difference(&position.difference, &name(symbol, *side))
+        },
+        FindingKind::Forced { order, cause, venue_ms } => {
+            let (kind, done) = match cause {
+                ForcedCause::Liquidation => ("liquidation", "liquidated"),
+                ForcedCause::Adl => ("adl", "auto-deleveraged"),
+                ForcedCause::Settlement => ("settlement", "settled"),
+            };
+            v1::Finding {
+                kind: kind.into(),
+                order_id: Some(order.0.0),
+                since_ms: *venue_ms,
+                what: format!("the exchange has {done} a position in {symbol} by order {order}"),
+                ..v1::Finding::default()
+            }
+        }
+        FindingKind::TradesLost { from_ms, to_ms } => v1::Finding {
+            kind: "trades_lost".into(),
+            since_ms: *from_ms,
+            what: format!(
+                "the exchange no longer has the trades in {symbol} of {} hours that the log has not read",
+                to_ms.abs_diff(*from_ms).div_ceil(3_600_000)
+            ),
+            ..v1::Finding::default()
+        },
+    };
+    v1::Finding {
+        id: id.0,
+        symbol: Some(symbol.to_string()),
+        effect: Mode::ReduceOnly.to_string(),
+        ..finding
+    }
+}
+
+/// Returns a finding with the two amounts of an asset or a position.
+fn of_difference(Difference { expected, actual, since_ms }: &Difference, unit: &str) -> v1::Finding {
+    v1::Finding {
+        expected: expected.to_string(),
+        actual: actual.to_string(),
+        since_ms: *since_ms,
+        what: format!("the exchange has {actual} {unit}, the log expects {expected}"),
+        ..v1::Finding::default()
+    }
+}

@@ -1,0 +1,162 @@
+//! Amends an order, and waits for the exchange's answer.
+//!
+//! A refusal by the log is an error. Once the amendment is authorised the call succeeds, and its reply has the state: an amendment
+//! without an outcome must never look applied or refused.
+
+use std::time::Duration;
+
+use domain::orders::amendment::{AmendOutcome, Amendment, Size};
+use domain::orders::command::{Amend, OrderAction, OrderAnswer};
+use domain::orders::id::OrderId;
+use domain::orders::order::TermAndTime;
+use domain::orders::reason::{Fault, Field, Reason as OrderReason};
+use domain::{Answer, Decimal, Serial, State};
+use tokio::time::timeout;
+use tonic::Status;
+use wire::reason::AMENDMENT;
+use wire::v1;
+
+use crate::call::{header, reused_request_id};
+use crate::faults::RequestErrors;
+use crate::limits::{AMEND_WAIT_DEFAULT, AMEND_WAIT_MAX};
+use crate::order::request::{self, OrderRef};
+use crate::order::view::View;
+use crate::order::{Found, Orders, action, order};
+use crate::refusal::{Reason, from_reasons};
+use crate::write_id::WriteId;
+
+impl Orders {
+    pub(super) async fn amend_order(
+        &self,
+        write_id: &WriteId,
+        request: v1::AmendRequest,
+    ) -> Result<v1::AmendResponse, Status> {
+        let v1::AmendRequest { which, quantity, price, lease, token, request_id: _, wait_ms } = request;
+        let mut faults = RequestErrors::default();
+        let name = match which {
+            Some(v1::amend_request::Which::OrderId(id)) => Some(OrderRef::id(id)),
+            Some(v1::amend_request::Which::ClientOrderId(text)) => OrderRef::client(&text, &mut faults),
+            None => OrderRef::missing(&mut faults),
+        };
+        if quantity.is_none() && price.is_none() {
+            faults.add_error("quantity", "missing; set quantity, price or both");
+        }
+        let quantity = faults.optional("quantity", quantity.as_ref());
+        let price = faults.optional("price", price.as_ref());
+        let authority = request::authority(&lease, token, &mut faults);
+        let wait = wait(wait_ms, &mut faults);
+        faults.into_result(Reason::InvalidOrder)?;
+        let (name, (lease, token)) = name.zip(authority).expect("the request has no errors");
+
+        self.require_level(&[AMENDMENT]).await?;
+        let Found { row, .. } = self.find_or_refuse(&name).await?;
+        let size = self.whole_size(row.id, quantity, price).await?;
+
+        let amend = Amend {
+            order: row.id,
+            account: row.account().clone(),
+            size,
+            lease: lease.clone(),
+            token,
+            wall_ms: None,
+        };
+        let outcome = self.execute(write_id, action(OrderAction::Amend(amend))).await?;
+        let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
+        let serial = match &**answer {
+            OrderAnswer::Amending { attempt, .. } => *attempt,
+            OrderAnswer::Refused { reasons } => {
+                let refused = from_reasons(reasons, None, outcome.repeated);
+                return Err(self.with_database(refused, reasons, &lease, token).await);
+            }
+            _ => return Err(reused_request_id()),
+        };
+
+        // After the timeout the reply shows the amendment as pending or unknown.
+        let _ = timeout(wait, self.until_decided(row.id, serial)).await;
+
+        let key = row.strategy_key();
+        let order = self.show(&outcome, |view| order(view, row.id, key.as_ref())).await?;
+        let amendment = order.amendment.clone().filter(|last| last.serial == serial.0);
+        Ok(v1::AmendResponse {
+            header: Some(header(&self.replica, &outcome)),
+            amendment: Some(amendment.unwrap_or_else(|| no_longer_known(serial, size))),
+            order: Some(order),
+        })
+    }
+
+    /// Completes a size with the order's present quantity or price.
+    async fn whole_size(
+        &self,
+        id: OrderId,
+        quantity: Option<Decimal>,
+        price: Option<Decimal>,
+    ) -> Result<Size, Status> {
+        if let Some((quantity, price)) = quantity.zip(price) {
+            return Ok(Size { quantity, price });
+        }
+
+        // A node that lags behind would undo the other half of the last amendment.
+        let (_, present) =
+            self.read(|view: View<'_>| view.state.orders().get(id).and_then(|order| order.size())).await?;
+        let no_limit_order =
+            || from_reasons(&[OrderReason::Invalid(Field::Order, Fault::NotAmendable)], None, false);
+        let present = present.ok_or_else(no_limit_order)?;
+        Ok(Size { quantity: quantity.unwrap_or(present.quantity), price: price.unwrap_or(present.price) })
+    }
+
+    async fn until_decided(&self, id: OrderId, serial: Serial) {
+        let mut watch = self.replica.watch();
+        while !is_decided(&self.replica.local(), id, serial) {
+            watch.changed().await;
+        }
+    }
+}
+
+fn wait(wait_ms: Option<u32>, faults: &mut RequestErrors) -> Duration {
+    let wait = wait_ms.map_or(AMEND_WAIT_DEFAULT, |ms| Duration::from_millis(ms.into()));
+    if wait > AMEND_WAIT_MAX {
+        faults.add_error("wait_ms", format!("must be at most {}", AMEND_WAIT_MAX.as_millis()));
+    }
+    wait
+}
+
+/// Whether a state has the amendment with this serial, and no longer waits for its outcome.
+fn is_decided(state: &State, id: OrderId, serial: Serial) -> bool {
+    let last = state.orders().get(id).and_then(|order| order.amendment.as_deref());
+    let ours = last.filter(|last| last.authorization.serial == serial);
+    state.serial() >= serial && ours.is_none_or(|ours| ours.outcome > Some(AmendOutcome::Unknown))
+}
+
+/// Returns an amendment that the order no longer has: a repeated call can come after the next one.
+fn no_longer_known(serial: Serial, Size { quantity, price }: Size) -> v1::Amendment {
+    v1::Amendment {
+        serial: serial.0,
+        state: v1::AmendmentState::Unknown.into(),
+        quantity: quantity.to_string(),
+        price: price.to_string(),
+        reason: Some("the order was amended again or archived since".into()),
+        ..v1::Amendment::default()
+    }
+}
+
+pub(super) fn to_wire(amendment: &Amendment, present: TermAndTime) -> v1::Amendment {
+    let (state, reason) = match &amendment.outcome {
+        Some(AmendOutcome::Applied) => (v1::AmendmentState::Applied, None),
+        Some(AmendOutcome::NotApplied(reason)) => {
+            (v1::AmendmentState::NotApplied, Some(reason.as_str().to_owned()))
+        }
+        Some(AmendOutcome::Unknown) => (v1::AmendmentState::Unknown, None),
+        None if amendment.is_in_doubt(present) => (v1::AmendmentState::Unknown, None),
+        None => (v1::AmendmentState::Pending, None),
+    };
+
+    v1::Amendment {
+        serial: amendment.authorization.serial.0,
+        state: state.into(),
+        quantity: amendment.asked.quantity.to_string(),
+        price: amendment.asked.price.to_string(),
+        previous_quantity: amendment.before.quantity.to_string(),
+        previous_price: amendment.before.price.to_string(),
+        reason,
+    }
+}
