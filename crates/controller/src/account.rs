@@ -4,13 +4,15 @@
 //! node refuses them with the cause. The *take-over* is the first reconciliation in a term or with a new key; no order may leave
 //! before it ends.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use domain::orders::id::OrderId;
-use domain::trading::{BlockCause, TradingBlock};
+use domain::trading::account::Account;
+use domain::trading::venue::Market;
+use domain::trading::{BlockCause, Subject, TradingBlock};
 use domain::{AccountId, VenueId};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify, watch};
@@ -53,9 +55,17 @@ pub(crate) struct Faults {
     pub(crate) events: Option<String>,
     /// Error of the last comparison.
     pub(crate) comparison: Option<String>,
+    /// Error of the last read of the income.
+    pub(crate) income: Option<String>,
+    /// Error of the last read of the settings.
+    pub(crate) settings: Option<String>,
+    /// Error of the last renewal of the countdown.
+    pub(crate) countdown: Option<String>,
+    /// Reason why the flatten of each kill switch has not ended here.
+    pub(crate) flattens: BTreeMap<Subject, String>,
 }
 
-/// The leader's knowledge of an account's count of unfilled orders. The first fill of an order lowers the count, so it ends the
+/// The leader's knowledge of an account's count of orders. Where the first fill of an order lowers the count, it ends the
 /// pause, and one order *probes* whether the exchange takes orders again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct OrderCount {
@@ -101,6 +111,27 @@ impl AccountHandle {
 
     pub(crate) fn venue(&self) -> &VenueId {
         &self.exchange().venue
+    }
+
+    /// Returns whether the adapter is one for this account of the desk: it has the same venue and the same market.
+    pub(crate) fn serves(&self, account: &Account) -> bool {
+        account.venue == *self.venue() && account.market() == self.adapter.market()
+    }
+
+    /// Describes the conflict if the desk and this node's config file put the account on different markets.
+    pub(crate) fn market_conflict(&self, account: &Account) -> Option<String> {
+        let name = |market| match market {
+            Market::Spot => "spot",
+            Market::Linear => "futures",
+        };
+        let (in_desk, at_node) = (account.market(), self.adapter.market());
+        (in_desk != at_node).then(|| {
+            format!(
+                "the desk file has a {} account, and the leader's config file a {} venue",
+                name(in_desk),
+                name(at_node)
+            )
+        })
     }
 
     pub(crate) fn rounds(&self) -> Rounds {
@@ -157,9 +188,11 @@ impl AccountHandle {
         self.wake();
     }
 
-    /// Notes the first fill of an order, which ends a pause for the order count.
+    /// Notes the first fill of an order. That ends a pause for the order count, if the exchange counts only unfilled orders.
     pub(crate) fn note_first_fill(&self) {
-        self.faults.lock().order_count.is_lowered = true;
+        if self.adapter.fills_lower_order_count() {
+            self.faults.lock().order_count.is_lowered = true;
+        }
     }
 
     /// Waits until an order may go to its gate. Returns a guard if it probes the order count: the others wait until that is dropped.
@@ -175,7 +208,7 @@ impl AccountHandle {
 
     /// Takes the result of an order. If the exchange had room for it, further orders need no probe.
     pub(crate) fn end_order_probe(&self, signal: Signal) {
-        if signal == Signal::Healthy {
+        if matches!(signal, Signal::Healthy | Signal::Overloaded) {
             self.faults.lock().order_count.needs_probe = false;
         }
     }

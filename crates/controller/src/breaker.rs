@@ -92,6 +92,8 @@ impl Controller {
                 VenueCallResult::Failed
             }
             Signal::Unauthorized if has_no_key_left => VenueCallResult::Unauthorized,
+            // An overloaded exchange still takes cancels and reducing orders, which an open breaker would hold back.
+            Signal::Overloaded => VenueCallResult::Answered,
             Signal::Healthy | Signal::ClockWrong | Signal::OrderCount(_) | Signal::Unauthorized => {
                 VenueCallResult::Answered
             }
@@ -128,7 +130,11 @@ impl venue::Breaker for CircuitBreaker {
                 self.pause(Phase::Throttled, duration, cause)
             }
             Signal::Failing | Signal::Unauthorized => cause.clone_into(&mut self.observations.lock().cause),
-            Signal::Healthy | Signal::ClockWrong | Signal::OrderCount(_) | Signal::None => {}
+            Signal::Healthy
+            | Signal::Overloaded
+            | Signal::ClockWrong
+            | Signal::OrderCount(_)
+            | Signal::None => {}
         }
 
         if purpose == Purpose::Cancel && self.is_throttled() {

@@ -1,9 +1,9 @@
 //! Rate limit for this node's queries to one exchange. Each query has a *weight*, of which the exchange allows so much in a
-//! minute. A query for which there is no room is not sent, and a later round tries again.
+//! *window* of its clock, a minute at Binance. A query for which there is no room is not sent, and a later round tries again.
 //!
 //! Exchanges count the requests of an address, whatever account they are about, and block an address that asks too much. Orders
-//! and cancels are never held back here. Each [`Priority`] may fill the minute's limit up to its own share, counting everything
-//! that the address has used. So work that can wait leaves room for a take-over at any second of the minute.
+//! and cancels are never held back here. Each [`Priority`] may fill the window's limit up to its own share, counting everything
+//! that the address has used. So work that can wait leaves room for a take-over at any second of the window.
 
 use std::collections::BTreeMap;
 
@@ -17,8 +17,6 @@ use crate::limits::{
     WEIGHT_URGENT_PERCENT,
 };
 
-const MINUTE_MS: i64 = 60_000;
-
 /// Urgency of a query, the lowest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Priority {
@@ -28,7 +26,7 @@ pub(crate) enum Priority {
     Background,
     /// Comparisons of accounts that trade. Those of many accounts must not keep a blocked symbol waiting.
     Comparison,
-    /// Repeated and numerous queries. Their share rises through the minute, so that a burst leaves something for later.
+    /// Repeated and numerous queries. Their share rises through the window, so that a burst leaves something for later.
     Routine,
     /// Symbols in use that differ, prices, and new keys.
     Urgent,
@@ -41,11 +39,11 @@ pub(crate) struct Budget(Mutex<Spent>);
 
 #[derive(Default)]
 struct Spent {
-    /// The present minute, by the exchange's clock.
-    minute: i64,
-    /// Forecast cost of this node's routine queries in that minute.
+    /// Number of the present window, by the exchange's clock.
+    window: i64,
+    /// Forecast cost of this node's routine queries in that window.
     routine: u64,
-    /// Cost of the reads that were relayed for each strategy in that minute.
+    /// Cost of the reads that were relayed for each strategy in that window.
     relayed: BTreeMap<StrategyId, u64>,
     /// Forecast cost of the queries that the exchange's count may not contain yet.
     in_flight: u64,
@@ -59,7 +57,7 @@ pub(crate) struct Reservation<'a> {
 
 impl Budget {
     /// Reserves `cost` of weight; `None` if that would exceed the share of its priority. `weight_budget` has the exchange's limit,
-    /// and its own count for this minute.
+    /// and its own count for this window.
     pub(crate) fn reserve(
         &self,
         cost: u64,
@@ -67,16 +65,16 @@ impl Budget {
         now_ms: i64,
         weight_budget: WeightBudget,
     ) -> Option<Reservation<'_>> {
-        let (mut spent, elapsed_ms) = self.spent(now_ms);
+        let (mut spent, elapsed_ms) = self.spent(now_ms, weight_budget);
         let share = share_of(weight_budget, priority.percent());
         if u64::from(weight_budget.used) + spent.in_flight + cost > share {
             return None;
         }
 
-        // The limit of routine queries rises evenly through the minute, so that a burst leaves something for later.
+        // The limit of routine queries rises evenly through the window, so that a burst leaves something for later.
         if priority == Priority::Routine {
             let at_once = share_of(weight_budget, WEIGHT_AT_ONCE_PERCENT);
-            let limit = at_once + (share - at_once) * elapsed_ms / MINUTE_MS.cast_unsigned();
+            let limit = at_once + (share - at_once) * elapsed_ms / window_ms(weight_budget);
             if spent.routine + cost > limit {
                 return None;
             }
@@ -99,11 +97,11 @@ impl Budget {
         let reservation = self.reserve(cost, Priority::Background, now_ms, weight_budget)?;
 
         // Declared after the reservation, so that it is unlocked first: a dropped reservation takes the same lock.
-        let (mut spent, elapsed_ms) = self.spent(now_ms);
+        let (mut spent, elapsed_ms) = self.spent(now_ms, weight_budget);
 
-        // A strategy's part rises through the minute, so that this node's own queries come first. It is at least one read.
+        // A strategy's part rises through the window, so that this node's own queries come first. It is at least one read.
         let part = share_of(weight_budget, WEIGHT_BACKGROUND_PERCENT) / strategies.max(1);
-        let accrued = part * elapsed_ms / MINUTE_MS.cast_unsigned();
+        let accrued = part * elapsed_ms / window_ms(weight_budget);
         let at_once = part * WEIGHT_RELAYED_AT_ONCE_PERCENT / 100;
         let limit = accrued.max(at_once).max(cost);
 
@@ -115,19 +113,21 @@ impl Budget {
         Some(reservation)
     }
 
-    /// Returns the counts of the present minute, and the milliseconds since it began.
-    fn spent(&self, now_ms: i64) -> (MutexGuard<'_, Spent>, u64) {
+    /// Returns the counts of the present window, and the milliseconds since it began.
+    fn spent(&self, now_ms: i64, weight_budget: WeightBudget) -> (MutexGuard<'_, Spent>, u64) {
+        let window_ms = window_ms(weight_budget).cast_signed();
+        let window = now_ms.div_euclid(window_ms);
+
         let mut spent = self.0.lock();
-        let minute = now_ms.div_euclid(MINUTE_MS);
-        if spent.minute != minute {
-            *spent = Spent { minute, in_flight: spent.in_flight, ..Spent::default() };
+        if spent.window != window {
+            *spent = Spent { window, in_flight: spent.in_flight, ..Spent::default() };
         }
-        (spent, now_ms.rem_euclid(MINUTE_MS).cast_unsigned())
+        (spent, now_ms.rem_euclid(window_ms).cast_unsigned())
     }
 }
 
 impl Priority {
-    /// Returns the share of the minute's limit up to which queries of this priority are sent.
+    /// Returns the share of the window's limit up to which queries of this priority are sent.
     fn percent(self) -> u64 {
         match self {
             Self::Sweep => WEIGHT_SWEEP_PERCENT,
@@ -146,18 +146,26 @@ impl Drop for Reservation<'_> {
     }
 }
 
-/// Returns this percentage of the weight that the exchange allows in a minute.
+fn window_ms(weight_budget: WeightBudget) -> u64 {
+    (weight_budget.window.as_millis() as u64).max(1)
+}
+
+/// Returns this percentage of the weight that the exchange allows in a window.
 fn share_of(weight_budget: WeightBudget, percent: u64) -> u64 {
     u64::from(weight_budget.weight_per_minute) * percent / 100
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
+
+    const MINUTE: Duration = Duration::from_secs(60);
 
     /// Returns how many queries of weight 20 are admitted at once.
     fn admitted(budget: &Budget, priority: Priority, now_ms: i64, used: u32) -> usize {
-        let weight_budget = WeightBudget { weight_per_minute: 6_000, used };
+        let weight_budget = WeightBudget { weight_per_minute: 6_000, used, window: MINUTE };
         Vec::from_iter(std::iter::from_fn(|| budget.reserve(20, priority, now_ms, weight_budget))).len()
     }
 
@@ -170,9 +178,19 @@ mod tests {
     }
 
     #[test]
+    fn budget_follows_window_of_exchange() {
+        let budget = Budget::default();
+        let weight_budget = WeightBudget { weight_per_minute: 600, used: 0, window: Duration::from_secs(5) };
+        let admitted = |now_ms| {
+            std::iter::from_fn(|| budget.reserve(1, Priority::Routine, now_ms, weight_budget)).count()
+        };
+        assert_eq!([5_000, 7_500, 10_000].map(admitted), [120, 210, 120]);
+    }
+
+    #[test]
     fn strategies_share_half_of_the_limit() {
         let budget = Budget::default();
-        let weight_budget = WeightBudget { weight_per_minute: 6_000, used: 0 };
+        let weight_budget = WeightBudget { weight_per_minute: 6_000, used: 0, window: MINUTE };
         let relayed = |strategy: &str, strategies, now_ms, weight_budget| {
             let reserve =
                 || budget.reserve_relayed(20, &strategy.parse().unwrap(), strategies, now_ms, weight_budget);

@@ -15,8 +15,9 @@ use consensus::{Authorized, ExchangeTime, Replica};
 use domain::orders::order::TermAndTime;
 use domain::trading::account::AccountMode;
 use domain::trading::command::TradingAction;
+use domain::trading::{BlockCause, TradingBlock};
 use domain::{AccountId, Audit, VenueId, level};
-use futures_util::future::join3;
+use futures_util::future::{join3, join4};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use observe::Distribution;
@@ -91,6 +92,8 @@ pub(crate) struct Inner {
     pub(crate) placing: InFlight,
     /// Orders whose cancel waits for an answer.
     pub(crate) canceling: InFlight,
+    /// Orders whose amendment waits for an answer.
+    pub(crate) amending: InFlight,
 }
 
 impl Controller {
@@ -113,6 +116,7 @@ impl Controller {
             accounts: handles,
             placing: InFlight::default(),
             canceling: InFlight::default(),
+            amending: InFlight::default(),
         }));
 
         spawn.task("orders", Box::pin(controller.clone().send_all(authorized)));
@@ -200,7 +204,7 @@ impl Controller {
 
         let mut streams = Vec::new();
         for handle in self.accounts() {
-            if self.follows(&handle.account, handle.venue()) {
+            if self.follows(&handle) {
                 streams.push((handle.account.clone(), handle.has_events.load(Ordering::Relaxed)));
             }
         }
@@ -223,7 +227,7 @@ impl Controller {
             tokio::select! {
                 biased;
                 () = self.wait_until_deposed(term) => tracing::info!(term, "another node takes over the accounts"),
-                _ = join3(self.lead_accounts(term), self.block_accounts_without_key(term), self.log_stages()) => {}
+                _ = join3(self.lead_accounts(term), self.block_unserved_accounts(term), self.log_stages()) => {}
             }
 
             // Only a leader keeps these up to date.
@@ -267,36 +271,51 @@ impl Controller {
 
     async fn lead_account(&self, handle: Arc<AccountHandle>, term: u64) {
         // The mass cancel is polled before the repeats, so that a new leader repeats no cancel while orders are untried.
-        join3(self.reconcile(&handle, term), self.cancel_in_mass(&handle), self.repeat_cancels(&handle))
-            .await;
+        join4(
+            self.reconcile(&handle, term),
+            self.cancel_in_mass(&handle),
+            self.repeat_cancels(&handle),
+            self.keep_countdown(&handle, term),
+        )
+        .await;
     }
 
-    /// Keeps a block in the log for each gateway account that this node's config file does not have at its venue. Such an account
-    /// has no reconciler that would log the cause.
-    async fn block_accounts_without_key(&self, term: u64) {
+    /// Keeps a block in the log for each gateway account that this node's config file does not have at its venue, or has with an
+    /// adapter for another market. Such an account has no reconciler that would log the cause.
+    async fn block_unserved_accounts(&self, term: u64) {
         loop {
-            self.propose_trading(self.missing_key_blocks(term)).await;
+            self.propose_trading(self.unserved_blocks(term)).await;
             sleep(ROUND_PAUSE).await;
         }
     }
 
-    /// Returns the actions that block the gateway accounts without a key, unless the log has that block already.
-    fn missing_key_blocks(&self, term: u64) -> Vec<TradingAction> {
+    /// Returns the actions that block the gateway accounts which this node cannot serve, unless the log has that block already.
+    fn unserved_blocks(&self, term: u64) -> Vec<TradingAction> {
         let state = self.0.replica.local();
         if state.level() < level::BLOCKS {
             return Vec::new();
         }
 
         let trading = state.trading();
-        let block = Some(missing_key());
         let mut actions = Vec::new();
-        for account in trading.configuration.accounts() {
-            let is_served = self.account(&account.id).is_some_and(|handle| *handle.venue() == account.venue);
-            let is_logged =
-                trading.reconciled.blocks.get(&account.id).is_some_and(|logged| logged.account == block);
-            if account.mode == AccountMode::Gateway && !is_served && !is_logged {
-                let account = account.id.clone();
-                actions.push(TradingAction::SetBlock { account, symbol: None, block: block.clone(), term });
+        for account in trading.configuration.accounts().filter(|account| account.mode == AccountMode::Gateway)
+        {
+            let block = match self.account(&account.id).filter(|handle| *handle.venue() == account.venue) {
+                Some(handle) => handle
+                    .market_conflict(account)
+                    .map(|detail| TradingBlock::new(BlockCause::Futures, &detail)),
+                None => Some(missing_key()),
+            };
+
+            let logged =
+                trading.reconciled.blocks.get(&account.id).and_then(|logged| logged.account.as_ref());
+            if block.is_some() && block.as_ref() != logged {
+                actions.push(TradingAction::SetBlock {
+                    account: account.id.clone(),
+                    symbol: None,
+                    block,
+                    term,
+                });
             }
         }
         actions
@@ -321,11 +340,11 @@ impl Controller {
         }
     }
 
-    /// Returns whether the cluster sends orders for this account at this exchange, by the desk's present configuration.
-    pub(crate) fn sends_for(&self, account: &AccountId, venue: &VenueId) -> bool {
+    /// Returns whether the cluster sends orders for this account, by the desk's present configuration.
+    pub(crate) fn sends_for(&self, handle: &AccountHandle) -> bool {
         let state = self.0.replica.local();
-        let account = state.trading().configuration.account(account);
-        account.is_some_and(|account| account.mode == AccountMode::Gateway && account.venue == *venue)
+        let account = state.trading().configuration.account(&handle.account);
+        account.is_some_and(|account| account.mode == AccountMode::Gateway && handle.serves(account))
     }
 
     /// Returns whether the cluster sends cancels for an account: a gateway account, or one that has left the desk with open orders.
@@ -335,14 +354,14 @@ impl Controller {
             state.level() >= level::RISK_RULES
                 && state.trading().configuration.account(&handle.account).is_none()
         };
-        is_removed || self.sends_for(&handle.account, handle.venue())
+        is_removed || self.sends_for(handle)
     }
 
-    /// Returns whether the leader reconciles this account at this exchange: a gateway account, or a watched one.
-    pub(crate) fn follows(&self, account: &AccountId, venue: &VenueId) -> bool {
+    /// Returns whether the leader reconciles this account: a gateway account, or a watched one.
+    pub(crate) fn follows(&self, handle: &AccountHandle) -> bool {
         let state = self.0.replica.local();
-        let account = state.trading().configuration.account(account);
-        account.is_some_and(|account| account.is_followed() && account.venue == *venue)
+        let account = state.trading().configuration.account(&handle.account);
+        account.is_some_and(|account| account.is_followed() && handle.serves(account))
     }
 
     /// Returns whether the desk has an account at this exchange, whether the cluster or its bots send the orders.
@@ -385,6 +404,7 @@ impl Controller {
         let answered = async {
             self.0.placing.all_answered().await;
             self.0.canceling.all_answered().await;
+            self.0.amending.all_answered().await;
         };
         if timeout(ANSWER_TIMEOUT, answered).await.is_err() {
             tracing::warn!("stopping while orders wait for answers; the next leader resolves them");

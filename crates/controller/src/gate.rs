@@ -1,9 +1,10 @@
-//! The last check of a new order or a replacement, right before its first byte leaves.
+//! The last check of a new order, a replacement or an amendment, right before its first byte leaves.
 //!
 //! The log has authorised the order, but leadership, the lease or the desk can have changed since. An order that fails the check
 //! must never leave, and is recorded as not sent.
 
-use domain::orders::order::{Order, TermAndTime};
+use domain::orders::order::{Authorization, Order, TermAndTime};
+use domain::orders::reason::Reason;
 use venue::NotSentReason;
 
 use crate::account::AccountHandle;
@@ -19,6 +20,37 @@ impl Controller {
         order: &Order,
         handle: &AccountHandle,
     ) -> Result<(), NotSentReason> {
+        let present = self.check_sender(term, handle)?;
+        refuse_for(&self.0.replica.local().reasons_against_sending(order, present))?;
+        check_window(order.authorization, handle.adapter.now_ms())
+    }
+
+    /// Rejects the pending amendment of an order for the same reasons as a new order.
+    pub(crate) fn check_before_amending(
+        &self,
+        term: u64,
+        order: &Order,
+        handle: &AccountHandle,
+    ) -> Result<(), NotSentReason> {
+        let present = self.check_sender(term, handle)?;
+        refuse_for(&self.0.replica.local().reasons_against_amending(order, present))?;
+        check_window(
+            order.pending_amendment().map(|amendment| amendment.authorization),
+            handle.adapter.now_ms(),
+        )
+    }
+
+    /// Rejects a request unless this node leads in `term`. That is the only check of a request that adds no risk.
+    pub(crate) fn check_leadership(&self, term: u64) -> Result<(), NotSentReason> {
+        if self.leads_in(term) { Ok(()) } else { refuse("this node no longer leads") }
+    }
+
+    /// Rejects every order of an account unless this node may send them in `term`. Returns that term with the log time.
+    pub(crate) fn check_sender(
+        &self,
+        term: u64,
+        handle: &AccountHandle,
+    ) -> Result<TermAndTime, NotSentReason> {
         let Some(timestamp) = self.0.replica.stamp().filter(|timestamp| timestamp.term == term) else {
             return refuse("this node no longer leads");
         };
@@ -27,20 +59,12 @@ impl Controller {
         }
 
         self.check_account(term, handle)?;
-
-        let present = TermAndTime { term, now: timestamp.time };
-        let reasons = self.0.replica.local().reasons_against_sending(order, present);
-        if !reasons.is_empty() {
-            let texts: Vec<String> = reasons.iter().map(ToString::to_string).collect();
-            return refuse(texts.join("; "));
-        }
-
-        check_window(order, handle.adapter.now_ms())
+        Ok(TermAndTime { term, now: timestamp.time })
     }
 
     /// Rejects the orders of an account that is no gateway account any more, is blocked, or is not reconciled in this term.
     fn check_account(&self, term: u64, handle: &AccountHandle) -> Result<(), NotSentReason> {
-        if !self.sends_for(&handle.account, handle.venue()) {
+        if !self.sends_for(handle) {
             return refuse(format!("the desk no longer has the account at {}", handle.venue()));
         }
 
@@ -65,8 +89,8 @@ impl Controller {
 /// Rejects an order that would arrive after its window, the time in which the exchange accepts it. `now_ms` is the exchange's time.
 ///
 /// Example: an order with a window of 2,000 ms is sent only while at least 500 ms of it are left.
-fn check_window(order: &Order, now_ms: Option<i64>) -> Result<(), NotSentReason> {
-    let Some((authorization, now_ms)) = order.authorization.zip(now_ms) else {
+fn check_window(authorization: Option<Authorization>, now_ms: Option<i64>) -> Result<(), NotSentReason> {
+    let Some((authorization, now_ms)) = authorization.zip(now_ms) else {
         return refuse("the exchange's clock was not measured");
     };
 
@@ -81,6 +105,15 @@ fn check_window(order: &Order, now_ms: Option<i64>) -> Result<(), NotSentReason>
     Ok(())
 }
 
-fn refuse(reason: impl Into<String>) -> Result<(), NotSentReason> {
+/// Rejects a request if there is any reason against it.
+fn refuse_for(reasons: &[Reason]) -> Result<(), NotSentReason> {
+    if reasons.is_empty() {
+        return Ok(());
+    }
+    let texts: Vec<String> = reasons.iter().map(ToString::to_string).collect();
+    refuse(texts.join("; "))
+}
+
+fn refuse<T>(reason: impl Into<String>) -> Result<T, NotSentReason> {
     Err(NotSentReason(reason.into()))
 }

@@ -124,7 +124,7 @@ impl Keys {
     async fn is_due(&self, handle: &AccountHandle, check: &Check) -> bool {
         check.next_at.is_none_or(|next_at| Instant::now() >= next_at)
             && (check.new_key.is_some() || !self.controller.leads())
-            && self.controller.follows(&handle.account, handle.venue())
+            && self.controller.follows(handle)
             // A node that lags may lack a ban, or the number of the account.
             && self.controller.0.replica.read().await.is_ok()
     }
@@ -185,7 +185,7 @@ impl Keys {
         };
 
         // The permission to trade is checked first, because that is cheap, and a refused key is checked often.
-        let is_gateway = self.controller.sends_for(&handle.account, handle.venue());
+        let is_gateway = self.controller.sends_for(handle);
         if let Some(symbol) = self.any_symbol(handle.venue())
             && is_gateway
         {

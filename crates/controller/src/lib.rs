@@ -12,22 +12,25 @@
 //! | modules, in reading order | subject |
 //! |---|---|
 //! | [`controller`], [`account`], [`shared_exchange`] | standby and take-over; one account; one exchange with its clock |
-//! | [`sending`], [`gate`], [`in_flight`] | orders and cancels, and the last check before the first byte |
+//! | [`sending`], [`amending`], [`gate`], [`in_flight`] | orders, cancels and amendments, and the last check before the first byte |
 //! | [`cancels`], [`cancel_probe`] | cancels that are repeated, and those in a pause |
 //! | [`mass_cancel`], [`lost_leases`], [`cancel_queue`] | cancels for a kill switch, and after the loss of a lease; their order |
-//! | [`reconciler`], [`recorder`], [`budget`] | one account in one term; reports to the log; the rate limit of queries |
+//! | [`countdown`] | the exchange's own cancel of all orders, for a cluster that has failed |
+//! | [`reconciler`], [`recorder`], [`budget`] | one account in one term, with its flatten; reports to the log; the rate limit of queries |
 //! | [`breaker`], [`reachability`], [`keys`] | the circuit breaker; whether this node reaches the exchange, and could trade |
 //! | [`prices`], [`rules`], [`rule_differences`], [`notes`] | market prices; rules of symbols, and where the desk differs; observations for `tenure status` |
 //! | [`relay`] | reads and balance events for the exchange ports of bots |
 //! | [`limits`] | every limit, with its reason |
 
 mod account;
+mod amending;
 mod breaker;
 mod budget;
 mod cancel_probe;
 mod cancel_queue;
 mod cancels;
 pub mod controller;
+mod countdown;
 mod gate;
 mod in_flight;
 mod keys;

@@ -50,7 +50,8 @@ pub const WEIGHT_ROUTINE_PERCENT: u64 = 90;
 pub const WEIGHT_URGENT_PERCENT: u64 = 95;
 pub const WEIGHT_TAKE_OVER_PERCENT: u64 = 97;
 
-/// Part of the rate limit that all regular comparisons use at most. Beyond 10 accounts at Binance their interval grows.
+/// Part of the rate limit that all regular comparisons use at most. Their interval grows beyond 10 accounts at Binance Spot, and
+/// beyond 4 at its futures.
 pub const COMPARISON_LOAD_PERCENT: u64 = 34;
 
 /// Pause before events are subscribed to again. It doubles each time. Binance allows 300 connections in 5 minutes.
@@ -170,6 +171,31 @@ pub const WALLET_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Longest time after the read lag for which a difference waits for a wallet that fails, before it becomes a finding.
 pub const WALLET_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Interval between two reads of a futures account's income, and of its settings, when no event prompts one.
+pub const INCOME_INTERVAL: Duration = Duration::from_secs(300);
+pub const SETTINGS_INTERVAL: Duration = Duration::from_secs(300);
+
+/// Shortest time between two reads that events prompt. Funding brings an event for each position, all within a moment.
+pub const PROMPTED_READ_PAUSE: Duration = Duration::from_secs(3);
+
+/// Time for which income is read again after the read lag. Binance states no bound for that lag, and the log refuses older rows.
+pub const INCOME_OVERLAP: Duration = Duration::from_secs(60);
+
+/// Maximum number of an account's renewals of countdowns in flight. They share their connections with cancels.
+pub const COUNTDOWN_REQUESTS_MAX: usize = 8;
+
+/// Number of closing orders from which a flatten leaves further positions to its next pass: one for each connection for orders.
+pub const CLOSING_ORDERS_PER_PASS: usize = 32;
+
+/// Maximum number of orders into which one round splits a position. The next round takes the remainder.
+pub const CLOSING_PARTS_MAX: usize = 64;
+
+/// Pause after the first round for a position that is still open. It doubles each time, so five rounds outlast a fault of 15 s.
+pub const FLATTEN_ROUND_PAUSE: Duration = Duration::from_secs(1);
+
+/// Time for which a new leader's flatten waits for the rules of the symbols, which have the largest market order.
+pub const FLATTEN_RULES_WAIT: Duration = Duration::from_secs(5);
 
 /// Shortest time between two queries of an account's order limits. They are queried only when the account reaches one.
 pub const ORDER_LIMITS_PAUSE: Duration = Duration::from_secs(300);

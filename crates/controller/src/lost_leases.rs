@@ -109,11 +109,21 @@ fn orders_to_cancel<'a>(
     };
 
     let resting = state.orders().resting(&position.account, &position.symbol).map(|row| &**row);
-    resting
-        .filter(|order| {
-            order.position_key() == *position && is_old(order) && !kept.contains(&order.stop_leg())
-        })
-        .collect()
+    let is_kept =
+        |order: &Order| kept.contains(&order.stop_leg()) || is_reducing_stop(order) || order.is_closing;
+    resting.filter(|order| order.position_key() == *position && is_old(order) && !is_kept(order)).collect()
+}
+
+/// Returns whether an order is a stop that the exchange lets only reduce. It always stays: it protects a leveraged position.
+fn is_reducing_stop(order: &Order) -> bool {
+    order.is_stop() && order.is_reducing()
+}
+
+/// Returns the number of a strategy's reducing stops on an account.
+pub(crate) fn count_kept_stops(state: &State, account: &AccountId, strategy: &StrategyId) -> usize {
+    let orders = state.orders();
+    let resting = orders.symbols_in_use(account).flat_map(|(symbol, _)| orders.resting(account, symbol));
+    resting.filter(|order| is_reducing_stop(order) && order.strategy() == Some(strategy)).count()
 }
 
 /// Returns whether the strategy's `cancel_after_lease_loss_ms` has passed; never if it has none.

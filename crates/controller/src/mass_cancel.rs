@@ -21,7 +21,7 @@ use crate::account::AccountHandle;
 use crate::cancel_queue::{CancelQueue, Unconfirmed};
 use crate::controller::Controller;
 use crate::limits::{MASS_CANCELS_MAX, ROUND_PAUSE};
-use crate::lost_leases::{LostLeases, count_stops};
+use crate::lost_leases::{LostLeases, count_kept_stops, count_stops};
 
 impl Controller {
     /// Proposes the first cancel of each order that a kill switch or a lost lease covers. Never returns.
@@ -86,21 +86,32 @@ impl Controller {
                 && lost.mark_announced(&intent.strategy)
             {
                 let stops = count_stops(&state, &intent.strategy, &orders);
-                audits.push(self.announce_lease_loss(account, &intent.strategy, stops));
+                let kept = count_kept_stops(&state, account, &intent.strategy);
+                audits.push(self.announce_lease_loss(account, &intent.strategy, stops, kept));
             }
         }
         audits
     }
 
-    /// Warns that the orders of a strategy are canceled, with so many protective `stops`. Returns the audit record.
-    fn announce_lease_loss(&self, account: &AccountId, strategy: &StrategyId, stops: usize) -> Action {
+    /// Warns that the orders of a strategy are canceled, with so many protective `stops`, and that so many reducing stops are `kept`.
+    /// Returns the audit record.
+    fn announce_lease_loss(
+        &self,
+        account: &AccountId,
+        strategy: &StrategyId,
+        stops: usize,
+        kept: usize,
+    ) -> Action {
         tracing::warn!(%account, %strategy, protective_stops = stops, "the lease has no holder: canceling the strategy's orders");
 
         let subject = format!("strategy {strategy} on account {account}");
-        let reason = match stops {
-            0 => "its lease has no holder".to_owned(),
-            _ => format!("its lease has no holder; that cancels {stops} protective stops"),
-        };
+        let mut reason = "its lease has no holder".to_owned();
+        if stops > 0 {
+            reason += &format!("; that cancels {stops} protective stops");
+        }
+        if kept > 0 {
+            reason += &format!("; {kept} reducing stops stay");
+        }
         Action::Audit(Box::new(self.audit("lease loss cancel", subject, &reason)))
     }
 
@@ -127,6 +138,17 @@ impl Controller {
 
     fn may_cancel(&self, handle: &AccountHandle) -> bool {
         self.cancels_for(handle) && handle.exchange().admit(Purpose::Cancel).is_ok()
+    }
+
+    /// Returns each kill switch with `--flatten`, once for every account on which it has not ended.
+    pub(crate) fn pending_flattens(&self) -> Vec<(Subject, AccountId)> {
+        let state = self.0.replica.local();
+        let mut pending = Vec::new();
+        for (subject, mass_cancel) in &state.trading().switches.mass_cancels {
+            let Some(flatten) = &mass_cancel.flatten else { continue };
+            pending.extend(flatten.pending.iter().map(|account| (subject.clone(), account.clone())));
+        }
+        pending
     }
 
     /// Logs each stage that a kill switch reaches. Never returns.

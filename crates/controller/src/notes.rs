@@ -7,8 +7,9 @@
 
 use std::collections::BTreeSet;
 
-use domain::trading::Holder;
+use domain::trading::account::AccountMode;
 use domain::trading::venue::Venue;
+use domain::trading::{BlockCause, Holder};
 use domain::{AccountId, VenueKind, level};
 
 use crate::account::AccountHandle;
@@ -50,6 +51,18 @@ pub enum NoteKind {
     /// An account cannot be compared with its exchange.
     /// * Next: `tenure venue check`
     NoComparison,
+    /// The income of a futures account cannot be read, so the log may lack funding payments.
+    /// * Next: `tenure venue check`
+    IncomeUnread,
+    /// The settings of a futures account cannot be read, so a changed leverage goes unnoticed.
+    /// * Next: `tenure venue check`
+    SettingsUnread,
+    /// The countdown of a futures account was not renewed. The exchange cancels its orders when it runs out.
+    /// * Next: `tenure venue check`
+    CountdownFailed,
+    /// A kill switch with `--flatten` has not finished on an account.
+    /// * Next: Remove the obstacle that it names. See docs/stopping.md#close-all-positions.
+    FlattenWaits,
     /// The leader sends no orders of an account, and the feature level is too low to record why.
     /// * Next: `tenure venue check`
     NotSent,
@@ -63,13 +76,17 @@ pub enum NoteKind {
 }
 
 impl NoteKind {
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 13] = [
         Self::UnknownVenueKind,
         Self::LossLimit,
         Self::RestoredOrders,
         Self::AbandonedOrders,
         Self::NoEvents,
         Self::NoComparison,
+        Self::IncomeUnread,
+        Self::SettingsUnread,
+        Self::CountdownFailed,
+        Self::FlattenWaits,
         Self::NotSent,
         Self::AssetsDiffer,
         Self::RulesDiffer,
@@ -89,6 +106,10 @@ impl NoteKind {
             Self::AbandonedOrders => "orders_abandoned",
             Self::NoEvents => "events_interrupted",
             Self::NoComparison => "comparison_failed",
+            Self::IncomeUnread => "income_unread",
+            Self::SettingsUnread => "settings_unread",
+            Self::CountdownFailed => "countdown_failed",
+            Self::FlattenWaits => "flatten_waiting",
             Self::NotSent => "orders_not_sent",
             Self::AssetsDiffer => "assets_differ",
             Self::RulesDiffer => "rules_differ",
@@ -118,20 +139,20 @@ impl Controller {
             notes.extend(self.abandoned_orders(&handle.account));
         }
         notes.extend(self.desk_warnings());
+        notes.extend(self.unfinished_flattens());
 
         for exchange in &self.exchanges() {
-            // The adapter is for spot markets. The gateway accounts of a futures venue already have a trading block.
+            // The gateway accounts of a venue on another market already have a trading block.
             let Some(venue) =
-                configuration.venue(&exchange.venue).filter(|venue| !venue.kind.names_futures())
+                configuration.venue(&exchange.venue).filter(|venue| exchange.has_market_of(venue))
             else {
                 continue;
             };
 
             // An unknown kind matters only if the cluster itself sends orders there.
             let Venue { id, kind, .. } = venue;
-            let spot = VenueKind::BINANCE_SPOT;
-            let is_known = kind.as_str().eq_ignore_ascii_case(spot);
-            if !is_known && self.sends_to(exchange) {
+            if kind.market().is_none() && self.sends_to(exchange) {
+                let spot = VenueKind::BINANCE_SPOT;
                 let what =
                     format!("venue {id} has the unknown kind {kind}: its orders are sent as to {spot}");
                 notes.push(NoteKind::UnknownVenueKind.note(what, "correct the kind in the desk file"));
@@ -142,7 +163,7 @@ impl Controller {
         notes
     }
 
-    /// Warns of an account's faults at its exchange: no event stream, a failed comparison, or orders that are not sent.
+    /// Warns of an account's faults at its exchange: no event stream, a failed request, or orders that are not sent.
     fn account_warnings(&self, handle: &AccountHandle) -> Vec<Note> {
         let account = &handle.account;
         let faults = handle.faults.lock().clone();
@@ -153,23 +174,58 @@ impl Controller {
             ..kind.note(what, "tenure venue check")
         };
 
+        let failures = [
+            (NoteKind::NoEvents, "gets no events, and is polled instead", faults.events),
+            (
+                NoteKind::NoComparison,
+                "cannot be compared with its exchange",
+                faults.comparison.or(self.watch_conflict(handle)),
+            ),
+            (NoteKind::IncomeUnread, "may lack funding, because its income cannot be read", faults.income),
+            (NoteKind::SettingsUnread, "has settings that cannot be read", faults.settings),
+            (NoteKind::CountdownFailed, "has a countdown that was not renewed", faults.countdown),
+        ];
         let mut notes = Vec::new();
-        if let Some(error) = faults.events {
-            let what = format!("account {account} gets no events, and is polled instead: {error}");
-            notes.push(warning(NoteKind::NoEvents, what));
-        }
-        if let Some(error) = faults.comparison {
-            let what = format!("account {account} cannot be compared with its exchange: {error}");
-            notes.push(warning(NoteKind::NoComparison, what));
+        for (kind, consequence, error) in failures {
+            if let Some(error) = error {
+                notes.push(warning(kind, format!("account {account} {consequence}: {error}")));
+            }
         }
 
         // The status shows a trading block from the log. Below the feature level that records blocks, only this note shows it.
         if let Some(block) = handle.block_after(None)
             && !log_records_blocks
-            && self.sends_for(account, &handle.exchange.venue)
+            && self.sends_for(handle)
         {
             let what = format!("orders of account {account} are not sent: {block}");
             notes.push(warning(NoteKind::NotSent, what));
+        }
+        notes
+    }
+
+    /// Describes why a watched account is not reconciled. A gateway account has a trading block for that.
+    fn watch_conflict(&self, handle: &AccountHandle) -> Option<String> {
+        let state = self.0.replica.local();
+        let account = state.trading().configuration.account(&handle.account)?;
+        let is_watched = account.watch && account.mode == AccountMode::Direct;
+        handle.market_conflict(account).filter(|_| is_watched)
+    }
+
+    /// Warns of each account on which a flatten has not ended, with the reason.
+    fn unfinished_flattens(&self) -> Vec<Note> {
+        let mut notes = Vec::new();
+        for (subject, account) in self.pending_flattens() {
+            let noted = self
+                .account(&account)
+                .and_then(|handle| handle.faults.lock().flattens.get(&subject).cloned());
+            let block = self.0.replica.local().trading().account_block(&account);
+            let reason = block.map(|block| block.to_string()).or(noted);
+            let reason = reason.as_deref().unwrap_or(BlockCause::TakeOver.meaning());
+
+            let what = format!("the flatten of {subject} has not finished on account {account}: {reason}");
+            let note =
+                NoteKind::FlattenWaits.note(what, "wait; if it lasts, close the positions at the exchange");
+            notes.push(Note { subject: format!("{subject} {account}"), account: Some(account), ..note });
         }
         notes
     }

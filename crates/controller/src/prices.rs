@@ -1,4 +1,4 @@
-//! Market prices, which limits are checked against and positions are valued at.
+//! Market prices, which limits are checked against and positions are valued at. That of a futures symbol is its mark price.
 //!
 //! The leader queries each exchange every 5 s. It records a price only if the logged one is old, or off by more than the symbol's
 //! *tolerance*, in basis points. An exchange that does not answer must never stop trading: its last price counts until there is a
@@ -61,7 +61,7 @@ impl Controller {
             return Refresh::Skipped;
         }
 
-        let tolerances = self.price_tolerances(&exchange.venue);
+        let tolerances = self.price_tolerances(exchange);
         if tolerances.is_empty() {
             return Refresh::Skipped;
         }
@@ -85,7 +85,8 @@ impl Controller {
     }
 
     /// Returns the symbols whose prices are needed: for limits, to value positions, and to value fees.
-    fn price_tolerances(&self, venue: &VenueId) -> Tolerances {
+    fn price_tolerances(&self, exchange: &SharedExchange) -> Tolerances {
+        let venue = &exchange.venue;
         let state = self.0.replica.local();
         if state.level() < level::MARKET_PRICES {
             // Nodes of older versions could not read the prices.
@@ -111,6 +112,12 @@ impl Controller {
         for symbol in fee_symbols {
             tolerances.entry(symbol).or_insert(NOTIONAL_TOLERANCE_BPS);
         }
+
+        // The price on another market must not pass for that of the desk's symbol.
+        let market = exchange.adapter.market();
+        tolerances.retain(|symbol, _| {
+            configuration.instrument(venue, symbol).is_none_or(|instrument| instrument.market == market)
+        });
         tolerances
     }
 
@@ -132,7 +139,7 @@ impl Controller {
     }
 }
 
-/// Returns the symbols in which an account of this venue has a position; none at a feature level that does not value positions.
+/// Returns the symbols in which an account of this venue has a position or a finding; none at a feature level that does not value positions.
 fn symbols_with_positions(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
     let mut symbols = BTreeSet::new();
     if state.level() < level::POSITIONS {
@@ -143,6 +150,13 @@ fn symbols_with_positions(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
     for position in trading.counters.positions.keys() {
         if trading.configuration.account(&position.account).is_some_and(|account| account.venue == *venue) {
             symbols.insert(position.symbol.clone());
+        }
+    }
+
+    // An accepted finding is booked at the market price, although the log may have no position before.
+    for (account, books) in &trading.futures {
+        if trading.configuration.account(account).is_some_and(|account| account.venue == *venue) {
+            symbols.extend(books.findings.values().map(|finding| finding.symbol.clone()));
         }
     }
     symbols

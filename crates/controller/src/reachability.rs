@@ -116,7 +116,7 @@ impl Controller {
                 if connections.len() == STANDBY_ACCOUNTS_MAX {
                     break;
                 }
-                if self.sends_for(&handle.account, &exchange.venue) && handle.adapter.has_key() {
+                if self.sends_for(handle) && handle.adapter.has_key() {
                     connections.push(handle.adapter.stand_by());
                 }
             }
@@ -242,7 +242,7 @@ impl Controller {
 
     /// Returns whether the cluster sends orders to this exchange. Bots of direct accounts have connections of their own.
     pub(crate) fn sends_to(&self, exchange: &SharedExchange) -> bool {
-        self.accounts_at(exchange).iter().any(|handle| self.sends_for(&handle.account, &exchange.venue))
+        self.accounts_at(exchange).iter().any(|handle| self.sends_for(handle))
     }
 
     /// Returns a node that reaches the exchange better than this leader, and the reason for the audit history.

@@ -11,27 +11,37 @@
 //! | loop | work |
 //! |---|---|
 //! | [`listener`] | records the events of the exchange |
-//! | [`comparison`] | compares open orders and [`balances`] with the log, marks the [`symbols`] that differ, reads the [`wallet`], and logs findings |
+//! | [`comparison`] | compares open orders, [`balances`] and [`positions`] with the log, marks the [`symbols`] that differ, reads the [`wallet`], and logs findings |
 //! | [`trades`] | reads the marked symbols by pages, and sweeps the idle ones |
-//! | [`inquiry`] | queries single orders that are still unresolved |
+//! | [`inquiry`] | queries single orders that are still unresolved, or have [`vanished`] |
+//! | [`income`], [`settings`], [`margins`] | read these parts of a futures account, also when events give [`prompts`] |
+//! | [`flatten`] | closes positions for a kill switch, by the [`closing`] plan |
 //! | [`key`] | checks that the API key may trade |
 //! | [`order_limits`] | queries the account's limits of orders once it has reached one |
 //! | [`opening`] | logs which symbols are blocked and why, and opens the account |
 
 mod balances;
+mod closing;
 mod comparison;
+mod flatten;
+mod income;
 mod inquiry;
 mod judgement;
 mod key;
 mod listener;
+mod margins;
 mod opening;
 mod order_limits;
+mod positions;
+mod prompts;
+mod settings;
 mod statement;
 mod symbols;
 mod trades;
+mod vanished;
 mod wallet;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,6 +50,8 @@ use domain::orders::order::Order;
 use domain::orders::report::Report;
 use domain::trading::breaker::venue_failures::Call;
 use domain::trading::command::TradingAction;
+use domain::trading::futures::books::FuturesEntry;
+use domain::trading::venue::Market;
 use domain::trading::{Configuration, LedgerEntry, TradingBlock};
 use domain::{FeatureLevel, Serial, State};
 use parking_lot::{Mutex, RwLockReadGuard};
@@ -47,7 +59,9 @@ use tokio::time::{Instant, sleep, timeout};
 use venue::queries::Read;
 use venue::{Purpose, ReadError, ReadKind, Signal};
 
+use self::prompts::Prompts;
 use self::symbols::Symbols;
+use self::vanished::MissingOrder;
 use self::wallet::BookedTransfers;
 use crate::account::AccountHandle;
 use crate::budget::{Priority, Reservation};
@@ -60,11 +74,14 @@ struct Reconciler<'a> {
     /// False for a watched direct account, whose bots send their own orders. Nothing is blocked there, and its queries do not
     /// count for the circuit breaker.
     is_gateway: bool,
+    /// Whether it is a futures account, which has positions, income and settings at the exchange.
+    is_futures: bool,
     term: u64,
     /// Serial at which the take-over began. An order that is authorised later blocks nothing.
     take_over_serial: Serial,
     /// Lock it before the state, never while the state is locked.
     progress: Mutex<Progress>,
+    prompts: Prompts,
 }
 
 #[derive(Default)]
@@ -82,6 +99,12 @@ struct Progress {
     /// Orders from before the take-over that were queried at the exchange, whatever the answer.
     queried: BTreeSet<OrderId>,
     booked: BookedTransfers,
+    /// Unlisted orders that are so old that the exchange may have dropped them.
+    missing: BTreeMap<OrderId, MissingOrder>,
+    /// Whether the log has the result of a comparison of the settings. A futures account does not open before.
+    has_settings: bool,
+    /// Exchange's time from which the log must keep single rows of income, because a mismatch is judged by them.
+    income_needed_from_ms: Option<i64>,
 }
 
 /// State of the account's event stream.
@@ -98,16 +121,24 @@ impl Controller {
     pub(crate) async fn reconcile(&self, handle: &AccountHandle, term: u64) {
         loop {
             handle.begin_take_over();
-            if !self.follows(&handle.account, handle.venue()) {
+            if !self.follows(handle) {
                 sleep(ROUND_PAUSE).await;
                 continue;
             }
 
             let take_over_serial = self.0.replica.local().serial();
-            let is_gateway = self.sends_for(&handle.account, handle.venue());
-            let progress = Mutex::default();
-            let reconciler =
-                Reconciler { controller: self, handle, is_gateway, term, take_over_serial, progress };
+            let is_gateway = self.sends_for(handle);
+            let is_futures = handle.adapter.market() != Market::Spot;
+            let reconciler = Reconciler {
+                controller: self,
+                handle,
+                is_gateway,
+                is_futures,
+                term,
+                take_over_serial,
+                progress: Mutex::default(),
+                prompts: Prompts::new(handle.adapter.read_lag()),
+            };
 
             // A loop returns only if the take-over must begin anew. That drops the other loops, and their progress.
             tokio::select! {
@@ -119,7 +150,11 @@ impl Controller {
                 () = reconciler.keep_comparing() => {}
                 () = reconciler.read_symbols() => {}
                 () = reconciler.inquire() => {}
+                () = reconciler.follow_settings(), if is_futures => {}
+                () = reconciler.follow_income(), if is_futures => {}
+                () = reconciler.follow_margins(), if is_futures => {}
                 () = reconciler.keep_opening(), if is_gateway => {}
+                () = reconciler.keep_flattening(), if is_gateway => {}
                 () = reconciler.until_unwatched(), if !is_gateway => {}
             }
         }
@@ -160,9 +195,7 @@ impl Reconciler<'_> {
 
     /// Waits until the desk no longer has this account as a watched direct account.
     async fn until_unwatched(&self) {
-        let account = &self.handle.account;
-        let venue = self.handle.venue();
-        while self.controller.follows(account, venue) && !self.controller.sends_for(account, venue) {
+        while self.controller.follows(self.handle) && !self.controller.sends_for(self.handle) {
             sleep(ROUND_PAUSE).await;
         }
     }
@@ -215,6 +248,17 @@ impl Reconciler<'_> {
         let action = TradingAction::RecordLedger { account: self.handle.account.clone(), entry };
         if !self.controller.propose_trading(vec![action]).await {
             return Err(local_error("the log did not take the account's ledger"));
+        }
+        Ok(())
+    }
+
+    /// Proposes entries for the books of a futures account once. Fails unless the log has taken all of them.
+    async fn record_futures(&self, entries: Vec<FuturesEntry>) -> Result<(), ReadError> {
+        let account = &self.handle.account;
+        let actions =
+            entries.into_iter().map(|entry| TradingAction::RecordFutures { account: account.clone(), entry });
+        if !self.controller.propose_trading(actions.collect()).await {
+            return Err(local_error("the log did not take the books of the futures account"));
         }
         Ok(())
     }

@@ -75,7 +75,7 @@ impl Controller {
     fn relaying(&self, account: &AccountId) -> Result<(u64, Arc<AccountHandle>), RelayError> {
         let term = self.leader_term().ok_or(RelayError::NotLeader)?;
         match self.account(account) {
-            Some(handle) if self.sends_for(account, handle.venue()) => Ok((term, handle)),
+            Some(handle) if self.sends_for(&handle) => Ok((term, handle)),
             _ => Err(RelayError::UnknownAccount),
         }
     }

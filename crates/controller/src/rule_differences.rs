@@ -40,6 +40,7 @@ fn asset_differences(symbol: &Symbol, desk: &Instrument, rules: &Rules) -> Vec<S
 /// Describes the other differences of a symbol; none while the exchange's rules of it are unknown or incomplete.
 fn rule_differences(symbol: &Symbol, desk: &Instrument, rules: &Rules) -> Vec<String> {
     match rules.get(symbol) {
+        Some(Some(SymbolRules { unsupported: Some(reason), .. })) => vec![reason.clone()],
         Some(Some(SymbolRules { instrument: Some(exchange), .. })) => setting_differences(desk, exchange),
         Some(None) => vec!["it is not listed there".to_owned()],
         _ => Vec::new(),

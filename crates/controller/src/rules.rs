@@ -38,7 +38,7 @@ impl Controller {
             }
 
             let Some(venue) = configuration.venue(&exchange.venue) else { continue };
-            if venue.kind.names_futures() {
+            if !exchange.has_market_of(venue) {
                 continue;
             }
             let Some(_reservation) = exchange.reserve(&[ReadKind::SymbolRules], Priority::Urgent) else {

@@ -8,7 +8,7 @@
 //! The *gate* of a request is its last check. The adapter calls it right before the first byte leaves.
 
 use std::pin::pin;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use consensus::Authorized;
 use domain::orders::command::OrderAnswer;
@@ -66,6 +66,13 @@ impl Controller {
                 };
                 self.spawn_traced("replace order", order, replace);
             }
+            OrderAnswer::Amending { order, attempt, .. } => {
+                let guard = self.0.amending.enter(vec![order]);
+                self.spawn_traced("amend order", order, async move {
+                    controller.amend(term, order, attempt, guard).await;
+                    drop(unanswered);
+                });
+            }
             _ => {}
         }
     }
@@ -83,7 +90,7 @@ impl Controller {
         self.0.spawn.task(name, Box::pin(send.map(move |()| drop(span))));
     }
 
-    fn order(&self, id: OrderId) -> Option<Row> {
+    pub(crate) fn order(&self, id: OrderId) -> Option<Row> {
         self.0.replica.local().orders().get(id).cloned()
     }
 
@@ -214,9 +221,7 @@ impl Controller {
         let breaker = &handle.exchange().breaker;
         let probe = breaker.cancels.wait_for_turn(|| self.leads_in(term) && breaker.is_throttled()).await;
 
-        let gate = || {
-            if self.leads_in(term) { Ok(()) } else { Err(NotSentReason("this node no longer leads".into())) }
-        };
+        let gate = || self.check_leadership(term);
         let Answer { outcome, signal } = handle.adapter.cancel(&name, attempt, &gate).await;
         drop(probe);
 
@@ -262,7 +267,15 @@ impl Controller {
         let attempt = new_id.0;
 
         let probe = handle.wait_for_order_probe().await;
-        let gate = || self.pass_gate(term, &new, handle);
+        // An exchange without cancel-replace takes two requests, and the gate runs before each.
+        let has_passed = AtomicBool::new(false);
+        let gate = || {
+            if has_passed.swap(true, Ordering::Relaxed) {
+                self.check_before_sending(term, &new, handle)
+            } else {
+                self.pass_gate(term, &new, handle)
+            }
+        };
         let began = Instant::now();
         let replaced = handle.adapter.replace(&old_name, attempt, &placement, &gate).await;
         handle.time_order(began, &replaced.order);
@@ -305,13 +318,13 @@ fn needs_separate_cancel(cancel: &Outcome, signal: Signal) -> bool {
     }
 }
 
-fn not_sent_without_key() -> Outcome {
+pub(crate) fn not_sent_without_key() -> Outcome {
     Outcome::NotSent(NotSentReason(missing_key().to_string()))
 }
 
 impl AccountHandle {
     /// Records the latency of an order. One that was not sent has none.
-    fn time_order(&self, began: Instant, outcome: &Outcome) {
+    pub(crate) fn time_order(&self, began: Instant, outcome: &Outcome) {
         if !matches!(outcome, Outcome::NotSent(_)) {
             self.exchange().order_durations.record(began.elapsed());
         }
@@ -351,11 +364,15 @@ fn names(state: &State, order: &Order, trusts_venue_id: bool) -> OrderRef {
         let claims = state.orders().claiming(&(order.account().clone(), symbol.clone(), id.clone())).count();
         client_order_id.is_none() || (claims == 1 && trusts_venue_id)
     });
-    OrderRef { symbol, client_order_id, venue_order_id }
+
+    let venue_stop_id = order.venue_stop_id();
+    let is_stop =
+        venue_stop_id.is_some() || order.intent().is_some_and(|intent| intent.order_type.has_stop());
+    OrderRef { symbol, client_order_id, venue_order_id, venue_stop_id, is_stop }
 }
 
 /// Awaits the answer to an order. If it is slow, the exchange is probed at once: an order times out too late to report a silent one.
-async fn probe_if_slow<T>(handle: &AccountHandle, answer: impl Future<Output = T>) -> T {
+pub(crate) async fn probe_if_slow<T>(handle: &AccountHandle, answer: impl Future<Output = T>) -> T {
     let mut answer = pin!(answer);
     if let Ok(answer) = timeout(ROUND_TRIP_MAX, &mut answer).await {
         return answer;

@@ -8,10 +8,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use consensus::Replica;
+use domain::trading::venue::Venue;
 use domain::{StrategyId, VenueId};
 use observe::Histogram;
 use tokio::sync::{Notify, watch};
-use venue::{Breaker as _, Exchange, NotSentReason, Purpose, ReadKind};
+use venue::{Breaker as _, Exchange, NotSentReason, Purpose, ReadKind, WeightBudget};
 
 use crate::breaker::CircuitBreaker;
 use crate::budget::{Budget, Priority, Reservation};
@@ -58,6 +59,14 @@ impl SharedExchange {
     /// Makes the adapter of an account obey the circuit breaker of this exchange.
     pub(crate) fn put_under_breaker(&self, adapter: &dyn Exchange) {
         adapter.set_breaker(Arc::<CircuitBreaker>::downgrade(&self.breaker));
+    }
+
+    /// Returns whether the adapter is for the market that the desk gives the venue. Otherwise its rules are those of other symbols.
+    pub(crate) fn has_market_of(&self, venue: &Venue) -> bool {
+        match venue.kind.market() {
+            Some(market) => market == self.adapter.market(),
+            None => !venue.kind.names_futures(),
+        }
     }
 
     /// Starts a probe now, if one is due.
@@ -107,9 +116,9 @@ impl SharedExchange {
 
     /// Returns the shortest interval at which this many accounts can repeat these queries, and still leave room for others.
     pub(crate) fn shortest_interval(&self, reads: &[ReadKind<'_>], accounts: usize) -> Duration {
-        let per_minute =
-            u64::from(self.adapter.weight_budget().weight_per_minute) * COMPARISON_LOAD_PERCENT / 100;
-        Duration::from_millis(60_000 * self.cost(reads) * accounts as u64 / per_minute.max(1))
+        let WeightBudget { weight_per_minute, window, .. } = self.adapter.weight_budget();
+        let share = u64::from(weight_per_minute) * COMPARISON_LOAD_PERCENT / 100;
+        Duration::from_millis(window.as_millis() as u64 * self.cost(reads) * accounts as u64 / share.max(1))
     }
 
     fn cost(&self, reads: &[ReadKind<'_>]) -> u64 {

@@ -18,11 +18,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use domain::limits::BALANCE_ASSETS_MAX;
+use domain::orders::table::Row;
 use domain::trading::balance::{BalanceEntry, Balances, Difference};
 use domain::trading::command::TradingAction;
-use domain::trading::venue::Venue;
+use domain::trading::futures::PositionName;
+use domain::trading::futures::books::FuturesEntry;
+use domain::trading::futures::income::Income;
+use domain::trading::venue::{Instrument, Market, Venue};
 use domain::trading::{PositionKey, Total};
-use domain::{Asset, Symbol, level};
+use domain::{AccountId, Asset, LogTime, State, Symbol, level};
 use tokio::time::Instant;
 use venue::ReadError;
 
@@ -37,22 +41,27 @@ use crate::rule_differences::misnamed_assets;
 #[derive(Default)]
 pub(super) struct Mismatches {
     assets: BTreeMap<Asset, Mismatch>,
+    pub(super) positions: BTreeMap<PositionName, Mismatch>,
     last_statement: Option<Arc<Statement>>,
     /// Time after which all symbols must be read before provisional opening balances are confirmed.
     opening_visible_at: Option<Instant>,
     wallet: Wallet,
 }
 
-/// Result of a comparison of balances.
+/// Result of a comparison of balances and positions.
 #[derive(Default)]
 pub(super) struct Verdicts {
     assets: BTreeMap<Asset, Verdict>,
+    /// Futures symbols in which a position is not exactly as logged.
+    pub(super) changed_positions: BTreeSet<Symbol>,
+    /// Whether the opening balances and positions are provisional. Agreement with them proves nothing.
+    is_provisional: bool,
     /// Symbols whose trades must be read before a mismatch can be judged, or the opening balances confirmed.
     pub(super) to_read: BTreeSet<Symbol>,
 }
 
 /// Whether the log has every trade that could explain a mismatch.
-enum Evidence {
+pub(super) enum Evidence {
     /// The read lag has not passed since its statement.
     TooEarly,
     /// These symbols must still be read.
@@ -63,7 +72,8 @@ enum Evidence {
 }
 
 impl Reconciler<'_> {
-    /// Compares a statement with the log. Logs the balances and the findings that have changed, and updates `mismatches`.
+    /// Compares a statement with the log. Logs the balances and the findings that have changed, also those of positions, and
+    /// updates `mismatches`.
     pub(super) async fn compare_balances(
         &self,
         venue: &Venue,
@@ -91,6 +101,9 @@ impl Reconciler<'_> {
         let mut entries = Vec::from_iter(comparison.changed_balances());
         let (mut verdicts, judged) = self.judge_assets(venue, &comparison, mismatches);
         entries.extend(judged);
+        self.compare_positions(venue, &statement, mismatches, &mut verdicts).await?;
+        self.progress.lock().income_needed_from_ms =
+            mismatches.assets.values().map(|mismatch| mismatch.statement.from_ms).min();
 
         // Opening balances that were read while the account traded may be off by a fill. They are confirmed once every symbol
         // was read after the lag, and nothing differs.
@@ -103,11 +116,7 @@ impl Reconciler<'_> {
             if Instant::now() >= visible_at {
                 verdicts.to_read.extend(unread);
             }
-
-            // Agreement with a provisional balance proves nothing.
-            for verdict in verdicts.assets.values_mut() {
-                *verdict = Verdict::Missing;
-            }
+            verdicts.is_provisional = true;
         }
 
         self.record_balances(entries).await?;
@@ -127,7 +136,7 @@ impl Reconciler<'_> {
         if has_findings && mismatches.wallet.is_stale() {
             return Ok(true);
         }
-        if !self.can_judge(mismatches) {
+        if !self.can_judge_balance(mismatches) {
             return Ok(false);
         }
 
@@ -231,15 +240,23 @@ impl Reconciler<'_> {
 
     /// Returns whether the next comparison can decide about a mismatch.
     pub(super) fn can_judge(&self, mismatches: &Mismatches) -> bool {
+        self.can_judge_balance(mismatches)
+            || mismatches.positions.values().any(|mismatch| self.has_trades_for(mismatch))
+    }
+
+    fn can_judge_balance(&self, mismatches: &Mismatches) -> bool {
         let Mismatches { assets, wallet, .. } = mismatches;
         assets.values().any(|mismatch| {
-            let has_trades = matches!(self.evidence(mismatch), Evidence::Complete | Evidence::TimedOut(_));
-            has_trades
+            self.has_trades_for(mismatch)
                 && (wallet.may_read() || !wallet.is_awaited_since(mismatch.statement.trades_visible_at))
         })
     }
 
-    fn evidence(&self, mismatch: &Mismatch) -> Evidence {
+    fn has_trades_for(&self, mismatch: &Mismatch) -> bool {
+        matches!(self.evidence(mismatch), Evidence::Complete | Evidence::TimedOut(_))
+    }
+
+    pub(super) fn evidence(&self, mismatch: &Mismatch) -> Evidence {
         // The exchange's queries lag. Until the lag has passed, a read could miss a trade that this balance already shows.
         let visible_at = mismatch.statement.trades_visible_at;
         let Some(waited) = Instant::now().checked_duration_since(visible_at) else {
@@ -257,7 +274,7 @@ impl Reconciler<'_> {
     }
 
     /// Returns those of `symbols` that have no complete read of their trades that began at or after `since`.
-    fn symbols_not_read_since<'a>(
+    pub(super) fn symbols_not_read_since<'a>(
         &self,
         symbols: impl Iterator<Item = &'a Symbol>,
         since: Instant,
@@ -337,20 +354,17 @@ impl Reconciler<'_> {
             return Ok((logged, Flows::default()));
         }
 
-        let mut orders = Vec::new();
-        for order in state.orders().changed_since(since) {
-            let has_fills = !order.venue.fills.is_empty() || !order.hints.fills.is_empty();
-            if has_fills && order.account() == account {
-                orders.push(order.clone());
-            }
-        }
+        let orders = orders_with_fills(&state, account, since);
+        let books = state.trading().futures.get(account);
+        let income: Vec<Income> =
+            books.into_iter().flat_map(|books| books.income.recent.values().cloned()).collect();
         drop(state);
 
-        let flows = Flows::new(&orders, venue, &logged);
+        let flows = Flows::new(&orders, venue, &logged, &income);
         Ok((logged, flows))
     }
 
-    /// Logs the opening balances of an account that has none. They are provisional if it has traded before.
+    /// Logs the opening balances and positions of an account that has none. They are provisional if it has traded before.
     async fn record_opening(&self, statement: &Statement) -> Result<(), ReadError> {
         let account = &self.handle.account;
         let is_provisional = {
@@ -363,6 +377,13 @@ impl Reconciler<'_> {
             let has_cursors = ledger.is_some_and(|ledger| !ledger.read_to.is_empty());
             has_cursors || state.orders().symbols_in_use(account).next().is_some()
         };
+
+        // The positions come first: the log takes them only until it has the balances.
+        if self.is_futures {
+            let positions = statement.positions.clone();
+            self.record_futures(vec![FuturesEntry::Opening { venue_ms: statement.asked_ms, positions }])
+                .await?;
+        }
 
         let held = statement.balances.iter().filter(|(_, amount)| !amount.is_zero()).take(BALANCE_ASSETS_MAX);
         let assets = held.map(|(asset, amount)| (asset.clone(), *amount)).collect();
@@ -394,7 +415,7 @@ impl Reconciler<'_> {
 
 impl Mismatches {
     pub(super) fn is_empty(&self) -> bool {
-        self.assets.is_empty()
+        self.assets.is_empty() && self.positions.is_empty()
     }
 }
 
@@ -412,7 +433,31 @@ impl Verdicts {
         verdicts
     }
 
-    pub(super) fn of(&self, asset: &Asset) -> Verdict {
-        self.assets.get(asset).copied().unwrap_or(Verdict::Missing)
+    /// Returns the verdict on what every trade in a symbol changes: the balance of its base asset, or its position.
+    pub(super) fn of_symbol(&self, symbol: &Symbol, instrument: &Instrument) -> Verdict {
+        match instrument.market {
+            _ if self.is_provisional => Verdict::Missing,
+            Market::Linear if self.changed_positions.contains(symbol) => Verdict::Changed,
+            Market::Linear => Verdict::AsLogged,
+            Market::Spot if !is_named_after(symbol, instrument) => Verdict::Missing,
+            Market::Spot => self.assets.get(&instrument.base).copied().unwrap_or(Verdict::Missing),
+        }
     }
+}
+
+/// Returns whether a symbol's name confirms its base asset. With a mistyped one, an unchanged balance proves nothing.
+fn is_named_after(symbol: &Symbol, instrument: &Instrument) -> bool {
+    symbol.as_str().strip_prefix(instrument.base.as_str()) == Some(instrument.quote.as_str())
+}
+
+/// Returns the orders of an account that have fills and have changed since a log time, the last change first.
+pub(super) fn orders_with_fills(state: &State, account: &AccountId, since: LogTime) -> Vec<Row> {
+    let mut orders = Vec::new();
+    for order in state.orders().changed_since(since) {
+        let has_fills = !order.venue.fills.is_empty() || !order.hints.fills.is_empty();
+        if has_fills && order.account() == account {
+            orders.push(order.clone());
+        }
+    }
+    orders
 }

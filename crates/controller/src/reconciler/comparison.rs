@@ -1,4 +1,5 @@
-//! Compares an account's open orders and balances with the log, and marks the symbols that differ, so that their trades are read.
+//! Compares an account's open orders, balances and positions with the log, and marks the symbols that differ, so that their trades
+//! are read.
 //!
 //! Two queries answer for all symbols, so a take-over costs only what has changed. The *read lag* is the longest time by which
 //! queries lag behind the matching engine. A *gap* is a time in which events of the exchange may have been missed.
@@ -12,7 +13,7 @@ use std::time::Duration;
 
 use domain::orders::id::OrderId;
 use domain::orders::report::Report;
-use domain::trading::venue::{Instrument, Venue};
+use domain::trading::venue::Venue;
 use domain::trading::{BlockCause, LedgerEntry, TradingBlock};
 use domain::{AccountNumber, Serial, Symbol, level};
 use futures_util::future::join;
@@ -80,6 +81,10 @@ impl Reconciler<'_> {
                     break Occasion::Routine;
                 }
             };
+
+            if self.configuration().revision() != revision {
+                self.prompts.settings.raise();
+            }
         }
     }
 
@@ -111,13 +116,13 @@ impl Reconciler<'_> {
         let has_events = self.progress.lock().stream == Stream::Up;
         let mut interval = if self.has_many_unknown_orders() {
             COMPARE_INTERVAL_IN_DOUBT
-        } else if has_events && mismatches.is_empty() {
+        } else if has_events && mismatches.is_empty() && !self.awaits_second_list() {
             COMPARE_INTERVAL
         } else {
             COMPARE_INTERVAL_POLLING
         };
 
-        // A mismatch of a balance is lost with its leader, so it is judged as soon as its symbols are read.
+        // A mismatch is lost with its leader, so it is judged as soon as its symbols are read.
         if self.can_judge(mismatches) {
             interval = Duration::ZERO;
         }
@@ -185,10 +190,11 @@ impl Reconciler<'_> {
 
         // Taken before the queries, so that an order that is placed during them cannot seem to be missing.
         let resting = self.resting_orders();
+        let listed_from = Instant::now();
 
         let (holdings, listed) =
             join(self.query_counted(adapter.holdings()), self.query_counted(adapter.open_orders())).await;
-        let holdings = holdings?;
+        let mut holdings = holdings?;
         let listed = listed?;
 
         // Nothing is recorded before this check: the answers could be those of another account.
@@ -198,12 +204,16 @@ impl Reconciler<'_> {
         let venue =
             configuration.venue(self.handle.venue()).ok_or_else(|| local_error("the venue was removed"))?;
         let answered_ms = adapter.now_ms().unwrap_or(asked_ms);
+        let margins = holdings.margins.take();
         let statement = Statement::new((asked_ms, asked_at), answered_ms, adapter.read_lag(), holdings);
 
         let verdicts = self.compare_balances(venue, statement, mismatches).await?;
-        let differing = self.compare_orders(resting, listed).await?;
+        let differing = self.compare_orders(resting, listed, listed_from).await?;
         self.mark_symbols(occasion, venue, &differing, &verdicts);
-        Ok(())
+
+        // No symbol waits for the margin figures.
+        self.handle.wake();
+        self.record_margins(margins).await
     }
 
     /// Returns the account's orders that are open at the exchange, according to the log.
@@ -238,11 +248,13 @@ impl Reconciler<'_> {
         self.state().trading().ledgers.number(&self.handle.account).cloned()
     }
 
-    /// Records the `listed` orders, and notes the `resting` ones that are missing. Returns the symbols whose orders differ.
+    /// Records the `listed` orders, and notes the `resting` ones that are missing. The list was requested at `asked_at`. Returns the
+    /// symbols whose orders differ.
     async fn compare_orders(
         &self,
         resting: Vec<OrderId>,
         listed: Vec<Report>,
+        asked_at: Instant,
     ) -> Result<BTreeSet<Symbol>, ReadError> {
         // The state is locked for one chunk at a time, because Raft waits for the lock.
         let mut unlisted = BTreeSet::from_iter(resting);
@@ -266,6 +278,7 @@ impl Reconciler<'_> {
         if is_first && planted::is_active(Bug::OpenedUnseen) {
             unlisted.clear();
         }
+        self.note_missing_orders(&unlisted, asked_at);
         self.progress.lock().unlisted = unlisted;
 
         // An order that has left the book, or whose outcome is unknown, may have trades that the log lacks.
@@ -295,14 +308,14 @@ impl Reconciler<'_> {
             .retain(|symbol, _| venue.symbols.contains_key(symbol) || in_use.contains_key(symbol));
 
         for symbol in BTreeSet::from_iter(venue.symbols.keys().chain(in_use.keys())) {
-            // A trade changes the base asset. If that balance and the orders are as logged, the symbol opens without a read.
-            let balance = match venue.symbols.get(symbol) {
-                Some(instrument) if is_named_after(symbol, instrument) => verdicts.of(&instrument.base),
-                _ => Verdict::Missing,
+            // If the orders are as logged, and so is what a trade would have changed, the symbol opens without a read.
+            let holding = match venue.symbols.get(symbol) {
+                Some(instrument) => verdicts.of_symbol(symbol, instrument),
+                None => Verdict::Missing,
             };
             let orders_differ = differing.contains(symbol);
             let is_as_logged =
-                !orders_differ && (balance == Verdict::AsLogged || planted::is_active(Bug::OpenedUnseen));
+                !orders_differ && (holding == Verdict::AsLogged || planted::is_active(Bug::OpenedUnseen));
             let state = progress
                 .symbols
                 .entry(symbol.clone())
@@ -318,10 +331,10 @@ impl Reconciler<'_> {
             let is_in_use = in_use.contains_key(symbol);
             if orders_differ
                 || state.is_unread()
-                || (balance == Verdict::Changed && occasion == Occasion::Gap)
+                || (holding == Verdict::Changed && occasion == Occasion::Gap)
             {
                 state.request_read(if is_in_use { Priority::Urgent } else { Priority::Routine });
-            } else if balance == Verdict::Changed
+            } else if holding == Verdict::Changed
                 || verdicts.to_read.contains(symbol)
                 || has_new_fills
                 || (is_in_use && occasion == Occasion::AfterLag)
@@ -339,9 +352,4 @@ impl Reconciler<'_> {
         let in_use = state.orders().symbols_in_use(&self.handle.account);
         in_use.map(|(symbol, orders)| (symbol.clone(), (orders.changed, orders.traded))).collect()
     }
-}
-
-/// Returns whether a symbol's name confirms its base asset. With a mistyped one, an unchanged balance proves nothing.
-fn is_named_after(symbol: &Symbol, instrument: &Instrument) -> bool {
-    symbol.as_str().strip_prefix(instrument.base.as_str()) == Some(instrument.quote.as_str())
 }

@@ -1,7 +1,8 @@
 //! Queries single orders that no list has resolved, until the exchange shows them or their absence is proven.
 //!
-//! An order is *unresolved* if the outcome of its submission or cancel is unknown, or if fills are missing. It is *unlisted* if it
-//! rests in the log, but was missing from the exchange's last list of open orders. It is *alive* once the exchange has shown it.
+//! An order is *unresolved* if the outcome of its submission or cancel is unknown, or if fills are missing. One with an
+//! amendment in doubt is queried too. It is *unlisted* if it rests in the log, but was missing from the exchange's last list of open
+//! orders. It is *alive* once the exchange has shown it.
 //!
 //! Only evidence from the exchange counts here: a bot's report or a timeout must never resolve an order.
 
@@ -10,10 +11,9 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::time::Duration;
 
-use domain::level;
 use domain::orders::id::OrderId;
 use domain::orders::order::Order;
-use domain::orders::report::{Fact, Report};
+use domain::orders::report::Fact;
 use domain::orders::status::{flags, is_unresolved};
 use domain::orders::table::Row;
 use futures_util::StreamExt;
@@ -23,9 +23,11 @@ use venue::{OrderQuery, ReadKind, Resolution};
 
 use super::symbols::SymbolState;
 use super::{Reconciler, backoff};
+use crate::amending::resolving_report;
 use crate::budget::Priority;
 use crate::limits::{
-    ASK_INTERVAL_MAX, ORDERS_IN_DOUBT_MIN, QUESTIONS_MAX, REPORTS_PER_STEP_MAX, RETRY_PAUSE, RETRY_PAUSE_MAX,
+    ASK_INTERVAL_MAX, CLOCK_ERROR_MS, ORDERS_IN_DOUBT_MIN, QUESTIONS_MAX, REPORTS_PER_STEP_MAX, RETRY_PAUSE,
+    RETRY_PAUSE_MAX,
 };
 use crate::sending::{cluster_report, queried_ref};
 
@@ -80,7 +82,11 @@ impl Reconciler<'_> {
         let requested = take(&mut *self.handle.orders_to_query.lock());
         self.progress.lock().unlisted.extend(requested);
 
-        let orders = self.unlisted_orders().into_iter().chain(self.unresolved_orders());
+        let orders = self
+            .unlisted_orders()
+            .into_iter()
+            .chain(self.unresolved_orders())
+            .chain(self.orders_with_doubtful_amendment());
         let orders: BTreeMap<OrderId, Row> = orders.map(|order| (order.id, order)).collect();
         inquiries.retain(|id, _| orders.contains_key(id));
 
@@ -141,7 +147,21 @@ impl Reconciler<'_> {
 
     /// Queries an order, records the answer, and returns the schedule of the next query.
     async fn query_order(&self, order: &Order, query: &OrderQuery, last_pause: Duration) -> Inquiry {
+        // Taken before the query: only one that begins after this time shows for certain whether the amendment was applied.
+        let amendment = order.pending_amendment();
+        let last_applied_ms =
+            amendment.map(|amendment| amendment.authorization.not_after_ms() + CLOCK_ERROR_MS);
+        let is_final = self.is_past_read_lag(last_applied_ms);
+
         let answer = self.query_counted(self.handle.adapter.resolve(query)).await;
+        let amended = match (amendment, &answer) {
+            (Some(amendment), Ok(Resolution::Found(found))) => {
+                resolving_report(order, amendment, found, is_final)
+            }
+            (Some(amendment), Ok(_)) => resolving_report(order, amendment, &[], is_final),
+            _ => None,
+        };
+
         let is_found = matches!(answer, Ok(Resolution::Found(_)));
         let (reports, pause, not_found_ms) = match answer {
             Ok(Resolution::Found(reports)) => (reports, backoff(last_pause, RETRY_PAUSE_MAX), None),
@@ -150,17 +170,17 @@ impl Reconciler<'_> {
                 (vec![cluster_report(order, Fact::Absent)], RETRY_PAUSE, None)
             }
             Ok(Resolution::NotYet { ask_after, not_found_ms }) => {
-                (Vec::from_iter(self.forgotten_report(order)), ask_after, not_found_ms)
+                (Vec::from_iter(self.not_found_report(order)), ask_after, not_found_ms)
             }
             Ok(Resolution::BeyondMemory) => {
-                (Vec::from_iter(self.forgotten_report(order)), backoff(last_pause, ASK_INTERVAL_MAX), None)
+                (Vec::from_iter(self.not_found_report(order)), backoff(last_pause, ASK_INTERVAL_MAX), None)
             }
             Err(error) => {
                 tracing::debug!(order = %order.id, %error, "cannot query the order");
                 (Vec::new(), RETRY_PAUSE, query.not_found_ms)
             }
         };
-        self.controller.record(reports).await;
+        self.controller.record(amended.into_iter().chain(reports).collect()).await;
 
         // Only now: either change can open the symbol, and it must not open before the log has the answer.
         if is_found {
@@ -175,13 +195,6 @@ impl Reconciler<'_> {
         Inquiry { is_in_flight: false, next_at: Some(Instant::now() + pause), pause, not_found_ms }
     }
 
-    /// Returns the report for a resting order that the exchange does not find, unless the query may have lagged.
-    pub(super) fn forgotten_report(&self, order: &Order) -> Option<Report> {
-        let is_resting = self.state().orders().is_resting(order);
-        let is_forgotten = is_resting && self.is_past_read_lag(order.venue.venue_ms);
-        (is_forgotten && self.has_level(level::RESOLUTIONS)).then(|| cluster_report(order, Fact::Forgotten))
-    }
-
     /// Returns whether so many orders may or may not have reached the exchange that a comparison weighs less than their queries.
     pub(super) fn has_many_unknown_orders(&self) -> bool {
         let unknown = self.unresolved_orders().iter().filter(|order| !order.venue.is_alive()).count();
@@ -193,6 +206,16 @@ impl Reconciler<'_> {
         let present = self.controller.term_and_time(self.term);
         let mut orders = self.pending_orders();
         orders.retain(|order| is_unresolved(order, &order.venue, present));
+        orders
+    }
+
+    /// Returns the orders whose amendment may or may not be applied, and will get no answer.
+    fn orders_with_doubtful_amendment(&self) -> Vec<Row> {
+        let present = self.controller.term_and_time(self.term);
+        let mut orders = self.pending_orders();
+        orders.retain(|order| {
+            order.pending_amendment().is_some_and(|amendment| amendment.is_in_doubt(present))
+        });
         orders
     }
 

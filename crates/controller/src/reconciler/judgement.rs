@@ -13,7 +13,7 @@ use domain::{Asset, Symbol};
 use super::statement::{Differences, Flows, Statement};
 use super::wallet::Wallet;
 
-/// A balance that differs from the log, and that a late trade may still explain.
+/// A balance or a position that differs from the log, and that a late trade may still explain.
 pub(super) struct Mismatch {
     /// The statement that raised it.
     pub(super) statement: Arc<Statement>,
@@ -24,13 +24,13 @@ pub(super) struct Mismatch {
 
 /// The past of a mismatch that was judged without a result, and raised again.
 pub(super) struct History {
-    /// Exchange's time at which the asset began to differ.
+    /// Exchange's time at which it began to differ.
     pub(super) since_ms: i64,
     /// Differences that the statement before could mean; empty for a new mismatch.
     pub(super) differences: Vec<Total>,
 }
 
-/// Result for one balance, as far as it shows whether the symbols of its asset have unseen trades.
+/// Result for one balance or position, as far as it shows whether its symbols have unseen trades.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// Equal to the expected balance with all logged fills, or different by exactly its finding.
@@ -61,6 +61,29 @@ pub(super) enum Judgement {
     Raise(Option<History>),
     /// Logs a finding; `None` ends the logged one.
     SetFinding(Option<Difference>),
+}
+
+impl Mismatch {
+    /// Returns the difference that becomes a finding, if there is one. `then` has those that its own statement can mean, and
+    /// `possible_now` those of the present one. `known` is the amount of the logged finding.
+    pub(super) fn lasting_amount(
+        &self,
+        then: &Differences,
+        possible_now: &[Total],
+        known: Total,
+    ) -> Option<Total> {
+        // Fills that the exchange has booked in another order leave a difference too, but not the same one twice. So a finding
+        // needs a difference that two statements share, or one that no order of the fills explains.
+        let possible_before = &self.history.differences;
+        let repeated = then
+            .possible
+            .iter()
+            .find(|amount| possible_now.contains(amount) || possible_before.contains(amount));
+
+        let is_certain = then.excludes(known) && then.excludes(Total::ZERO);
+        let certain = if is_certain { then.possible.first() } else { None };
+        repeated.or(certain).copied()
+    }
 }
 
 impl Comparison<'_> {
@@ -119,37 +142,29 @@ impl Comparison<'_> {
         let then = self.differences(&mismatch.statement, asset);
 
         // The log now explains the old statement. The present one differs too, so it begins a mismatch of its own.
-        if then.possible.contains(&known) || then.possible.contains(&Total::ZERO) {
+        if then.are_explained(known) {
             return Judgement::Raise(None);
         }
 
         // Missed transfers explain the whole difference, or the part beyond the finding.
-        let History { since_ms, differences: possible_before } = &mismatch.history;
+        let since_ms = mismatch.history.since_ms;
         let amounts = then.possible.iter().flat_map(|amount| [*amount, amount.minus(known)]).collect();
-        if let Some(transfers) = wallet.explain(asset, &amounts, *since_ms, self.logged) {
+        if let Some(transfers) = wallet.explain(asset, &amounts, since_ms, self.logged) {
             return Judgement::Book(transfers);
         }
         if wallet.is_awaited_since(mismatch.statement.trades_visible_at) {
             return Judgement::AwaitsWallet;
         }
 
-        // Fills that the exchange has booked in another order leave a difference too, but not the same one twice. So a finding
-        // needs a difference that two statements share, or one that no order of the fills explains.
-        let repeated = then
-            .possible
-            .iter()
-            .find(|amount| possible_now.contains(amount) || possible_before.contains(amount));
-        let is_certain = then.excludes(known) && then.excludes(Total::ZERO);
-        let certain = if is_certain { then.possible.first() } else { None };
-        let Some(amount) = repeated.or(certain) else {
-            return Judgement::Raise(Some(History { since_ms: *since_ms, differences: then.possible }));
+        let Some(amount) = mismatch.lasting_amount(&then, possible_now, known) else {
+            return Judgement::Raise(Some(History { since_ms, differences: then.possible }));
         };
 
         // A finding that only changes its amount keeps its start.
         let since_ms =
-            self.logged.findings.get(asset).map_or(*since_ms, |finding| finding.difference.since_ms);
+            self.logged.findings.get(asset).map_or(since_ms, |finding| finding.difference.since_ms);
         let actual = mismatch.statement.balances[asset];
-        Judgement::SetFinding(Some(Difference { expected: actual.minus(*amount), actual, since_ms }))
+        Judgement::SetFinding(Some(Difference { expected: actual.minus(amount), actual, since_ms }))
     }
 
     /// Returns whether a balance is exactly as the log has it, with the finding that it has after `judgement`.

@@ -1,7 +1,8 @@
 //! Subscribes to an account's events at its exchange, and records them.
 //!
-//! Events bring fills, cancels and transfers into the log within milliseconds. They are recorded like any other report, and nothing
-//! may depend on one: the regular comparison with the exchange finds what was missed, and runs at once after a *gap* in the stream.
+//! Events bring fills, cancels and transfers into the log within milliseconds. They are recorded like any other report. Those
+//! about income and settings only prompt a read. Nothing may depend on an event: the regular comparison with the exchange finds
+//! what was missed, and runs at once after a *gap* in the stream.
 //!
 //! If the exchange refuses the subscription or ends it, the listener subscribes again after 0.5 s to 60 s. A refusal stops no
 //! trading; `tenure status` warns of it.
@@ -74,14 +75,23 @@ impl Reconciler<'_> {
                             legs.into_iter().map(|id| (self.handle.account.clone(), symbol.clone(), id)),
                         );
                     }
+                    Ok(Event::IncomeBooked) => self.prompts.income.raise(),
+                    Ok(Event::SettingsChanged) => self.prompts.settings.raise(),
+                    Ok(Event::MarginCall(positions)) => {
+                        tracing::warn!(account = %self.handle.account, ?positions, "the exchange has sent a margin call");
+                        self.prompts.margins.raise();
+                    }
                     Err(error) => tracing::info!(account = %self.handle.account, %error, "subscribing again"),
                 }
             }
 
-            if !self.controller.follows(&self.handle.account, self.handle.venue()) {
+            if !self.controller.follows(self.handle) {
                 return;
             }
 
+            if self.is_futures && reports.iter().any(|report| !report.trades().is_empty()) {
+                self.prompts.margins.raise();
+            }
             self.controller.record(reports).await;
             self.query_resting(&closed_legs);
 
@@ -111,6 +121,10 @@ impl Reconciler<'_> {
         // A stream reports nothing from before its beginning or after its end, so both are a gap.
         let mut progress = self.progress.lock();
         progress.has_gap |= is_up || progress.stream == Stream::Up;
+        if is_up && progress.stream == Stream::Down {
+            self.prompts.settings.raise();
+            self.prompts.income.raise_after_lag();
+        }
         progress.stream = stream;
         self.handle.wake();
     }

@@ -28,9 +28,7 @@ impl Reconciler<'_> {
         rules.mark_changed();
 
         let mut has_opened = false;
-        while self.controller.sends_for(&self.handle.account, self.handle.venue())
-            && (!has_opened || self.is_reconciled())
-        {
+        while self.controller.sends_for(self.handle) && (!has_opened || self.is_reconciled()) {
             self.apply_changed_rules(&mut rules);
 
             // The blocks of the symbols come first: an open account takes orders in every symbol that has none.
@@ -71,6 +69,10 @@ impl Reconciler<'_> {
     /// closed.
     fn symbol_blocks(&self) -> Option<BTreeMap<Symbol, TradingBlock>> {
         let compared_at = self.progress.lock().compared_at?;
+        if self.is_futures && !self.progress.lock().has_settings {
+            return None;
+        }
+
         let blocking_orders = self.blocking_orders();
         let configuration = self.configuration();
 

@@ -1,11 +1,11 @@
-//! A statement: the balances in one answer of the exchange, and the differences from the log that it can mean.
+//! A statement: the balances and positions in one answer of the exchange, and the differences from the log that it can mean.
 //!
 //! The answer can be as old as the exchange's *read lag*, so it shows the account at an unknown moment of that time, while fills keep
 //! coming. It agrees with the log if it equals the expected balance at any such moment. Example: the log expects 7 after recent fills
 //! of +2 and +4. Then 1, 3 and 7 agree, and 6 means a difference of −1, 3 or 5.
 //!
-//! A *flow* is the change of one asset by a fill, a fee or a transfer. A *difference* is the actual balance minus the expected one.
-//! Nothing here does I/O.
+//! A *flow* is the change of one asset or position by a fill, a fee, a transfer or income. A *difference* is the actual amount
+//! minus the expected one. Nothing here does I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,6 +14,9 @@ use domain::orders::table::Row;
 use domain::trading::Total;
 use domain::trading::balance::Balances;
 use domain::trading::execution::ExecutionChange;
+use domain::trading::futures::PositionName;
+use domain::trading::futures::books::ShownPosition;
+use domain::trading::futures::income::Income;
 use domain::trading::venue::{Instrument, Venue};
 use domain::{Asset, LogTime};
 use tokio::time::Instant;
@@ -23,10 +26,12 @@ use crate::limits::CLOCK_ERROR_MS;
 
 pub(super) struct Statement {
     pub(super) balances: BTreeMap<Asset, Total>,
+    /// The positions of a futures account. A missing one is zero.
+    pub(super) positions: BTreeMap<PositionName, ShownPosition>,
     /// Exchange's time of the query.
     pub(super) asked_ms: i64,
     /// Earliest and latest time of the exchange that it can show.
-    from_ms: i64,
+    pub(super) from_ms: i64,
     to_ms: i64,
     /// The time that it claims to show. It only chooses among several possible differences.
     updated_ms: Option<i64>,
@@ -36,11 +41,14 @@ pub(super) struct Statement {
     pub(super) trades_visible_at: Instant,
 }
 
-/// Recent changes of each asset with the exchange's time, the oldest first.
+/// Recent changes of each asset and each position with the exchange's time, the oldest first.
 #[derive(Default)]
-pub(super) struct Flows(BTreeMap<Asset, Vec<(i64, Total)>>);
+pub(super) struct Flows {
+    assets: BTreeMap<Asset, Vec<(i64, Total)>>,
+    positions: BTreeMap<PositionName, Vec<(i64, Total)>>,
+}
 
-/// Differences that a statement can mean for one asset.
+/// Differences that a statement can mean for one asset or position.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Differences {
     /// One for each moment that it can show: first the one that it claims, otherwise the latest first.
@@ -56,7 +64,7 @@ impl Statement {
         (asked_ms, asked_at): (i64, LogTime),
         answered_ms: i64,
         read_lag: Duration,
-        Holdings { balances, updated_ms, .. }: Holdings,
+        Holdings { balances, positions, updated_ms, .. }: Holdings,
     ) -> Self {
         // This node's reading of the exchange's clock can be wrong, so the range is wider by that error at both ends.
         let age_ms_max = read_lag.as_millis() as i64 + CLOCK_ERROR_MS;
@@ -64,6 +72,7 @@ impl Statement {
 
         Self {
             balances: balances.into_iter().map(|(asset, amount)| (asset, amount.into())).collect(),
+            positions,
             asked_ms,
             updated_ms,
             from_ms: asked_ms - age_ms_max,
@@ -76,7 +85,26 @@ impl Statement {
     /// Compares an asset with its `expected` balance, which contains all `flows`.
     pub(super) fn differences(&self, asset: &Asset, expected: Total, flows: &Flows) -> Differences {
         let Some(actual) = self.balances.get(asset) else { return Differences::default() };
-        let newest_first = flows.of(asset).iter().rev();
+        self.compare(*actual, expected, flows.assets.get(asset).map_or(&[], Vec::as_slice))
+    }
+
+    /// Compares a position with its `expected` quantity, which contains all `flows`.
+    pub(super) fn position_differences(
+        &self,
+        name: &PositionName,
+        expected: Total,
+        flows: &Flows,
+    ) -> Differences {
+        self.compare(self.position(name), expected, flows.positions.get(name).map_or(&[], Vec::as_slice))
+    }
+
+    /// Returns the signed quantity of a position.
+    pub(super) fn position(&self, name: &PositionName) -> Total {
+        self.positions.get(name).map_or(Total::ZERO, |shown| shown.quantity.into())
+    }
+
+    fn compare(&self, actual: Total, expected: Total, flows: &[(i64, Total)]) -> Differences {
+        let newest_first = flows.iter().rev();
 
         // The statement cannot contain a flow after its answer. Without those, this is the difference at its latest moment.
         let too_new = newest_first.clone().take_while(|(venue_ms, _)| *venue_ms > self.to_ms);
@@ -114,6 +142,11 @@ impl Statement {
 }
 
 impl Differences {
+    /// Returns whether the log explains the statement at some moment: without a difference, or with that of its `finding`.
+    pub(super) fn are_explained(&self, finding: Total) -> bool {
+        self.possible.contains(&finding) || self.possible.contains(&Total::ZERO)
+    }
+
     /// Returns whether no selection of the recent fills gives this difference.
     pub(super) fn excludes(&self, difference: Total) -> bool {
         !(self.least..=self.greatest).contains(&difference)
@@ -121,58 +154,53 @@ impl Differences {
 }
 
 impl Flows {
-    /// Collects the fills of these orders, and the logged transfers. `orders` has the last change first.
-    pub(super) fn new(orders: &[Row], venue: &Venue, balances: &Balances) -> Self {
+    /// Collects the fills of these orders, the logged transfers and the recent income. `orders` has the last change first.
+    pub(super) fn new(orders: &[Row], venue: &Venue, balances: &Balances, income: &[Income]) -> Self {
         let mut flows = Self::default();
         for order in orders.iter().rev() {
             let Some(instrument) = venue.symbols.get(order.symbol()) else { continue };
+            let position = (order.symbol().clone(), order.position_side());
             let evidence = order.evidence();
             for (_, fill) in evidence.fills.iter() {
                 let Some(change) = ExecutionChange::of_fill(order, fill) else { continue };
                 // The answer to a new order has no time for each fill.
                 let Some(venue_ms) = fill.venue_ms.or(order.submitted_ms()) else { continue };
                 flows.add_fill(&change, instrument, venue_ms);
+                flows.positions.entry(position.clone()).or_default().push((venue_ms, change.bought()));
             }
         }
 
         for transfer in &balances.transfers {
             flows.add(&transfer.asset, transfer.venue_ms, transfer.amount);
         }
+        for row in income {
+            flows.add(&row.asset, row.venue_ms, row.amount);
+        }
 
-        for of_asset in flows.0.values_mut() {
-            of_asset.sort_by_key(|(venue_ms, _)| *venue_ms);
+        for of_one in flows.assets.values_mut().chain(flows.positions.values_mut()) {
+            of_one.sort_by_key(|(venue_ms, _)| *venue_ms);
         }
         flows
     }
 
     /// Adds one flow for each asset that a fill changes.
     fn add_fill(&mut self, change: &ExecutionChange, instrument: &Instrument, venue_ms: i64) {
-        let fee = change.fee();
-
-        // A fee in the base or the quote asset is a part of that asset's flow.
+        // A fee in an asset that the fill moves is a part of that asset's flow.
+        let mut fee = change.fee();
         for (asset, amount) in change.flows(instrument) {
-            let paid = match fee {
-                Some((fee_asset, paid)) if fee_asset == asset => paid,
-                _ => Total::ZERO,
-            };
+            let paid =
+                fee.take_if(|(fee_asset, _)| *fee_asset == asset).map_or(Total::ZERO, |(_, paid)| paid);
             self.add(asset, venue_ms, amount.minus(paid));
         }
 
-        // A fee in a third asset is a flow of its own.
-        if let Some((fee_asset, paid)) = fee
-            && *fee_asset != instrument.base
-            && *fee_asset != instrument.quote
-        {
+        // A fee in any other asset is a flow of its own.
+        if let Some((fee_asset, paid)) = fee {
             self.add(fee_asset, venue_ms, paid.negated());
         }
     }
 
     fn add(&mut self, asset: &Asset, venue_ms: i64, amount: Total) {
-        self.0.entry(asset.clone()).or_default().push((venue_ms, amount));
-    }
-
-    fn of(&self, asset: &Asset) -> &[(i64, Total)] {
-        self.0.get(asset).map_or(&[], Vec::as_slice)
+        self.assets.entry(asset.clone()).or_default().push((venue_ms, amount));
     }
 }
 
@@ -188,13 +216,20 @@ mod tests {
     async fn only_moments_within_read_lag_count() {
         let asset: Asset = "BTC".parse().unwrap();
         let balances = [(asset.clone(), "6".parse().unwrap())].into();
-        let holdings = Holdings { number: "7".parse().unwrap(), balances, updated_ms: Some(12_000) };
+        let holdings = Holdings {
+            number: "7".parse().unwrap(),
+            balances,
+            updated_ms: Some(12_000),
+            free: BTreeMap::new(),
+            positions: BTreeMap::new(),
+            margins: None,
+        };
         let statement = Statement::new((20_000, LogTime::ZERO), 20_080, Duration::from_secs(10), holdings);
 
         // The first flow is older than the read lag, and the last one is newer than the answer.
         let recent = [(9_000, "100"), (12_000, "2"), (19_000, "-4"), (25_000, "8")];
         let recent = recent.map(|(venue_ms, amount)| (venue_ms, total(amount)));
-        let flows = Flows([(asset.clone(), recent.into())].into());
+        let flows = Flows { assets: [(asset.clone(), recent.into())].into(), ..Flows::default() };
 
         let differences = statement.differences(&asset, total("15"), &flows);
         assert_eq!(differences.possible, ["-5", "-1", "-3"].map(total));

@@ -10,14 +10,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::limits::TRADES_PER_REPORT_MAX;
+use domain::orders::order::Order;
 use domain::orders::report::{Fact, OrderName, Report, ReportSource, Terms};
 use domain::orders::table::Row;
 use domain::trading::LedgerEntry;
+use domain::trading::futures::books::FuturesEntry;
 use domain::{Symbol, VenueOrderId, level};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::Instant;
-use venue::{OrderLookup, ReadError, ReadKind, Trade, Trades, TradesFrom};
+use venue::{LostTrades, OrderLookup, ReadError, ReadKind, Trade, Trades, TradesFrom};
 
 use super::symbols::{self, Listing};
 use super::{Reconciler, local_error};
@@ -106,12 +108,23 @@ impl Reconciler<'_> {
         while let Some(from) = self.cursor(symbol) {
             let page = self.query_uncounted(self.handle.adapter.trades(symbol, &from)).await?;
             drop(reservation);
-            let Some(Trades { trades, read_to, has_more }) = page else { return Ok(Listing::Unknown) };
+            let Some(Trades { trades, read_to, has_more, lost }) = page else { return Ok(Listing::Unknown) };
 
             // The trades come before the cursor. After a failure between the two, the page is only read again.
             self.record_trades(symbol, trades).await?;
-            if let Some(trade) = read_to {
-                self.record_ledger(LedgerEntry::ReadTo { symbol: symbol.clone(), trade }).await?;
+
+            // A symbol without a cursor was not followed, so none of its old trades is lost.
+            if let Some(LostTrades { from_ms, to_ms }) = lost.filter(|_| matches!(from, TradesFrom::After(_)))
+            {
+                self.record_futures(vec![FuturesEntry::TradesLost {
+                    symbol: symbol.clone(),
+                    from_ms,
+                    to_ms,
+                }])
+                .await?;
+            }
+            if let Some(cursor) = read_to {
+                self.record_ledger(LedgerEntry::ReadTo { symbol: symbol.clone(), cursor }).await?;
             }
             if !has_more {
                 break;
@@ -135,8 +148,8 @@ impl Reconciler<'_> {
             return None;
         }
 
-        if let Some(trade) = trading.ledgers.read_to(account, symbol) {
-            return Some(TradesFrom::After(trade.clone()));
+        if let Some(cursor) = trading.ledgers.read_to(account, symbol) {
+            return Some(TradesFrom::After(cursor.clone()));
         }
 
         // A first read does not fetch years of history: the opening balances contain all earlier trades.
@@ -154,14 +167,16 @@ impl Reconciler<'_> {
             by_order.entry(trade.key.venue_order_id.clone()).or_default().push(trade);
         }
 
-        // An order that is known only by its trades is looked up first. Without the name under which it was placed, its trades
+        self.record_unlisted_stops(symbol).await?;
+
+        // An order that is known only by its trades is looked up next. Without the name under which it was placed, its trades
         // might count twice: for an external order, and for an order of the cluster.
-        let unlisted = self.unlisted_by_venue_id(symbol);
+        let unlisted = self.unlisted_by_id(symbol, Order::venue_order_id);
         let unknown: BTreeSet<VenueOrderId> =
             by_order.keys().filter(|id| !self.identifies_one_order(symbol, id)).cloned().collect();
         let wanted = unknown.iter().chain(unlisted.keys()).cloned().collect();
         let found = self.look_up(symbol, wanted).await?;
-        let status_of = |id| found.get(id).and_then(Option::as_ref);
+        let status_of = |id| found.get(id).and_then(|reports| reports.first());
 
         let mut reports: Vec<Report> = found.values().flatten().cloned().collect();
         let mut result = Ok(());
@@ -181,7 +196,7 @@ impl Reconciler<'_> {
         // The exchange may have forgotten an unlisted order for which it has neither a status nor new trades.
         for (id, order) in &unlisted {
             if status_of(id).is_none() && !by_order.contains_key(id) {
-                reports.extend(self.forgotten_report(order));
+                reports.extend(self.not_found_report(order));
             }
         }
 
@@ -189,12 +204,24 @@ impl Reconciler<'_> {
         result
     }
 
-    /// Returns the unlisted orders of a symbol, by their ids at the exchange.
-    fn unlisted_by_venue_id(&self, symbol: &Symbol) -> BTreeMap<VenueOrderId, Row> {
+    /// Queries and records the stops of a symbol that have left the list of open ones. One that has triggered has placed an order
+    /// under another id, and the trades of that order must not be taken for those of an external one.
+    async fn record_unlisted_stops(&self, symbol: &Symbol) -> Result<(), ReadError> {
+        let stops = self.unlisted_by_id(symbol, untriggered_stop_id);
+        let found = self.look_up(symbol, stops.into_keys().collect()).await?;
+        self.record(found.into_values().flatten().collect()).await
+    }
+
+    /// Returns the unlisted orders of a symbol for which `id_of` has an id of the exchange, by these ids.
+    fn unlisted_by_id(
+        &self,
+        symbol: &Symbol,
+        id_of: fn(&Order) -> Option<VenueOrderId>,
+    ) -> BTreeMap<VenueOrderId, Row> {
         let mut unlisted = BTreeMap::new();
         for order in self.unlisted_orders() {
             if order.symbol() == symbol
-                && let Some(id) = order.venue.venue_order_ids.first().cloned()
+                && let Some(id) = id_of(&order)
             {
                 unlisted.insert(id, order);
             }
@@ -231,12 +258,14 @@ impl Reconciler<'_> {
         id: &VenueOrderId,
         trades: &[Trade],
     ) -> Result<Vec<Report>, ReadError> {
-        // Any order of this symbol that the exchange has not shown yet could be the one.
-        let may_be_ours = self
-            .state()
-            .orders()
-            .pending(&self.handle.account)
-            .any(|order| order.symbol() == symbol && !order.venue.is_alive());
+        // Any order of this symbol that the exchange has not shown yet could be the one, also the order of a stop.
+        let has_unlisted_stop = !self.unlisted_by_id(symbol, untriggered_stop_id).is_empty();
+        let may_be_ours = has_unlisted_stop
+            || self
+                .state()
+                .orders()
+                .pending(&self.handle.account)
+                .any(|order| order.symbol() == symbol && !order.venue.is_alive());
         let is_overdue = self.is_past_read_lag(trades[0].fill.venue_ms);
         let is_external = is_overdue && !may_be_ours;
         let (true, Some(side)) = (is_external, trades[0].side) else {
@@ -245,8 +274,10 @@ impl Reconciler<'_> {
             )));
         };
 
-        // The trades show only the side of the order.
-        let terms = Terms { side, order_type: None, time_in_force: None, quantity: None, price: None };
+        // The trades show only the sides of the order.
+        let position_side = trades[0].position_side;
+        let terms =
+            Terms { side, position_side, order_type: None, time_in_force: None, quantity: None, price: None };
         let mut reports = self.trade_reports(symbol, OrderName::Venue(id.clone()), trades);
         for report in &mut reports {
             report.terms = Some(terms.clone());
@@ -273,4 +304,9 @@ impl Reconciler<'_> {
         }
         reports
     }
+}
+
+/// Returns the id of a stop for which the log has no triggered order.
+fn untriggered_stop_id(order: &Order) -> Option<VenueOrderId> {
+    order.venue_stop_id().filter(|_| order.venue_order_id().is_none())
 }

@@ -36,10 +36,17 @@ pub(super) struct BookedTransfers(Vec<Transfer>);
 
 impl Reconciler<'_> {
     /// Reads the histories up to the exchange's time `now_ms`. A failure concerns neither the account nor the circuit breaker.
+    ///
+    /// The history of a futures wallet is its income. Its rows have ids, so they are booked at once.
     pub(super) async fn read_wallet(&self, wallet: &mut Wallet, now_ms: i64) {
         let began = Instant::now();
         let since_ms = now_ms - WALLET_HISTORY_AGE_MAX.as_millis() as i64;
-        let history = self.handle.adapter.wallet_history(since_ms).await;
+        let mut history = self.handle.adapter.wallet_history(since_ms).await;
+        if self.is_futures
+            && let Err(error) = self.read_income().await
+        {
+            history.failure = Some(error.message);
+        }
 
         wallet.entries = history.entries;
         wallet.since_ms = since_ms;

@@ -1,6 +1,5 @@
 //! An account that is added to a running node is taken over at once, and the other accounts do not notice.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use controller::Accounts;
@@ -9,7 +8,7 @@ use domain::orders::status::Status;
 use domain::trading::BlockCause;
 use serde_json::json;
 use tokio::time::sleep;
-use venue::binance::{Account, ApiKey};
+use venue::ApiKey;
 use venue_sim::identity::ACCOUNTS;
 
 use crate::harness::{Harness, name};
@@ -37,7 +36,7 @@ async fn added_account_spares_order_in_flight() {
     let gateway = &harness.gateways[&harness.cluster.leader().await];
     let added = [second.clone(), name("main")].map(|id| {
         let key = ApiKey::new(ACCOUNTS[1].api_key, ACCOUNTS[1].secret).expect("a key");
-        let exchange = Arc::new(Account::new(id.clone(), key, gateway.transport.clone()));
+        let exchange = gateway.transport.account(id.clone(), key.into());
         (id, controller::Account { venue: name("sim"), exchange })
     });
     gateway.controller.add_accounts(Accounts::from(added));

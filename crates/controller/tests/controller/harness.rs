@@ -12,6 +12,7 @@ use domain::orders::order::{Sender, TermAndTime};
 use domain::orders::reason::Reason;
 use domain::orders::report::Weight;
 use domain::orders::{Intent, OrderId, OrderType, Side, Status, Tag, TimeInForce};
+use domain::trading::Market;
 use domain::trading::account::AccountMode;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::limits::Limits;
@@ -23,8 +24,7 @@ use serde_json::{Value, json};
 use testing::cluster::{Cluster, audit, key};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
-use venue::Endpoint;
-use venue::binance::{self, ApiKey, KeySlot, Transport};
+use venue::{Adapter, ApiKey, Endpoint, KeySlot};
 use venue_sim::Options;
 use venue_sim::engine::Symbol;
 use venue_sim::identity::{ACCOUNTS, Identity};
@@ -42,12 +42,16 @@ pub(crate) struct Harness {
     pub(crate) exchange: Memory,
     pub(crate) lines: Arc<Lines>,
     pub(crate) gateways: BTreeMap<u64, Gateway>,
-    token: Token,
+    pub(crate) token: Token,
     keys: u64,
-    symbols: usize,
+    /// The initial configuration.
+    desk: Draft,
+    pub(crate) adapter: Adapter,
     /// Milliseconds for which the machines of the nodes were suspended. Their steady clocks count them, their timers do
     /// not.
     suspended_ms: Arc<AtomicU64>,
+    /// Milliseconds by which the exchange's clock was put forward.
+    skipped_ms: Arc<AtomicU64>,
     /// Account whose key the nodes get that start from now on.
     pub(crate) identity: Identity,
 }
@@ -55,7 +59,7 @@ pub(crate) struct Harness {
 /// The controller of a node, with the parts of its adapter.
 pub(crate) struct Gateway {
     pub(crate) controller: Controller,
-    pub(crate) transport: Arc<Transport>,
+    pub(crate) transport: Arc<dyn venue::Venue>,
     pub(crate) key: KeySlot,
 }
 
@@ -89,18 +93,34 @@ impl Harness {
 
     /// Returns a harness for tests that last minutes. Heartbeats are most of their cost, so it has a tenth of them.
     pub(crate) async fn with_slow_heartbeat(settings: Value, symbols: usize) -> Self {
-        let mut cluster = Cluster::new();
-        cluster.timeouts = Timeouts::from_ms(500, 2_000, 4_000);
-        cluster.found(3).await;
-        Self::open_in(cluster, settings, symbols).await
+        Self::open_in(cluster_with_slow_heartbeat().await, settings, symbols).await
     }
 
     async fn open_in(cluster: Cluster, settings: Value, symbols: usize) -> Self {
-        let begun = Instant::now();
-        let clock = Arc::new(move || NOON_MS + begun.elapsed().as_millis() as i64);
-        let mut options = Options { quoting: None, ..Options::default() };
+        let mut options = Options::default();
         options.spot.symbols = Symbol::many(symbols.max(2));
         options.spot.symbols.push(Symbol::ethbtc());
+
+        let harness = Self::start(cluster, options, settings, Adapter::BinanceSpot, draft(symbols)).await;
+        harness.reconciled().await;
+        harness
+    }
+
+    /// Starts the exchange and the controllers, applies the desk, and acquires its lease.
+    pub(crate) async fn start(
+        cluster: Cluster,
+        options: Options,
+        settings: Value,
+        adapter: Adapter,
+        desk: Draft,
+    ) -> Self {
+        let begun = Instant::now();
+        let skipped_ms = Arc::<AtomicU64>::default();
+        let skipped = skipped_ms.clone();
+        let clock = Arc::new(move || {
+            NOON_MS + begun.elapsed().as_millis() as i64 + skipped.load(Ordering::Relaxed) as i64
+        });
+        let options = Options { quoting: None, ..options };
         let (exchange, run) = Memory::new(options, clock);
         tokio::spawn(run);
         let mut harness = Self {
@@ -110,7 +130,9 @@ impl Harness {
             exchange,
             token: Token::from_u64(1).expect("a token"),
             keys: 0,
-            symbols,
+            desk,
+            adapter,
+            skipped_ms,
             suspended_ms: Arc::default(),
             identity: ACCOUNTS[0],
         };
@@ -125,13 +147,12 @@ impl Harness {
             panic!("no lease")
         };
         harness.token = lease.token;
-        harness.reconciled().await;
         harness
     }
 
     /// Applies the initial configuration with this change.
     pub(crate) async fn configure(&self, change: impl FnOnce(&mut Draft)) {
-        let mut draft = draft(self.symbols);
+        let mut draft = self.desk.clone();
         change(&mut draft);
         let (tag, audit) = (Tag::of(7), Box::new(audit()));
         let configure = TradingAction::Configure { draft, expected: None, tag, audit };
@@ -146,10 +167,10 @@ impl Harness {
         let steady_ms =
             Arc::new(move || steady.elapsed().as_millis() as u64 + suspended_ms.load(Ordering::Relaxed));
         let endpoint: Endpoint = name(&format!("http://from{node}"));
-        let transport = Arc::new(Transport::new(endpoint, self.lines.clone(), steady_ms));
+        let transport = self.adapter.open(endpoint, self.lines.clone(), steady_ms);
         let key =
             ApiKey::new(self.identity.api_key, self.identity.secret).map(KeySlot::from).unwrap_or_default();
-        let exchange = Arc::new(binance::Account::new(name("main"), key.clone(), transport.clone()));
+        let exchange = transport.account(name("main"), key.clone());
         let accounts = Accounts::from([(name("main"), Account { venue: name("sim"), exchange })]);
         let (replica, spawn) = (self.cluster.replica(node).clone(), self.cluster.spawner(node));
         let controller = Controller::start(replica, spawn.clone(), spawn, accounts, Arc::new(|_| ()));
@@ -341,6 +362,12 @@ impl Harness {
         self.suspended_ms.fetch_add(time.as_millis() as u64, Ordering::Relaxed);
     }
 
+    /// Lets this time pass at the exchange while all machines are suspended.
+    pub(crate) fn skip(&self, time: Duration) {
+        self.suspend(time);
+        self.skipped_ms.fetch_add(time.as_millis() as u64, Ordering::Relaxed);
+    }
+
     /// Sends a request without a signature, from the address of the nodes.
     pub(crate) async fn request_from_same_address(&self, target: &str) {
         let mut socket = self.exchange.connect("nodes");
@@ -400,6 +427,13 @@ impl Harness {
     }
 }
 
+pub(crate) async fn cluster_with_slow_heartbeat() -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.timeouts = Timeouts::from_ms(500, 2_000, 4_000);
+    cluster.found(3).await;
+    cluster
+}
+
 pub(crate) fn refused(answer: &Answer) -> Vec<Reason> {
     match answer {
         Answer::Order(answer) => match &**answer {
@@ -420,7 +454,7 @@ pub(crate) fn authorized(answer: &Answer) -> OrderId {
     }
 }
 
-fn draft(symbols: usize) -> Draft {
+pub(crate) fn draft(symbols: usize) -> Draft {
     let instrument = Instrument {
         base: name("BTC"),
         quote: name("USDT"),
@@ -432,6 +466,7 @@ fn draft(symbols: usize) -> Draft {
         order_types: BTreeSet::from([OrderType::Limit]),
         reference_price: None,
         contract_size: Decimal::ONE,
+        market: Market::Spot,
     };
     let account = domain::trading::account::Account {
         id: name("main"),
@@ -446,6 +481,7 @@ fn draft(symbols: usize) -> Draft {
         close_on_unknown: false,
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
+        futures: None,
     };
     let strategy = Strategy {
         id: name("maker"),

@@ -1,6 +1,5 @@
 //! Invalid API keys are reported before their node leads, and new keys are checked before their use.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use controller::limits::KEY_INTERVAL_REFUSED;
@@ -8,7 +7,7 @@ use controller::{Keys, NewKey};
 use domain::trading::Phase;
 use serde_json::json;
 use tokio::time::sleep;
-use venue::binance::{Account, ApiKey};
+use venue::ApiKey;
 use venue_sim::identity::{ACCOUNTS, Identity};
 
 use crate::harness::{Gateway, Harness, name};
@@ -30,7 +29,7 @@ async fn follower_with(harness: &mut Harness, identity: Identity) -> (u64, Keys)
 /// Offers the key of `identity`, and returns whether it is in use then.
 async fn offer(keys: &Keys, gateway: &Gateway, identity: Identity) -> bool {
     let key = ApiKey::new(identity.api_key, identity.secret).expect("a key");
-    let exchange = Arc::new(Account::new(name("main"), key.clone(), gateway.transport.clone()));
+    let exchange = gateway.transport.account(name("main"), key.clone().into());
     let (slot, new) = (gateway.key.clone(), key.clone());
     keys.offer([(name("main"), NewKey { exchange, adopt: Box::new(move || slot.set(new)) })].into());
     sleep(Duration::from_secs(1)).await;

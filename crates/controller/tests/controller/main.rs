@@ -10,6 +10,8 @@ mod ccxt;
 mod divergences;
 mod events;
 mod failover;
+mod flatten;
+mod futures;
 mod harness;
 mod keys;
 mod ledger;

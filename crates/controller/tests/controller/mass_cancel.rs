@@ -22,7 +22,7 @@ const IN_FLIGHT: usize = 20;
 const FAILING: usize = 40;
 
 impl Harness {
-    async fn mass_cancel(&self) -> MassCancel {
+    pub(crate) async fn mass_cancel(&self) -> MassCancel {
         self.leading().await.local().trading().switches.mass_cancels[&Subject::All].clone()
     }
 
@@ -31,6 +31,7 @@ impl Harness {
             subject: Subject::All,
             audit: Box::new(audit()),
             keep_stops: false,
+            flatten: false,
         };
         self.propose(Action::Trading(Box::new(engage))).await;
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use domain::orders::command::OrderAction;
 use domain::orders::order::TermAndTime;
 use domain::orders::reason::Reason;
-use domain::orders::{OrderId, Side, Status};
+use domain::orders::{OrderId, PositionSide, Side, Status};
 use domain::state::GatewayAccount;
 use domain::trading::{BlockCause, Owner, Total};
 use domain::{Action, Answer};
@@ -96,7 +96,11 @@ impl Harness {
     pub(crate) async fn position(&self, symbol: &str) -> Total {
         let state = self.leading().await.local();
         let trading = state.trading();
-        trading.counters.position_of(&trading.configuration, &Owner::Account(name("main")), &name(symbol))
+        trading.counters.position_of(
+            &trading.configuration,
+            &Owner::Account(name("main")),
+            (&name(symbol), PositionSide::Both),
+        )
     }
 
     /// Returns how many queries of this name the exchange has received.

@@ -1,0 +1,121 @@
+//! The countdown: the exchange's dead-man switch, which cancels all orders of a symbol unless it is renewed in time.
+//!
+//! The leader renews it for each symbol that a strategy of the account owns. Each renewal follows a quorum round, so a leader that is
+//! cut off from the cluster cannot keep the orders alive. A new leader renews at once, so a failover cancels nothing.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use domain::Symbol;
+use domain::limits::COUNTDOWN_RENEWALS;
+use futures_util::{StreamExt, stream};
+use tokio::time::{Instant, sleep};
+use venue::{Outcome, ReadKind};
+
+use crate::account::AccountHandle;
+use crate::budget::Priority;
+use crate::controller::Controller;
+use crate::limits::{COUNTDOWN_REQUESTS_MAX, RETRY_PAUSE_MAX, ROUND_PAUSE};
+
+/// Countdowns of an account, as the desk wants them or as the exchange has them.
+#[derive(Clone, Default, PartialEq)]
+struct Countdowns {
+    span: Duration,
+    symbols: BTreeSet<Symbol>,
+}
+
+impl Controller {
+    /// Keeps the countdowns at the exchange as the desk wants them. Never returns.
+    pub(crate) async fn keep_countdown(&self, handle: &AccountHandle, term: u64) {
+        let mut running = Countdowns::default();
+        let mut due = BTreeSet::new();
+        let mut renewed_at = Instant::now();
+        let mut retry_at = Instant::now();
+        loop {
+            sleep(ROUND_PAUSE).await;
+
+            // Until the take-over has confirmed the key, a countdown could cancel the orders of another account.
+            let wanted = self.wanted_countdowns(handle);
+            if !wanted.symbols.is_empty() && !handle.is_taken_over(term) {
+                continue;
+            }
+
+            // A countdown that is no longer wanted must be ended, or it would run out.
+            if wanted != running || renewed_at.elapsed() >= wanted.span / COUNTDOWN_RENEWALS as u32 {
+                due.extend(running.symbols.union(&wanted.symbols).cloned());
+                running = wanted;
+                renewed_at = Instant::now();
+            }
+
+            if !due.is_empty() && Instant::now() >= retry_at {
+                let failure = self.renew_countdowns(handle, term, &running, &mut due).await.err();
+                if let Some(error) = &failure {
+                    tracing::warn!(account = %handle.account, error, "cannot renew the countdown");
+                    retry_at = Instant::now() + RETRY_PAUSE_MAX;
+                }
+                handle.faults.lock().countdown = failure;
+            }
+        }
+    }
+
+    fn wanted_countdowns(&self, handle: &AccountHandle) -> Countdowns {
+        let configuration = self.0.replica.local().trading().configuration.clone();
+        let span_ms =
+            configuration.account(&handle.account).and_then(|account| account.futures.as_ref()?.countdown_ms);
+        match span_ms {
+            Some(span_ms) if self.sends_for(handle) => Countdowns {
+                span: Duration::from_millis(span_ms),
+                symbols: configuration.owned_symbols(&handle.account).cloned().collect(),
+            },
+            _ => Countdowns::default(),
+        }
+    }
+
+    /// Renews the countdowns of the `due` symbols, or ends those that are not `wanted`. A symbol stays due if its request fails.
+    async fn renew_countdowns(
+        &self,
+        handle: &AccountHandle,
+        term: u64,
+        wanted: &Countdowns,
+        due: &mut BTreeSet<Symbol>,
+    ) -> Result<(), String> {
+        self.0.replica.read().await.map_err(|error| error.to_string())?;
+
+        let mut requests = Vec::new();
+        for symbol in due.clone() {
+            let span = if wanted.symbols.contains(&symbol) { wanted.span } else { Duration::ZERO };
+            requests.push(async move { (self.set_countdown(handle, term, &symbol, span).await, symbol) });
+        }
+
+        let mut result = Ok(());
+        let mut answers = stream::iter(requests).buffered(COUNTDOWN_REQUESTS_MAX);
+        while let Some((answer, symbol)) = answers.next().await {
+            match answer {
+                Ok(()) => _ = due.remove(&symbol),
+                Err(error) => result = Err(format!("{symbol}: {error}")),
+            }
+        }
+        result
+    }
+
+    async fn set_countdown(
+        &self,
+        handle: &AccountHandle,
+        term: u64,
+        symbol: &Symbol,
+        span: Duration,
+    ) -> Result<(), String> {
+        // It gets the greatest share: every order of the symbol depends on it.
+        let Some(_reservation) = handle.exchange().reserve(&[ReadKind::Countdown], Priority::TakeOver) else {
+            return Err("the exchange's rate limit has no room".into());
+        };
+
+        let gate = || self.check_leadership(term);
+        match handle.adapter.set_countdown(symbol, span, &gate).await.outcome {
+            Outcome::Accepted(_) => Ok(()),
+            Outcome::NotSent(reason) => Err(reason.0),
+            Outcome::Refused(rejection) => Err(format!("{}: {}", rejection.code, rejection.message)),
+            Outcome::Unknown(cause) => Err(format!("no answer ({cause})")),
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! Closes the positions of an account for a kill switch with `--flatten`.
+//!
+//! Each *pass* reads the account at the exchange, and proposes the market orders of its [plan](super::closing). The flatten ends when
+//! a pass finds nothing to close and nothing to wait for, and then logs the *rests*: the positions that it had to leave. Until then
+//! `tenure status` shows why it waits.
+//!
+//! The log has the orders and the rounds, so the next leader continues. Only timers begin anew.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use domain::orders::command::{Close, OrderAction};
+use domain::orders::id::OrderId;
+use domain::trading::command::TradingAction;
+use domain::trading::flatten::Rest;
+use domain::trading::{PositionKey, Subject, Total};
+use domain::{Action, Symbol};
+use tokio::time::Instant;
+use venue::{Holdings, Purpose, ReadError, ReadKind};
+
+use super::closing::{Pass, Plan, awaited_orders};
+use super::{Reconciler, backoff};
+use crate::budget::Priority;
+use crate::limits::{FLATTEN_ROUND_PAUSE, FLATTEN_RULES_WAIT, RETRY_PAUSE, RETRY_PAUSE_MAX};
+
+/// This leader's timers for the flatten of one kill switch.
+#[derive(Default)]
+struct Timers {
+    /// Start of the last pass.
+    passed_at: Option<Instant>,
+    /// Pause after it, which grows while nothing happens.
+    pause: Duration,
+    /// The symbols that had open orders or missing fills then.
+    awaited: BTreeSet<Symbol>,
+    /// Earliest time of each position's next round.
+    next_rounds: BTreeMap<PositionKey, Instant>,
+    doubts: BTreeMap<PositionKey, Doubt>,
+}
+
+/// A position on which the exchange and the log disagree. The cause can be a query that lags.
+struct Doubt {
+    /// Its quantity in the log. Another one begins another doubt.
+    logged: Total,
+    /// Time from which every query shows the account as it was when the doubt began.
+    visible_at: Instant,
+}
+
+impl Reconciler<'_> {
+    /// Advances each flatten that has not ended on this account. Never returns.
+    pub(super) async fn keep_flattening(&self) {
+        let began = Instant::now();
+        let mut rounds = self.handle.rounds();
+        let mut flattens: BTreeMap<Subject, Timers> = BTreeMap::new();
+        loop {
+            rounds.next().await;
+
+            let pending = self.controller.pending_flattens().into_iter();
+            let subjects: Vec<Subject> = pending
+                .filter(|(_, account)| *account == self.handle.account)
+                .map(|(subject, _)| subject)
+                .collect();
+            flattens.retain(|subject, _| subjects.contains(subject));
+            self.handle.faults.lock().flattens.retain(|subject, _| subjects.contains(subject));
+
+            for subject in subjects {
+                let timers = flattens.entry(subject.clone()).or_default();
+                let reason = match self.check_may_close(began) {
+                    Ok(()) if !self.is_pass_due(&subject, timers) => continue,
+                    Ok(()) => self.make_pass(&subject, timers).await,
+                    Err(reason) => reason,
+                };
+                self.handle.faults.lock().flattens.insert(subject, reason);
+            }
+        }
+    }
+
+    /// Returns the reason why no closing order could leave now. One that is not sent would use up a round.
+    fn check_may_close(&self, leading_since: Instant) -> Result<(), String> {
+        let exchange = self.handle.exchange();
+        self.controller.check_sender(self.term, self.handle).map_err(|reason| reason.0)?;
+        exchange.admit(Purpose::Order).map_err(|reason| reason.0)?;
+
+        if exchange.rules.borrow().is_empty() && leading_since.elapsed() < FLATTEN_RULES_WAIT {
+            return Err("the rules of the symbols are not read yet".into());
+        }
+        Ok(())
+    }
+
+    /// Returns whether to make a pass now: soon after a symbol has become ready, and otherwise with a growing pause.
+    fn is_pass_due(&self, subject: &Subject, timers: &mut Timers) -> bool {
+        let awaited = awaited_orders(&self.state(), subject, &self.handle.account);
+        if !awaited.keys().eq(&timers.awaited) {
+            timers.pause = Duration::ZERO;
+        }
+        if timers.passed_at.is_some_and(|at| at.elapsed() < timers.pause.max(RETRY_PAUSE)) {
+            return false;
+        }
+
+        self.query_closing_orders(awaited.values().copied());
+        timers.passed_at = Some(Instant::now());
+        timers.pause = backoff(timers.pause, RETRY_PAUSE_MAX);
+        timers.awaited = awaited.into_keys().collect();
+        true
+    }
+
+    /// Has those closing orders queried that rest in the log. A market order does not rest, so their events are lost.
+    fn query_closing_orders(&self, orders: impl Iterator<Item = OrderId>) {
+        for order in orders.filter_map(|id| self.controller.order(id)) {
+            if order.is_closing && self.state().orders().is_resting(&order) {
+                self.handle.request_query(order.id);
+            }
+        }
+    }
+
+    /// Reads the account, and sends closing orders or ends the flatten. Returns what it waits for afterwards.
+    async fn make_pass(&self, subject: &Subject, timers: &mut Timers) -> String {
+        let settled = self.settled_doubts(timers);
+        let holdings = match self.read_holdings().await {
+            Ok(holdings) => holdings,
+            Err(error) => return format!("the account cannot be read: {error}"),
+        };
+
+        let Plan { orders, rests, waits_for, doubted } = self.plan(subject, &holdings, settled, timers);
+        self.note_doubts(timers, doubted);
+
+        if !orders.is_empty() {
+            self.propose_closing(orders, timers).await;
+            return "closing orders are being sent".into();
+        }
+        match waits_for {
+            Some(reason) => reason,
+            None => self.end_flatten(subject, rests).await,
+        }
+    }
+
+    async fn read_holdings(&self) -> Result<Holdings, ReadError> {
+        let _reservation = self.reserve(&[ReadKind::Holdings], Priority::TakeOver)?;
+        self.query_counted(self.handle.adapter.holdings()).await
+    }
+
+    fn plan(
+        &self,
+        subject: &Subject,
+        holdings: &Holdings,
+        settled: BTreeMap<PositionKey, Total>,
+        timers: &Timers,
+    ) -> Plan {
+        let now = Instant::now();
+        let pausing =
+            timers.next_rounds.iter().filter(|(_, at)| now < **at).map(|(key, _)| key.clone()).collect();
+        let present = self.controller.term_and_time(self.term);
+        let rules = self.handle.exchange().rules.borrow().clone();
+
+        let state = self.state();
+        let account = &self.handle.account;
+        let awaited = awaited_orders(&state, subject, account);
+        let pass = Pass {
+            state: &state,
+            present,
+            subject,
+            account,
+            holdings,
+            rules: &rules,
+            awaited,
+            settled,
+            pausing,
+        };
+        pass.plan(self.handle.adapter.market())
+    }
+
+    /// Returns the doubts that no lag can explain any more, each with its logged quantity, and has the symbols of the others read.
+    fn settled_doubts(&self, timers: &Timers) -> BTreeMap<PositionKey, Total> {
+        let mut settled = BTreeMap::new();
+        for (key, doubt) in timers.doubts.iter().filter(|(_, doubt)| doubt.visible_at <= Instant::now()) {
+            let is_read = self.symbols_not_read_since([&key.symbol].into_iter(), doubt.visible_at).is_empty();
+            if !is_read && let Some(symbol) = self.progress.lock().symbols.get_mut(&key.symbol) {
+                symbol.request_read(Priority::Urgent);
+            }
+
+            // A futures exchange lets a closing order only reduce. On Spot an unseen sale would make it sell the holdings.
+            if is_read || self.is_futures {
+                settled.insert(key.clone(), doubt.logged);
+            }
+        }
+        settled
+    }
+
+    /// Keeps the doubts about these positions, and begins those that are new.
+    fn note_doubts(&self, timers: &mut Timers, doubted: BTreeMap<PositionKey, Total>) {
+        timers.doubts.retain(|key, doubt| doubted.get(key) == Some(&doubt.logged));
+
+        let visible_at = Instant::now() + self.handle.adapter.read_lag();
+        for (key, logged) in doubted {
+            timers.doubts.entry(key).or_insert(Doubt { logged, visible_at });
+        }
+    }
+
+    /// Proposes closing orders once. The next pass sees in the log which of them were authorised.
+    async fn propose_closing(&self, orders: Vec<Close>, timers: &mut Timers) {
+        timers.pause = Duration::ZERO;
+        for Close { position, round, .. } in &orders {
+            let pause = FLATTEN_ROUND_PAUSE * 2_u32.pow(round - 1);
+            timers.next_rounds.insert(position.clone(), Instant::now() + pause);
+        }
+
+        let actions = orders.into_iter().map(|close| Action::Order(Box::new(OrderAction::Close(close))));
+        self.controller.0.replica.propose(actions.collect()).await;
+    }
+
+    /// Logs the end of the flatten on this account. Returns what it waits for if the log does not take that.
+    async fn end_flatten(&self, subject: &Subject, rests: Vec<Rest>) -> String {
+        let account = self.handle.account.clone();
+        for Rest { symbol, position_side, quantity, cause } in &rests {
+            tracing::warn!(%account, %symbol, %position_side, %quantity, %cause, "the flatten leaves a position");
+        }
+
+        let reason = match rests.len() {
+            0 => format!("account {account} has no position left"),
+            count => format!("account {account} has {count} positions left"),
+        };
+        let audit = Box::new(self.controller.audit("kill-switch flattened", subject.to_string(), &reason));
+        self.controller
+            .propose_trading(vec![TradingAction::EndFlatten {
+                subject: subject.clone(),
+                account,
+                rests,
+                audit,
+            }])
+            .await;
+        "its end is not logged yet".into()
+    }
+}

@@ -1,0 +1,321 @@
+//! A kill switch with `--flatten`, on futures and on Spot.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use controller::NoteKind;
+use domain::Action;
+use domain::orders::{PositionSide, Side, Status};
+use domain::trading::command::TradingAction;
+use domain::trading::futures::settings::PositionMode::{Hedge, OneWay};
+use domain::trading::mass_cancel::{MassCancel, Stage};
+use domain::trading::{Subject, Total};
+use serde_json::{Value, json};
+use testing::cluster::audit;
+use tokio::time::{Instant, sleep};
+
+use crate::futures::harness::{ORDER, SYMBOL, own_rows, stop_loss, total};
+use crate::harness::{Harness, authorized, name};
+use crate::symbols::{symbol, within};
+
+impl Harness {
+    async fn flatten(&self, subject: Subject) {
+        let engage = TradingAction::KillAndCancel {
+            subject,
+            audit: Box::new(audit()),
+            keep_stops: false,
+            flatten: true,
+        };
+        self.propose(Action::Trading(Box::new(engage))).await;
+    }
+
+    /// Waits until the only flatten has finished, and returns its rests, each as symbol, quantity and cause.
+    async fn rests(&self) -> Vec<String> {
+        let only =
+            async || self.leading().await.local().trading().switches.mass_cancels.values().next().cloned();
+        within(120, "the end", async || {
+            only().await.is_some_and(|it| it.flatten.is_some_and(|it| it.pending.is_empty()))
+        })
+        .await;
+
+        let rests = only().await.and_then(|it| it.flatten).expect("a flatten").rests.into_values().flatten();
+        rests.map(|rest| format!("{} {}: {}", rest.symbol, rest.quantity, rest.cause)).collect()
+    }
+
+    /// Kills the leader at each of these moments of the kill switch.
+    async fn kill_leader_at(&mut self, moments: &[fn(&MassCancel) -> bool]) {
+        for (number, is_reached) in moments.iter().enumerate() {
+            within(120, &format!("moment {number}"), async || is_reached(&self.mass_cancel().await)).await;
+            let killed = self.kill_leader().await;
+            self.restart(killed).await;
+        }
+    }
+
+    /// Buys on Spot. The fee is paid in the coins bought.
+    async fn buy_spot(&mut self, symbol: &str, quantity: &str) {
+        let order = authorized(&self.submit(symbol, Side::Buy, quantity).await);
+        self.until(order, &[Status::Open]).await;
+        self.end("/fill", symbol, order).await;
+        self.until(order, &[Status::Filled]).await;
+    }
+
+    /// Returns the balance of an asset, as the exchange's trades and these `holdings` give it.
+    async fn spot_balance(&self, symbol: &str, holdings: &str) -> Total {
+        let mut balance: Total = name(holdings);
+        for trade in own_rows(&self.operate("GET", "/ledger", Value::Null).await["trades"]) {
+            if trade["symbol"] == symbol {
+                let bought = total(&trade["qty"]).minus(total(&trade["commission"]));
+                balance = if trade["isBuyer"] == true {
+                    balance.plus(bought)
+                } else {
+                    balance.minus(total(&trade["qty"]))
+                };
+            }
+        }
+        balance
+    }
+}
+
+fn closing_orders(mass_cancel: &MassCancel) -> u64 {
+    mass_cancel.flatten.as_ref().map_or(0, |flatten| flatten.orders)
+}
+
+fn has_ended(mass_cancel: &MassCancel) -> bool {
+    mass_cancel.flatten.as_ref().is_some_and(|flatten| flatten.pending.is_empty())
+}
+
+/// Fails if a trade of a futures account has taken a position beyond zero.
+fn assert_never_reversed(trades: &[Value]) {
+    let mut positions: BTreeMap<String, Total> = BTreeMap::new();
+    for trade in trades {
+        let position = positions.entry(format!("{} {}", trade["symbol"], trade["positionSide"])).or_default();
+        let before = *position;
+        *position = if trade["side"] == "BUY" {
+            before.plus(total(&trade["qty"]))
+        } else {
+            before.minus(total(&trade["qty"]))
+        };
+        assert!(
+            before.is_zero() || position.is_zero() || (before > Total::ZERO) == (*position > Total::ZERO),
+            "{trade}"
+        );
+    }
+    assert!(positions.values().all(|position| position.is_zero()), "{positions:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn futures_are_flattened_across_failovers() {
+    let mut harness = Harness::futures(Hedge, json!({"round_trip_ms": 20}), 27).await;
+    for symbol in (3..28).map(symbol) {
+        for (position_side, side, price, stop_price) in
+            [(PositionSide::Long, Side::Buy, "99", "90"), (PositionSide::Short, Side::Sell, "101", "110")]
+        {
+            let entry = |intent: &mut domain::orders::Intent| {
+                (intent.symbol, intent.side, intent.price) = (name(&symbol), side, Some(name(price)));
+                intent.options.position_side = position_side;
+            };
+            harness.trade(entry).await;
+            harness
+                .rest_futures(|intent| {
+                    entry(intent);
+                    stop_loss(intent);
+                    intent.side = if side == Side::Buy { Side::Sell } else { Side::Buy };
+                    (intent.stop_price, intent.reduce_only) = (Some(name(stop_price)), false);
+                })
+                .await;
+            for _ in 0..9 {
+                harness.rest_futures(entry).await;
+                sleep(Duration::from_millis(50)).await;
+            }
+        }
+        harness.quote("futures", &symbol, "BUY", "10", "98").await;
+        harness.quote("futures", &symbol, "SELL", "10", "102").await;
+    }
+
+    // An order without an answer keeps the first stage from ending at once.
+    harness.fault_of("POST", ORDER, json!({"hang": {"ms": 3_000, "executed": true}})).await;
+    harness.lose_events().await;
+    authorized(&harness.submit_futures(|intent| intent.options.position_side = PositionSide::Long).await);
+    sleep(Duration::from_millis(50)).await;
+
+    let began = Instant::now();
+    harness.flatten(Subject::All).await;
+    harness
+        .kill_leader_at(&[
+            |it| it.stage == Stage::Engaged,
+            |it| it.stage == Stage::Drained && it.canceled >= 100,
+            |it| closing_orders(it) > 0,
+            has_ended,
+        ])
+        .await;
+    within(60, "the end", async || harness.mass_cancel().await.is_finished()).await;
+
+    let MassCancel { canceled, .. } = harness.mass_cancel().await;
+    let closing = closing_orders(&harness.mass_cancel().await);
+    println!("{canceled} orders canceled and {closing} closing orders in {:?}", began.elapsed());
+    assert_eq!((canceled, harness.rests().await), (501, vec![]));
+    assert_never_reversed(&harness.ledger_rows("trades").await);
+    assert!(harness.ledger_rows("orders").await.iter().all(|order| order["status"] != "NEW"));
+    assert!(harness.ledger_rows("algo_orders").await.iter().all(|stop| stop["algoStatus"] == "CANCELED"));
+    harness.assert_log_equals_ledger().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_position_is_split_despite_lag() {
+    let mut harness =
+        Harness::futures(OneWay, json!({"memory_lag_ms": 5_000, "database_lag_ms": 5_000}), 5).await;
+    harness
+        .trade(|intent| {
+            (intent.symbol, intent.quantity, intent.price) =
+                (name("BTCUSDT"), name("200"), Some(name("59000")))
+        })
+        .await;
+    harness.quote("futures", "BTCUSDT", "BUY", "200", "59000").await;
+
+    // The exchange does not show the position yet.
+    harness.flatten(Subject::All).await;
+    assert_eq!(harness.rests().await, [""; 0]);
+    assert_eq!(closing_orders(&harness.mass_cancel().await), 2, "the largest market order is 125");
+    assert_never_reversed(&harness.ledger_rows("trades").await);
+    harness.assert_log_equals_ledger().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn position_that_the_log_lacks_closes() {
+    let mut harness = Harness::futures(OneWay, json!({"futures": {"forced_trades_listed": false}}), 5).await;
+    harness.trade(|intent| intent.quantity = name("3")).await;
+    harness.quote("futures", SYMBOL, "BUY", "10", "98").await;
+    harness.lose_events().await;
+    harness
+        .operate("POST", "/futures/liquidate", json!({"symbol": SYMBOL, "kind": "adl", "quantity": "1"}))
+        .await;
+
+    harness.flatten(Subject::All).await;
+    assert_eq!(harness.rests().await, [""; 0]);
+    assert_never_reversed(&harness.ledger_rows("trades").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn rest_after_five_rounds_keeps_stop() {
+    let mut harness = Harness::one_way().await;
+    harness.trade(|_| ()).await;
+    let stop = harness.rest_futures(stop_loss).await;
+    let refusal = json!({"answer": {"status": 400, "code": -4131, "msg": "no price", "executed": false}});
+    let fault =
+        json!({"on": "request", "match": {"method": "POST", "path": ORDER}, "count": null, "do": refusal});
+    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+
+    harness.flatten(Subject::All).await;
+    within(15, "the note", async || {
+        harness.note_text(NoteKind::FlattenWaits).await.is_some_and(|note| note.contains("no price"))
+    })
+    .await;
+    assert_eq!(harness.rests().await, ["A0003USDT 1: still open after 5 rounds: no price (-4131)"]);
+    sleep(Duration::from_secs(5)).await;
+    assert_eq!((closing_orders(&harness.mass_cancel().await), harness.status(stop).await), (5, Status::Open));
+    assert_eq!(harness.note_text(NoteKind::FlattenWaits).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn flatten_stays_within_its_scope() {
+    let mut harness = Harness::one_way().await;
+    for symbol in [symbol(3), symbol(4)] {
+        harness.trade(|intent| intent.symbol = name(&symbol)).await;
+        harness.quote("futures", &symbol, "BUY", "10", "98").await;
+    }
+
+    harness.flatten(Subject::Symbol(name(SYMBOL))).await;
+    assert_eq!(harness.rests().await, [""; 0]);
+    assert_eq!(harness.futures_position(SYMBOL, PositionSide::Both).await, name("0"));
+    assert_eq!(harness.futures_position(&symbol(4), PositionSide::Both).await, name("1"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn spot_flatten_keeps_holdings_across_failovers() {
+    let mut harness =
+        Harness::with_slow_heartbeat(json!({"round_trip_ms": 20, "orders_per_10_seconds": 1_000}), 52).await;
+    for symbol in (3..53).map(symbol) {
+        harness.deposit(symbol.trim_end_matches("USDT"), "7").await;
+        harness.buy_spot(&symbol, "2").await;
+        for side in [Side::Buy, Side::Sell].repeat(5) {
+            let order = authorized(&harness.submit(&symbol, side, "0.1").await);
+            harness.until(order, &[Status::Open]).await;
+        }
+        harness.quote("spot", &symbol, "BUY", "20", "98").await;
+    }
+
+    // The first two sales lose their answer and their request.
+    harness.lose_events().await;
+    harness.fault("POST", &json!("drop_response")).await;
+    harness.fault("POST", &json!("drop_request")).await;
+
+    let began = Instant::now();
+    harness.flatten(Subject::All).await;
+    harness
+        .kill_leader_at(&[
+            |_| true,
+            |it| it.canceled >= 100,
+            |it| closing_orders(it) > 0,
+            |it| closing_orders(it) >= 50,
+        ])
+        .await;
+    assert_eq!(harness.rests().await, [""; 0]);
+
+    let done = harness.mass_cancel().await;
+    println!(
+        "{} orders canceled and {} closing orders in {:?}",
+        done.canceled,
+        closing_orders(&done),
+        began.elapsed()
+    );
+    assert_eq!((done.canceled, done.is_finished()), (500, true));
+    for symbol in (3..53).map(symbol) {
+        assert_eq!(harness.spot_balance(&symbol, "7").await, name("7"), "{symbol}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unseen_sale_never_costs_holdings() {
+    let mut harness =
+        Harness::with_slow_heartbeat(json!({"memory_lag_ms": 0, "database_lag_ms": 8_000}), 5).await;
+    harness.deposit("A0003", "7").await;
+    harness.buy_spot(SYMBOL, "2").await;
+    harness.quote("spot", SYMBOL, "BUY", "20", "98").await;
+    sleep(Duration::from_secs(15)).await;
+
+    harness.lose_events().await;
+    harness
+        .operate(
+            "POST",
+            "/orders",
+            json!({"symbol": SYMBOL, "side": "SELL", "type": "MARKET", "quantity": "1.5"}),
+        )
+        .await;
+    harness.flatten(Subject::All).await;
+
+    assert_eq!(harness.rests().await, ["A0003USDT 1.5: open or unassigned sales cover the position"]);
+    assert_eq!(harness.spot_balance(SYMBOL, "7").await, name("7"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn spot_rests_are_reported_with_causes() {
+    let mut harness = Harness::with_slow_heartbeat(json!({}), 7).await;
+    for symbol in (3..7).map(symbol) {
+        harness.buy_spot(&symbol, "1").await;
+        harness.quote("spot", &symbol, "BUY", "20", "98").await;
+    }
+    harness.buy_spot(&symbol(3), "0.101").await;
+    harness.operate("POST", "/halt", json!({"symbol": symbol(4)})).await;
+    harness.deposit("A0005", "-0.599").await;
+    harness.trade_by_hand(&symbol(7), false).await;
+    within(35, "the halt", async || harness.closed(&symbol(4)).await.is_some()).await;
+
+    harness.flatten(Subject::All).await;
+    let rests = [
+        "A0003USDT 0.000899: below the minimum order of 0.001 A0003",
+        "A0004USDT 0.999: the exchange has halted the symbol (HALT)",
+        "A0005USDT 0.599: only 0 A0005 are free",
+        "A0007USDT 0.999: no strategy has the position",
+    ];
+    assert_eq!(harness.rests().await, rests);
+}

@@ -1,0 +1,11 @@
+//! Futures accounts. Each scenario ends with the log equal to the exchange's ledger.
+
+mod amendments;
+mod countdown;
+pub(crate) mod harness;
+mod income;
+mod orders;
+mod positions;
+mod settings;
+mod stops;
+mod take_over;

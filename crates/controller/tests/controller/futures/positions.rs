@@ -1,0 +1,173 @@
+//! Positions of a futures account: the opening, findings, forced orders, and margin figures.
+
+use std::time::Duration;
+
+use domain::Action;
+use domain::orders::PositionSide::Both;
+use domain::orders::external::ForcedCause;
+use domain::trading::BlockCause;
+use domain::trading::command::TradingAction;
+use domain::trading::futures::books::FindingKind;
+use domain::trading::futures::settings::PositionMode::OneWay;
+use serde_json::json;
+use testing::cluster::audit;
+use tokio::time::sleep;
+use venue::Adapter;
+
+use super::harness::{SYMBOL, exit, futures_desk, futures_options};
+use crate::harness::{Harness, cluster_with_slow_heartbeat, name, refused};
+use crate::symbols::{symbol, within};
+
+async fn accept_symbol_findings(harness: &Harness) {
+    for id in harness.books().await.findings.into_keys() {
+        harness
+            .propose(Action::Trading(Box::new(TradingAction::AcceptFinding { id, audit: Box::new(audit()) })))
+            .await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn earlier_position_opens_at_entry_price() {
+    let cluster = cluster_with_slow_heartbeat().await;
+    let mut desk = futures_desk(OneWay, 5);
+    (desk.accounts, desk.strategies) = Default::default();
+    let harness =
+        Harness::start(cluster, futures_options(OneWay, 5), json!({}), Adapter::BinanceUsdm, desk).await;
+    harness.buy_futures_by_hand(SYMBOL).await;
+    sleep(Duration::from_secs(15)).await;
+
+    harness.configure(|desk| *desk = futures_desk(OneWay, 5)).await;
+    harness.reconciled().await;
+    sleep(Duration::from_secs(90)).await;
+
+    let positions = harness.leading().await.local().desk().positions(|_, _| true);
+    assert_eq!(
+        (positions[0].quantity, positions[0].value.map(|value| value.cost)),
+        (name("1"), Some(name("98")))
+    );
+    assert_eq!((harness.symbol_findings().await, harness.findings().await), (vec![], [].into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn lagging_positions_are_no_finding() {
+    let harness =
+        Harness::futures(OneWay, json!({"memory_lag_ms": 10_000, "database_lag_ms": 10_000}), 5).await;
+    for _ in 0..90 {
+        harness.buy_futures_by_hand(SYMBOL).await;
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(harness.symbol_findings().await, []);
+    }
+    harness.assert_log_equals_ledger().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn changed_position_has_its_symbol_read() {
+    let harness = Harness::futures(OneWay, json!({}), 100).await;
+    harness.lose_events().await;
+    harness.buy_futures_by_hand(&symbol(90)).await;
+    within(31, "the trade is found", async || harness.futures_position(&symbol(90), Both).await == name("1"))
+        .await;
+    harness.assert_log_equals_ledger().await;
+    assert_eq!(harness.symbol_findings().await, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lasting_difference_limits_symbol_until_accepted() {
+    let mut harness = Harness::futures(OneWay, json!({"futures": {"forced_trades_listed": false}}), 5).await;
+    harness.trade(|intent| intent.quantity = name("3")).await;
+    harness.lose_events().await;
+    harness
+        .operate("POST", "/futures/liquidate", json!({"symbol": SYMBOL, "kind": "adl", "quantity": "1"}))
+        .await;
+
+    within(90, "the finding", async || {
+        harness.restriction(SYMBOL).await == Some(BlockCause::PositionDifference)
+    })
+    .await;
+    let [FindingKind::Position(Both, found)] = &harness.symbol_findings().await[..] else {
+        panic!("one finding")
+    };
+    assert_eq!((found.difference.expected, found.difference.actual), (name("3"), name("2")));
+    assert_eq!(harness.futures_position(SYMBOL, Both).await, name("3"), "a position books no fill");
+
+    harness.fail_over().await;
+    assert_eq!(refused(&harness.submit_futures(|_| ()).await).len(), 1);
+    harness.rest_futures(exit).await;
+    harness.rest_in(&symbol(4)).await;
+
+    accept_symbol_findings(&harness).await;
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(
+        (harness.futures_position(SYMBOL, Both).await, harness.symbol_findings().await),
+        (name("2"), vec![])
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn forced_order_limits_symbol_until_accepted() {
+    for (kind, cause) in [("liquidation", ForcedCause::Liquidation), ("adl", ForcedCause::Adl)] {
+        for fails_over in [false, true] {
+            let mut harness = Harness::one_way().await;
+            harness.trade(|_| ()).await;
+            harness.rest_futures(exit).await;
+            if fails_over {
+                harness.kill_leader().await;
+            }
+            harness
+                .operate("POST", "/futures/liquidate", json!({"symbol": SYMBOL, "kind": kind, "price": "80"}))
+                .await;
+
+            harness.assert_log_equals_ledger().await;
+            let findings = harness.symbol_findings().await;
+            assert!(
+                matches!(&findings[..], [FindingKind::Forced { cause: found, .. }] if *found == cause),
+                "{findings:?}"
+            );
+            assert_eq!(harness.restriction(SYMBOL).await, Some(BlockCause::Liquidation));
+
+            accept_symbol_findings(&harness).await;
+            sleep(Duration::from_secs(40)).await;
+            harness.rest_futures(|_| ()).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_gap_beyond_memory_is_finding() {
+    for (days, is_lost) in [(10, false), (100, true)] {
+        let mut harness = Harness::futures(OneWay, json!({}), 3).await;
+        sleep(Duration::from_secs(30)).await;
+        let killed = harness.kill_leader().await;
+        harness.skip(Duration::from_secs((days - 1) * 86_400));
+        harness.buy_futures_by_hand(SYMBOL).await;
+        harness.skip(Duration::from_secs(86_400));
+        harness.restart(killed).await;
+
+        harness.assert_log_equals_ledger().await;
+        let findings = harness.symbol_findings().await;
+        assert_eq!(
+            findings.iter().any(|kind| matches!(kind, FindingKind::TradesLost { .. })),
+            is_lost,
+            "{findings:?}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn margins_are_logged_only_with_positions() {
+    let mut harness = Harness::one_way().await;
+    sleep(Duration::from_secs(1)).await;
+    let idle = harness.books().await.margins;
+    sleep(Duration::from_secs(70)).await;
+    assert_eq!(harness.books().await.margins, idle);
+
+    harness.trade(|_| ()).await;
+    within(1, "the figures", async || !harness.books().await.margins.positions.is_empty()).await;
+    sleep(Duration::from_secs(15)).await;
+    harness.operate("POST", "/futures/mark", json!({"symbol": SYMBOL, "price": "80"})).await;
+
+    let value = async || harness.leading().await.local().desk().positions(|_, _| true)[0].value;
+    within(6, "the mark price", async || value().await.is_some_and(|value| value.price == name("80"))).await;
+    let mark = async || harness.books().await.margins.positions[&(name(SYMBOL), Both)].mark_price;
+    within(31, "the next figures", async || mark().await == name("80")).await;
+}
