@@ -284,7 +284,7 @@ mod tests {
     use super::*;
 
     /// The methods without a route. Only `tenure backup`, the exchange drill and the exchange port can use them.
-    const ONLY_GRPC: [Method; 7] = [
+    const ONLY_GRPC: [Method; 8] = [
         Method::BackupReadSnapshot,
         Method::BackupReadLog,
         Method::BackupReadHistory,
@@ -292,6 +292,7 @@ mod tests {
         Method::VenueRelay,
         Method::VenueWatchBalances,
         Method::VenueProbe,
+        Method::VenueConfigure,
     ];
 
     #[test]

@@ -129,7 +129,11 @@ impl From<v1::PlanFlattenResponse> for FlattenPlan {
 /// The schema of a [`MassCancel`] that is flattened into another object, or missing: none of its fields is required.
 enum Progress {}
 
-impl ToSchema for Progress {}
+impl ToSchema for Progress {
+    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
+        MassCancel::schemas(schemas);
+    }
+}
 
 impl PartialSchema for Progress {
     fn schema() -> RefOr<Schema> {

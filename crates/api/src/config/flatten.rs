@@ -83,9 +83,8 @@ fn closable(state: &State, key: &PositionKey, held: Total) -> (Total, &'static s
 }
 
 fn is_too_small(state: &State, key: &PositionKey, instrument: &Instrument, quantity: Total) -> bool {
-    let price =
-        state.trading().profits.sums.get(key).map(|sums| sums.price).filter(|price| price.is_positive());
-    let notional = price.map(|price| quantity.times(price).times(instrument.contract_size));
+    let price = state.trading().account_price(&key.account, &key.symbol, state.wall_ms().unwrap_or_default());
+    let notional = price.map(|market| quantity.times(market.price).times(instrument.contract_size));
     quantity < instrument.quantity_min.into()
         || notional.is_some_and(|notional| notional < instrument.notional_min.into())
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use domain::orders::id::OrderId;
 use domain::orders::intent::Intent;
 use domain::orders::reason::{Fault, Field, Limit, Mode, Reason};
-use domain::trading::{BlockCause, Total};
+use domain::trading::{BlockCause, Market, Total};
 use domain::{LeaseName, Outcome, Token};
 use tonic::Status;
 
@@ -91,6 +91,8 @@ fn passing_quantity(view: View<'_>, intent: &Intent, reasons: &[Reason]) -> Opti
     let trading = view.state.trading();
     let reducible = match trading.difference_stop(&intent.account, view.state.level()) {
         Some((Mode::CancelOnly, _)) => Total::ZERO,
+        // On futures the flags of an order make it reducing, never its quantity.
+        _ if trading.configuration.market_of(&intent.account) == Market::Linear => Total::ZERO,
         _ => view.state.desk().reducible(intent),
     };
 

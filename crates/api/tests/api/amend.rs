@@ -105,17 +105,21 @@ async fn repeated_request_amends_once() {
     );
 
     let another = v1::AmendRequest { request_id: vec![8; 16].into(), ..request.clone() };
-    assert_eq!(
-        api::reason_of(&fixture.amend(another.clone()).await.unwrap_err()),
-        Some(api::Reason::OrderState)
-    );
+    assert_eq!(api::reason_of(&fixture.amend(another).await.unwrap_err()), Some(api::Reason::OrderState));
 
     fixture.answer_amendment(AmendOutcome::Applied).await;
     let again = fixture.amend(request.clone()).await.unwrap().amendment.unwrap();
     assert_eq!((again.serial, again.state()), (first.serial, AmendmentState::Applied));
 
     // The next amendment must not be taken for this one.
-    fixture.amend(v1::AmendRequest { price: Some("102".into()), ..another }).await.unwrap();
+    fixture
+        .amend(v1::AmendRequest {
+            price: Some("102".into()),
+            request_id: vec![9; 16].into(),
+            ..request.clone()
+        })
+        .await
+        .unwrap();
     let late = fixture.amend(request).await.unwrap().amendment.unwrap();
     assert_eq!((late.serial, late.state()), (first.serial, AmendmentState::Unknown));
 }

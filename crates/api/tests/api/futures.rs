@@ -8,6 +8,7 @@ use domain::orders::external::ForcedCause;
 use domain::orders::report::{OrderName, ReportSource, Terms, Text};
 use domain::orders::{Fact, Fill, FillKey, OrderType, PositionSide, Report, Side};
 use domain::trading::Draft;
+use domain::trading::balance::BalanceEntry;
 use domain::trading::command::TradingAction;
 use domain::trading::futures::books::FuturesEntry;
 use domain::trading::futures::margin::{AssetMargin, Margins, PositionMargin};
@@ -78,6 +79,10 @@ impl Fixture {
     }
 
     async fn record(&self, entry: FuturesEntry) {
+        // No entry counts before the opening balances.
+        let opening =
+            BalanceEntry::Opening { opened_ms: WALL_MS, is_provisional: false, assets: Default::default() };
+        self.trading(TradingAction::RecordBalance { account: name("desk"), entry: opening }).await;
         self.trading(TradingAction::RecordFutures { account: name("desk"), entry }).await;
     }
 
@@ -119,7 +124,7 @@ impl Fixture {
         api::risk::notes(&self.replica.local(), WALL_MS)
     }
 
-    /// Returns the warnings of a dry run of the present desk, after a change of its gateway account.
+    /// Returns the warnings of a dry run of the present desk with a change.
     async fn warnings(&self, change: impl FnOnce(&mut v1::Configuration)) -> Result<Vec<String>, Status> {
         let mut desk =
             self.config().show(Request::new(v1::ShowRequest {})).await?.into_inner().configuration.unwrap();

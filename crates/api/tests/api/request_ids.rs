@@ -220,6 +220,14 @@ async fn order_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
     let which = Some(v1::replace_request::Which::OrderId(order_id));
     let replace = v1::ReplaceRequest { which, order: Some(fixture.order("new")), ..Default::default() };
 
+    let amend = v1::AmendRequest {
+        which: Some(v1::amend_request::Which::OrderId(order_id)),
+        price: Some("101".into()),
+        lease: "desk".into(),
+        token: fixture.token,
+        ..Default::default()
+    };
+
     let which = Some(order_report::Which::OrderId(order_id));
     let reports = vec![v1::OrderReport { which, acknowledged: true, ..Default::default() }];
     vec![
@@ -230,6 +238,7 @@ async fn order_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
         (Method::OrderAuthorizeOco, fixture.oco().encode_to_vec()),
         (Method::OrderCancel, cancel.encode_to_vec()),
         (Method::OrderReplace, replace.encode_to_vec()),
+        (Method::OrderAmend, amend.encode_to_vec()),
         (Method::OrderReport, v1::ReportRequest { reports, ..Default::default() }.encode_to_vec()),
         (
             Method::OrderResolve,

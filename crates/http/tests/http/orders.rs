@@ -51,7 +51,7 @@ async fn order_has_documented_json() {
     assert!(at.as_str().is_some_and(|at| at.starts_with("2026-09-21T") && at.ends_with('Z')), "{at}");
     for unset in
         "trailing_delta_bps self_trade_prevention venue_strategy_id venue_strategy_type quote_quantity \
-                  list_id list_name other_leg_id replaced_id"
+                  list_id list_name other_leg_id replaced_id working_type venue_stop_id forced owner amendment"
             .split(' ')
     {
         assert_eq!(json.as_object_mut().unwrap().remove(unset), Some(json!(null)), "{unset}");
@@ -65,6 +65,7 @@ async fn order_has_documented_json() {
         "serial": serial, "updated_at": null, "submitted_at": "2026-09-21T14:13:20.000Z",
         "timestamp_ms": 1_790_000_000_000_u64, "window_ms": 2000,
         "average_price": null, "fees": {}, "fills": [], "existing": false, "waits_for": [],
+        "position_side": "BOTH", "close_position": false, "triggered": false,
     });
     assert_eq!(json, expected);
 
