@@ -1,6 +1,7 @@
 //! Reads of the cluster, each within the deadline of the bot's request, and the watch that keeps the view current.
 //!
-//! The view is the port's copy of the strategy's orders. It must never get an order of another strategy or account.
+//! The view is the port's copy of the strategy's orders. On futures they include the external orders in its symbols. It must never get
+//! an order of another strategy or account.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +11,13 @@ use tenure_client::v1::{self, OrderStatus};
 use tenure_client::{Client, Error, ORDER_OPTIONS_LEVEL, OrderWatch, Reason};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::Port;
 use crate::group::Group;
 use crate::limits::{
     ANSWER_TIMEOUT, BACKGROUND_PAUSE, ORDER_POLL_INTERVAL, RECONCILIATION_PAUSE, RETRY_TIME_MAX, ROWS_MAX,
 };
 use crate::order::{Order, has_flag};
 use crate::refusal::Refusal;
+use crate::{Port, Settings};
 
 /// The statuses of the orders that rest at the exchange, or may.
 const OPEN: [OrderStatus; 5] = [
@@ -50,7 +51,7 @@ impl Deadline {
 }
 
 /// Returns the configuration of the desk: its venues, accounts and strategies.
-pub(crate) async fn desk(client: &Client, deadline: Deadline) -> Result<v1::Configuration, Error> {
+pub(crate) async fn configuration(client: &Client, deadline: Deadline) -> Result<v1::Configuration, Error> {
     let show = async |node| Client::config(node).show(v1::ShowRequest {}).await;
     let reply = client.call_until(deadline.retry_deadline, deadline.limit, show).await?;
     Ok(reply.configuration.unwrap_or_default())
@@ -63,8 +64,14 @@ impl Port {
         // The watch begins before the orders are listed, so that no change falls between the two. This list serves only for its header.
         let newest = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
         let serial = self.list_page(&newest, Deadline::from_now()).await?.header.unwrap_or_default().serial;
-        let watch =
-            self.client.watch_orders(&self.settings.account, &self.settings.strategy, Some(serial)).await?;
+        let request = v1::WatchOrdersRequest {
+            account: self.settings.account.clone(),
+            strategy: self.settings.strategy.clone(),
+            after_serial: serial,
+            progress: true,
+            include_owned: self.dialect.shows_external_orders,
+        };
+        let watch = self.client.watch_orders_with(request).await?;
 
         let open = v1::ListOrdersRequest { statuses: OPEN.map(Into::into).into(), ..self.own_orders() };
         self.load_all_pages(open).await?;
@@ -136,7 +143,9 @@ impl Port {
     /// Passes a version of an order to the view, if it is the strategy's own. Also cancels it if it is disowned, which means that
     /// the cluster has it although the bot got a refusal, or no answer.
     pub(crate) fn update_view(self: &Arc<Self>, order: v1::Order) {
-        let is_own = order.strategy == self.settings.strategy && order.account == self.settings.account;
+        let Settings { account, strategy, .. } = &self.settings;
+        let is_owned = self.dialect.shows_external_orders && order.owner.as_ref() == Some(strategy);
+        let is_own = order.account == *account && (order.strategy == *strategy || is_owned);
         if let Some(order) = Order::of(order)
             && is_own
         {
@@ -214,6 +223,7 @@ impl Port {
         v1::ListOrdersRequest {
             account: self.settings.account.clone(),
             strategy: self.settings.strategy.clone(),
+            include_owned: self.dialect.shows_external_orders,
             limit: ROWS_MAX,
             ..v1::ListOrdersRequest::default()
         }

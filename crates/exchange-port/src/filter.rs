@@ -19,7 +19,7 @@ const EXECUTION_TYPES: [&str; 7] =
     ["NEW", "CANCELED", "REPLACED", "REJECTED", "TRADE", "EXPIRED", "TRADE_PREVENTION"];
 
 /// The allowed values by field. The default allows every event.
-#[derive(Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Filter(BTreeMap<String, Vec<String>>);
 
 impl Filter {
@@ -36,6 +36,11 @@ impl Filter {
             return Err(Refusal::invalid("filter"));
         }
         Ok(filter)
+    }
+
+    /// Returns the filter that allows the events of these types.
+    pub(crate) fn of_types(types: Vec<String>) -> Self {
+        Self([("e".to_owned(), types)].into())
     }
 
     pub(crate) fn symbols(&self) -> &[String] {

@@ -1,4 +1,4 @@
-//! The exchange port: serves the API of Binance Spot to one unmodified bot, and turns its orders into commands of the cluster.
+//! The exchange port: serves Binance's API to one unmodified bot, and turns its orders into commands of the cluster.
 //!
 //! A port lives for one grant of the bot's lease. Every command carries the fencing token: the cluster fences, not the port. The port
 //! stores nothing, and has no key of the exchange. `docs/exchange-port.md` is its manual.
@@ -10,21 +10,22 @@
 //!
 //! | modules, in reading order | subject |
 //! |---|---|
-//! | `start`, `preset` | the checks of the desk, the port's thread, and the bot's environment |
-//! | `server`, `socket`, `routes` | REST, the WebSocket API, and the table of both |
-//! | `streams`, `filter` | market streams and the listen key; the events that a subscription wants |
-//! | `params`, `key`, `terms`, `placement`, `oco`, `name` | parameters and signatures; the terms of a new order or list; the bot's ids |
-//! | `place`, `quote`, `check`, `disowned` | new orders; those by quote quantity; test orders; those that the bot does not know of |
-//! | `cancel`, `query` | cancels and replacements; queries of orders, lists and trades |
+//! | `start`, `desk`, `preset` | the port's thread; its part of the desk; the bot's environment |
+//! | `dialect`, `spot`, `usdm` | all that differs between markets; Binance Spot; Binance USD-M futures |
+//! | `server`, `socket`, `routes` | REST, the WebSocket API, and the routes of both |
+//! | `streams`, `filter`, `events` | market streams and the listen key; the events that a subscription wants; their queues |
+//! | `params`, `key`, `terms`, `placement`, `name` | parameters and signatures; the terms of a new order or list; the bot's ids |
+//! | `place`, `check`, `disowned` | new orders; test orders; those that the bot does not know of |
+//! | `cancel`, `query` | cancels; the search for orders and trades |
 //! | `cluster`, `view`, `order`, `group` | the strategy's orders and lists as the log has them |
-//! | `changes`, `events` | the user data stream |
-//! | `relay`, `wallet`, `public`, `rules` | balances and the wallet through the leader; market data from the exchange; the desk's rules in it |
-//! | `json`, `refusal`, `limits` | Binance's formats and errors; every limit with its reason |
+//! | `relay`, `public`, `rules` | signed reads through the leader; market data from the exchange; the desk's rules in it |
+//! | `json`, `refusal`, `limits` | building blocks of answers; errors; every limit with its reason |
 
 mod cancel;
-mod changes;
 mod check;
 mod cluster;
+mod desk;
+mod dialect;
 mod disowned;
 mod events;
 mod filter;
@@ -33,7 +34,6 @@ mod json;
 mod key;
 mod limits;
 mod name;
-mod oco;
 mod order;
 mod params;
 mod place;
@@ -41,19 +41,20 @@ mod placement;
 mod preset;
 mod public;
 mod query;
-mod quote;
 mod refusal;
 mod relay;
 mod routes;
 mod rules;
 mod server;
 mod socket;
+mod spot;
 mod start;
 mod streams;
 mod terms;
+mod usdm;
 mod view;
-mod wallet;
 
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 pub use preset::{Access, Preset};
@@ -62,6 +63,7 @@ pub use start::{Settings, StartError};
 /// The state of a running port.
 struct Port {
     settings: Settings,
+    dialect: &'static dialect::Dialect,
     /// The fencing token of the grant.
     token: u64,
     client: tenure_client::Client,
@@ -72,8 +74,8 @@ struct Port {
     placements: place::Placements,
     disowned: disowned::Disowned,
     exchange: public::Exchange,
-    /// The rules of the desk's symbols, as they were read last.
-    rules: parking_lot::Mutex<rules::Rules>,
+    /// The port's part of the desk, as it was read last.
+    desk: parking_lot::Mutex<Arc<desk::Desk>>,
 }
 
 /// Returns the milliseconds since 1970 by this machine's clock, which is also the bot's.

@@ -21,8 +21,8 @@ pub(crate) const ORDER_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Pause of the work in the background: between two reads of the circuit breaker, and after a failure.
 pub(crate) const BACKGROUND_PAUSE: Duration = Duration::from_secs(1);
 
-/// Time for which `exchangeInfo` waits for the desk's present rules. A failover takes about as long.
-pub(crate) const RULES_WAIT: Duration = Duration::from_secs(1);
+/// Time for which a read waits for the desk's present rules and settings. A failover takes about as long.
+pub(crate) const DESK_WAIT: Duration = Duration::from_secs(1);
 
 /// Time to read the desk and the open orders after a grant. A holder that cannot start must let its standby try.
 pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -79,5 +79,11 @@ pub(crate) const QUOTED_CHARS_MAX: usize = 80;
 pub(crate) const PAUSE_DEFAULT: Duration = Duration::from_secs(60);
 pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
 
-/// Request weight of the address, of Binance's 6,000 a minute, at which market data pauses. A node at the same address needs the rest.
-pub(crate) const PUBLIC_WEIGHT_MAX: u32 = 4_500;
+/// Request weight of the address at which market data pauses, of Binance's 6,000 a minute on Spot and 2,400 on futures. A node at the
+/// same address needs the rest.
+pub(crate) const SPOT_PUBLIC_WEIGHT_MAX: u32 = 4_500;
+pub(crate) const USDM_PUBLIC_WEIGHT_MAX: u32 = 1_800;
+
+/// Binance's maximum of new orders or amendments, and of cancels, in one batch on futures.
+pub(crate) const BATCH_ORDERS_MAX: usize = 5;
+pub(crate) const BATCH_CANCELS_MAX: usize = 10;

@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 
 use parking_lot::Mutex;
+use tenure_client::v1::ForcedCause;
 
 /// Digits of the timestamp with which an order key begins.
 const KEY_TIME_DIGITS: usize = 13;
@@ -19,6 +20,8 @@ pub(crate) enum Name {
     },
     /// Queries of lists have no symbol, so this id counts for all symbols.
     List(String),
+    /// Queries of stops on futures have no symbol either.
+    Stop(String),
 }
 
 /// The newest timestamp of each client order id that has one of this millisecond or a later one.
@@ -46,6 +49,20 @@ impl KeyTimes {
 
 pub(crate) fn key(time_ms: i64, client_id: &str) -> String {
     format!("{time_ms:0KEY_TIME_DIGITS$}-{client_id}")
+}
+
+/// Returns a client order id for an external order: the log does not keep the exchange's.
+///
+/// A forced order does not get Binance's `autoclose-`: NautilusTrader 1 books such an order as a new position, and keeps the one that
+/// it has closed.
+pub(crate) fn of_external(id: u64, forced: ForcedCause) -> String {
+    let origin = match forced {
+        ForcedCause::Liquidation => "liquidation",
+        ForcedCause::Adl => "adl",
+        ForcedCause::Settlement => "settlement",
+        ForcedCause::Unspecified => "external",
+    };
+    format!("{origin}-{id}")
 }
 
 /// Returns the client order id in a key: all but the timestamp, or the whole key if it has none.

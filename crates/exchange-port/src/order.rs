@@ -3,8 +3,10 @@
 //! The executed quantity is always the sum of the fills. While fills are missing the order stays open, because a bot computes its
 //! price and its fees when the order closes, and never again.
 
+use std::collections::HashSet;
+
 use rust_decimal::Decimal;
-use tenure_client::v1::{self, OrderStatus};
+use tenure_client::v1::{self, ForcedCause, OrderStatus, PositionSide};
 
 use crate::name::{self, Name};
 use crate::terms::Terms;
@@ -15,7 +17,7 @@ pub(crate) const NO_TRADE: i64 = -1;
 #[derive(Clone, Debug)]
 pub(crate) struct Order {
     pub(crate) id: u64,
-    /// The idempotency key: a timestamp, a hyphen, and the bot's client order id.
+    /// The idempotency key: a timestamp, a hyphen, and the bot's client order id. An external order has a made-up id here.
     pub(crate) key: String,
     /// The sequence number of its last change.
     pub(crate) serial: u64,
@@ -23,6 +25,14 @@ pub(crate) struct Order {
     /// Its place in a list, if it is in one.
     pub(crate) leg: Option<Leg>,
     pub(crate) stage: Stage,
+    /// Whether it was placed without the cluster, by hand or by the exchange.
+    pub(crate) is_external: bool,
+    /// The reason why the exchange itself has placed it, if it has.
+    pub(crate) forced: ForcedCause,
+    /// Whether it is a stop on futures that has placed its order.
+    pub(crate) has_triggered: bool,
+    /// The last amendment. `terms` has the present quantity and price.
+    pub(crate) amendment: Option<v1::Amendment>,
     /// The fills, by ascending trade id.
     pub(crate) fills: Vec<Fill>,
     pub(crate) created_ms: i64,
@@ -69,6 +79,7 @@ pub(crate) struct Fill {
     reported_quote: Option<Decimal>,
     pub(crate) commission: Decimal,
     pub(crate) commission_asset: Option<String>,
+    pub(crate) realized_profit: Decimal,
     pub(crate) is_maker: bool,
     pub(crate) time_ms: i64,
 }
@@ -101,21 +112,41 @@ impl Order {
             self_trade_prevention: order.self_trade_prevention(),
             strategy_id: order.venue_strategy_id,
             strategy_type: order.venue_strategy_type,
+            position_side: order.position_side().max(PositionSide::Both),
+            reduce_only: order.reduce_only,
+            working_type: order.working_type(),
+            close_position: order.close_position,
         };
         let leg = order.list_id.zip(order.other_leg_id).map(|(list_id, other_id)| Leg {
             list_id,
             list_client_id: order.list_name().to_owned(),
             other_id,
         });
-        let fills = fills(&order, stage);
+
+        // A stop that closes the position gets its quantity at its trigger, and the log learns it only from the fills. So its trigger
+        // and its fills show when it has closed, a moment later.
+        let is_quantity_known = !order.close_position || stage.is_closed();
+        let fills = if is_quantity_known { fills(&order, stage) } else { Vec::new() };
+
+        // A stop has the id of an order only after its trigger. The order of an external stop is an external order of its own.
+        let has_order = order.venue_order_id.is_some() || !fills.is_empty();
+        let has_triggered = terms.has_trigger() && has_order && is_quantity_known;
+
+        let is_external = order.owner.is_some() && order.key.is_empty();
+        let forced = order.forced();
+        let key = if is_external { name::of_external(order.order_id, forced) } else { order.key };
 
         Some(Self {
             id: order.order_id,
-            key: order.key,
+            key,
             serial: order.serial,
             terms,
             leg,
             stage,
+            is_external,
+            forced,
+            has_triggered,
+            amendment: order.amendment,
             fills,
             created_ms: order.submitted_at_ms.unwrap_or(order.updated_at_ms),
             updated_ms: order.updated_at_ms,
@@ -128,9 +159,12 @@ impl Order {
         name::client_id(&self.key)
     }
 
-    /// Returns the names by which the bot finds the order: its own, and for a stop leg that of its list.
+    /// Returns the names by which the bot finds the order: its own, also as that of a stop, and for a stop leg that of its list.
     pub(crate) fn names(&self) -> Vec<Name> {
         let mut names = vec![Name::order(&self.terms.symbol, self.client_id())];
+        if self.terms.has_trigger() {
+            names.push(Name::Stop(self.client_id().to_owned()));
+        }
         if let Some(leg) = self.leg.as_ref().filter(|leg| leg.list_id == self.id) {
             names.push(Name::List(leg.list_client_id.clone()));
         }
@@ -154,6 +188,23 @@ impl Order {
         Executed::of(&self.fills)
     }
 
+    /// Returns the fills that an earlier version lacks, each with Binance's word for the order's status after it.
+    pub(crate) fn fills_since(&self, earlier: Option<&Self>) -> Vec<(&Fill, &'static str)> {
+        let earlier_fills = earlier.iter().flat_map(|earlier| &earlier.fills);
+        let known_trades: HashSet<i64> = earlier_fills.map(|fill| fill.trade_id).collect();
+
+        // A late fill must not reopen an order that the bot has seen closed.
+        let was_closed = earlier.is_some_and(|earlier| earlier.stage.is_closed());
+        let status = if was_closed { self.status() } else { "PARTIALLY_FILLED" };
+        let new_fills = self.fills.iter().filter(|fill| !known_trades.contains(&fill.trade_id));
+        let mut new_fills: Vec<(&Fill, &'static str)> = new_fills.map(|fill| (fill, status)).collect();
+
+        if let (Stage::Filled, Some((_, status))) = (self.stage, new_fills.last_mut()) {
+            *status = self.status();
+        }
+        new_fills
+    }
+
     /// Returns Binance's word for the status.
     pub(crate) fn status(&self) -> &'static str {
         match self.stage {
@@ -172,7 +223,9 @@ impl Stage {
             OrderStatus::Unspecified => return None,
             OrderStatus::Intent => Self::Held,
             OrderStatus::Submitting | OrderStatus::SubmitUnknown => Self::Sent,
-            OrderStatus::PendingCancel if order.venue_order_id.is_none() => Self::Sent,
+            OrderStatus::PendingCancel if order.venue_order_id.is_none() && order.venue_stop_id.is_none() => {
+                Self::Sent
+            }
             OrderStatus::Open | OrderStatus::PartiallyFilled | OrderStatus::PendingCancel => Self::Open,
             OrderStatus::Rejected => Self::Rejected,
             OrderStatus::Denied => Self::Denied,
@@ -206,6 +259,7 @@ impl Fill {
             reported_quote: fill.quote_quantity.as_deref().map(decimal),
             commission: fill.commission.as_deref().map(decimal).unwrap_or_default(),
             commission_asset: fill.commission_asset.clone(),
+            realized_profit: fill.realized_profit.as_deref().map(decimal).unwrap_or_default(),
             is_maker: fill.maker.unwrap_or_default(),
             time_ms: fill.time_ms.unwrap_or(order_updated_ms),
         }

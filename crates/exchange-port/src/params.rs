@@ -21,6 +21,13 @@ const MICROSECONDS_MIN: u64 = 100_000_000_000_000;
 #[derive(Debug, Default)]
 pub(crate) struct Params(pub(crate) BTreeMap<String, String>);
 
+/// The format of a client order id: at most 36 letters, digits and some other characters.
+pub(crate) struct IdFormat {
+    pub(crate) punctuation: &'static [u8],
+    /// Binance's description of it, for the error.
+    pub(crate) pattern: &'static str,
+}
+
 impl Params {
     /// Parses a query string and a form. If a parameter occurs twice, both values must agree.
     pub(crate) fn of_rest(query: &str, form: &str) -> Result<Self, Refusal> {
@@ -106,13 +113,11 @@ impl Params {
         Ok(Some(amount))
     }
 
-    /// Returns a client order id, if it has Binance's format.
-    pub(crate) fn client_order_id(&self, name: &str) -> Result<Option<&str>, Refusal> {
-        let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    /// Returns a client order id, if it has this format.
+    pub(crate) fn client_order_id(&self, name: &str, format: &IdFormat) -> Result<Option<&str>, Refusal> {
+        let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || format.punctuation.contains(&byte);
         match self.text(name)? {
-            Some(id) if id.len() > 36 || !id.bytes().all(is_legal) => {
-                Err(illegal(name, "^[a-zA-Z0-9-_]{1,36}$"))
-            }
+            Some(id) if id.len() > 36 || !id.bytes().all(is_legal) => Err(illegal(name, format.pattern)),
             id => Ok(id),
         }
     }

@@ -129,6 +129,22 @@ impl Port {
     /// Places an order or a list, unless one of its names is in use. A request with the same terms is then a retry, and gets the earlier
     /// answer. One with other terms is refused.
     pub(crate) async fn place(self: &Arc<Self>, placement: Placement) -> Outcome {
+        let outcome = self.outcome_of(placement).await;
+
+        // The answer counts as delivered here: if the bot had disconnected, this future would have been dropped.
+        self.note_delivered(&outcome);
+        outcome
+    }
+
+    /// Notes that the bot gets this answer. The names of its order are then free as soon as that is closed.
+    pub(crate) fn note_delivered(&self, outcome: &Outcome) {
+        if let Outcome::Accepted(group) = outcome {
+            self.view.note_delivered(group);
+        }
+    }
+
+    /// Places an order as [`Self::place`] does, for a caller that does not know yet whether the bot gets the answer.
+    pub(crate) async fn outcome_of(self: &Arc<Self>, placement: Placement) -> Outcome {
         let names = placement.names();
         let terms = placement.terms();
         let running = names.iter().find_map(|name| self.placements.running.lock().get(name).cloned());
@@ -139,21 +155,15 @@ impl Port {
         let earlier =
             names.iter().filter_map(|name| self.view.user_of(name)).find(|(group, _)| !is_replaced(group));
 
-        let outcome = match (running, earlier) {
+        match (running, earlier) {
             (Some(running), _) if running.terms == terms => running.outcome().await,
             (None, Some((group, requested))) if requested == terms => Outcome::Accepted(group),
             (None, None) => match self.start_placement(placement) {
                 Ok(running) => running.outcome().await,
                 Err(refusal) => Outcome::Refused(refusal),
             },
-            _ => Outcome::Refused(Refusal::duplicate_order()),
-        };
-
-        // The answer counts as delivered here: if the bot had disconnected, this future would have been dropped.
-        if let Outcome::Accepted(group) = &outcome {
-            self.view.note_delivered(group);
+            _ => Outcome::Refused((self.dialect.duplicate_order)()),
         }
-        outcome
     }
 
     /// Registers a placement, and starts its task.
@@ -289,13 +299,21 @@ impl Port {
                 }
                 // A replacement cannot be held, so it is refused where a new order would wait.
                 Err(error) if error.reason() == Some(Reason::Unreconciled) => error.denials(),
-                Err(error) => return Err(error.into()),
+                Err(error) => return Err(self.refusal_of_order(error)),
             };
 
             if !is_worth_waiting(&denials, placement.deadline) {
-                return Err(Refusal::of_denials(&denials));
+                return Err(Refusal::of_order(&denials, self.dialect));
             }
             sleep(RECONCILIATION_PAUSE).await;
+        }
+    }
+
+    /// Translates the error of an order or an amendment that was certainly not executed.
+    pub(crate) fn refusal_of_order(&self, error: Error) -> Refusal {
+        match error.denials().as_slice() {
+            [] => error.into(),
+            denials => Refusal::of_order(denials, self.dialect),
         }
     }
 
@@ -319,7 +337,7 @@ impl Port {
 
         match self.check_replaced(placement) {
             Err(gone) => gone,
-            Ok(()) => error.into(),
+            Ok(()) => self.refusal_of_order(error),
         }
     }
 
@@ -354,7 +372,7 @@ impl Port {
 
             async move {
                 Ok(match kind {
-                    Kind::Order => {
+                    Kind::Order | Kind::Stop => {
                         let reply = orders.submit(v1::SubmitRequest { order, request_id }).await?;
                         reply.map(|reply| Submitted::new(reply.order, None, reply.waits_for))
                     }
@@ -388,7 +406,7 @@ impl Port {
         let terms = &placement.order.terms;
         let option = match placement.kind {
             Kind::List { .. } => Some("an order list (OCO)"),
-            Kind::Order | Kind::Replacement(_) => terms.first_option(),
+            Kind::Order | Kind::Stop | Kind::Replacement(_) => terms.first_option(),
         };
         if let Some(name) = option {
             self.require_order_options(name, placement.deadline).await?;
@@ -405,7 +423,7 @@ impl Port {
             side: terms.side.into(),
             r#type: terms.kind.into(),
             time_in_force: terms.time_in_force.into(),
-            quantity: terms.quantity.to_string(),
+            quantity: if terms.close_position { String::new() } else { terms.quantity.to_string() },
             quote_quantity: None,
             price: terms.price.map(|price| price.to_string()),
             stop_price: terms.stop_price.map(|price| price.to_string()),
@@ -413,7 +431,10 @@ impl Port {
             self_trade_prevention: terms.self_trade_prevention.into(),
             venue_strategy_id: terms.strategy_id,
             venue_strategy_type: terms.strategy_type,
-            reduce_only: false,
+            position_side: terms.position_side.into(),
+            reduce_only: terms.reduce_only,
+            working_type: terms.working_type.into(),
+            close_position: terms.close_position,
             lease: settings.lease.clone(),
             token: self.token,
             hold_ms: if placement.replaced().is_some() { 0 } else { HOLD_MS },

@@ -5,11 +5,8 @@ use std::iter::once;
 use tenure_client::v1;
 
 use crate::cluster::Deadline;
-use crate::key::random_order_id;
 use crate::name::{self, Name};
-use crate::params::Params;
-use crate::refusal::Refusal;
-use crate::terms::{self, Fields, SINGLE, Terms};
+use crate::terms::Terms;
 
 #[derive(Clone)]
 pub(crate) struct Placement {
@@ -22,6 +19,8 @@ pub(crate) struct Placement {
 #[derive(Clone)]
 pub(crate) enum Kind {
     Order,
+    /// A stop on futures. Its client order id counts in all symbols.
+    Stop,
     /// The order takes the place of the one with this id.
     Replacement(u64),
     List {
@@ -38,17 +37,11 @@ pub(crate) struct Requested {
 }
 
 impl Placement {
-    /// Parses a request for a single order.
-    pub(crate) fn parse(params: &Params, deadline: Deadline) -> Result<Self, Refusal> {
-        let order = Requested::parse(params, terms::order_type(params, "type")?, &SINGLE)?;
-        Ok(Self { order, kind: Kind::Order, deadline })
-    }
-
     /// Returns the single order, or the stop leg and then the target leg.
     pub(crate) fn orders(&self) -> impl Iterator<Item = &Requested> {
         let target = match &self.kind {
             Kind::List { target, .. } => Some(target),
-            Kind::Order | Kind::Replacement(_) => None,
+            Kind::Order | Kind::Stop | Kind::Replacement(_) => None,
         };
         once(&self.order).chain(target)
     }
@@ -59,8 +52,10 @@ impl Placement {
 
     pub(crate) fn names(&self) -> Vec<Name> {
         let mut names: Vec<Name> = self.orders().map(Requested::name).collect();
-        if let Kind::List { client_id, .. } = &self.kind {
-            names.push(Name::List(client_id.clone()));
+        match &self.kind {
+            Kind::List { client_id, .. } => names.push(Name::List(client_id.clone())),
+            Kind::Stop => names.push(Name::Stop(self.order.client_id.clone())),
+            Kind::Order | Kind::Replacement(_) => {}
         }
         names
     }
@@ -68,18 +63,12 @@ impl Placement {
     pub(crate) fn replaced(&self) -> Option<u64> {
         match self.kind {
             Kind::Replacement(id) => Some(id),
-            Kind::Order | Kind::List { .. } => None,
+            Kind::Order | Kind::Stop | Kind::List { .. } => None,
         }
     }
 }
 
 impl Requested {
-    pub(crate) fn parse(params: &Params, kind: v1::OrderType, fields: &Fields) -> Result<Self, Refusal> {
-        let terms = Terms::parse(params, kind, fields)?;
-        let client_id = params.client_order_id(fields.client_id)?.map_or_else(random_order_id, str::to_owned);
-        Ok(Self { client_id, terms })
-    }
-
     pub(crate) fn name(&self) -> Name {
         Name::order(&self.terms.symbol, &self.client_id)
     }

@@ -2,6 +2,8 @@
 
 use std::net::SocketAddr;
 
+use crate::dialect::Dialect;
+
 /// The entries of ccxt's `urls.api` for Binance, each with its path. All of them lead to the port, which names those that it refuses.
 const CCXT_URLS: [(&str, &str); 22] = [
     ("public", "api/v3"),
@@ -31,6 +33,7 @@ const CCXT_URLS: [(&str, &str); 22] = [
 /// The address and the key of a running port.
 pub struct Access {
     pub(crate) address: SocketAddr,
+    pub(crate) dialect: &'static Dialect,
     pub(crate) api_key: String,
     pub(crate) secret: String,
 }
@@ -60,14 +63,16 @@ impl Access {
                 for (name, path) in CCXT_URLS {
                     variables.push((freqtrade_url_variable(name), format!("{http}/{path}")));
                 }
+                for name in self.dialect.ccxt_streams {
+                    variables.push((freqtrade_url_variable(&format!("ws__{name}")), format!("{ws}/ws")));
+                }
                 variables.extend([
-                    (freqtrade_url_variable("ws__spot"), format!("{ws}/ws")),
                     ("FREQTRADE__EXCHANGE__KEY".to_owned(), self.api_key.clone()),
                     ("FREQTRADE__EXCHANGE__SECRET".to_owned(), self.secret.clone()),
                 ]);
             }
             Some(Preset::Nautilus) => variables.extend([
-                ("TENURE_EXCHANGE_WS_API_URL".to_owned(), format!("{ws}/ws-api/v3")),
+                ("TENURE_EXCHANGE_WS_API_URL".to_owned(), format!("{ws}{}", self.dialect.socket_path)),
                 ("TENURE_EXCHANGE_STREAM_URL".to_owned(), ws),
             ]),
         }

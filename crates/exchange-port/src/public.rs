@@ -9,19 +9,16 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use rust_decimal::Decimal;
 use tenure_client::Client;
-use tenure_client::v1::{self, BreakerState, Side};
+use tenure_client::v1::{self, BreakerState};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::{WebSocketStream, client_async, tungstenite};
-use venue::binance::Transport;
 use venue::connect::Socket;
-use venue::{Connect, Endpoint, RawAnswer, ReadError};
+use venue::{Adapter, Connect, Endpoint, RawAnswer, ReadError, Venue};
 
 use crate::cluster::Deadline;
-use crate::limits::{
-    AHEAD_MS_MAX, ANSWER_TIMEOUT, BACKGROUND_PAUSE, PAUSE_DEFAULT, PAUSE_MAX, PUBLIC_WEIGHT_MAX,
-};
+use crate::dialect::Dialect;
+use crate::limits::{AHEAD_MS_MAX, ANSWER_TIMEOUT, BACKGROUND_PAUSE, PAUSE_DEFAULT, PAUSE_MAX};
 use crate::refusal::Refusal;
 use crate::{Port, now_ms};
 
@@ -33,17 +30,6 @@ const MINUTE_MS: i64 = 60_000;
 /// The characters that a query string escapes.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
-/// The hosts of market streams, USD-M futures and COIN-M futures, by the end of the host of the REST API. Any other host is assumed
-/// to serve all of them.
-const HOSTS: [(&str, [&str; 3]); 3] = [
-    ("demo-api.binance.com", ["demo-stream.binance.com", "demo-fapi.binance.com", "demo-dapi.binance.com"]),
-    (".binance.com", ["stream.binance.com", "fapi.binance.com", "dapi.binance.com"]),
-    (
-        "testnet.binance.vision",
-        ["stream.testnet.binance.vision", "testnet.binancefuture.com", "testnet.binancefuture.com"],
-    ),
-];
-
 /// A connection to the exchange's market streams.
 pub(crate) type MarketSocket = WebSocketStream<Box<dyn Socket>>;
 
@@ -51,8 +37,11 @@ pub(crate) type MarketSocket = WebSocketStream<Box<dyn Socket>>;
 pub(crate) struct Exchange {
     /// Its name in the desk.
     pub(crate) venue: String,
-    /// The transports by the beginning of their paths.
-    transports: [(&'static str, Transport); 3],
+    /// The host of the dialect's API.
+    own_market: Arc<dyn Venue>,
+    /// The hosts of the other markets, each after the beginning of its paths.
+    other_markets: Vec<(&'static str, Arc<dyn Venue>)>,
+    weight_max: u32,
     streams: Endpoint,
     connect: Arc<dyn Connect>,
     /// The end of a pause, and the HTTP status that has begun it.
@@ -60,19 +49,21 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    pub(crate) fn new(venue: String, spot: Endpoint, connect: Arc<dyn Connect>) -> Self {
-        let [streams, usd_futures, coin_futures] = other_hosts(&spot);
+    pub(crate) fn new(dialect: &Dialect, venue: String, api: Endpoint, connect: Arc<dyn Connect>) -> Self {
+        let (streams, other_markets) = other_hosts(dialect, &api);
 
+        // A read without a key is the same request in all markets, so one adapter sends them all.
         let began = Instant::now();
-        let transport = |endpoint: Endpoint| {
+        let open = |endpoint: Endpoint| {
             let clock_ms = Arc::new(move || began.elapsed().as_millis() as u64);
-            Transport::new(endpoint, connect.clone(), clock_ms)
+            Adapter::BinanceSpot.open(endpoint, connect.clone(), clock_ms)
         };
+        let own_market = open(api);
+        let other_markets =
+            other_markets.into_iter().map(|(prefix, endpoint)| (prefix, open(endpoint))).collect();
 
-        // The first prefix that matches counts, so spot comes last.
-        let transports =
-            [("/fapi/", transport(usd_futures)), ("/dapi/", transport(coin_futures)), ("/", transport(spot))];
-        Self { venue, transports, streams, connect, pause: Mutex::default() }
+        let weight_max = dialect.public_weight_max;
+        Self { venue, own_market, other_markets, weight_max, streams, connect, pause: Mutex::default() }
     }
 
     /// Sends a GET request unless market data is paused, and returns the exchange's answer, which may be an error.
@@ -87,34 +78,19 @@ impl Exchange {
         self.check_not_paused()?;
 
         let query = query_string(parameters);
-        let answer = self.transport_for(path).read_public(path, &query, accepts_gzip).await;
+        let other_market = self.other_markets.iter().find(|(prefix, _)| path.starts_with(prefix));
+        let market = other_market.map_or(&self.own_market, |(_, market)| market);
+        let answer = market.read_public(path, &query, accepts_gzip).await;
         let answer = answer.map_err(|ReadError { message, .. }| unreachable(&message))?;
         self.pause_if_throttled(answer.status, answer.retry_after);
 
-        // A node at the same address needs the rest of this minute's weight.
-        if answer.used_weight >= Some(PUBLIC_WEIGHT_MAX) {
+        // A node at the same address needs the rest of this minute's weight. Each market counts its own.
+        if other_market.is_none() && answer.used_weight >= Some(self.weight_max) {
             // The exchange's minute may end later than this machine's.
             let left_ms = MINUTE_MS - (now_ms() - AHEAD_MS_MAX).rem_euclid(MINUTE_MS);
             self.pause_if_throttled(THROTTLED, Some(Duration::from_millis(left_ms.cast_unsigned())));
         }
         Ok(answer)
-    }
-
-    fn transport_for(&self, path: &str) -> &Transport {
-        let matching = self.transports.iter().find(|(prefix, _)| path.starts_with(prefix));
-        let (_, transport) = matching.expect("a path begins with /");
-        transport
-    }
-
-    /// Returns the best price at which an order on this side would trade; `None` if the book has none, or cannot be read.
-    pub(crate) async fn best_price(&self, symbol: &str, side: Side) -> Option<Decimal> {
-        let answer =
-            self.read("/api/v3/ticker/bookTicker", [("symbol", symbol)].into_iter(), false).await.ok()?;
-        let book: serde_json::Value = serde_json::from_slice(&answer.body).ok()?;
-
-        let field = if side == Side::Buy { "askPrice" } else { "bidPrice" };
-        let price: Decimal = book[field].as_str()?.parse().ok()?;
-        (price > Decimal::ZERO).then_some(price)
     }
 
     /// Opens a connection to the market streams at this path and query, unless market data is paused.
@@ -205,13 +181,13 @@ impl Port {
     }
 }
 
-/// Returns the endpoints of market streams, USD-M futures and COIN-M futures that belong to the endpoint of the spot API.
-fn other_hosts(spot: &Endpoint) -> [Endpoint; 3] {
-    let hosts = match HOSTS.iter().find(|(suffix, _)| spot.host.ends_with(suffix)) {
-        Some((_, hosts)) => *hosts,
-        None => [&*spot.host; 3],
-    };
-    hosts.map(|host| Endpoint { host: host.to_owned(), ..spot.clone() })
+/// Returns the endpoints of the market streams and of the other markets that belong to the endpoint of a dialect's API.
+fn other_hosts(dialect: &Dialect, api: &Endpoint) -> (Endpoint, Vec<(&'static str, Endpoint)>) {
+    let at = |host: &str| Endpoint { host: host.to_owned(), ..api.clone() };
+    match dialect.hosts.iter().find(|hosts| api.host.ends_with(hosts.api_suffix)) {
+        Some(hosts) => (at(hosts.streams), hosts.markets.map(|(prefix, host)| (prefix, at(host))).into()),
+        None => (api.clone(), Vec::new()),
+    }
 }
 
 fn query_string<'a>(parameters: impl Iterator<Item = (&'a str, &'a str)>) -> String {
@@ -231,10 +207,15 @@ fn unreachable(cause: &str) -> Refusal {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{spot, usdm};
 
     #[test]
     fn streams_of_binance_have_their_own_host() {
-        let streams = |url: &str| other_hosts(&url.parse().unwrap())[0].to_string();
+        let futures = |url: &str| other_hosts(&usdm::DIALECT, &url.parse().unwrap()).0.to_string();
+        assert_eq!(futures("https://fapi.binance.com"), "fstream.binance.com:443");
+        assert_eq!(futures("https://demo-fapi.binance.com"), "demo-fstream.binance.com:443");
+
+        let streams = |url: &str| other_hosts(&spot::DIALECT, &url.parse().unwrap()).0.to_string();
         assert_eq!(streams("https://api3.binance.com"), "stream.binance.com:443");
         assert_eq!(streams("https://demo-api.binance.com"), "demo-stream.binance.com:443");
         assert_eq!(streams("http://127.0.0.1:7900"), "127.0.0.1:7900");

@@ -1,24 +1,24 @@
-//! Queries of orders, lists and trades. They show only the strategy's own, and never ask the exchange.
+//! Finds orders, lists and trades for queries. These show only the strategy's own, and never ask the exchange.
 //!
 //! Open and recent orders come from the *view*, the port's copy of them in memory, so their queries need no leader. Older ones are read
 //! from the cluster's log.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::Value;
 use tenure_client::v1::get_order_request::Which;
 use tenure_client::v1::{ListOrdersRequest, OrderStatus};
 
+use crate::Port;
 use crate::cluster::Deadline;
 use crate::group::Group;
 use crate::limits::{CLOCK_DIFFERENCE_MS_MAX, SEARCHED_ORDERS_MAX};
 use crate::name::Name;
-use crate::order::{Order, Stage};
+use crate::order::{Fill, Order, Stage};
 use crate::params::Params;
 use crate::place::Outcome;
 use crate::refusal::Refusal;
-use crate::{Port, json};
 
 /// The statuses of the closed orders that a bot may know.
 const CLOSED: [OrderStatus; 4] =
@@ -26,14 +26,15 @@ const CLOSED: [OrderStatus; 4] =
 
 /// The ids of one order in a request, or those of one list, which selects its stop leg. At least one id is set.
 pub(crate) struct Selector<'a> {
-    symbol: Option<&'a str>,
-    id: Option<u64>,
-    name: Option<Name>,
-    is_list: bool,
+    pub(crate) symbol: Option<&'a str>,
+    pub(crate) id: Option<u64>,
+    pub(crate) name: Option<Name>,
+    /// Whether the route of the request shows an order at all.
+    pub(crate) is_shown: fn(&Order) -> bool,
 }
 
 /// The rows of a list that a request asks for.
-struct Range {
+pub(crate) struct Range {
     from_id: Option<u64>,
     from_ms: Option<i64>,
     to_ms: Option<i64>,
@@ -51,36 +52,21 @@ impl<'a> Selector<'a> {
             return Err(Refusal::missing_either(client_id_name, id_name));
         }
         let name = client_id.map(|client_id| Name::order(symbol, client_id));
-        Ok(Self { symbol: Some(symbol), id, name, is_list: false })
-    }
-
-    /// Parses the ids of a list. The bot's own is in the parameter with this name.
-    pub(crate) fn parse_list(
-        params: &Params,
-        symbol: Option<&'a str>,
-        client_id_name: &str,
-    ) -> Result<Self, Refusal> {
-        let id = params.number("orderListId")?;
-        let name = params.text(client_id_name)?.map(|client_id| Name::List(client_id.to_owned()));
-
-        if id.is_none() && name.is_none() {
-            return Err(Refusal::missing_either(client_id_name, "orderListId"));
-        }
-        Ok(Self { symbol, id, name, is_list: true })
+        Ok(Self { symbol: Some(symbol), id, name, is_shown: |_| true })
     }
 
     /// Whether an order has the id, the symbol and the name, as far as they are set.
-    fn selects(&self, order: &Order) -> bool {
+    pub(crate) fn selects(&self, order: &Order) -> bool {
         self.id.is_none_or(|id| id == order.id)
             && self.symbol.is_none_or(|symbol| symbol == order.terms.symbol)
             && self.name.as_ref().is_none_or(|name| order.names().contains(name))
-            && (!self.is_list || is_stop_leg(order))
+            && (self.is_shown)(order)
     }
 }
 
 impl Range {
     /// Parses the range. The parameter with the first id has another name for orders than for trades.
-    fn parse(params: &Params, from_id_name: &str) -> Result<Self, Refusal> {
+    pub(crate) fn parse(params: &Params, from_id_name: &str) -> Result<Self, Refusal> {
         Ok(Self {
             from_ms: params.time_ms("startTime")?,
             to_ms: params.time_ms("endTime")?,
@@ -95,7 +81,7 @@ impl Range {
 
     /// Whether a search from new to old has read enough orders. With a start it must get back to that start; without one, it needs a full
     /// answer of the orders that are rows.
-    fn is_covered(&self, orders: &[Arc<Order>], is_row: impl Fn(&Order) -> bool) -> bool {
+    pub(crate) fn is_covered(&self, orders: &[Arc<Order>], is_row: impl Fn(&Order) -> bool) -> bool {
         match self.from_id {
             Some(from_id) => orders.last().is_some_and(|oldest| oldest.id <= from_id),
             None => !self.has_start() && orders.iter().filter(|order| is_row(order)).count() >= self.limit,
@@ -108,7 +94,7 @@ impl Range {
     }
 
     /// Returns the rows in the range, by ascending id. Each row comes with its id and its time.
-    fn select<T>(&self, rows: impl Iterator<Item = (i64, i64, T)>) -> impl Iterator<Item = T> {
+    pub(crate) fn select<T>(&self, rows: impl Iterator<Item = (i64, i64, T)>) -> impl Iterator<Item = T> {
         let mut rows = Vec::from_iter(rows.filter(|(id, time_ms, _)| self.contains(*id, *time_ms)));
         rows.sort_by_key(|(id, ..)| *id);
 
@@ -119,70 +105,37 @@ impl Range {
 }
 
 impl Port {
-    /// Answers the query of one order. A client order id that was used several times finds its newest order.
-    pub(crate) async fn query_order(
+    /// Returns the order that a query names. A client order id that was used several times finds its newest order.
+    pub(crate) async fn queried_order(
         self: &Arc<Self>,
-        params: &Params,
+        selector: &Selector<'_>,
         deadline: Deadline,
-    ) -> Result<Value, Refusal> {
-        let selector = Selector::parse(params, "orderId", "origClientOrderId")?;
-        let group = self.find_or_search(&selector, deadline).await?;
-
+    ) -> Result<Arc<Order>, Refusal> {
+        let group = self.find_or_search(selector, deadline).await?;
         let order = group.iter().flat_map(Group::orders).find(|order| selector.selects(order));
-        order.map(|order| json::queried(order)).ok_or_else(Refusal::no_such_order)
+        order.cloned().ok_or_else(Refusal::no_such_order)
     }
 
-    /// Answers the query of one list. An id of the bot that was used several times finds its newest list.
-    pub(crate) async fn query_list(
-        self: &Arc<Self>,
-        params: &Params,
+    /// Returns the open and closed orders of one symbol or of all in a range, of those that the route shows.
+    pub(crate) async fn orders_in(
+        &self,
+        symbol: Option<&str>,
+        range: &Range,
+        is_shown: fn(&Order) -> bool,
         deadline: Deadline,
-    ) -> Result<Value, Refusal> {
-        let selector = Selector::parse_list(params, None, "origClientOrderId")?;
-        let group = self.find_or_search(&selector, deadline).await?;
-        group.as_ref().and_then(json::list).ok_or_else(Refusal::no_such_list)
+    ) -> Result<Vec<Arc<Order>>, Refusal> {
+        let is_enough = |orders: &[Arc<Order>]| range.is_covered(orders, is_shown);
+        let orders = self.search(symbol, Some(range), deadline, is_enough).await?;
+
+        let shown = orders.into_values().filter(|order| is_shown(order));
+        Ok(range.select(shown.map(|order| (order.id.cast_signed(), order.created_ms, order))).collect())
     }
 
-    /// Answers `openOrderList`: the lists of all symbols that have an open leg.
-    pub(crate) fn open_lists(&self) -> Value {
-        let open_legs = self.view.list(None, |order| order.leg.is_some() && !order.stage.is_closed());
-        let ids: BTreeSet<u64> = open_legs.iter().map(|leg| leg.group_id()).collect();
-        ids.into_iter().filter_map(|id| json::list(&self.view.group(id)?)).collect()
-    }
-
-    /// Answers `allOrderList`: the open and closed lists of all symbols in a range.
-    pub(crate) async fn all_lists(&self, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
-        let range = Range::parse(params, "fromId")?;
-        let is_enough = |orders: &[Arc<Order>]| range.is_covered(orders, is_stop_leg);
-        let orders = self.search(None, Some(&range), deadline, is_enough).await?;
-
-        let stop_legs = orders.values().filter(|order| is_stop_leg(order));
-        let lists = stop_legs.filter_map(|stop| Group::of(stop, |id| orders.get(&id).cloned()));
-        let rows = lists.map(|list| (list.first().id.cast_signed(), list.first().created_ms, list));
-        Ok(range.select(rows).filter_map(|list| json::list(&list)).collect())
-    }
-
-    /// Answers `openOrders`, for one symbol or for all.
-    pub(crate) fn open_orders(&self, params: &Params) -> Result<Value, Refusal> {
-        let open = self.view.list(params.text("symbol")?, |order| !order.stage.is_closed());
-        Ok(open.iter().map(|order| json::queried(order)).collect())
-    }
-
-    /// Answers `allOrders`: the open and closed orders of a symbol in a range.
-    pub(crate) async fn all_orders(&self, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
-        let symbol = params.required("symbol")?;
-        let range = Range::parse(params, "orderId")?;
-        let is_enough = |orders: &[Arc<Order>]| range.is_covered(orders, |_| true);
-        let orders = self.search(Some(symbol), Some(&range), deadline, is_enough).await?;
-
-        let rows = orders.values().map(|order| (order.id.cast_signed(), order.created_ms, order));
-        Ok(range.select(rows).map(|order| json::queried(order)).collect())
-    }
-
-    /// Answers `myTrades`: the fills in a range, of one order or of a whole symbol.
+    /// Answers a query of trades: the fills in a range, of one order or of a whole symbol, each as `row` writes it.
     pub(crate) async fn trades(
         self: &Arc<Self>,
         params: &Params,
+        row: fn(&Order, &Fill) -> Value,
         deadline: Deadline,
     ) -> Result<Value, Refusal> {
         let symbol = params.required("symbol")?;
@@ -194,7 +147,8 @@ impl Port {
             .is_some_and(|from_ms| from_ms > self.view.complete_after_ms() + CLOCK_DIFFERENCE_MS_MAX);
         let orders = match params.number("orderId")? {
             Some(id) => {
-                let selector = Selector { symbol: Some(symbol), id: Some(id), name: None, is_list: false };
+                let selector =
+                    Selector { symbol: Some(symbol), id: Some(id), name: None, is_shown: |_| true };
                 Vec::from_iter(self.find(&selector, deadline).await?)
             }
             None if is_within_view => self.view.list(Some(symbol), |order| !order.fills.is_empty()),
@@ -204,11 +158,11 @@ impl Port {
 
         let fills = orders.iter().flat_map(|order| order.fills.iter().map(move |fill| (order, fill)));
         let rows = fills.map(|(order, fill)| (fill.trade_id, fill.time_ms, (order, fill)));
-        Ok(range.select(rows).map(|(order, fill)| json::trade(order, fill)).collect())
+        Ok(range.select(rows).map(|(order, fill)| row(order, fill)).collect())
     }
 
     /// Returns the group of the order that a request names, also if only the log still has it.
-    async fn find_or_search(
+    pub(crate) async fn find_or_search(
         self: &Arc<Self>,
         selector: &Selector<'_>,
         deadline: Deadline,
@@ -270,7 +224,7 @@ impl Port {
     /// Returns orders of one symbol or of all, by id: all that are visible in the view, and closed ones from the log.
     ///
     /// The log is read from new to old, within the times of `submitted`, until the orders from it satisfy `is_enough`.
-    async fn search(
+    pub(crate) async fn search(
         &self,
         symbol: Option<&str>,
         submitted: Option<&Range>,
@@ -311,8 +265,4 @@ impl Port {
         let orders = closed.into_iter().chain(self.view.list(symbol, |_| true));
         Ok(orders.map(|order| (order.id, order)).collect())
     }
-}
-
-fn is_stop_leg(order: &Order) -> bool {
-    order.leg.as_ref().is_some_and(|leg| leg.list_id == order.id)
 }

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tenure_client::v1::Denial;
 use tenure_client::{Error, Reason};
 
+use crate::dialect::Dialect;
 use crate::limits::{QUOTED_CHARS_MAX, REQUEST_BYTES_MAX};
 
 /// Binance's code for an overloaded server: the bot may try again.
@@ -22,6 +23,9 @@ pub(crate) const UNSUPPORTED: i64 = -1020;
 pub(crate) const CANCEL_REJECTED: i64 = -2011;
 const NO_SUCH_ORDER: i64 = -2013;
 const NO_SUCH_LIST: i64 = -2018;
+/// Binance's codes on futures for a margin type and a position mode that are set already.
+pub(crate) const SAME_MARGIN_TYPE: i64 = -4046;
+pub(crate) const SAME_POSITION_MODE: i64 = -4059;
 
 /// Reasons that pass without a change of the order or of the desk's limits.
 const TEMPORARY_REASONS: [Reason; 6] = [
@@ -72,7 +76,10 @@ impl Refusal {
 
     /// Whether the answer is part of ordinary trading, and not worth a line in the log.
     pub(crate) fn is_routine(&self) -> bool {
-        matches!(self.code, CANCEL_REJECTED | NO_SUCH_ORDER | NO_SUCH_LIST)
+        matches!(
+            self.code,
+            CANCEL_REJECTED | NO_SUCH_ORDER | NO_SUCH_LIST | SAME_MARGIN_TYPE | SAME_POSITION_MODE
+        )
     }
 
     pub(crate) fn is_temporary(&self) -> bool {
@@ -158,14 +165,19 @@ impl Refusal {
         Self::new(NO_SUCH_LIST, "Order list does not exist.")
     }
 
-    /// Translates the cluster's reasons against an order or a cancel. The refusal is temporary only if all of them are.
-    pub(crate) fn of_denials(denials: &[Denial]) -> Self {
+    /// Translates the cluster's reasons against an order. A broken rule gets the error that the dialect has for it.
+    pub(crate) fn of_order(denials: &[Denial], dialect: &Dialect) -> Self {
+        Self::of_denials(denials, dialect.broken_rule)
+    }
+
+    /// Translates the cluster's reasons against a request. The refusal is temporary only if all of them are.
+    fn of_denials(denials: &[Denial], broken_rule: fn(&str, &Denial) -> Option<Self>) -> Self {
         let texts: Vec<String> =
             denials.iter().map(|denial| format!("{}: {}", denial.reason, denial.message)).collect();
         let text = texts.join("; ");
 
         // Libraries compare Binance's own messages, so the cluster's text then goes only to the log.
-        if let Some(invalid) = denials.first().and_then(as_at_binance) {
+        if let Some(invalid) = denials.first().and_then(|denial| as_at_binance(denial, broken_rule)) {
             return Self { cause: Some(text), ..invalid };
         }
 
@@ -191,7 +203,7 @@ impl From<Error> for Refusal {
     fn from(error: Error) -> Self {
         let denials = error.denials();
         if !denials.is_empty() {
-            return Self::of_denials(&denials);
+            return Self::of_denials(&denials, |_, _| None);
         }
 
         match (&error, error.reason()) {
@@ -218,7 +230,7 @@ fn is_temporary(denial: &Denial) -> bool {
 }
 
 /// Returns the error that Binance has for an order that breaks a rule of its symbol.
-fn as_at_binance(denial: &Denial) -> Option<Refusal> {
+fn as_at_binance(denial: &Denial, broken_rule: fn(&str, &Denial) -> Option<Refusal>) -> Option<Refusal> {
     // A node of 0.3.0 names the field only at the beginning of its message.
     let field = match denial.field.as_str() {
         "" => denial.message.trim_start_matches("unknown ").split([' ', ':']).next()?,
@@ -227,13 +239,7 @@ fn as_at_binance(denial: &Denial) -> Option<Refusal> {
 
     match (denial.reason.as_str(), field) {
         ("UNKNOWN_NAME" | "INVALID_ORDER" | "INVALID", "symbol") => Some(Refusal::bad_symbol()),
-        ("INVALID_ORDER", "prices") => {
-            Some(Refusal::new(PERMANENT, "The relationship of the prices for the orders is not correct."))
-        }
-        ("INVALID_ORDER", "price" | "stop_price") => Some(Refusal::filter("PRICE_FILTER")),
-        ("INVALID_ORDER", "quantity") => Some(Refusal::filter("LOT_SIZE")),
-        ("INVALID_ORDER", "notional") => Some(Refusal::filter("NOTIONAL")),
-        ("INVALID_ORDER", "trailing_delta_bps") => Some(Refusal::filter("TRAILING_DELTA")),
+        ("INVALID_ORDER", field) => broken_rule(field, denial),
         _ => None,
     }
 }
@@ -258,7 +264,11 @@ mod tests {
     /// Returns the code for the reasons of a node of 0.3.0, which have only a code and a message.
     fn code(reasons: &[(&str, &str)]) -> i64 {
         let denials: Vec<Denial> = reasons.iter().map(|(reason, message)| denial(reason, message)).collect();
-        Refusal::of_denials(&denials).code
+        of_spot(&denials).code
+    }
+
+    fn of_spot(denials: &[Denial]) -> Refusal {
+        Refusal::of_order(denials, &crate::spot::DIALECT)
     }
 
     fn denial(reason: &str, message: &str) -> Denial {
@@ -269,7 +279,7 @@ mod tests {
     fn swapped_prices_get_binance_message() {
         let message = "prices: the stop is at 120 and the target at 110".into();
         let denial = Denial { reason: "INVALID_ORDER".into(), message, ..Denial::default() };
-        let refusal = Refusal::of_denials(&[denial]);
+        let refusal = of_spot(&[denial]);
 
         assert_eq!(refusal.code, -2010);
         assert_eq!(refusal.msg, "The relationship of the prices for the orders is not correct.");
@@ -278,7 +288,7 @@ mod tests {
     #[test]
     fn named_limit_decides_whatever_the_message() {
         let code = |limit: &str, message| {
-            Refusal::of_denials(&[Denial { limit: limit.into(), ..denial("LIMIT", message) }]).code
+            of_spot(&[Denial { limit: limit.into(), ..denial("LIMIT", message) }]).code
         };
         assert_eq!(code("message_rate", "reworded"), TEMPORARY);
         assert_eq!(code("duplicate_window_ms", "reworded"), TEMPORARY);
@@ -290,7 +300,7 @@ mod tests {
     #[test]
     fn named_field_decides_whatever_the_message() {
         let off_tick = Denial { field: "price".into(), ..denial("INVALID_ORDER", "quantity reworded") };
-        assert_eq!(Refusal::of_denials(&[off_tick]).msg, "Filter failure: PRICE_FILTER");
+        assert_eq!(of_spot(&[off_tick]).msg, "Filter failure: PRICE_FILTER");
         assert_eq!(code(&[("UNKNOWN_NAME", "unknown symbol: it is not in the desk")]), -1121);
     }
 

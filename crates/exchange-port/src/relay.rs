@@ -1,4 +1,4 @@
-//! Balances and fees. The port has no key of the exchange, so the leader of the cluster signs these reads and *relays* the exchange's
+//! Balances, positions and fees. The port has no key of the exchange, so the leader of the cluster signs these reads and *relays* the exchange's
 //! answers. It also relays the exchange's balance events, which the port passes on to the bot's user data stream.
 
 use std::collections::HashMap;
@@ -9,13 +9,11 @@ use tenure_client::{Client, Error, Reason, v1};
 use tokio::time::{Instant, sleep};
 use venue::RawAnswer;
 
+use crate::Port;
 use crate::cluster::Deadline;
+use crate::json::parsed;
 use crate::limits::{BACKGROUND_PAUSE, RETRY_TIME_MAX};
 use crate::refusal::Refusal;
-use crate::{Port, json};
-
-pub(crate) const ACCOUNT: &str = "/api/v3/account";
-pub(crate) const COMMISSION: &str = "/api/v3/account/commission";
 
 impl Port {
     /// Returns the exchange's answer to a signed read. Waits for a leader, and for room in the strategy's share of the rate limit.
@@ -80,7 +78,7 @@ impl Port {
 
         while let Some(v1::WatchBalancesResponse { event }) = events.message().await? {
             match event {
-                Some(event) => self.view.events.publish(|| event),
+                Some(event) => self.publish_own_part(event),
                 // An empty message comes first, and whenever events may be missing.
                 None => self.publish_balances().await,
             }
@@ -91,14 +89,21 @@ impl Port {
     /// Reads all balances, and publishes them as one event. Retries until it succeeds; later events stay queued until then.
     async fn publish_balances(&self) {
         loop {
-            if let Ok(answer) = self.relay(ACCOUNT, HashMap::new(), Deadline::from_now()).await
-                && let Ok(account) = serde_json::from_slice(&answer.body)
-                && let Some(event) = json::balances(&account)
+            if let Ok(answer) =
+                self.relay(self.dialect.account_path, HashMap::new(), Deadline::from_now()).await
+                && let Some(account) = parsed(&answer)
+                && let Some(event) = (self.dialect.account_event)(&account)
             {
-                self.view.events.publish(|| event);
+                self.publish_own_part(event.to_string());
                 return;
             }
             sleep(RETRY_TIME_MAX).await;
+        }
+    }
+
+    fn publish_own_part(&self, event: String) {
+        if let Some(event) = (self.dialect.own_part)(event, &self.last_desk()) {
+            self.view.events.publish(|| event);
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The table of routes, for REST and the WebSocket API. A route or a parameter that it does not list is refused, and never forwarded.
+//! The routes of REST and of the WebSocket API. Each dialect has a table of them. A route or a parameter that it does not list is
+//! refused, and never forwarded.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -8,129 +9,58 @@ use serde_json::{Value, json};
 use venue::RawAnswer;
 
 use crate::cluster::Deadline;
-use crate::json::{self, Detail};
+use crate::dialect::Dialect;
 use crate::key::Proof;
 use crate::params::Params;
-use crate::place::Outcome;
-use crate::placement::{Kind, Placement};
 use crate::refusal::{Refusal, quoted, shortened};
-use crate::relay::{ACCOUNT, COMMISSION};
-use crate::wallet::{self, ACCOUNT_STATUS, KEY_PERMISSIONS, SYSTEM_STATUS, TRADING_STATUS, USER_ASSETS};
-use crate::{Port, now_ms, oco, terms};
+use crate::{Port, now_ms, spot, usdm};
 
-use self::Handling::{
-    AllLists, AllOrders, Cancel, CancelAll, CancelList, KeyPermissions, ListenKey, OpenLists, OpenOrders,
-    Place, PlaceList, PlaceOlderList, Public, Query, QueryList, Relay, RelayUnsigned, Replace, Rules, Test,
-    Time, Trades, UserAssets,
-};
+pub(crate) type Names = &'static [&'static str];
 
-/// Each route: HTTP method, path, method of the WebSocket API, handling, and parameters. Public routes take any parameter.
-#[rustfmt::skip]
-const ROUTES: &[Route] = &[
-    Route("POST", "/api/v3/order", "order.place", Place, &[ORDER, SINGLE]),
-    Route("POST", "/api/v3/order/test", "order.test", Test, &[ORDER, SINGLE, &["computeCommissionRates"]]),
-    Route("POST", "/api/v3/order/cancelReplace", "order.cancelReplace", Replace, &[ORDER, SINGLE, REPLACED]),
-    Route("DELETE", "/api/v3/order", "order.cancel", Cancel, &[SYMBOL, IDS, &["newClientOrderId"]]),
-    Route("DELETE", "/api/v3/openOrders", "openOrders.cancelAll", CancelAll, &[SYMBOL]),
-    Route("GET", "/api/v3/order", "order.status", Query, &[SYMBOL, IDS]),
-    Route("GET", "/api/v3/openOrders", "openOrders.status", OpenOrders, &[SYMBOL]),
-    Route("GET", "/api/v3/allOrders", "allOrders", AllOrders, &[SYMBOL, ROWS]),
-    Route("GET", "/api/v3/myTrades", "myTrades", Trades, &[SYMBOL, ROWS, &["fromId"]]),
-    Route("POST", "/api/v3/orderList/oco", "orderList.place.oco", PlaceList, &[LIST, &["aboveType", "belowType"], ABOVE, BELOW]),
-    Route("POST", "/api/v3/order/oco", "orderList.place", PlaceOlderList, &[LIST, OLDER_LIMIT, OLDER_STOP]),
-    Route("DELETE", "/api/v3/orderList", "orderList.cancel", CancelList, &[SYMBOL, &["orderListId", "listClientOrderId", "newClientOrderId"]]),
-    Route("GET", "/api/v3/orderList", "orderList.status", QueryList, &[&["orderListId", "origClientOrderId"]]),
-    Route("GET", "/api/v3/openOrderList", "openOrderLists.status", OpenLists, &[]),
-    Route("GET", "/api/v3/allOrderList", "allOrderLists", AllLists, &[&["fromId", "startTime", "endTime", "limit"]]),
-    Route("GET", ACCOUNT, "account.status", Relay, &[&["omitZeroBalances"]]),
-    Route("GET", COMMISSION, "account.commission", Relay, &[SYMBOL]),
-    Route("GET", "/api/v3/rateLimit/order", "account.rateLimits.orders", Relay, &[]),
-    Route("GET", "/sapi/v1/asset/tradeFee", "", Relay, &[SYMBOL]),
-    Route("GET", "/sapi/v1/capital/config/getall", "", Relay, &[]),
-    Route("GET", ACCOUNT_STATUS, "", Relay, &[]),
-    Route("GET", TRADING_STATUS, "", Relay, &[]),
-    Route("GET", "/sapi/v1/margin/allPairs", "", RelayUnsigned, &[SYMBOL]),
-    Route("GET", "/sapi/v1/margin/isolated/allPairs", "", RelayUnsigned, &[SYMBOL]),
-    Route("GET", "/sapi/v1/spot/delist-schedule", "", RelayUnsigned, &[]),
-    Route("GET", KEY_PERMISSIONS, "", KeyPermissions, &[]),
-    Route("POST", USER_ASSETS, "", UserAssets, &[&["asset", "needBtcValuation"]]),
-    Route("POST", "/api/v3/userDataStream", "userDataStream.start", ListenKey, &[]),
-    Route("PUT", "/api/v3/userDataStream", "userDataStream.ping", ListenKey, &[&["listenKey"]]),
-    Route("DELETE", "/api/v3/userDataStream", "userDataStream.stop", ListenKey, &[&["listenKey"]]),
-    Route("GET", "/api/v3/time", "time", Time, &[]),
-    Route("GET", "/api/v3/ping", "ping", Public, &[]),
-    Route("GET", "/api/v3/exchangeInfo", "exchangeInfo", Rules, &[]),
-    Route("GET", "/api/v3/depth", "depth", Public, &[]),
-    Route("GET", "/api/v3/trades", "trades.recent", Public, &[]),
-    Route("GET", "/api/v3/historicalTrades", "trades.historical", Public, &[]),
-    Route("GET", "/api/v3/aggTrades", "trades.aggregate", Public, &[]),
-    Route("GET", "/api/v3/klines", "klines", Public, &[]),
-    Route("GET", "/api/v3/uiKlines", "uiKlines", Public, &[]),
-    Route("GET", "/api/v3/avgPrice", "avgPrice", Public, &[]),
-    Route("GET", "/api/v3/ticker", "ticker", Public, &[]),
-    Route("GET", "/api/v3/ticker/24hr", "ticker.24hr", Public, &[]),
-    Route("GET", "/api/v3/ticker/tradingDay", "ticker.tradingDay", Public, &[]),
-    Route("GET", "/api/v3/ticker/price", "ticker.price", Public, &[]),
-    Route("GET", "/api/v3/ticker/bookTicker", "ticker.book", Public, &[]),
-    Route("GET", SYSTEM_STATUS, "", Public, &[]),
-    // ccxt loads the markets of all products.
-    Route("GET", "/fapi/v1/exchangeInfo", "", Public, &[]),
-    Route("GET", "/dapi/v1/exchangeInfo", "", Public, &[]),
-];
-
-type Names = &'static [&'static str];
-
-const SYMBOL: Names = &["symbol"];
-const IDS: Names = &["orderId", "origClientOrderId"];
-const ROWS: Names = &["orderId", "startTime", "endTime", "limit"];
-const REPLACED: Names =
-    &["cancelReplaceMode", "cancelOrderId", "cancelOrigClientOrderId", "cancelNewClientOrderId"];
-const ORDER: Names =
-    &["symbol", "side", "type", "quantity", "quoteOrderQty", "selfTradePreventionMode", "newOrderRespType"];
-const LIST: Names =
-    &["symbol", "side", "quantity", "listClientOrderId", "selfTradePreventionMode", "newOrderRespType"];
-const SINGLE: Names = &terms::SINGLE.names();
-const ABOVE: Names = &oco::ABOVE.names();
-const BELOW: Names = &oco::BELOW.names();
-const OLDER_LIMIT: Names = &oco::OLDER_LIMIT.names();
-const OLDER_STOP: Names = &oco::OLDER_STOP.names();
+/// The name of a parameter that an order does not have. No route takes it.
+pub(crate) const NO_FIELD: &str = "";
 
 /// The parameters that concern only the hop from the bot to the port. Every route takes them, and none is forwarded.
 const OF_TRANSPORT: Names = &["apiKey", "signature", "timestamp", "recvWindow", "returnRateLimits"];
 
-/// A row of [`ROUTES`]. A route without a method in the WebSocket API has an empty one.
-pub(crate) struct Route(&'static str, &'static str, &'static str, Handling, &'static [Names]);
+/// HTTP method, path, method of the WebSocket API, handling, and parameters. A route that the WebSocket API lacks has an empty method
+/// there.
+pub(crate) struct Route(
+    pub(crate) &'static str,
+    pub(crate) &'static str,
+    pub(crate) &'static str,
+    pub(crate) Handling,
+    pub(crate) &'static [Names],
+);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Handling {
-    Place,
-    Test,
-    Replace,
-    Cancel,
-    CancelAll,
-    Query,
-    OpenOrders,
-    AllOrders,
-    Trades,
-    PlaceList,
-    PlaceOlderList,
-    CancelList,
-    QueryList,
-    OpenLists,
-    AllLists,
-    /// The leader signs the request.
-    Relay,
-    /// The same, but the bot needs only its API key, as at Binance.
-    RelayUnsigned,
-    KeyPermissions,
-    UserAssets,
-    ListenKey,
+#[derive(Clone, Copy)]
+pub(crate) enum Handling {
     /// The port answers with its own clock, because it checks the timestamps.
     Time,
     /// The port forwards the request to the exchange.
     Public,
     /// The port forwards the request, and puts the desk's rules into the answer.
     Rules,
+    Spot(spot::Handling),
+    Usdm(usdm::Handling),
+}
+
+/// The proof that a route demands of the bot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Security {
+    /// None, and any parameter passes: the exchange itself checks those of a forwarded request.
+    Forwarded,
+    Open,
+    ApiKey,
+    Signature,
+}
+
+/// A request that has passed the checks of its route.
+pub(crate) struct Request<'a> {
+    pub(crate) path: &'static str,
+    pub(crate) params: &'a Params,
+    pub(crate) deadline: Deadline,
+    pub(crate) accepts_gzip: bool,
 }
 
 /// The answer to a request that the port has not refused.
@@ -148,27 +78,37 @@ impl From<Value> for Reply {
     }
 }
 
-impl Route {
+impl Handling {
+    fn security(self) -> Security {
+        match self {
+            Self::Time => Security::Open,
+            Self::Public | Self::Rules => Security::Forwarded,
+            Self::Spot(handling) => handling.security(),
+            Self::Usdm(handling) => handling.security(),
+        }
+    }
+}
+
+impl Dialect {
     /// Returns the route of a REST request, or the refusal of one that the table does not list.
-    pub(crate) fn of_rest(method: &str, path: &str) -> Result<&'static Self, Refusal> {
-        for route @ Route(route_method, route_path, ..) in ROUTES {
+    pub(crate) fn rest_route(&self, method: &str, path: &str) -> Result<&'static Route, Refusal> {
+        for route @ Route(route_method, route_path, ..) in self.routes {
             if *route_method == method && *route_path == path {
                 return Ok(route);
             }
         }
 
-        let futures_prefixes = ["/fapi/", "/dapi/", "/papi/", "/ws-fapi/", "/fstream/"];
-        let why = if futures_prefixes.iter().any(|prefix| path.starts_with(prefix)) {
-            "the exchange port serves only Binance Spot"
+        let why = if self.foreign_paths.iter().any(|prefix| path.starts_with(prefix)) {
+            format!("the exchange port serves only {}", self.name)
         } else {
-            "the exchange port has no such route"
+            "the exchange port has no such route".to_owned()
         };
         Err(Refusal::unsupported(format_args!("{}: {why}", quoted(&format!("{method} {path}")))))
     }
 
     /// Returns the route of a method of the WebSocket API, or the refusal of one that the table does not list.
-    pub(crate) fn of_socket(method: &str) -> Result<&'static Self, Refusal> {
-        for route @ Route(_, _, socket_method, ..) in ROUTES {
+    pub(crate) fn socket_route(&self, method: &str) -> Result<&'static Route, Refusal> {
+        for route @ Route(_, _, socket_method, ..) in self.routes {
             if *socket_method == method && !method.is_empty() {
                 return Ok(route);
             }
@@ -180,7 +120,7 @@ impl Route {
 /// Refuses a parameter that is neither listed nor one of the transport.
 pub(crate) fn check_names(params: &Params, listed: &[Names]) -> Result<(), Refusal> {
     for (name, _) in own_parameters(params) {
-        if name == terms::NO_FIELD || !listed.iter().any(|names| names.contains(&name)) {
+        if name == NO_FIELD || !listed.iter().any(|names| names.contains(&name)) {
             return Err(Refusal::unsupported(format_args!(
                 "the exchange port does not take the parameter {}",
                 quoted(name)
@@ -197,7 +137,7 @@ fn own_parameters(params: &Params) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// Returns the parameters that the leader sends to the exchange.
-fn relayed(params: &Params) -> HashMap<String, String> {
+pub(crate) fn relayed(params: &Params) -> HashMap<String, String> {
     own_parameters(params).map(|(name, value)| (name.into(), value.into())).collect()
 }
 
@@ -211,76 +151,45 @@ impl Port {
         accepts_gzip: bool,
     ) -> Result<Reply, Refusal> {
         let Route(_, path, _, handling, listed) = *route;
-        let deadline = self.authenticate(route, params, proof)?;
-
-        // The exchange itself checks the parameters of a forwarded request.
-        if !matches!(handling, Public | Rules) {
+        let security = handling.security();
+        let deadline = self.authenticate(security, params, proof)?;
+        if security != Security::Forwarded {
             check_names(params, listed)?;
         }
 
-        Ok(match handling {
-            Place => self.answer_placement(Placement::parse(params, deadline)?, params).await?,
-            Test => self.test_order(params, deadline).await?,
-            Replace => self.replace(params, deadline).await?,
-            Cancel => self.cancel(params, deadline).await?.into(),
-            CancelAll => self.cancel_all(params, deadline).await?.into(),
-            Query => self.query_order(params, deadline).await?.into(),
-            OpenOrders => self.open_orders(params)?.into(),
-            AllOrders => self.all_orders(params, deadline).await?.into(),
-            Trades => self.trades(params, deadline).await?.into(),
-            PlaceList => self.answer_placement(oco::parse(params, deadline)?, params).await?,
-            PlaceOlderList => self.answer_placement(oco::parse_older(params, deadline)?, params).await?,
-            CancelList => self.cancel_list(params, deadline).await?.into(),
-            QueryList => self.query_list(params, deadline).await?.into(),
-            OpenLists => self.open_lists().into(),
-            AllLists => self.all_lists(params, deadline).await?.into(),
-            Relay | RelayUnsigned => {
-                wallet::or_empty(path, self.relay(path, relayed(params), deadline).await?)
+        let request = Request { path, params, deadline, accepts_gzip };
+        match handling {
+            Handling::Time => Ok(json!({"serverTime": now_ms()}).into()),
+            Handling::Public => self.forward(&request).await.map(Reply::Raw),
+            Handling::Rules => {
+                self.exchange_info(path, own_parameters(params), accepts_gzip).await.map(Reply::Raw)
             }
-            KeyPermissions => self.key_permissions(deadline).await?,
-            UserAssets => self.user_assets(relayed(params), deadline).await?,
-            // The listen key lasts as long as the port, so a request to extend or close it does nothing.
-            ListenKey if params.has("listenKey") => json!({}).into(),
-            ListenKey => json!({"listenKey": self.key.listen_key}).into(),
-            Time => json!({"serverTime": now_ms()}).into(),
-            Public => {
-                wallet::or_empty(path, self.exchange.read(path, own_parameters(params), accepts_gzip).await?)
-            }
-            Rules => Reply::Raw(self.exchange_info(path, own_parameters(params), accepts_gzip).await?),
-        })
+            Handling::Spot(handling) => handling.answer(self, &request).await,
+            Handling::Usdm(handling) => handling.answer(self, &request).await,
+        }
     }
 
-    /// Checks what the route demands: nothing, the API key, or a signature. Returns the deadline of the request, which the
-    /// `recvWindow` of a signed one can shorten.
-    fn authenticate(&self, route: &Route, params: &Params, proof: &Proof<'_>) -> Result<Deadline, Refusal> {
-        let Route(_, _, _, handling, _) = *route;
-        match handling {
-            Public | Rules | Time => {}
-            ListenKey | RelayUnsigned => self.key.check_api_key(proof)?,
-            _ => {
+    /// Sends a request to the exchange, without a key.
+    pub(crate) async fn forward(&self, request: &Request<'_>) -> Result<RawAnswer, Refusal> {
+        self.exchange.read(request.path, own_parameters(request.params), request.accepts_gzip).await
+    }
+
+    /// Checks the proof that a route demands. Returns the deadline of the request, which the `recvWindow` of a signed one can shorten.
+    fn authenticate(
+        &self,
+        security: Security,
+        params: &Params,
+        proof: &Proof<'_>,
+    ) -> Result<Deadline, Refusal> {
+        match security {
+            Security::Forwarded | Security::Open => {}
+            Security::ApiKey => self.key.check_api_key(proof)?,
+            Security::Signature => {
                 let window_left_ms = self.key.check(proof, params, now_ms())?;
                 return Ok(Deadline::within(Duration::from_millis(window_left_ms)));
             }
         }
         Ok(Deadline::from_now())
-    }
-
-    async fn answer_placement(
-        self: &Arc<Self>,
-        placement: Placement,
-        params: &Params,
-    ) -> Result<Reply, Refusal> {
-        let default_detail = match placement.kind {
-            Kind::List { .. } => Detail::Full,
-            Kind::Order | Kind::Replacement(_) => Detail::of_type(placement.order.terms.kind),
-        };
-        let detail = Detail::parse(params, default_detail)?;
-
-        match self.place(placement).await {
-            Outcome::Accepted(group) => Ok(json::placed(&group, detail).into()),
-            Outcome::Refused(refusal) | Outcome::Failed(_, refusal) => Err(refusal),
-            Outcome::Unknown => Ok(Reply::Nothing),
-        }
     }
 }
 
@@ -298,15 +207,24 @@ mod tests {
 
     #[test]
     fn manual_lists_every_route() {
-        let manual = include_str!("../../../docs/exchange-port.md");
-        for Route(_, path, method, _, parameters) in ROUTES {
-            // For the many parameters of lists it refers to Binance.
-            let parameters = if path.contains("List") || path.ends_with("/oco") { &[] } else { *parameters };
-            let names = [&path.trim_start_matches("/api/v3/"), method];
-            for name in
-                names.into_iter().chain(parameters.iter().copied().flatten()).filter(|name| !name.is_empty())
-            {
-                assert!(manual.contains(&format!("{name}`")), "docs/exchange-port.md does not name {name}");
+        let spot_manual = include_str!("../../../docs/exchange-port.md");
+        let futures_manual = include_str!("../../../docs/exchange-port-futures.md");
+        for (dialect, manual, prefix) in
+            [(&spot::DIALECT, spot_manual, "/api/v3/"), (&usdm::DIALECT, futures_manual, "/fapi/v1/")]
+        {
+            for Route(_, path, method, _, parameters) in dialect.routes {
+                // For the many parameters of lists it refers to Binance.
+                let parameters =
+                    if path.contains("List") || path.ends_with("/oco") { &[] } else { *parameters };
+                let names = [&path.trim_start_matches(prefix), method];
+                let names = names.into_iter().chain(parameters.iter().copied().flatten());
+                for name in names.filter(|name| !name.is_empty()) {
+                    assert!(
+                        manual.contains(&format!("{name}`")),
+                        "the manual of {} lacks {name}",
+                        dialect.name
+                    );
+                }
             }
         }
     }

@@ -6,31 +6,26 @@
 
 use std::collections::BTreeMap;
 use std::io::Read;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use flate2::read::GzDecoder;
 use rust_decimal::Decimal;
 use serde::Deserialize;
+use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
-use serde_json::{Value, json};
-use tenure_client::v1::{self, Instrument};
+use tenure_client::v1::Instrument;
 use tokio::task::spawn_blocking;
-use tokio::time::timeout;
 use venue::RawAnswer;
 use venue::limits::DOWNLOAD_BYTES_MAX;
 
 use crate::Port;
-use crate::cluster::{Deadline, desk};
-use crate::limits::RULES_WAIT;
+use crate::desk::Desk;
+use crate::dialect::Dialect;
 use crate::order::decimal;
 use crate::refusal::Refusal;
 
-/// Binance writes each number of a filter with so many digits after the point.
+/// The digits after the point in a filter that the port adds, as Binance Spot writes them.
 const DIGITS: usize = 8;
-
-/// The desk's rules at one venue, by symbol.
-pub(crate) type Rules = Arc<BTreeMap<String, Instrument>>;
 
 impl Port {
     /// Forwards a request for `exchangeInfo`, and puts the desk's rules into the answer.
@@ -40,36 +35,22 @@ impl Port {
         parameters: impl Iterator<Item = (&'a str, &'a str)>,
         accepts_gzip: bool,
     ) -> Result<RawAnswer, Refusal> {
-        let (answer, rules) =
-            tokio::join!(self.exchange.read(path, parameters, accepts_gzip), self.current_rules());
+        let (answer, desk) =
+            tokio::join!(self.exchange.read(path, parameters, accepts_gzip), self.current_desk());
         let answer = answer?;
 
         // The rules of all symbols take many megabytes, and this thread also serves the bot's orders.
         let original = answer.clone();
-        Ok(match spawn_blocking(move || tightened_body(&original, &rules)).await {
+        let dialect = self.dialect;
+        Ok(match spawn_blocking(move || tightened_body(&original, &desk, dialect)).await {
             Ok(Some(body)) => RawAnswer { body, is_gzip: false, ..answer },
             Ok(None) | Err(_) => answer,
         })
     }
-
-    /// Returns the desk's rules. Market data needs no quorum, so without an answer the last rules count.
-    pub(crate) async fn current_rules(&self) -> Rules {
-        if let Ok(Ok(desk)) = timeout(RULES_WAIT, desk(&self.client, Deadline::from_now())).await {
-            *self.rules.lock() = of_venue(desk, &self.exchange.venue);
-        }
-        self.rules.lock().clone()
-    }
-}
-
-/// Returns the desk's rules at one venue.
-pub(crate) fn of_venue(desk: v1::Configuration, venue_id: &str) -> Rules {
-    let instruments =
-        desk.venues.into_iter().filter(|venue| venue.id == venue_id).flat_map(|venue| venue.symbols);
-    Arc::new(instruments.map(|instrument| (instrument.symbol.clone(), instrument)).collect())
 }
 
 /// Returns the JSON of an answer with the desk's rules; `None` if they change nothing, or if the answer lists no symbols.
-fn tightened_body(answer: &RawAnswer, rules: &Rules) -> Option<Bytes> {
+fn tightened_body(answer: &RawAnswer, desk: &Desk, dialect: &Dialect) -> Option<Bytes> {
     #[derive(Deserialize)]
     struct Named {
         symbol: String,
@@ -83,11 +64,11 @@ fn tightened_body(answer: &RawAnswer, rules: &Rules) -> Option<Bytes> {
     let mut has_changed = false;
     for listed in &mut symbols {
         let Named { symbol } = serde_json::from_str(listed.get()).ok()?;
-        let Some(desk) = rules.get(&symbol) else { continue };
+        let Some(instrument) = desk.rules.get(&symbol) else { continue };
 
         let original: Value = serde_json::from_str(listed.get()).ok()?;
         let mut tightened = original.clone();
-        tighten(&mut tightened, desk);
+        (dialect.tighten)(&mut tightened, instrument);
         if tightened != original {
             *listed = to_raw_value(&tightened).ok()?;
             has_changed = true;
@@ -109,41 +90,25 @@ fn decompress(body: &[u8]) -> Option<Bytes> {
     Some(plain.into())
 }
 
-/// Tightens the order types and filters of one symbol, so that an order which meets them also passes the desk.
-fn tighten(symbol: &mut Value, desk: &Instrument) {
-    if let Some(Value::Array(types)) = symbol.get_mut("orderTypes") {
-        let allowed = desk.order_types().map(|kind| kind.as_str_name().trim_start_matches("ORDER_TYPE_"));
-        let allowed: Vec<Value> = allowed.map(Value::from).collect();
-        types.retain(|kind| allowed.contains(kind));
-    }
-
-    let Some(Value::Array(filters)) = symbol.get_mut("filters") else { return };
-    let notional_min = decimal(&desk.notional_min);
-    let mut has_notional = false;
-    for filter in filters.iter_mut() {
-        match filter["filterType"].as_str() {
-            Some("PRICE_FILTER") => {
-                tighten_increment(filter, ["tickSize", "minPrice"], decimal(&desk.tick), Decimal::ZERO);
-            }
-            Some("LOT_SIZE") => {
-                let quantity_min = decimal(&desk.quantity_min);
-                tighten_increment(filter, ["stepSize", "minQty"], decimal(&desk.step), quantity_min);
-                set(filter, "maxQty", get(filter, "maxQty").min(decimal(&desk.quantity_max)));
-            }
-            Some("NOTIONAL" | "MIN_NOTIONAL") => {
-                set(filter, "minNotional", get(filter, "minNotional").max(notional_min));
-                has_notional = true;
-            }
-            _ => {}
+/// Tightens a filter of prices or of quantities. All dialects have these.
+pub(crate) fn tighten_filter(filter: &mut Value, desk: &Instrument) {
+    match filter["filterType"].as_str() {
+        Some("PRICE_FILTER") => {
+            tighten_increment(filter, ["tickSize", "minPrice"], decimal(&desk.tick), Decimal::ZERO);
         }
+        Some("LOT_SIZE") => tighten_quantities(filter, desk),
+        _ => {}
     }
+}
 
-    // The exchange has no minimum, so the desk's is added. The desk checks the notional only of orders with a price.
-    if !has_notional && !notional_min.is_zero() {
-        let mut filter = json!({"filterType": "MIN_NOTIONAL", "applyToMarket": false, "avgPriceMins": 0});
-        set(&mut filter, "minNotional", notional_min);
-        filters.push(filter);
-    }
+pub(crate) fn tighten_quantities(filter: &mut Value, desk: &Instrument) {
+    tighten_increment(filter, ["stepSize", "minQty"], decimal(&desk.step), decimal(&desk.quantity_min));
+    set(filter, "maxQty", get(filter, "maxQty").min(decimal(&desk.quantity_max)));
+}
+
+/// Raises a number of a filter to a minimum of the desk.
+pub(crate) fn raise(filter: &mut Value, field: &str, desk_min: Decimal) {
+    set(filter, field, get(filter, field).max(desk_min));
 }
 
 /// Sets a tick or a step that fits both sides, and the least multiple of it that passes both minimums.
@@ -179,9 +144,12 @@ fn get(filter: &Value, field: &str) -> Decimal {
 }
 
 /// Sets a number of a filter. If it does not change, the exchange's text stays.
+///
+/// It keeps the exchange's digits after the point, because bots take those of the tick and the step for the symbol's precision.
 fn set(filter: &mut Value, field: &str, number: Decimal) {
     if get(filter, field) != number {
-        let digits = DIGITS.max(number.normalize().scale() as usize);
+        let present = filter[field].as_str().map_or(DIGITS, |text| decimal(text).scale() as usize);
+        let digits = present.max(number.normalize().scale() as usize);
         filter[field] = format!("{number:.digits$}").into();
     }
 }
@@ -192,9 +160,11 @@ mod tests {
 
     use flate2::Compression;
     use flate2::write::GzEncoder;
+    use serde_json::json;
     use tenure_client::v1::OrderType;
 
     use super::*;
+    use crate::{spot, usdm};
 
     fn listed(symbol: &str) -> Value {
         json!({"symbol": symbol, "orderTypes": ["LIMIT", "MARKET"], "filters": [
@@ -209,7 +179,7 @@ mod tests {
     }
 
     /// Returns a desk whose BTCUSDT allows more than the exchange in every rule, but for `change`.
-    fn rules(change: impl FnOnce(&mut Instrument)) -> Rules {
+    fn rules(change: impl FnOnce(&mut Instrument)) -> Desk {
         let mut desk = Instrument {
             tick: "0.01".into(),
             step: "0.0001".into(),
@@ -220,18 +190,43 @@ mod tests {
             ..Instrument::default()
         };
         change(&mut desk);
-        Arc::new([("BTCUSDT".to_owned(), desk)].into())
+        Desk { rules: [("BTCUSDT".to_owned(), desk)].into(), ..Desk::default() }
     }
 
     #[test]
     fn looser_desk_changes_nothing() {
-        assert_eq!(tightened_body(&answer(), &rules(|_| ())), None);
+        assert_eq!(tightened_body(&answer(), &rules(|_| ()), &spot::DIALECT), None);
     }
 
     #[test]
     fn error_is_passed_on() {
         let refusal = RawAnswer { status: 400, body: r#"{"code": -1121}"#.into(), ..RawAnswer::default() };
-        assert_eq!(tightened_body(&refusal, &rules(|desk| desk.tick = "1".into())), None);
+        assert_eq!(tightened_body(&refusal, &rules(|desk| desk.tick = "1".into()), &spot::DIALECT), None);
+    }
+
+    #[test]
+    fn futures_keep_words_and_precision() {
+        let symbol = |types: &[&str], times: &[&str], [tick, step, min, max, notional]: [&str; 5]| {
+            json!({"symbol": "BTCUSDT", "orderTypes": types, "timeInForce": times, "filters": [
+                {"filterType": "PRICE_FILTER", "minPrice": "1.00", "tickSize": tick},
+                {"filterType": "MARKET_LOT_SIZE", "minQty": min, "maxQty": max, "stepSize": step},
+                {"filterType": "MIN_NOTIONAL", "notional": notional},
+            ]})
+        };
+        let types = ["LIMIT", "STOP", "STOP_MARKET", "TRAILING_STOP_MARKET"];
+        let listed = symbol(&types, &["GTC", "GTX", "GTD"], ["0.10", "0.001", "0.001", "120", "5"]);
+        let answer = RawAnswer { body: json!({"symbols": [listed]}).to_string().into(), ..answer() };
+        let rules = rules(|desk| {
+            desk.tick = "0.5".into();
+            desk.step = "0.01".into();
+            desk.quantity_max = "2".into();
+            desk.notional_min = "20".into();
+        });
+
+        let info: Value =
+            serde_json::from_slice(&tightened_body(&answer, &rules, &usdm::DIALECT).unwrap()).unwrap();
+        let tightened = symbol(&["LIMIT", "STOP_MARKET"], &["GTC"], ["0.50", "0.010", "0.010", "2", "20"]);
+        assert_eq!(info["symbols"][0], tightened);
     }
 
     #[test]
@@ -255,7 +250,8 @@ mod tests {
         let compressed = RawAnswer { body: gzip.finish().unwrap().into(), is_gzip: true, ..answer() };
 
         for answer in [answer(), compressed] {
-            let info: Value = serde_json::from_slice(&tightened_body(&answer, &rules).unwrap()).unwrap();
+            let info: Value =
+                serde_json::from_slice(&tightened_body(&answer, &rules, &spot::DIALECT).unwrap()).unwrap();
             assert_eq!(info, json!({"timezone": "UTC", "symbols": [tightened, listed("ETHUSDT")]}));
         }
     }

@@ -25,9 +25,9 @@ use crate::key::Proof;
 use crate::limits::{ANSWER_TIMEOUT, BACKGROUND_PAUSE, CONNECTIONS_MAX, IDLE_MAX, REQUEST_BYTES_MAX};
 use crate::params::Params;
 use crate::refusal::Refusal;
-use crate::routes::{self, Reply, Route};
+use crate::routes::{self, Reply};
 use crate::socket;
-use crate::streams::{Streams, Target};
+use crate::streams::Streams;
 
 type Answer = Response<Full<Bytes>>;
 
@@ -103,7 +103,7 @@ async fn rest(port: &Arc<Port>, request: Request<Incoming>) -> Result<Reply, Ref
         _ => return Err(Refusal::too_large()),
     };
 
-    let route = Route::of_rest(head.method.as_str(), head.uri.path())?;
+    let route = port.dialect.rest_route(head.method.as_str(), head.uri.path())?;
     check_format(&head.headers, "")?;
 
     // Binance's signature covers the query string and then the form, with nothing between them.
@@ -171,7 +171,7 @@ async fn upgrade(
     let path = request.uri().path();
     let query = request.uri().query().unwrap_or_default();
 
-    let streams = match Target::parse(request.uri(), &port.key.listen_key) {
+    let streams = match (port.dialect.stream_target)(request.uri(), &port.key.listen_key)? {
         Some(target) => {
             // The exchange itself answers for the format of market data.
             if target.has_events() {
@@ -179,12 +179,14 @@ async fn upgrade(
             }
             Some(Streams::open(port, target).await?)
         }
-        None if path.trim_end_matches('/') == "/ws-api/v3" => {
+        None if path.trim_end_matches('/') == port.dialect.socket_path => {
             check_format(request.headers(), query)?;
             None
         }
         // The table of routes words the refusal of any other path.
-        None => return Err(Route::of_rest("WebSocket", path).err().expect("no route has this method")),
+        None => {
+            return Err(port.dialect.rest_route("WebSocket", path).err().expect("no route has this method"));
+        }
     };
 
     // A subscription begins before the answer, so that no later event is missed.

@@ -25,7 +25,7 @@ use crate::key::Proof;
 use crate::limits::{MESSAGE_BYTES_MAX, REQUEST_BYTES_MAX, SOCKET_REQUESTS_MAX};
 use crate::params::Params;
 use crate::refusal::Refusal;
-use crate::routes::{self, Reply, Route, check_names};
+use crate::routes::{self, Reply, check_names};
 use crate::{Port, now_ms};
 
 /// A request as JSON. Its parameters stay unparsed, because the signature covers their text.
@@ -136,7 +136,7 @@ pub(crate) async fn serve(port: &Arc<Port>, upgraded: OnUpgrade) {
 async fn execute(port: &Arc<Port>, request: Request, is_logged_on: bool) -> Option<String> {
     let proof = request.proof(is_logged_on);
     let accepts_gzip = false;
-    let reply = match Route::of_socket(&request.method) {
+    let reply = match port.dialect.socket_route(&request.method) {
         Ok(route) => port.handle(route, &request.params, &proof, accepts_gzip).await,
         Err(refusal) => Err(refusal),
     };
@@ -190,6 +190,10 @@ impl Request {
 impl Session<'_> {
     /// Executes a method of the session. Returns `None` for any other method.
     async fn handle(&mut self, request: &Request) -> Option<Result<Value, Refusal>> {
+        if !self.port.dialect.session_methods.iter().any(|prefix| request.method.starts_with(prefix)) {
+            return None;
+        }
+
         let result = match request.method.as_str() {
             "session.logon" => self.log_on(request),
             "session.logout" => {
@@ -244,8 +248,8 @@ impl Session<'_> {
 
         // A misspelt symbol would hide all its events.
         if !filter.symbols().is_empty() {
-            let rules = self.port.current_rules().await;
-            if !filter.symbols().iter().all(|symbol| rules.contains_key(symbol)) {
+            let desk = self.port.current_desk().await;
+            if !filter.symbols().iter().all(|symbol| desk.rules.contains_key(symbol)) {
                 return Err(Refusal::bad_symbol());
             }
         }

@@ -14,7 +14,9 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use venue::{Connect, Endpoint};
 
-use crate::cluster::{Deadline, desk};
+use crate::cluster::{Deadline, configuration};
+use crate::desk::Desk;
+use crate::dialect::Dialect;
 use crate::disowned::Disowned;
 use crate::key::Key;
 use crate::limits::{BACKGROUND_PAUSE, START_TIMEOUT};
@@ -22,7 +24,7 @@ use crate::place::Placements;
 use crate::preset::Access;
 use crate::public::Exchange;
 use crate::view::View;
-use crate::{Port, now_ms, rules, server};
+use crate::{Port, now_ms, server};
 
 /// The names under which a port trades, and how it connects to the cluster and the exchange.
 #[derive(Clone)]
@@ -56,7 +58,7 @@ pub enum StartError {
 impl Settings {
     /// Checks the settings, so that a standby learns of a mistake long before it gets the lease. Logs a warning for risky ones.
     pub async fn check(&self, client: &Client) -> Result<(), StartError> {
-        let desk = desk(client, Deadline::from_now()).await?;
+        let desk = configuration(client, Deadline::from_now()).await?;
         let account = self.account_in(&desk)?;
         if account.limits.is_none_or(|limits| limits.message_rate.is_none()) {
             tracing::warn!(
@@ -132,7 +134,12 @@ impl Settings {
         match opened.await {
             Ok((listener, port)) => {
                 let Key { api_key, secret, .. } = &port.key;
-                let access = Access { address, api_key: api_key.clone(), secret: secret.clone() };
+                let access = Access {
+                    address,
+                    dialect: port.dialect,
+                    api_key: api_key.clone(),
+                    secret: secret.clone(),
+                };
                 let _ = started.send(Ok(access));
                 server::serve(port, listener).await;
             }
@@ -165,9 +172,11 @@ impl Settings {
         address: SocketAddr,
         token: u64,
     ) -> Result<Arc<Port>, StartError> {
-        let desk = desk(client, Deadline::from_now()).await?;
-        let venue = self.account_in(&desk)?.venue;
-        let rules = rules::of_venue(desk, &venue).into();
+        let desk = configuration(client, Deadline::from_now()).await?;
+        let account = self.account_in(&desk)?;
+        let dialect = Dialect::of(&account);
+        let venue = account.venue;
+        let desk = Arc::new(Desk::of(desk, self, &venue));
 
         let endpoint = match &self.exchange {
             Some(endpoint) => endpoint.clone(),
@@ -175,18 +184,19 @@ impl Settings {
                 .await
                 .ok_or_else(|| StartError::NoExchange(venue.clone()))?,
         };
-        let exchange = Exchange::new(venue, endpoint.clone(), self.connect.clone());
+        let exchange = Exchange::new(dialect, venue, endpoint.clone(), self.connect.clone());
 
         let port = Arc::new(Port {
             settings: self.clone(),
+            dialect,
             token,
             client: client.clone(),
             key: Key::random(),
-            view: View::default(),
+            view: View::new(dialect.order_events),
             placements: Placements::default(),
             disowned: Disowned::default(),
             exchange,
-            rules,
+            desk: desk.into(),
         });
 
         // The bot's first request must already find the open orders, and must not reach an exchange that has banned the address.
@@ -199,7 +209,7 @@ impl Settings {
         tokio::spawn(port.clone().follow_ban());
 
         let open_orders = port.view.list(None, |order| !order.stage.is_closed()).len();
-        tracing::info!(%address, market_data = %endpoint, open_orders, "the exchange port listens");
+        tracing::info!(%address, api = dialect.name, market_data = %endpoint, open_orders, "the exchange port listens");
         Ok(port)
     }
 }

@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use futures_util::stream::ReadyChunks;
 use futures_util::{SinkExt, StreamExt, stream};
-use hyper::Uri;
 use hyper::upgrade::OnUpgrade;
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
@@ -16,6 +15,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 use crate::Port;
 use crate::events::Subscription;
+use crate::filter::Filter;
 use crate::limits::{MARKET_BATCH_MAX, SOCKET_REQUESTS_MAX};
 use crate::public::MarketSocket;
 use crate::refusal::Refusal;
@@ -28,13 +28,15 @@ const INVALID_REQUEST: i64 = 2;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Target {
     /// The path and the query at the exchange, without the listen key.
-    market: String,
+    pub(crate) market: String,
     /// Whether the URL names the listen key.
     has_events: bool,
     /// Whether the listen key is all that it names. The exchange is then not needed yet.
     has_only_events: bool,
     /// Whether each message has the name of its stream around it.
     is_combined: bool,
+    /// The events of the user data stream that the bot wants.
+    pub(crate) filter: Filter,
 }
 
 /// A connection whose handshake can be answered.
@@ -47,11 +49,11 @@ pub(crate) struct Streams {
 }
 
 impl Target {
-    /// Parses the URL of a handshake. `None` if it is not one of streams.
-    pub(crate) fn parse(uri: &Uri, listen_key: &str) -> Option<Self> {
-        let path = uri.path().trim_end_matches('/');
+    /// Parses the path and the query of a handshake. `None` if they are not those of streams.
+    pub(crate) fn parse(path: &str, query: Option<&str>, listen_key: &str) -> Option<Self> {
+        let path = path.trim_end_matches('/');
         let is_combined = path == "/stream";
-        let mut options: Vec<&str> = uri.query().into_iter().flat_map(|query| query.split('&')).collect();
+        let mut options: Vec<&str> = query.into_iter().flat_map(|query| query.split('&')).collect();
 
         // A combined connection has the names in its query, and a raw one in its path. Slashes separate them.
         let named = match options.iter().position(|option| option.starts_with("streams=")) {
@@ -75,7 +77,8 @@ impl Target {
         }
 
         let has_events = !keys.is_empty();
-        Some(Self { market, has_events, has_only_events: has_events && names.is_empty(), is_combined })
+        let has_only_events = has_events && names.is_empty();
+        Some(Self { market, has_events, has_only_events, is_combined, filter: Filter::default() })
     }
 
     pub(crate) fn has_events(&self) -> bool {
@@ -124,8 +127,10 @@ impl Streams {
                     Some(Err(_)) | None => return,
                 },
                 event = next_event(&mut subscription) => {
-                    let event = self.in_envelope(&event, &port.key.listen_key);
-                    let Ok(()) = bot.send(Message::text(event)).await else { return };
+                    if self.target.filter.passes(&event) {
+                        let event = self.in_envelope(&event, &port.key.listen_key);
+                        let Ok(()) = bot.send(Message::text(event)).await else { return };
+                    }
 
                     // An event leaves its queue only now. If it could not be sent, the bot's next subscription gets it.
                     if let Some(subscription) = &mut subscription {
@@ -274,9 +279,11 @@ mod tests {
             ("/stream?timeUnit=x&streams=KEY/a@trade", "/stream?streams=a@trade&timeUnit=x", true, false),
         ] {
             let is_combined = url.starts_with("/stream");
-            let expected = Target { market: market.into(), has_events, has_only_events, is_combined };
-            assert_eq!(Target::parse(&url.parse().unwrap(), "KEY"), Some(expected), "{url}");
+            let filter = Filter::default();
+            let expected = Target { market: market.into(), has_events, has_only_events, is_combined, filter };
+            let uri: hyper::Uri = url.parse().unwrap();
+            assert_eq!(Target::parse(uri.path(), uri.query(), "KEY"), Some(expected), "{url}");
         }
-        assert_eq!(Target::parse(&"/ws-fapi/v1".parse().unwrap(), "KEY"), None);
+        assert_eq!(Target::parse("/ws-fapi/v1", None, "KEY"), None);
     }
 }

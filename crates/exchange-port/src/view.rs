@@ -12,7 +12,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::changes;
+use crate::dialect::OrderEvents;
 use crate::events::Events;
 use crate::group::Group;
 use crate::limits::CLOSED_KEPT_MAX;
@@ -20,12 +20,12 @@ use crate::name::Name;
 use crate::order::{Order, Stage};
 use crate::terms::Terms;
 
-#[derive(Default)]
 pub(crate) struct View {
     orders: Mutex<Orders>,
     /// Signals each new version of any order.
     changed: watch::Sender<()>,
     pub(crate) events: Events,
+    order_events: OrderEvents,
 }
 
 #[derive(Default)]
@@ -58,6 +58,15 @@ struct Entry {
 }
 
 impl View {
+    pub(crate) fn new(order_events: OrderEvents) -> Self {
+        Self {
+            orders: Mutex::default(),
+            changed: watch::Sender::default(),
+            events: Events::default(),
+            order_events,
+        }
+    }
+
     /// Marks the end of the port's start: orders with an id above this sequence number are new to the bot.
     pub(crate) fn begin(&self, serial: u64, now_ms: i64) {
         let mut orders = self.orders.lock();
@@ -107,7 +116,7 @@ impl View {
 
         if self.events.are_wanted() {
             let cancel_id = orders.by_id[&group.first().id].cancel_id.as_deref();
-            for event in changes::events(group, &shown, cancel_id) {
+            for event in (self.order_events)(group, &shown, cancel_id) {
                 self.events.publish(|| event);
             }
         }
@@ -184,7 +193,7 @@ impl View {
         let group = orders.group(entry.order.id)?;
 
         let is_closed = match name {
-            Name::Order { .. } => entry.order.stage.is_closed(),
+            Name::Order { .. } | Name::Stop(_) => entry.order.stage.is_closed(),
             Name::List(_) => group.is_closed(),
         };
         if is_closed && !entry.is_undelivered {
@@ -209,11 +218,14 @@ impl View {
         wanted.map(|entry| entry.order.clone()).collect()
     }
 
-    /// Returns the ids of the authorised orders of a symbol that are not closed, visible or not, group by group.
-    pub(crate) fn open_ids(&self, symbol: &str) -> Vec<Vec<u64>> {
+    /// Returns the ids of the wanted orders of a symbol that are authorised and not closed, visible or not, group by group.
+    pub(crate) fn open_ids(&self, symbol: &str, is_wanted: impl Fn(&Order) -> bool) -> Vec<Vec<u64>> {
         let mut groups: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for Entry { order, .. } in self.orders.lock().by_id.values() {
-            if matches!(order.stage, Stage::Sent | Stage::Open) && order.terms.symbol == symbol {
+            if matches!(order.stage, Stage::Sent | Stage::Open)
+                && order.terms.symbol == symbol
+                && is_wanted(order)
+            {
                 groups.entry(order.group_id()).or_default().push(order.id);
             }
         }
@@ -335,6 +347,7 @@ mod tests {
 
     use super::*;
     use crate::events::Subscription;
+    use crate::spot::DIALECT;
 
     /// Returns version `serial` of an order of three units, with a fill of one unit for each trade id.
     fn version(id: u64, serial: u64, status: OrderStatus, trades: &[u64]) -> v1::Order {
@@ -390,7 +403,7 @@ mod tests {
 
     /// Returns the events of these versions. The view began after id 5.
     fn events(before: &[v1::Order], after: &[v1::Order]) -> Vec<String> {
-        let view = View::default();
+        let view = View::new(DIALECT.order_events);
         let mut subscription = view.events.subscribe();
         before.iter().for_each(|order| apply(&view, order));
         view.begin(5, 0);
@@ -429,7 +442,7 @@ mod tests {
 
     #[test]
     fn deferred_order_waits_for_its_placement() {
-        let view = View::default();
+        let view = View::new(DIALECT.order_events);
         let mut subscription = view.events.subscribe();
         let order = version(7, 7, OrderStatus::Open, &[]);
         view.begin(5, 0);
@@ -443,7 +456,7 @@ mod tests {
 
     #[test]
     fn open_list_keeps_closed_leg() {
-        let view = View::default();
+        let view = View::new(DIALECT.order_events);
         let close_many = |from| {
             for id in (from..).take(CLOSED_KEPT_MAX) {
                 apply(&view, &version(id, id, OrderStatus::Canceled, &[]));
@@ -493,7 +506,7 @@ mod tests {
 
     #[test]
     fn only_closed_orders_are_evicted() {
-        let view = View::default();
+        let view = View::new(DIALECT.order_events);
         let apply = |id, status| view.apply(Order::of(version(id, id, status, &[])).unwrap());
         view.begin(0, 0);
         apply(1, OrderStatus::Open);

@@ -18,7 +18,8 @@ use venue::{Connect, Endpoint};
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Exchange port")]
 pub(crate) struct PortFlags {
-    /// Serve the API of Binance Spot to the program at 127.0.0.1:PORT, and send its orders through the cluster. 0 takes a free port.
+    /// Serve Binance's API, Spot or USD-M futures by the account, to the program at 127.0.0.1:PORT, and send its orders through the
+    /// cluster. 0 takes a free port.
     #[arg(long, value_name = "PORT", requires_all = ["strategy", "account"])]
     exchange_port: Option<u16>,
     /// Strategy of the program's orders.

@@ -3,18 +3,17 @@
 //! A watch of the cluster can merge changes, so they are taken apart here as Binance would send them: `NEW`, the trigger of a stop, each
 //! fill, then the final status. A list has an event before those of its legs, and one after both have closed.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use serde_json::Value;
 
+use super::json::{Execution, list_status, report};
 use crate::group::Group;
-use crate::json::{Execution, list_status, report};
 use crate::key::random_order_id;
 use crate::order::{Executed, Order, Stage};
 
 /// Returns the events of a group. `shown` has the version that the bot has seen of each order, if any.
-pub(crate) fn events(group: &Group, shown: &[Option<Arc<Order>>], cancel_id: Option<&str>) -> Vec<Value> {
+pub(super) fn events(group: &Group, shown: &[Option<Arc<Order>>], cancel_id: Option<&str>) -> Vec<Value> {
     let mut events = Vec::new();
     let versions = || group.orders().iter().zip(shown);
 
@@ -44,23 +43,16 @@ pub(crate) fn events(group: &Group, shown: &[Option<Arc<Order>>], cancel_id: Opt
 /// Adds the events of one order after its `NEW`.
 fn push_changes(events: &mut Vec<Value>, order: &Order, shown: Option<&Order>, cancel_id: Option<&str>) {
     let was_closed = shown.is_some_and(|shown| shown.stage.is_closed());
-    let shown_fills = shown.iter().flat_map(|shown| &shown.fills);
-    let known_trades: HashSet<i64> = shown_fills.map(|fill| fill.trade_id).collect();
     let mut executed = shown.map(Order::executed).unwrap_or_default();
 
     // The log has no record of a trigger. The first fill proves it.
-    let is_first_fill = known_trades.is_empty() && !order.fills.is_empty();
+    let is_first_fill = shown.is_none_or(|shown| shown.fills.is_empty()) && !order.fills.is_empty();
     if order.terms.has_trigger() && is_first_fill && !was_closed {
         events.push(report(order, &Execution::Trigger, executed));
     }
 
-    let mut new_fills = order.fills.iter().filter(|fill| !known_trades.contains(&fill.trade_id)).peekable();
-    while let Some(fill) = new_fills.next() {
+    for (fill, status) in order.fills_since(shown) {
         executed = executed.plus(fill);
-
-        // A late fill must not reopen an order that the bot has seen closed.
-        let completes_order = order.stage == Stage::Filled && new_fills.peek().is_none();
-        let status = if completes_order || was_closed { order.status() } else { "PARTIALLY_FILLED" };
         events.push(report(order, &Execution::Trade(fill, status), executed));
     }
 

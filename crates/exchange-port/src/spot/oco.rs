@@ -4,14 +4,16 @@
 use tenure_client::v1::OrderType::{self, Limit, LimitMaker, Market, StopLoss, StopLossLimit};
 use tenure_client::v1::Side;
 
+use super::terms::{Fields, ID_FORMAT, order_type, requested};
 use crate::cluster::Deadline;
 use crate::key::random_order_id;
 use crate::params::Params;
 use crate::placement::{Kind, Placement, Requested};
 use crate::refusal::Refusal;
-use crate::terms::{self, Fields, NO_FIELD};
+use crate::routes::NO_FIELD;
+use crate::terms;
 
-pub(crate) const ABOVE: Fields = Fields {
+pub(super) const ABOVE: Fields = Fields {
     client_id: "aboveClientOrderId",
     price: "abovePrice",
     stop_price: "aboveStopPrice",
@@ -21,7 +23,7 @@ pub(crate) const ABOVE: Fields = Fields {
     strategy_type: "aboveStrategyType",
 };
 
-pub(crate) const BELOW: Fields = Fields {
+pub(super) const BELOW: Fields = Fields {
     client_id: "belowClientOrderId",
     price: "belowPrice",
     stop_price: "belowStopPrice",
@@ -31,7 +33,7 @@ pub(crate) const BELOW: Fields = Fields {
     strategy_type: "belowStrategyType",
 };
 
-pub(crate) const OLDER_LIMIT: Fields = Fields {
+pub(super) const OLDER_LIMIT: Fields = Fields {
     client_id: "limitClientOrderId",
     price: "price",
     stop_price: NO_FIELD,
@@ -41,7 +43,7 @@ pub(crate) const OLDER_LIMIT: Fields = Fields {
     strategy_type: "limitStrategyType",
 };
 
-pub(crate) const OLDER_STOP: Fields = Fields {
+pub(super) const OLDER_STOP: Fields = Fields {
     client_id: "stopClientOrderId",
     price: "stopLimitPrice",
     stop_price: "stopPrice",
@@ -52,7 +54,7 @@ pub(crate) const OLDER_STOP: Fields = Fields {
 };
 
 /// Parses a request for `orderList/oco`.
-pub(crate) fn parse(params: &Params, deadline: Deadline) -> Result<Placement, Refusal> {
+pub(super) fn parse(params: &Params, deadline: Deadline) -> Result<Placement, Refusal> {
     let side = terms::side(params)?;
     let above_type = leg_type(params, "aboveType")?;
     let below_type = leg_type(params, "belowType")?;
@@ -64,14 +66,14 @@ pub(crate) fn parse(params: &Params, deadline: Deadline) -> Result<Placement, Re
     check_role(side, above_type, side == Side::Buy)?;
     check_role(side, below_type, side == Side::Sell)?;
 
-    let above = Requested::parse(params, above_type, &ABOVE)?;
-    let below = Requested::parse(params, below_type, &BELOW)?;
+    let above = requested(params, above_type, &ABOVE)?;
+    let below = requested(params, below_type, &BELOW)?;
     let (stop, target) = if side == Side::Buy { (above, below) } else { (below, above) };
     placement(params, stop, target, deadline)
 }
 
 /// Parses a request for `order/oco`.
-pub(crate) fn parse_older(params: &Params, deadline: Deadline) -> Result<Placement, Refusal> {
+pub(super) fn parse_older(params: &Params, deadline: Deadline) -> Result<Placement, Refusal> {
     let Fields { price, time_in_force, .. } = OLDER_STOP;
     if params.has(price) && !params.has(time_in_force) {
         let advice = format!("Recommendation: '{time_in_force}' should also be sent.");
@@ -79,8 +81,8 @@ pub(crate) fn parse_older(params: &Params, deadline: Deadline) -> Result<Placeme
     }
 
     let stop_type = if params.has(price) { StopLossLimit } else { StopLoss };
-    let stop = Requested::parse(params, stop_type, &OLDER_STOP)?;
-    let target = Requested::parse(params, LimitMaker, &OLDER_LIMIT)?;
+    let stop = requested(params, stop_type, &OLDER_STOP)?;
+    let target = requested(params, LimitMaker, &OLDER_LIMIT)?;
     placement(params, stop, target, deadline)
 }
 
@@ -90,7 +92,8 @@ fn placement(
     target: Requested,
     deadline: Deadline,
 ) -> Result<Placement, Refusal> {
-    let client_id = params.client_order_id("listClientOrderId")?.map_or_else(random_order_id, str::to_owned);
+    let client_id =
+        params.client_order_id("listClientOrderId", &ID_FORMAT)?.map_or_else(random_order_id, str::to_owned);
     if stop.client_id == target.client_id {
         return Err(Refusal::duplicate_order());
     }
@@ -98,7 +101,7 @@ fn placement(
 }
 
 fn leg_type(params: &Params, name: &str) -> Result<OrderType, Refusal> {
-    match terms::order_type(params, name)? {
+    match order_type(params, name)? {
         Limit | Market => Err(Refusal::new(-1158, "Order type not supported in OCO.")),
         kind => Ok(kind),
     }

@@ -8,10 +8,11 @@ use tenure_client::v1::{self, Side};
 use tokio::time::timeout_at;
 
 use crate::Port;
-use crate::cluster::{Deadline, desk};
+use crate::cluster::{Deadline, configuration};
 use crate::order::decimal;
 use crate::params::PLACES;
 use crate::placement::Placement;
+use crate::public::Exchange;
 use crate::refusal::Refusal;
 
 impl Port {
@@ -82,7 +83,7 @@ impl Port {
     }
 
     async fn best_price(&self, order: &v1::NewOrder, deadline: Deadline) -> Result<Decimal, Refusal> {
-        let read = self.exchange.best_price(&order.symbol, order.side());
+        let read = book_price(&self.exchange, &order.symbol, order.side());
         if let Ok(Some(price)) = timeout_at(deadline.retry_deadline, read).await {
             return Ok(price);
         }
@@ -94,7 +95,7 @@ impl Port {
 
     /// Returns the increment of a symbol's quantities, from the cluster's present configuration.
     async fn quantity_step(&self, symbol: &str, deadline: Deadline) -> Result<Decimal, Refusal> {
-        let desk = desk(&self.client, deadline).await?;
+        let desk = configuration(&self.client, deadline).await?;
         let Some(venue) = desk.venues.iter().find(|venue| venue.id == self.exchange.venue) else {
             return Err(Refusal::bad_symbol());
         };
@@ -103,4 +104,15 @@ impl Port {
         };
         Ok(decimal(&instrument.step))
     }
+}
+
+/// Returns the best price at which an order on this side would trade; `None` if the book has none, or cannot be read.
+async fn book_price(exchange: &Exchange, symbol: &str, side: Side) -> Option<Decimal> {
+    let answer =
+        exchange.read("/api/v3/ticker/bookTicker", [("symbol", symbol)].into_iter(), false).await.ok()?;
+    let book: serde_json::Value = serde_json::from_slice(&answer.body).ok()?;
+
+    let field = if side == Side::Buy { "askPrice" } else { "bidPrice" };
+    let price: Decimal = book[field].as_str()?.parse().ok()?;
+    (price > Decimal::ZERO).then_some(price)
 }

@@ -1,0 +1,57 @@
+//! The port's part of the *desk*, which is the cluster's configuration of venues, accounts and strategies.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tenure_client::v1::{self, Instrument};
+use tokio::time::timeout;
+
+use crate::cluster::{Deadline, configuration};
+use crate::limits::DESK_WAIT;
+use crate::{Port, Settings};
+
+#[derive(Default)]
+pub(crate) struct Desk {
+    /// The rules of the symbols at the account's venue.
+    pub(crate) rules: BTreeMap<String, Instrument>,
+    /// The symbols that the strategy may trade. On a futures account it is their only owner.
+    pub(crate) symbols: BTreeSet<String>,
+    /// The settings of a futures account. Empty for any other.
+    pub(crate) futures: v1::FuturesSettings,
+}
+
+impl Desk {
+    pub(crate) fn of(configuration: v1::Configuration, settings: &Settings, venue: &str) -> Self {
+        let v1::Configuration { venues, accounts, strategies, .. } = configuration;
+
+        let instruments =
+            venues.into_iter().filter(|listed| listed.id == venue).flat_map(|venue| venue.symbols);
+        let rules: BTreeMap<String, Instrument> =
+            instruments.map(|instrument| (instrument.symbol.clone(), instrument)).collect();
+
+        // A strategy without a list of symbols may trade all.
+        let symbols = match strategies.into_iter().find(|listed| listed.id == settings.strategy) {
+            Some(strategy) if strategy.symbols.is_empty() => rules.keys().cloned().collect(),
+            Some(strategy) => strategy.symbols.into_iter().collect(),
+            None => BTreeSet::new(),
+        };
+
+        let account = accounts.into_iter().find(|listed| listed.id == settings.account);
+        Self { rules, symbols, futures: account.and_then(|account| account.futures).unwrap_or_default() }
+    }
+}
+
+impl Port {
+    /// Reads the desk. Market data needs no quorum, so without an answer the last desk counts.
+    pub(crate) async fn current_desk(&self) -> Arc<Desk> {
+        let read = configuration(&self.client, Deadline::from_now());
+        if let Ok(Ok(configuration)) = timeout(DESK_WAIT, read).await {
+            *self.desk.lock() = Arc::new(Desk::of(configuration, &self.settings, &self.exchange.venue));
+        }
+        self.last_desk()
+    }
+
+    pub(crate) fn last_desk(&self) -> Arc<Desk> {
+        self.desk.lock().clone()
+    }
+}

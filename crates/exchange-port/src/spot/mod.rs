@@ -1,0 +1,70 @@
+//! The dialect of Binance Spot.
+//!
+//! | modules, in reading order | subject |
+//! |---|---|
+//! | `routes` | the table of routes |
+//! | `terms`, `oco`, `place`, `quote` | the parameters of an order and of a list; their placement; orders by quote quantity |
+//! | `cancel`, `query` | cancels and replacements; queries of orders and lists |
+//! | `changes`, `json` | the events of orders; Binance's formats |
+//! | `wallet`, `rules` | the routes below `/sapi`; the rules of a symbol |
+
+mod cancel;
+mod changes;
+mod json;
+mod oco;
+mod place;
+mod query;
+mod quote;
+mod routes;
+mod rules;
+mod terms;
+mod wallet;
+
+pub(crate) use routes::Handling;
+
+use crate::dialect::{Dialect, Hosts};
+use crate::limits::SPOT_PUBLIC_WEIGHT_MAX;
+use crate::refusal::Refusal;
+use crate::streams::Target;
+
+pub(crate) static DIALECT: Dialect = Dialect {
+    name: "Binance Spot",
+    routes: routes::ROUTES,
+    foreign_paths: &["/fapi/", "/dapi/", "/papi/", "/ws-fapi/", "/fstream/"],
+    socket_path: "/ws-api/v3",
+    session_methods: &["session.", "userDataStream."],
+    stream_target: |uri, listen_key| Ok(Target::parse(uri.path(), uri.query(), listen_key)),
+    ccxt_streams: &["spot"],
+
+    shows_external_orders: false,
+    order_events: changes::events,
+    broken_rule: rules::broken_rule,
+    duplicate_order: Refusal::duplicate_order,
+
+    account_path: routes::ACCOUNT,
+    account_event: json::balances,
+    // All strategies of an account share its balances.
+    own_part: |event, _| Some(event),
+
+    hosts: HOSTS,
+    public_weight_max: SPOT_PUBLIC_WEIGHT_MAX,
+    tighten: rules::tighten,
+};
+
+const HOSTS: &[Hosts] = &[
+    Hosts {
+        api_suffix: "demo-api.binance.com",
+        streams: "demo-stream.binance.com",
+        markets: [("/fapi/", "demo-fapi.binance.com"), ("/dapi/", "demo-dapi.binance.com")],
+    },
+    Hosts {
+        api_suffix: ".binance.com",
+        streams: "stream.binance.com",
+        markets: [("/fapi/", "fapi.binance.com"), ("/dapi/", "dapi.binance.com")],
+    },
+    Hosts {
+        api_suffix: "testnet.binance.vision",
+        streams: "stream.testnet.binance.vision",
+        markets: [("/fapi/", "testnet.binancefuture.com"), ("/dapi/", "testnet.binancefuture.com")],
+    },
+];

@@ -1,0 +1,121 @@
+//! Amendments: a new quantity and price for a limit order, which keeps its ids.
+//!
+//! An amendment succeeds only on the exchange's evidence. Without that in time the answer is *unknown*, and an event follows if it
+//! was applied.
+
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+use serde_json::{Value, json};
+use tenure_client::v1::{self, AmendmentState};
+use tenure_client::{Client, Error, request_id};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::json;
+use super::query::Family;
+use super::terms::check_price_match;
+use crate::Port;
+use crate::cluster::Deadline;
+use crate::group::Group;
+use crate::json::{merged, present};
+use crate::limits::RECONCILIATION_PAUSE;
+use crate::order::{Order, decimal};
+use crate::params::Params;
+use crate::place::is_worth_waiting;
+use crate::refusal::Refusal;
+use crate::terms::{amount, side};
+
+/// The size that the bot asks for. The quantity includes fills.
+#[derive(Clone, Copy)]
+struct Size {
+    quantity: Decimal,
+    price: Decimal,
+}
+
+/// Amends the order that the request names, and returns it once the exchange has confirmed that.
+pub(super) async fn amend(port: &Arc<Port>, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
+    let selector = Family::Orders.selector(params)?;
+    let side = side(params)?;
+    check_price_match(params)?;
+    let modify_id = params.number("modifyId")?;
+    let size = Size {
+        quantity: amount(params, "quantity", true)?.unwrap_or_default(),
+        price: amount(params, "price", true)?.unwrap_or_default(),
+    };
+
+    let order = port.find(&selector, deadline).await?.filter(|order| !order.stage.is_closed());
+    let Some(order) = order else { return Err(Refusal::no_such_order()) };
+    if side != order.terms.side {
+        return Err(Refusal::invalid("side"));
+    }
+
+    // The size in the view is certain only while no amendment is pending.
+    let is_same = size.quantity == order.terms.quantity && Some(size.price) == order.terms.price;
+    if is_same && order.amendment.as_ref().is_none_or(has_outcome) {
+        return Err(Refusal::new(-5027, "No need to modify the order."));
+    }
+
+    let serial_min = authorize(port, &order, size, deadline).await?;
+    let amended = await_outcome(port, order.id, size, serial_min, deadline).await?;
+    Ok(merged(json::order(&amended), present(json!({"modifyId": modify_id}))))
+}
+
+/// Has the cluster authorise an amendment, and waits for a leader and for reconciliation as a placement does. Returns the least sequence
+/// number that the amendment has, if it is in the log.
+async fn authorize(port: &Port, order: &Order, size: Size, deadline: Deadline) -> Result<u64, Refusal> {
+    loop {
+        let request = &v1::AmendRequest {
+            which: Some(v1::amend_request::Which::OrderId(order.id)),
+            quantity: Some(size.quantity.to_string()),
+            price: Some(size.price.to_string()),
+            lease: port.settings.lease.clone(),
+            token: port.token,
+            request_id: request_id(),
+            wait_ms: Some(0),
+        };
+
+        // It goes to one node at a time: a late copy from a node that hung could undo a later amendment.
+        let amend = |node| async move { Client::orders(node).amend(request.clone()).await };
+        match timeout_at(deadline.limit, port.client.call(amend)).await {
+            Ok(Ok(reply)) => return Ok(reply.amendment.unwrap_or_default().serial),
+            Ok(Err(Error::Unknown { .. })) | Err(_) => return Ok(order.serial + 1),
+            Ok(Err(Error::NotExecuted { .. })) if Instant::now() < deadline.retry_deadline => {}
+            Ok(Err(error)) if is_worth_waiting(&error.denials(), deadline) => {}
+            Ok(Err(error)) => return Err(port.refusal_of_order(error)),
+        }
+        sleep(RECONCILIATION_PAUSE).await;
+    }
+}
+
+/// Waits until the log has the outcome of an amendment to this size. Returns the order if it was applied.
+async fn await_outcome(
+    port: &Arc<Port>,
+    id: u64,
+    size: Size,
+    serial_min: u64,
+    deadline: Deadline,
+) -> Result<Arc<Order>, Refusal> {
+    let outcome = |group: &Group| {
+        let amendment = group.first().amendment.as_ref()?;
+        let has_size =
+            decimal(&amendment.quantity) == size.quantity && decimal(&amendment.price) == size.price;
+        if amendment.serial < serial_min || !has_size {
+            return None;
+        }
+
+        match amendment.state() {
+            AmendmentState::Applied => Some(Ok(group.first().clone())),
+            AmendmentState::NotApplied => Some(Err(Refusal::of_exchange(amendment.reason()))),
+            AmendmentState::Unspecified | AmendmentState::Pending | AmendmentState::Unknown => None,
+        }
+    };
+
+    let group = port.wait_for(id, deadline.limit, |group| outcome(group).is_some()).await;
+    group.as_ref().and_then(outcome).unwrap_or_else(|| {
+        Err(Refusal::unknown(format_args!("the amendment of order {id} is not confirmed; query the order")))
+    })
+}
+
+fn has_outcome(amendment: &v1::Amendment) -> bool {
+    matches!(amendment.state(), AmendmentState::Applied | AmendmentState::NotApplied)
+}

@@ -1,0 +1,45 @@
+//! Cancels of orders and stops. A stop that has triggered is canceled as an ordinary order.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::json;
+use super::query::Family;
+use crate::Port;
+use crate::cluster::Deadline;
+use crate::params::Params;
+use crate::refusal::Refusal;
+
+/// Cancels the order or the stop that the request names, and returns the answer once the exchange has confirmed it.
+pub(super) async fn cancel(
+    port: &Arc<Port>,
+    family: Family,
+    params: &Params,
+    deadline: Deadline,
+) -> Result<Value, Refusal> {
+    let order = port.find(&family.selector(params)?, deadline).await?;
+    let Some(order) = order.filter(|order| family.is_open(order)) else { return Err(Refusal::not_open()) };
+
+    let canceled = port.cancel_group(&[order.id], deadline).await?;
+    Ok(match family {
+        Family::Orders => json::order(canceled.first()),
+        Family::Stops => {
+            json!({"algoId": order.id, "clientAlgoId": order.client_id(), "code": "200", "msg": "success"})
+        }
+    })
+}
+
+/// Cancels the strategy's orders or stops in a symbol, also those that the exchange has not shown yet. Fails if one of them may still be
+/// open. External orders stay: no lease covers them.
+pub(super) async fn cancel_all(
+    port: &Arc<Port>,
+    family: Family,
+    params: &Params,
+    deadline: Deadline,
+) -> Result<Value, Refusal> {
+    let open =
+        port.view.open_ids(params.required("symbol")?, |order| family.is_open(order) && !order.is_external);
+    port.cancel_groups(&open, deadline).await?;
+    Ok(json!({"code": 200, "msg": "The operation of cancel all open order is done."}))
+}

@@ -1,0 +1,253 @@
+//! Orders, stops, trades and events in the JSON of Binance USD-M. `orderId`, `algoId` and `actualOrderId` are all the cluster's id, and
+//! the client ids are the bot's own.
+
+use rust_decimal::Decimal;
+use serde_json::{Value, json};
+use tenure_client::v1::{ForcedCause, OrderType, PositionSide, Side, WorkingType};
+
+use super::terms::{ALGO_TYPE, type_word};
+use crate::json::{merged, present};
+use crate::now_ms;
+use crate::order::{Executed, Fill, Order, Stage};
+use crate::params::PLACES;
+use crate::terms::Terms;
+
+/// A change of an order, for the user data stream.
+pub(super) enum Execution<'a> {
+    New,
+    /// A new size, and the order's status with it.
+    Amendment(&'static str),
+    /// A fill, and the order's status after it.
+    Trade(&'a Fill, &'static str),
+    /// The order is canceled or has expired.
+    End,
+}
+
+/// Returns an ordinary order, or the order that a stop has placed, as all answers show it.
+pub(super) fn order(order: &Order) -> Value {
+    let terms = &order.terms;
+    let words = Words::of(order);
+    let executed = order.executed();
+
+    json!({
+        "orderId": order.id,
+        "clientOrderId": order.client_id(),
+        "symbol": terms.symbol,
+        "status": order.status(),
+        "side": words.side,
+        "positionSide": words.position_side,
+        "type": words.placed_type,
+        "origType": words.original_type,
+        "timeInForce": words.time_in_force,
+        "origQty": quantity(order),
+        "price": amount(terms.price.unwrap_or_default()),
+        "stopPrice": amount(terms.stop_price.unwrap_or_default()),
+        "executedQty": amount(executed.quantity),
+        "cumQty": amount(executed.quantity),
+        "cumQuote": amount(executed.quote),
+        "avgPrice": average_price(executed),
+        "reduceOnly": is_reducing(terms),
+        "closePosition": terms.close_position,
+        "workingType": words.working_type,
+        "priceProtect": false,
+        "priceMatch": "NONE",
+        "selfTradePreventionMode": terms.self_trade_word(),
+        "goodTillDate": 0,
+        "time": order.created_ms,
+        "updateTime": order.updated_ms,
+    })
+}
+
+/// Returns a stop as the routes of algo orders show it.
+pub(super) fn stop(order: &Order) -> Value {
+    let terms = &order.terms;
+    let words = Words::of(order);
+    let executed = order.executed();
+
+    let stop = json!({
+        "algoId": order.id,
+        "clientAlgoId": order.client_id(),
+        "algoType": ALGO_TYPE,
+        "symbol": terms.symbol,
+        "algoStatus": stop_status(order),
+        "side": words.side,
+        "positionSide": words.position_side,
+        "orderType": words.original_type,
+        "timeInForce": words.time_in_force,
+        "quantity": quantity(order),
+        "price": amount(terms.price.unwrap_or_default()),
+        "triggerPrice": amount(terms.stop_price.unwrap_or_default()),
+        "actualOrderId": if order.has_triggered { order.id.to_string() } else { String::new() },
+        "actualPrice": average_price(executed),
+        "reduceOnly": is_reducing(terms),
+        "closePosition": terms.close_position,
+        "workingType": words.working_type,
+        "priceProtect": false,
+        "priceMatch": "NONE",
+        "selfTradePreventionMode": terms.self_trade_word(),
+        "goodTillDate": 0,
+        "createTime": order.created_ms,
+        "updateTime": order.updated_ms,
+        "triggerTime": trigger_ms(order).unwrap_or_default(),
+    });
+
+    let placed = json!({"actualType": words.placed_type, "actualQty": amount(executed.quantity)});
+    if order.has_triggered { merged(stop, placed) } else { stop }
+}
+
+/// Returns Binance's word for the status of a stop. `FINISHED` means that its order has closed, filled or not.
+pub(super) fn stop_status(order: &Order) -> &'static str {
+    match (order.has_triggered, order.stage.is_closed()) {
+        (true, true) => "FINISHED",
+        (true, false) => "TRIGGERED",
+        (false, _) => order.status(),
+    }
+}
+
+/// Returns a fill as a row of `userTrades`.
+pub(super) fn trade(order: &Order, fill: &Fill) -> Value {
+    let words = Words::of(order);
+    json!({
+        "symbol": order.terms.symbol,
+        "id": fill.trade_id,
+        "orderId": order.id,
+        "side": words.side,
+        "positionSide": words.position_side,
+        "price": amount(fill.price),
+        "qty": amount(fill.quantity),
+        "quoteQty": amount(fill.quote()),
+        "realizedPnl": amount(fill.realized_profit),
+        "commission": amount(fill.commission),
+        "commissionAsset": fill.commission_asset.as_deref().unwrap_or_default(),
+        "time": fill.time_ms,
+        "buyer": order.terms.side == Side::Buy,
+        "maker": fill.is_maker,
+    })
+}
+
+/// Returns an `ORDER_TRADE_UPDATE`, the event of a change of an order. `executed` includes the fill of this execution.
+pub(super) fn order_update(order: &Order, execution: &Execution<'_>, executed: Executed) -> Value {
+    let trade = if order.forced == ForcedCause::Liquidation { "CALCULATED" } else { "TRADE" };
+    let (kind, status, time_ms, fill) = match *execution {
+        Execution::New => ("NEW", "NEW", trigger_ms(order).unwrap_or(order.created_ms), None),
+        Execution::Amendment(status) => ("AMENDMENT", status, order.updated_ms, None),
+        Execution::Trade(fill, status) => (trade, status, fill.time_ms, Some(fill)),
+        Execution::End => (order.status(), order.status(), order.updated_ms, None),
+    };
+    let terms = &order.terms;
+    let words = Words::of(order);
+
+    let described = json!({
+        "s": terms.symbol, "i": order.id, "c": order.client_id(), "S": words.side, "ps": words.position_side,
+        "o": words.placed_type, "ot": words.original_type, "f": words.time_in_force, "q": quantity(order),
+        "p": amount(terms.price.unwrap_or_default()), "sp": amount(terms.stop_price.unwrap_or_default()),
+        "R": is_reducing(terms), "cp": terms.close_position, "wt": words.working_type, "V": terms.self_trade_word(),
+        // Options that the port does not take, and the notionals of the account's bids and asks, which the log does not have.
+        "pP": false, "pm": "NONE", "gtd": 0, "si": 0, "ss": 0, "b": "0", "a": "0",
+    });
+
+    let of_fill = |field: fn(&Fill) -> Decimal| amount(fill.map(field).unwrap_or_default());
+    let changed = present(json!({
+        // The kind of the change, and the status and sums after it.
+        "x": kind, "X": status, "T": time_ms, "z": amount(executed.quantity), "ap": average_price(executed),
+        // The fill, if there is one: its amounts, its commission, its trade id, and whether the order was the maker.
+        "l": of_fill(|fill| fill.quantity), "L": of_fill(|fill| fill.price), "rp": of_fill(|fill| fill.realized_profit),
+        "n": of_fill(|fill| fill.commission), "N": fill.and_then(|fill| fill.commission_asset.as_ref()),
+        "t": fill.map_or(0, |fill| fill.trade_id), "m": fill.is_some_and(|fill| fill.is_maker),
+    }));
+    json!({"e": "ORDER_TRADE_UPDATE", "E": now_ms(), "T": time_ms, "o": merged(described, changed)})
+}
+
+/// Returns an `ALGO_UPDATE`, the event of a stop's change to this status.
+pub(super) fn stop_update(order: &Order, status: &str) -> Value {
+    let terms = &order.terms;
+    let words = Words::of(order);
+    let time_ms = match status {
+        "NEW" => order.created_ms,
+        "TRIGGERING" | "TRIGGERED" => trigger_ms(order).unwrap_or(order.updated_ms),
+        _ => order.updated_ms,
+    };
+
+    let described = json!({
+        "s": terms.symbol, "aid": order.id, "caid": order.client_id(), "at": ALGO_TYPE, "X": status,
+        "S": words.side, "ps": words.position_side, "o": words.original_type, "f": words.time_in_force, "q": quantity(order),
+        "p": amount(terms.price.unwrap_or_default()), "tp": amount(terms.stop_price.unwrap_or_default()),
+        "R": is_reducing(terms), "cp": terms.close_position, "wt": words.working_type, "V": terms.self_trade_word(),
+        "pP": false, "pm": "NONE", "gtd": 0, "ai": "", "tt": 0,
+    });
+
+    // NautilusTrader makes up a fill from this price if it has not processed the real one yet. It notices that only on a full order.
+    let executed = if status == "FINISHED" { order.executed() } else { Executed::default() };
+    let price = average_price(if order.stage == Stage::Filled { executed } else { Executed::default() });
+
+    // The order that the stop has placed, or the reason why it has placed none.
+    let result = match status {
+        "TRIGGERED" | "FINISHED" => json!({
+            "ai": order.id.to_string(), "act": words.placed_type, "tt": trigger_ms(order),
+            "aq": amount(executed.quantity), "ap": price,
+        }),
+        "EXPIRED" if order.stage == Stage::Expired => json!({"rm": order.reason}),
+        _ => Value::Null,
+    };
+    json!({"e": "ALGO_UPDATE", "E": now_ms(), "T": time_ms, "o": merged(described, result)})
+}
+
+/// Binance's words for the terms of an order.
+struct Words {
+    side: &'static str,
+    position_side: &'static str,
+    /// The type in the request.
+    original_type: &'static str,
+    /// The type in the book, which for a stop is that of the order that it places.
+    placed_type: &'static str,
+    time_in_force: &'static str,
+    working_type: &'static str,
+}
+
+impl Words {
+    fn of(order: &Order) -> Self {
+        let terms = &order.terms;
+        let (side, _, time_in_force) = terms.words();
+
+        // Only `Unspecified` sorts before Binance's default.
+        let working_type = terms.working_type.max(WorkingType::ContractPrice);
+        Self {
+            side,
+            position_side: terms.position_side.as_str_name().trim_start_matches("POSITION_SIDE_"),
+            original_type: type_word(terms.kind),
+            placed_type: if terms.price.is_some() { "LIMIT" } else { "MARKET" },
+            time_in_force: if terms.kind == OrderType::LimitMaker { "GTX" } else { time_in_force },
+            working_type: working_type.as_str_name().trim_start_matches("WORKING_TYPE_"),
+        }
+    }
+}
+
+/// Returns the quantity of an order. The exchange cuts a reducing order to the position, and a stop that closes the position has no
+/// quantity until it has traded.
+fn quantity(order: &Order) -> String {
+    let is_what_traded = order.stage == Stage::Filled || order.terms.close_position;
+    amount(if is_what_traded { order.executed().quantity } else { order.terms.quantity })
+}
+
+/// Whether Binance shows an order as `reduceOnly`. In hedge mode it does so for each one that closes its side.
+fn is_reducing(terms: &Terms) -> bool {
+    let closes_side = matches!(
+        (terms.position_side, terms.side),
+        (PositionSide::Long, Side::Sell) | (PositionSide::Short, Side::Buy)
+    );
+    terms.reduce_only || closes_side
+}
+
+fn average_price(executed: Executed) -> String {
+    amount(executed.quote.checked_div(executed.quantity).unwrap_or_default())
+}
+
+/// Returns the time of a stop's trigger. The log does not keep it, so the first fill or the last change takes its place.
+fn trigger_ms(order: &Order) -> Option<i64> {
+    order.has_triggered.then(|| order.fills.first().map_or(order.updated_ms, |fill| fill.time_ms))
+}
+
+/// Formats an amount with at most [`PLACES`] decimal places.
+fn amount(amount: Decimal) -> String {
+    amount.round_dp(PLACES).normalize().to_string()
+}

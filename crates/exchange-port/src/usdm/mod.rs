@@ -1,0 +1,78 @@
+//! The dialect of Binance USD-M futures.
+//!
+//! Binance has stops in routes of their own, as *algo orders*. At its trigger a stop places an ordinary order under another id. The log
+//! has both as one order, so here they share its id: the stop is always in the routes of algo orders, and from its trigger on also in
+//! the ordinary ones.
+//!
+//! | modules, in reading order | subject |
+//! |---|---|
+//! | `routes` | the table of routes |
+//! | `terms`, `place`, `amend`, `batch` | the parameters of an order or a stop; their placement; amendments; several in one request |
+//! | `cancel`, `query` | cancels; queries of orders and stops |
+//! | `changes`, `json` | the events of orders and stops; Binance's formats |
+//! | `account`, `settings` | positions and income of the strategy's symbols; leverage, margin type and position mode |
+//! | `rules`, `streams` | the rules of a symbol; the URLs of streams |
+
+mod account;
+mod amend;
+mod batch;
+mod cancel;
+mod changes;
+mod json;
+mod place;
+mod query;
+mod routes;
+mod rules;
+mod settings;
+mod streams;
+mod terms;
+
+pub(crate) use routes::Handling;
+
+use crate::dialect::{Dialect, Hosts};
+use crate::limits::USDM_PUBLIC_WEIGHT_MAX;
+use crate::refusal::Refusal;
+
+pub(crate) static DIALECT: Dialect = Dialect {
+    name: "Binance USD-M futures",
+    routes: routes::ROUTES,
+    foreign_paths: &["/api/", "/dapi/", "/papi/", "/ws-api/"],
+    socket_path: "/ws-fapi/v1",
+    // The WebSocket API of futures carries no events.
+    session_methods: &["session.logon", "session.status", "session.logout"],
+    stream_target: streams::target,
+    // Older versions of ccxt have the second name.
+    ccxt_streams: &["linear", "future"],
+
+    // The exchange has one position in a symbol, so its owner must see every order that changes it.
+    shows_external_orders: true,
+    order_events: changes::events,
+    broken_rule: rules::broken_rule,
+    duplicate_order: || Refusal::new(-4116, "ClientOrderId is duplicated."),
+
+    account_path: routes::ACCOUNT,
+    account_event: account::event,
+    own_part: account::own_part_of_event,
+
+    hosts: HOSTS,
+    public_weight_max: USDM_PUBLIC_WEIGHT_MAX,
+    tighten: rules::tighten,
+};
+
+const HOSTS: &[Hosts] = &[
+    Hosts {
+        api_suffix: "demo-fapi.binance.com",
+        streams: "demo-fstream.binance.com",
+        markets: [("/api/", "demo-api.binance.com"), ("/dapi/", "demo-dapi.binance.com")],
+    },
+    Hosts {
+        api_suffix: ".binance.com",
+        streams: "fstream.binance.com",
+        markets: [("/api/", "api.binance.com"), ("/dapi/", "dapi.binance.com")],
+    },
+    Hosts {
+        api_suffix: "testnet.binancefuture.com",
+        streams: "fstream.binancefuture.com",
+        markets: [("/api/", "testnet.binance.vision"), ("/dapi/", "testnet.binancefuture.com")],
+    },
+];

@@ -1,0 +1,120 @@
+//! Queries of orders and stops, and which of the two families of routes shows an order of the log.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::json;
+use super::terms::ALGO_TYPE;
+use crate::Port;
+use crate::cluster::Deadline;
+use crate::name::Name;
+use crate::order::Order;
+use crate::params::Params;
+use crate::query::{Range, Selector};
+use crate::refusal::Refusal;
+
+/// A family of routes: those of ordinary orders, or those of algo orders.
+#[derive(Clone, Copy)]
+pub(crate) enum Family {
+    Orders,
+    Stops,
+}
+
+impl Family {
+    /// Parses the ids of one order or stop. A stop needs no symbol.
+    pub(super) fn selector(self, params: &Params) -> Result<Selector<'_>, Refusal> {
+        let is_shown = self.shows();
+        match self {
+            Self::Orders => {
+                Ok(Selector { is_shown, ..Selector::parse(params, "orderId", "origClientOrderId")? })
+            }
+            Self::Stops => {
+                let id = params.number("algoId")?;
+                let name = params.text("clientAlgoId")?.map(|client_id| Name::Stop(client_id.to_owned()));
+                if id.is_none() && name.is_none() {
+                    return Err(Refusal::missing_either("algoId", "clientAlgoId"));
+                }
+                Ok(Selector { symbol: params.text("symbol")?, id, name, is_shown })
+            }
+        }
+    }
+
+    /// Returns the test of whether these routes show an order.
+    fn shows(self) -> fn(&Order) -> bool {
+        match self {
+            Self::Orders => |order| !is_waiting_stop(order),
+            Self::Stops => |order| order.terms.has_trigger(),
+        }
+    }
+
+    /// Whether an order is open in these routes. An open order is so in exactly one family.
+    pub(super) fn is_open(self, order: &Order) -> bool {
+        let is_in_family = match self {
+            Self::Orders => !is_waiting_stop(order),
+            Self::Stops => is_waiting_stop(order),
+        };
+        is_in_family && !order.stage.is_closed()
+    }
+
+    pub(super) fn row(self, order: &Order) -> Value {
+        match self {
+            Self::Orders => json::order(order),
+            Self::Stops => json::stop(order),
+        }
+    }
+}
+
+/// Whether an order is a stop that has not triggered.
+pub(super) fn is_waiting_stop(order: &Order) -> bool {
+    order.terms.has_trigger() && !order.has_triggered
+}
+
+/// Answers the query of one order or stop.
+pub(super) async fn one(
+    port: &Arc<Port>,
+    family: Family,
+    params: &Params,
+    deadline: Deadline,
+) -> Result<Value, Refusal> {
+    let order = port.queried_order(&family.selector(params)?, deadline).await?;
+    Ok(family.row(&order))
+}
+
+/// Answers `openOrder`: the query of one order that finds it only while it is open.
+pub(super) async fn one_open(
+    port: &Arc<Port>,
+    params: &Params,
+    deadline: Deadline,
+) -> Result<Value, Refusal> {
+    match port.find(&Family::Orders.selector(params)?, deadline).await? {
+        Some(order) if !order.stage.is_closed() => Ok(json::order(&order)),
+        _ => Err(Refusal::no_such_order()),
+    }
+}
+
+/// Answers `openOrders` and `openAlgoOrders`, for one symbol or for all.
+pub(super) fn open(port: &Port, family: Family, params: &Params) -> Result<Value, Refusal> {
+    if params.text("algoType")?.is_some_and(|kind| kind != ALGO_TYPE) {
+        return Err(Refusal::invalid("algoType"));
+    }
+    let id = params.number("algoId")?;
+
+    let is_wanted = |order: &Order| family.is_open(order) && id.is_none_or(|id| id == order.id);
+    Ok(port.view.list(params.text("symbol")?, is_wanted).iter().map(|order| family.row(order)).collect())
+}
+
+/// Answers `allOrders` and `allAlgoOrders`: the open and closed ones in a range.
+pub(super) async fn all(
+    port: &Port,
+    family: Family,
+    params: &Params,
+    deadline: Deadline,
+) -> Result<Value, Refusal> {
+    let range = match family {
+        Family::Orders => Range::parse(params, "orderId")?,
+        Family::Stops => Range::parse(params, "algoId")?,
+    };
+    let orders = port.orders_in(params.text("symbol")?, &range, family.shows(), deadline).await?;
+    Ok(orders.iter().map(|order| family.row(order)).collect())
+}
