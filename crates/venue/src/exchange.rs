@@ -169,12 +169,12 @@ pub struct AmendRequest {
     pub order: OrderRef,
     /// The serial of its authorisation.
     pub serial: Serial,
-    /// As in the order. Neither changes.
+    /// The order's side and flag, which never change.
     pub side: Side,
     pub reduce_only: bool,
     /// The new price, and the new quantity including fills.
     pub size: Size,
-    /// As in a [`Placement`].
+    /// The timestamp and the window, as in a [`Placement`].
     pub timestamp_ms: i64,
     pub window_ms: u64,
 }

@@ -26,8 +26,8 @@ pub(crate) trait Api: Send + Sync + 'static {
     /// Returns why the outcome is unknown; `None` if the exchange certainly did not execute the request.
     fn unknown_cause(&self, refusal: &Refusal) -> Option<UnknownCause>;
 
-    /// Returns the health of the exchange as a refusal shows it, with the pause that it demands.
-    fn signal(&self, refusal: &Refusal) -> Signal;
+    /// Returns the health of the exchange as a refusal shows it, with the pause that it demands. `now_ms` is the exchange's time.
+    fn signal(&self, refusal: &Refusal, now_ms: Option<i64>) -> Signal;
 
     fn account(&self, session: Session) -> Arc<dyn Exchange>;
 

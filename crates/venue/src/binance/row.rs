@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use domain::Symbol;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
@@ -28,6 +29,12 @@ impl Row {
     pub(super) fn field<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
         let fields: BTreeMap<String, &RawValue> = serde_json::from_str(self.0.get()).ok()?;
         serde_json::from_str(fields.get(name)?.get()).ok()
+    }
+
+    /// Returns the field `symbol`; `None` if no desk can have a symbol of that name. Fails if the row has none.
+    pub(super) fn symbol(&self) -> Result<Option<Symbol>, ReadError> {
+        let name: String = self.field("symbol").ok_or_else(|| self.unreadable())?;
+        Ok(name.parse().ok())
     }
 
     /// Returns the field `time` if it lies between 1970 and 9999. Sums of such times cannot overflow.

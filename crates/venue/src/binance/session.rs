@@ -137,7 +137,7 @@ impl Session {
                 Some(cause) => Outcome::Unknown(cause),
                 None => Outcome::Refused(refusal.rejection()),
             };
-            return Answer { outcome, signal: self.transport.api.signal(&refusal) };
+            return Answer { outcome, signal: self.transport.error(&refusal).signal };
         }
 
         // If a successful answer cannot be read, only a query can find out what became of the order.

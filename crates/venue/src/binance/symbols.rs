@@ -33,7 +33,7 @@ pub(super) struct SymbolMessage {
     order_types: Vec<String>,
     #[serde(default)]
     filters: Vec<Row>,
-    /// These three only in a contract.
+    /// Only a contract has this field and the next two.
     pub(super) contract_type: Option<String>,
     pub(super) margin_asset: Option<String>,
     #[serde(default)]

@@ -179,7 +179,7 @@ impl Transport {
 
     /// Returns the error of a query that was refused.
     pub(super) fn error(&self, refusal: &Refusal) -> ReadError {
-        ReadError { message: refusal.message(), signal: self.api.signal(refusal) }
+        ReadError { message: refusal.message(), signal: self.api.signal(refusal, self.clock.estimate_ms()) }
     }
 
     /// Queries the exchange's time and records it. Does not retry.

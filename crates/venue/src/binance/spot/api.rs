@@ -66,7 +66,7 @@ impl Api for Spot {
         errors::unknown_cause(refusal)
     }
 
-    fn signal(&self, refusal: &Refusal) -> Signal {
+    fn signal(&self, refusal: &Refusal, _: Option<i64>) -> Signal {
         errors::signal(refusal)
     }
 

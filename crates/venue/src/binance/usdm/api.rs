@@ -54,8 +54,8 @@ impl Api for Usdm {
         errors::unknown_cause(refusal)
     }
 
-    fn signal(&self, refusal: &Refusal) -> Signal {
-        errors::signal(refusal)
+    fn signal(&self, refusal: &Refusal, now_ms: Option<i64>) -> Signal {
+        errors::signal(refusal, now_ms)
     }
 
     fn account(&self, session: Session) -> Arc<dyn Exchange> {

@@ -13,10 +13,12 @@
 //! | -1015 | refused | healthy; the account places no orders until `Retry-After` |
 //! | any other 429, -1003 | refused | throttled until `Retry-After` |
 //! | 403 | refused | blocked by a firewall |
-//! | 418 | refused | banned until `Retry-After` |
+//! | 418 | refused | banned until `Retry-After`, or else the time in its message |
 //! | -1002, -1022, -2008, -2014, -2015, -2017 | refused | the key does not work |
 //! | -1021 | refused | the clock must be measured |
 //! | any other 4xx with a code, such as -5028: too late at the engine | refused | healthy |
+
+use std::time::Duration;
 
 use domain::orders::report::UnknownCause;
 
@@ -60,9 +62,9 @@ pub(super) fn unknown_cause(refusal: &Refusal) -> Option<UnknownCause> {
 }
 
 /// Returns the health of the exchange as this answer shows it, with the pause that it demands.
-pub(super) fn signal(refusal: &Refusal) -> Signal {
+pub(super) fn signal(refusal: &Refusal, now_ms: Option<i64>) -> Signal {
     match (refusal.status, refusal.code()) {
-        (418, _) => Signal::Banned(refusal.pause(BANNED_PAUSE)),
+        (418, _) => Signal::Banned(refusal.pause(stated_ban(refusal, now_ms).unwrap_or(BANNED_PAUSE))),
         (403, _) => Signal::Blocked(refusal.pause(BLOCKED_PAUSE)),
         (_, OVERLOADED) => Signal::Overloaded,
         (_, -1015) => Signal::OrderCount(refusal.pause(ORDER_COUNT_PAUSE)),
@@ -75,6 +77,14 @@ pub(super) fn signal(refusal: &Refusal) -> Signal {
         }
         _ => Signal::Failing,
     }
+}
+
+/// Returns the rest of a ban whose message names its end. Futures may send no `Retry-After`, and a request during a ban lengthens it.
+fn stated_ban(refusal: &Refusal, now_ms: Option<i64>) -> Option<Duration> {
+    let (_, rest) = refusal.text().split_once("banned until ")?;
+    let until_ms: i64 = rest.split(|character: char| !character.is_ascii_digit()).next()?.parse().ok()?;
+    let left_ms = until_ms.checked_sub(now_ms?).filter(|left_ms| *left_ms > 0)?;
+    Some(Duration::from_millis(left_ms.cast_unsigned()))
 }
 
 /// Returns whether the exchange has refused a request with one of these codes.
@@ -107,12 +117,14 @@ mod tests {
             (429, Some((-2022, "")), true, Signal::Throttled(THROTTLED_PAUSE)),
             (429, Some((-1015, "")), true, Signal::OrderCount(ORDER_COUNT_PAUSE)),
             (418, Some((-1003, "")), true, Signal::Banned(BANNED_PAUSE)),
+            (418, Some((-1003, "IP banned until 9000. Use…")), true, Signal::Banned(Duration::from_secs(8))),
+            (418, Some((-1003, "IP banned until 900. Use…")), true, Signal::Banned(BANNED_PAUSE)),
             (401, Some((-2015, "")), true, Signal::Unauthorized),
         ] {
             let error = error.map(|(code, text)| ApiError { code, msg: text.into() });
             let refusal = Refusal { status, error, retry_after: None };
             assert_eq!(
-                (unknown_cause(&refusal).is_none(), signal(&refusal)),
+                (unknown_cause(&refusal).is_none(), signal(&refusal, Some(1_000))),
                 (is_refused, health),
                 "{refusal:?}"
             );

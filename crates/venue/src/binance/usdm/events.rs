@@ -134,3 +134,40 @@ fn order_event(fields: &Value, account: &AccountId) -> Result<Option<Event>, Inv
 fn position_name(position: &Value) -> Option<PositionName> {
     Some((position["s"].as_str()?.parse().ok()?, position_side(position["ps"].as_str()?).ok()?))
 }
+
+#[cfg(test)]
+mod tests {
+    use domain::orders::PositionSide;
+    use domain::orders::report::{Fact, VenueStatus};
+    use serde_json::json;
+
+    use super::*;
+
+    fn event(kind: &str, message: &Value) -> Event {
+        convert(kind, message, &"main".parse().unwrap()).unwrap().unwrap()
+    }
+
+    #[test]
+    fn margin_call_names_its_positions() {
+        let call = event(
+            "MARGIN_CALL",
+            &json!({"cw": "3.1", "p": [{"s": "ETHUSDT", "ps": "LONG", "pa": "1.327"}, 7]}),
+        );
+        assert_eq!(call, Event::MarginCall(vec![("ETHUSDT".parse().unwrap(), PositionSide::Long)]));
+    }
+
+    #[test]
+    fn trade_without_id_is_not_booked() {
+        let order = json!({"s": "BTCUSDT", "c": "x", "S": "SELL", "ps": "BOTH", "o": "LIQUIDATION", "q": "1", "p": "9", "z": "1",
+            "x": "CALCULATED", "X": "NEW_INSURANCE", "i": 8, "t": 0, "l": "1", "L": "9", "m": false, "T": 7});
+        let Event::Order(reports) = event("ORDER_TRADE_UPDATE", &json!({"o": order})) else {
+            panic!("no order")
+        };
+
+        let facts = Vec::from_iter(reports.into_iter().map(|report| report.fact));
+        assert!(
+            matches!(facts[..], [Fact::Status { status: VenueStatus::Filled, .. }, Fact::Forced(_)]),
+            "{facts:?}"
+        );
+    }
+}

@@ -1,4 +1,4 @@
-//! How long Binance keeps orders, trades and income, and the query of a list by time.
+//! The spans for which Binance keeps orders, trades and income, and the query of a list by time.
 //!
 //! Each span is a little shorter than Binance's, so that a slow request or a wrong clock cannot cross it.
 

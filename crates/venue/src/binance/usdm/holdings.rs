@@ -78,10 +78,7 @@ impl Account {
         }
 
         for row in &positions {
-            // No desk has a symbol with such a name.
-            let name: String = row.field("symbol").ok_or_else(|| row.unreadable())?;
-            let Ok(symbol) = name.parse() else { continue };
-
+            let Some(symbol) = row.symbol()? else { continue };
             let added = row
                 .parse()
                 .and_then(|position: PositionMessage| position.add_to(symbol, &mut holdings, &mut margins));

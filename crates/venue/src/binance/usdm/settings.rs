@@ -1,6 +1,7 @@
 //! Reads and changes the position mode, the margin mode, and each symbol's leverage and margin type.
 
-use domain::Symbol;
+use std::collections::BTreeMap;
+
 use domain::trading::futures::settings::{MarginSettings, MarginType, PositionMode};
 use futures_util::future::try_join;
 use hyper::Method;
@@ -30,7 +31,6 @@ struct AccountMessage {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct SymbolMessage {
-    symbol: String,
     margin_type: String,
     leverage: u32,
 }
@@ -39,19 +39,21 @@ impl Account {
     /// See [`Queries::settings`](crate::Queries::settings).
     pub(super) async fn read_settings(&self) -> Result<Settings, ReadError> {
         let session = &self.session;
-        let (account, symbols): (AccountMessage, Vec<Row>) =
+        let (account, rows): (AccountMessage, Vec<Row>) =
             try_join(session.read(ACCOUNT_SETTINGS, Vec::new()), session.read(SYMBOL_SETTINGS, Vec::new()))
                 .await?;
 
-        Ok(Settings {
-            position_mode: if account.dual_side_position {
-                PositionMode::Hedge
-            } else {
-                PositionMode::OneWay
-            },
-            is_multi_asset: account.multi_assets_margin,
-            symbols: symbols.iter().filter_map(|row| row.parse::<SymbolMessage>().ok()?.settings()).collect(),
-        })
+        // A row that cannot be parsed could hide a difference, unless no desk can have its symbol.
+        let mut symbols = BTreeMap::new();
+        for row in &rows {
+            let Some(symbol) = row.symbol()? else { continue };
+            let settings = row.parse().ok().and_then(SymbolMessage::settings);
+            symbols.insert(symbol, settings.ok_or_else(|| row.unreadable())?);
+        }
+
+        let position_mode =
+            if account.dual_side_position { PositionMode::Hedge } else { PositionMode::OneWay };
+        Ok(Settings { position_mode, is_multi_asset: account.multi_assets_margin, symbols })
     }
 
     /// See [`Exchange::change_setting`](crate::Exchange::change_setting).
@@ -81,10 +83,10 @@ impl Account {
 }
 
 impl SymbolMessage {
-    fn settings(&self) -> Option<(Symbol, MarginSettings)> {
+    fn settings(self) -> Option<MarginSettings> {
         let types = [MarginType::Cross, MarginType::Isolated];
         let margin_type = types.into_iter().find(|known| name(*known) == self.margin_type)?;
-        Some((self.symbol.parse().ok()?, MarginSettings { leverage: self.leverage, margin_type }))
+        Some(MarginSettings { leverage: self.leverage, margin_type })
     }
 }
 

@@ -60,6 +60,18 @@ async fn unreadable_position_is_never_zero() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn unreadable_setting_is_never_equal() {
+    let (exchange, account) = Canned::start_with(Adapter::BinanceUsdm, "http://primary").await;
+    exchange.answer("/accountConfig", 200, &json!({"dualSidePosition": true, "multiAssetsMargin": false}));
+    exchange.answer(
+        "/symbolConfig",
+        200,
+        &json!([{"symbol": "BTCUSDT", "marginType": "SHARED", "leverage": 5}]),
+    );
+    assert_eq!(account.settings().await.unwrap_err().signal, Signal::None);
+}
+
+#[tokio::test(start_paused = true)]
 async fn comparison_weighs_90() {
     let fixture = Fixture::new().await;
     let account = &fixture.account;

@@ -266,3 +266,44 @@ async fn lookup_answers_for_every_id() {
     }
     assert_eq!((found, ids.len()), (8, 0));
 }
+
+#[tokio::test(start_paused = true)]
+async fn account_pauses_at_its_order_limit() {
+    let fixture = Fixture::new().await;
+    fixture.operate("/settings", json!({"futures_orders_per_minute": 2})).await;
+    fixture.account.learn_order_limits().await.unwrap();
+
+    assert_eq!(fixture.account.place(&fixture.limit_buy(1), OPEN).await.signal, Signal::Healthy);
+    let last = fixture.account.place(&fixture.stop(2), OPEN).await;
+    assert!(
+        matches!((&last.outcome, last.signal), (Outcome::Accepted(_), Signal::OrderCount(_))),
+        "{last:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn rate_limit_pauses_without_retry_after() {
+    for has_header in [true, false] {
+        let fixture = Fixture::new().await;
+        fixture.set("retry_after", has_header).await;
+        fixture.operate("/settings", json!({"futures_weight_per_minute": 50})).await;
+
+        // The fixture begins 40 s before the end of a minute.
+        let Signal::Throttled(pause) = fixture.account.open_orders().await.unwrap_err().signal else {
+            panic!("no pause")
+        };
+        assert!(pause.as_secs() >= 40, "{pause:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lagging_queries_prove_no_absence() {
+    let fixture = Fixture::new().await;
+    fixture.operate("/settings", json!({"memory_lag_ms": 9_000, "database_lag_ms": 9_000})).await;
+    for order in [fixture.limit_buy(1), fixture.stop(2)] {
+        fixture.place(&order).await;
+    }
+    for order in [fixture.limit_buy(1), fixture.stop(2)] {
+        assert_eq!(fixture.find(question(&order)).await.len(), 1);
+    }
+}

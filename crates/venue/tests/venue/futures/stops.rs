@@ -128,7 +128,7 @@ async fn late_stop_is_found_before_proof() {
     let answer = fixture.account.place(&stop, OPEN).await;
     assert!(matches!(answer.outcome, Outcome::Unknown(_)), "{answer:?}");
     let is_found = matches!(fixture.resolve(question(&stop)).await, Resolution::Found(_));
-    assert_eq!(is_found, fixture.listed("algo_orders").await.len() == 1);
+    assert_eq!((is_found, fixture.listed("algo_orders").await.len()), (true, 1));
 }
 
 #[tokio::test(start_paused = true)]
@@ -144,4 +144,18 @@ async fn renamed_triggered_order_needs_an_operator() {
     exchange.answer(ORDER, 200, &order);
 
     assert_eq!(account.resolve(&question(&stop)).await, Ok(Resolution::BeyondMemory));
+}
+
+#[tokio::test(start_paused = true)]
+async fn query_shows_what_countdown_canceled() {
+    for (cancels_stops, status) in [(false, "stop Open"), (true, "stop Canceled")] {
+        let fixture = Fixture::new().await;
+        fixture.set("countdown_cancels_stops", cancels_stops).await;
+        let stop = fixture.stop(1);
+        fixture.place(&stop).await;
+
+        accepted(fixture.account.set_countdown(&name("BTCUSDT"), Duration::from_secs(60), OPEN).await);
+        sleep(Duration::from_secs(61)).await;
+        assert_eq!(summary(&fixture.find(question(&stop)).await), [status]);
+    }
 }
