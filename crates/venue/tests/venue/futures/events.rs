@@ -7,7 +7,7 @@ use domain::orders::report::{OrderName, Report};
 use futures_util::StreamExt;
 use serde_json::json;
 use tokio::time::{Instant, timeout};
-use venue::limits::{FUTURES_EVENTS_SILENCE_MAX, LISTEN_KEY_INTERVAL};
+use venue::limits::{FUTURES_EVENTS_SILENCE_MAX, LISTEN_KEY_INTERVAL, LISTEN_KEY_RETRY_PAUSE};
 use venue::{BalanceEvent, Event, Events, TradesFrom};
 use venue_testing::Line;
 
@@ -126,14 +126,15 @@ async fn idle_stream_outlasts_its_listen_key() {
     let mut events = fixture.account.events().await.unwrap();
     fixture.fault("POST", LISTEN_KEY, json!("drop_request")).await;
 
-    let idle = timeout(LISTEN_KEY_INTERVAL * 7 / 2, events.next()).await;
+    // The first renewal fails. Without the second, the key would expire during the jump.
+    let idle = timeout(LISTEN_KEY_INTERVAL + LISTEN_KEY_RETRY_PAUSE * 2, events.next()).await;
     assert!(idle.is_err(), "{idle:?}");
-    fixture.account.measure_clock().await.unwrap();
+    fixture.jump(45 * 60_000).await;
     fixture.place(&fixture.limit_buy(1)).await;
     assert_eq!(summary(&reports(&mut events).await), ["Open"]);
 
     drop(events);
-    assert!((4..=5).contains(&fixture.requests("POST", LISTEN_KEY).await));
+    assert!((2..=3).contains(&fixture.requests("POST", LISTEN_KEY).await));
     assert_eq!(fixture.requests("DELETE", LISTEN_KEY).await, 0);
 }
 
