@@ -84,8 +84,8 @@ pub trait Exchange: Queries + Relay {
     /// Subscribes to the transfers and order events of the account, including orders that others placed.
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>>;
 
-    /// Keeps a connection open on which [`Exchange::events`] can subscribe at once, if the exchange allows that. A standby calls it
-    /// every few seconds, and it opens a connection only every few minutes.
+    /// Keeps what lets [`Exchange::events`] subscribe sooner: an open connection, or a listen key. A standby calls it every few
+    /// seconds, and it reaches the exchange only every few minutes.
     fn stand_by(&self) -> BoxFuture<'_, ()>;
 
     /// Opens the connections for the first queries and the first order of a take-over. Sends no request.

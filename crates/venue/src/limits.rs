@@ -54,6 +54,7 @@ pub const IDLE_MAX: Duration = Duration::from_secs(30);
 pub const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(12);
 
 /// Minimum time between two event connections that a standby opens for one account. Binance allows an address 300 in 5 minutes.
+/// On futures a standby posts the listen key at this interval instead.
 pub const STANDBY_CONNECT_INTERVAL: Duration = Duration::from_secs(120);
 
 /// Rows in a page of orders or trades: the most that Binance returns at once.
@@ -76,6 +77,9 @@ pub const FUTURES_EVENTS_SILENCE_MAX: Duration = Duration::from_secs(240);
 
 /// Interval at which a listen key is renewed: a third of its lifetime.
 pub const LISTEN_KEY_INTERVAL: Duration = Duration::from_secs(20 * 60);
+
+/// Age up to which a stream connects with a listen key before the exchange has confirmed it: two thirds of its lifetime.
+pub const LISTEN_KEY_AGE_MAX: Duration = Duration::from_secs(40 * 60);
 
 /// Pause before a failed renewal of a listen key is repeated, and the number of attempts. They end before the key expires.
 pub const LISTEN_KEY_RETRY_PAUSE: Duration = Duration::from_secs(60);

@@ -9,7 +9,7 @@
 use std::sync::{Arc, OnceLock, Weak};
 
 use backon::{ExponentialBuilder, Retryable};
-use futures_util::future::join3;
+use futures_util::future::{join, join_all};
 use hyper::header::{CONTENT_LENGTH, USER_AGENT};
 use hyper::{Method, Request, StatusCode};
 use observe::{Outcome, Requests, Span, SpanKind, Trace};
@@ -195,11 +195,11 @@ impl Transport {
         Ok(())
     }
 
-    /// Opens a connection for each of the two queries that a new leader begins with (open orders and balances), and one for
-    /// its first order.
-    pub(super) async fn open_connections(&self) {
+    /// Opens a connection for each of the `queries` that a new leader begins with, and one for its first order.
+    pub(super) async fn open_connections(&self, queries: usize) {
         if self.admit(Purpose::Query).is_ok() {
-            join3(self.reads.open_ahead(), self.reads.open_ahead(), self.orders.open_ahead()).await;
+            let reads = join_all((0..queries).map(|_| self.reads.open_ahead()));
+            join(reads, self.orders.open_ahead()).await;
         }
     }
 

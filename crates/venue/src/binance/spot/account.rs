@@ -31,6 +31,9 @@ pub(super) const ORDER: &str = "/api/v3/order";
 const OCO: &str = "/api/v3/orderList/oco";
 const TEST_ORDER: &str = "/api/v3/order/test";
 
+/// The queries that a new leader sends at once: open orders and balances.
+const TAKE_OVER_QUERIES: usize = 2;
+
 /// An account at Binance Spot.
 pub(super) struct Account {
     pub(super) session: Session,
@@ -136,7 +139,7 @@ impl Exchange for Account {
     }
 
     fn open_connections(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.session.transport.open_connections())
+        Box::pin(self.session.transport.open_connections(TAKE_OVER_QUERIES))
     }
 
     fn has_key(&self) -> bool {

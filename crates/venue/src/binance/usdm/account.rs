@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::future::ready;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use domain::orders::report::{CancelOutcome, Fact, Report};
@@ -15,6 +15,7 @@ use hyper::Method;
 
 use super::errors::{NO_SUCH_ORDER, is_refused_as};
 use super::fees::FeeSign;
+use super::listen_key::ListenKeys;
 use super::order::{ORDER, OrderMessage};
 use super::placement::{amendment_query, order_query, stop_query, unsupported_option};
 use super::stop::{CanceledStop, STOP, StopMessage, identify_stop};
@@ -33,10 +34,14 @@ use crate::settings::SettingChange;
 const TEST_ORDER: &str = "/fapi/v1/order/test";
 const COUNTDOWN: &str = "/fapi/v1/countdownCancelAll";
 
+/// The queries that a new leader sends at once: orders, stops, balances, positions, two of settings, and the listen key.
+const TAKE_OVER_QUERIES: usize = 7;
+
 /// An account at USD-M futures.
 pub(super) struct Account {
     pub(super) session: Session,
     pub(super) fee_sign: FeeSign,
+    pub(super) listen_keys: Arc<ListenKeys>,
 }
 
 impl Account {
@@ -217,16 +222,16 @@ impl Exchange for Account {
     }
 
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>> {
-        Box::pin(events::subscribe(&self.session))
+        Box::pin(events::subscribe(&self.session, &self.listen_keys))
     }
 
-    /// Opens nothing: the listen key is a part of the URL, so there is no connection without a subscription.
+    /// Keeps only the listen key. It is a part of the URL, so there is no connection without a subscription.
     fn stand_by(&self) -> BoxFuture<'_, ()> {
-        Box::pin(ready(()))
+        Box::pin(self.listen_keys.stand_by())
     }
 
     fn open_connections(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.session.transport.open_connections())
+        Box::pin(self.session.transport.open_connections(TAKE_OVER_QUERIES))
     }
 
     fn has_key(&self) -> bool {

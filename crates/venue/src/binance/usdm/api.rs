@@ -8,6 +8,7 @@ use domain::orders::report::UnknownCause;
 
 use super::account::Account;
 use super::fees::FeeSign;
+use super::listen_key::ListenKeys;
 use super::market_data::{read_quotes, read_rules};
 use super::{errors, weight};
 use crate::adapter::{Adapter, Quotes};
@@ -59,7 +60,8 @@ impl Api for Usdm {
     }
 
     fn account(&self, session: Session) -> Arc<dyn Exchange> {
-        Arc::new(Account { session, fee_sign: FeeSign::default() })
+        let listen_keys = Arc::new(ListenKeys::new(&session));
+        Arc::new(Account { session, fee_sign: FeeSign::default(), listen_keys })
     }
 
     fn symbol_rules<'a>(

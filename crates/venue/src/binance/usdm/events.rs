@@ -4,23 +4,27 @@
 //! connection after a day. The stream ends at the first error, and the caller must then subscribe again and compare the open orders.
 //! An event must never book income, because it has no id: it only prompts a query.
 
+use std::sync::Arc;
+
 use domain::AccountId;
 use domain::trading::futures::PositionName;
 use futures_util::StreamExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join};
 use futures_util::stream::try_unfold;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::sync::broadcast;
 
 use super::fees::Convention;
-use super::listen_key::ListenKey;
+use super::listen_key::{ListenKey, ListenKeys};
 use super::order::{CALCULATED, OrderMessage, position_side};
 use super::stop::StopMessage;
 use super::trades::TradeMessage;
 use crate::binance::message::{InvalidMessage, fill_reports, positive};
 use crate::binance::session::Session;
 use crate::binance::socket::{Connection, connect, receive, stream_error};
+use crate::binance::transport::Transport;
+use crate::breaker::Purpose;
 use crate::exchange::{Event, Events, ReadError};
 use crate::limits::FUTURES_EVENTS_SILENCE_MAX;
 use crate::relay::BalanceEvent;
@@ -38,26 +42,38 @@ struct Subscription {
 }
 
 /// Subscribes to the events of an account.
-pub(super) async fn subscribe(session: &Session) -> Result<Events, ReadError> {
-    let opened = open(session).await;
+pub(super) async fn subscribe(session: &Session, keys: &Arc<ListenKeys>) -> Result<Events, ReadError> {
+    let opened = open(&session.transport, keys).await;
 
     // Events may have been missed before now, and a gap makes bots read their balances. It is sent also after a failure: bots
     // then learn their balances at least once for each attempt.
     let _ = session.balance_events.send(BalanceEvent::Gap);
-    Ok(try_unfold(opened?, next_event).boxed())
-}
 
-async fn open(session: &Session) -> Result<Subscription, ReadError> {
-    let key = ListenKey::post(&session.transport, &session.key).await;
-    let key = key.map_err(|error| ReadError { signal: error.signal, ..stream_error(&error) })?;
-    let (_, connection) = connect(&session.transport, &key.path()).await?;
-
-    Ok(Subscription {
+    let (key, connection) = opened?;
+    let subscription = Subscription {
         connection,
         account: session.id.clone(),
         relayed: session.balance_events.clone(),
-        renewals: Box::pin(key.keep_valid(session.transport.clone(), session.key.clone())),
-    })
+        renewals: Box::pin(keys.clone().keep_valid(key)),
+    };
+    Ok(try_unfold(subscription, next_event).boxed())
+}
+
+/// Posts the listen key, and connects with it. With a kept key, it does both at once.
+async fn open(transport: &Transport, keys: &ListenKeys) -> Result<(ListenKey, Connection), ReadError> {
+    transport.admit(Purpose::Query).map_err(|why| stream_error(&why.0))?;
+
+    let kept = keys.kept();
+    let early = async { Some(connect(transport, &kept.as_ref()?.path()).await) };
+    let (posted, early) = join(keys.post(), early).await;
+    let key = posted.map_err(|error| ReadError { signal: error.signal, ..stream_error(&error) })?;
+
+    // A connection with any other key would be silent.
+    let (_, connection) = match early {
+        Some(connected) if kept.as_ref() == Some(&key) => connected?,
+        _ => connect(transport, &key.path()).await?,
+    };
+    Ok((key, connection))
 }
 
 /// Returns the next event, and relays those of balances and settings on the side. An error ends the stream.

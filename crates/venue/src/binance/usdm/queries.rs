@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use domain::orders::report::Report;
 use domain::{Symbol, VenueOrderId};
-use futures_util::future::{BoxFuture, try_join_all};
+use futures_util::future::{BoxFuture, try_join, try_join_all};
 
 use super::account::Account;
 use super::errors::{NO_SUCH_ORDER, NO_SUCH_SYMBOL};
@@ -94,9 +94,10 @@ impl Queries for Account {
 impl Account {
     /// Reports the open stops and orders of all symbols.
     async fn list_open_orders(&self) -> Result<Vec<Report>, ReadError> {
-        // In this order, a stop that triggers between the two queries shows in both. In the other it would show in neither.
-        let stops: Vec<Row> = self.session.read(OPEN_STOPS, Vec::new()).await?;
-        let orders: Vec<Row> = self.session.read(OPEN_ORDERS, Vec::new()).await?;
+        // A stop that triggers between the two answers can be in neither. The caller looks up every order that a list lacks.
+        let session = &self.session;
+        let (stops, orders): (Vec<Row>, Vec<Row>) =
+            try_join(session.read(OPEN_STOPS, Vec::new()), session.read(OPEN_ORDERS, Vec::new())).await?;
 
         let account = &self.session.id;
         let stops = row::convert(&stops, OPEN_STOPS, |stop: StopMessage| stop.reports(account));

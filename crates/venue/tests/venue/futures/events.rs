@@ -7,7 +7,9 @@ use domain::orders::report::{OrderName, Report};
 use futures_util::StreamExt;
 use serde_json::json;
 use tokio::time::{Instant, timeout};
-use venue::limits::{FUTURES_EVENTS_SILENCE_MAX, LISTEN_KEY_INTERVAL, LISTEN_KEY_RETRY_PAUSE};
+use venue::limits::{
+    FUTURES_EVENTS_SILENCE_MAX, LISTEN_KEY_AGE_MAX, LISTEN_KEY_INTERVAL, LISTEN_KEY_RETRY_PAUSE,
+};
 use venue::{BalanceEvent, Event, Events, TradesFrom};
 use venue_testing::Line;
 
@@ -160,4 +162,30 @@ async fn silent_connection_ends_the_stream() {
     let begun = Instant::now();
     assert!(events.next().await.unwrap().is_err());
     assert_eq!(begun.elapsed(), FUTURES_EVENTS_SILENCE_MAX);
+}
+
+#[tokio::test(start_paused = true)]
+async fn kept_key_saves_a_round_trip() {
+    let age_max_ms = LISTEN_KEY_AGE_MAX.as_millis() as i64;
+    for (age_ms, is_deleted, round_trips) in
+        [(age_max_ms, false, 1), (age_max_ms + 1, false, 2), (0, true, 2)]
+    {
+        let fixture = Fixture::new().await;
+        fixture.account.stand_by().await;
+        fixture.account.stand_by().await;
+        assert_eq!(fixture.requests("POST", LISTEN_KEY).await, 1);
+
+        fixture.jump(age_ms).await;
+        if is_deleted {
+            fixture.operate("/futures/expire-listen-key", json!({})).await;
+        }
+        *fixture.lines.handshake.lock() = Duration::from_millis(100);
+        fixture.fault("POST", LISTEN_KEY, json!({"delay": {"after_ms": 100}})).await;
+
+        let begun = Instant::now();
+        let mut events = fixture.account.events().await.unwrap();
+        assert_eq!(begun.elapsed().as_millis() / 100, round_trips, "{age_ms} {is_deleted}");
+        fixture.place(&fixture.limit_buy(1)).await;
+        assert_eq!(summary(&reports(&mut events).await), ["Open"]);
+    }
 }
