@@ -24,6 +24,7 @@ pub fn of_order(reason: &OrderReason) -> Reason {
         OrderReason::Fenced { .. } => Reason::Fenced,
         OrderReason::Killed(_) => Reason::Killed,
         OrderReason::Mode(..) => Reason::Mode,
+        OrderReason::Closed(block) if block.cause.is_restriction() => Reason::Mode,
         OrderReason::BreakerOpen => Reason::BreakerOpen,
         OrderReason::Unreconciled | OrderReason::Closed(_) => Reason::Unreconciled,
         OrderReason::NodesDiffer => Reason::NodesDiffer,

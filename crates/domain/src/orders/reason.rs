@@ -251,6 +251,7 @@ impl Reason {
             Self::Fenced { .. } => "FENCED",
             Self::Killed(_) => "KILLED",
             Self::Mode(..) => "MODE",
+            Self::Closed(block) if block.cause.is_restriction() => "MODE",
             Self::BreakerOpen => "BREAKER_OPEN",
             Self::Unreconciled | Self::Closed(_) => "UNRECONCILED",
             Self::NodesDiffer => "NODES_DIFFER",

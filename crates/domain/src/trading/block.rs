@@ -88,7 +88,12 @@ words! {
 impl BlockCause {
     /// Returns whether an order passes that reduces the position even if every unknown order was filled.
     pub fn allows_reducing(self) -> bool {
-        matches!(self, Self::UnresolvedOrder | Self::Liquidation | Self::PositionDifference | Self::Settings)
+        self == Self::UnresolvedOrder || self.is_restriction()
+    }
+
+    /// Returns whether it acts as the trading mode `reduce-only`. Waiting does not end it, so a bot is not told to try again.
+    pub fn is_restriction(self) -> bool {
+        matches!(self, Self::Liquidation | Self::PositionDifference | Self::Settings)
     }
 
     /// Returns whether it is a pause, which ends at its time or by a reset of the venue's breaker.
