@@ -5,7 +5,7 @@
 //! | `adjust Q [to=STRATEGY] [from=by_hand\|restored] [price=P]` | moves a quantity of BTCUSDT on `main`, or with `symbol=S` and `account=A` of another position |
 //! | `balance opening ASSET AMOUNT [provisional]`, `balance confirmed`, `balance transfer ASSET AMOUNT MS` | records a fact about `main` |
 //! | `balance difference ASSET [EXPECTED ACTUAL]`, `accept ID` | opens or ends a finding, accepts it |
-//! | `empty SCOPE [NAME] [keep_stops]`, `stage SCOPE [NAME] STAGE` | engages a kill switch that cancels, records its stage |
+//! | `empty SCOPE [NAME] [keep_stops\|flatten]`, `stage SCOPE [NAME] STAGE` | engages a kill switch that cancels, records its stage |
 //! | `day N` | sets the trading day as an operator |
 //! | `show positions\|balances\|cancels\|orphans\|problems\|day` | prints the records |
 
@@ -21,8 +21,8 @@ use goldenscript::ArgumentConsumer;
 
 use crate::desk::name;
 use crate::desk_log::next;
-use crate::trading;
 use crate::words::Result;
+use crate::{desk_futures, trading};
 
 pub(crate) fn action(
     command: &str,
@@ -39,7 +39,7 @@ pub(crate) fn action(
                 from: args.take_key("from").map(holder),
                 to: args.take_key("to").map(name),
                 price: args.take_key("price").map(str::parse).transpose()?,
-                position_side: PositionSide::Both,
+                position_side: desk_futures::position_side(args.take_key("side").unwrap_or("BOTH"))?,
             };
             TradingAction::AdjustPosition { adjustment, audit }
         }
@@ -47,12 +47,9 @@ pub(crate) fn action(
         "accept" => TradingAction::AcceptFinding { id: Serial(next(args)?.parse()?), audit },
         "empty" => {
             let subject = trading::subject(args)?;
-            TradingAction::KillAndCancel {
-                subject,
-                keep_stops: args.next_pos() == Some("keep_stops"),
-                audit,
-                flatten: false,
-            }
+            let option = args.next_pos();
+            let (keep_stops, flatten) = (option == Some("keep_stops"), option == Some("flatten"));
+            TradingAction::KillAndCancel { subject, keep_stops, flatten, audit }
         }
         "day" => TradingAction::SetDay { day: Day(next(args)?.parse()?), audit },
         "stage" => {
@@ -60,7 +57,7 @@ pub(crate) fn action(
             let stage = Stage::ALL.into_iter().find(|stage| stage.as_str() == word).ok_or("no stage")?;
             TradingAction::AdvanceMassCancel { subject, stage, audit }
         }
-        other => return Err(format!("there is no command {other}").into()),
+        other => desk_futures::action(other, args, audit)?,
     })
 }
 
@@ -135,9 +132,10 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
                     let kept: Vec<_> = it.kept_stops.iter().map(ToString::to_string).collect();
                     lines.push(format!("stops: kept [{}], {} to cancel", kept.join(", "), it.canceled_stops));
                 }
+                lines.extend(desk_futures::flatten_lines(it));
             }
         }
-        other => return Err(format!("unknown argument: {other}").into()),
+        other => lines = desk_futures::show(state, other)?,
     }
     Ok(lines)
 }
@@ -145,7 +143,9 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
 fn position(it: &Position) -> String {
     let holder = it.strategy.as_ref().map_or(it.account.as_str(), |id| id.as_str());
     let mut parts = vec![format!("{holder}: {} {}", it.quantity, it.symbol)];
+    parts.extend((it.position_side != PositionSide::Both).then(|| it.position_side.to_string()));
     let amounts = [
+        ("income", it.income),
         ("by hand", it.by_hand),
         ("restored", it.restored),
         ("buying", it.open.buy),

@@ -20,6 +20,7 @@
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
 //! | `learn ACCOUNT number N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
 //! | `adjust …`, `balance …`, `accept ID`, `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | see `desk_accounting.rs` |
+//! | `amend …`, `close …`, `futures …`, `flattened …` | see `desk_futures.rs` |
 //! | `block ACCOUNT CAUSE\|none [symbol=S] [term=N]` | closes or opens an account, or a symbol of it |
 //! | `price VENUE SYMBOL PRICE [ms=TIME]` | records the market price of a venue, with the venue's time |
 //! | `tenure clock=MS` | records the wall clock of the present leader |
@@ -31,14 +32,17 @@
 //! | `capacity N` | lowers the capacity of the key store |
 //! | `configure [tag=TAG]` | applies the draft as the configuration |
 //! | `multi`, then commands, then `exec` | runs the commands as a transaction |
-//! | `show`, `show changes\|counters\|open\|history\|keys\|ledgers\|switches` | prints the orders, or other records |
+//! | `show`, `show changes\|counters\|gate\|open\|history\|keys\|ledgers\|switches` | prints the orders, or other records |
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use domain::Audit;
 use domain::orders::PositionSide;
-use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit, SubmitOco};
+use domain::orders::amendment::Size;
+use domain::orders::command::{
+    Amend, Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit, SubmitOco,
+};
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::oco::{Oco, Target};
 use domain::orders::order::{Denial, Sender};
@@ -59,7 +63,7 @@ use goldenscript::{ArgumentConsumer, Runner};
 
 use crate::desk::{TestDesk, lease_name, name, token};
 use crate::words::{Result, milliseconds, number, seconds, text, time, words};
-use crate::{desk_accounting, orders, trading};
+use crate::{desk_accounting, desk_futures, orders, trading};
 
 scripts! { Script, "tests/desk_log",
     absent_then_shown
@@ -86,12 +90,26 @@ scripts! { Script, "tests/desk_log",
     external
     fees_in_third_asset
     finding_in_foreign_asset
+    flatten_futures
+    flatten_spot
     found_covered_sale
     found_day_offset
     found_full_key_store
     found_gateway_report
     found_overfill
     found_replacement
+    futures_account
+    futures_amendment
+    futures_ended
+    futures_failed_stop
+    futures_findings
+    futures_liquidation
+    futures_mark_price
+    futures_reducing
+    futures_sides
+    futures_stop
+    futures_stops_stay
+    futures_wallet
     holds
     kept_stop_is_confirmed
     kept_stop_loss
@@ -144,7 +162,7 @@ scripts! { Script, "tests/desk_log",
 }
 
 /// Wall time at the beginning of the log.
-const WALL_MS: i64 = 1_764_500_000_000;
+pub(crate) const WALL_MS: i64 = 1_764_500_000_000;
 
 struct Script {
     /// Rebuilt from its image after each command.
@@ -370,6 +388,8 @@ impl Script {
                 Action::Order(Box::new(OrderAction::Replace(Replace { cancel, submit })))
             }
             "cancel" => Action::Order(Box::new(OrderAction::Cancel(self.cancel(args)?))),
+            "amend" => Action::Order(Box::new(OrderAction::Amend(self.amend(args)?))),
+            "close" => Action::Order(Box::new(OrderAction::Close(desk_futures::close(args)?))),
             "resolve" => {
                 let order = self.order(args)?;
                 let audit = audit("ann", command, &order.to_string(), "checked");
@@ -437,6 +457,16 @@ impl Script {
             }
         };
         Ok(Cancel { order, sender: sender(args)?, by, wall_ms: None })
+    }
+
+    fn amend(&self, args: &mut ArgumentConsumer<'_>) -> Result<Amend> {
+        let order = self.order(args)?;
+        let size = Size { quantity: next(args)?.parse()?, price: next(args)?.parse()? };
+        let token = match args.take_key("token") {
+            Some(given) => token(number(given)?),
+            None => self.lease("desk").map_or(token(0), |lease| lease.token),
+        };
+        Ok(Amend { order, account: name("main"), size, lease: lease_name("desk"), token, wall_ms: None })
     }
 
     fn report(&self, by: ReportSource, args: &mut ArgumentConsumer<'_>) -> Result<Report> {
@@ -671,6 +701,7 @@ impl Script {
                 });
                 lines.push(shown.show()?);
             }
+            Some("gate") => self.gate(&mut lines),
             Some("open") => self.open(&mut lines),
             Some("history") => {
                 // Without the first configuration, which is the same in each script.
@@ -722,6 +753,20 @@ impl Script {
             }
         }
         Ok(if lines.is_empty() { "nothing".to_owned() } else { lines.join("\n") })
+    }
+
+    /// Prints the reasons against each order and each amendment that the cluster has yet to send.
+    fn gate(&self, lines: &mut Vec<String>) {
+        let present = self.state.present(self.at);
+        for order in self.state.orders().iter().filter(|order| order.is_open()) {
+            let reasons = match order.pending_amendment() {
+                Some(_) => self.state.reasons_against_amending(order, present),
+                None if order.venue.is_alive() => continue,
+                None => self.state.reasons_against_sending(order, present),
+            };
+            let codes: Vec<&str> = reasons.iter().map(Reason::code).collect();
+            lines.push(format!("order {}: [{}]", order.id, codes.join(", ")));
+        }
     }
 
     /// Prints the open orders of the account `main` and of the strategy `mm`.

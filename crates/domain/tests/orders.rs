@@ -20,7 +20,6 @@
 
 use std::fmt::Write as _;
 
-use domain::orders::PositionSide;
 use domain::orders::fill::Commission;
 use domain::orders::order::{Denial, Origin, Sender};
 use domain::orders::reason::Scope;
@@ -34,6 +33,7 @@ use domain::orders::{
 use domain::{Decimal, Epoch, FeatureLevel, LeaseName, LogTime, Serial, Token, VenueOrderId};
 use goldenscript::{ArgumentConsumer, Runner};
 
+use crate::desk_futures;
 use crate::words::{Result, milliseconds, number, seconds, time};
 
 scripts! { Script, "tests/orders",
@@ -334,6 +334,7 @@ pub(crate) fn fact(args: &mut ArgumentConsumer<'_>, id: Option<&VenueOrderId>) -
         "notsent" => Fact::NotSent,
         "withheld" => Fact::Withheld(Text::new(args.next_pos().ok_or("why?")?)),
         "forgotten" => Fact::Forgotten,
+        "ended" | "triggered" | "failed" | "forced" | "amended" => desk_futures::fact(name, args)?,
         "cancel" => {
             let cancel = Serial(number(args.next_pos().ok_or("which cancel?")?)?);
             let outcome = match args.next_pos().ok_or("what became of it?")? {
@@ -379,7 +380,7 @@ fn trade(
             commission,
             maker,
             venue_ms: None,
-            realized_profit: None,
+            realized_profit: args.take_key("profit").map(str::parse).transpose()?,
         },
     ))
 }
@@ -390,12 +391,15 @@ fn commission(text: &str) -> Result<Commission> {
 }
 
 pub(crate) fn terms(text: &str) -> Result<Terms> {
+    let (text, position_side) = text.split_once(':').unwrap_or((text, "BOTH"));
+    let position_side = desk_futures::position_side(position_side)?;
+
     let mut parts = text.split('/');
     let side = side(parts.next().ok_or("which side?")?)?;
     let mut next = || parts.next().map(str::parse::<Decimal>).transpose();
     let (quantity, price) = (next()?, next()?);
     let order_type = price.map(|_| OrderType::Limit);
-    Ok(Terms { side, order_type, time_in_force: None, quantity, price, position_side: PositionSide::Both })
+    Ok(Terms { side, order_type, time_in_force: None, quantity, price, position_side })
 }
 
 fn quantity(args: &mut ArgumentConsumer<'_>) -> Result<Decimal> {

@@ -50,6 +50,9 @@ fn reasons() -> Vec<(String, Reason)> {
         ("only for buys", Fault::OnlyForBuys),
         ("not of this leg", Fault::NotOfThisLeg),
         ("as other leg", Fault::AsOtherLeg),
+        ("not in position mode", Fault::NotInPositionMode),
+        ("not with close position", Fault::NotWithClosePosition),
+        ("not amendable", Fault::NotAmendable),
     ];
     for (fault_name, fault) in faults {
         reasons.push((format!("{fault_name} quantity"), Reason::Invalid(Field::Quantity, fault)));

@@ -19,6 +19,7 @@
 use std::fmt::Write as _;
 
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
+use domain::orders::options::WorkingType;
 use domain::orders::reason::{Mode, Reason};
 use domain::orders::report::Weight;
 use domain::trading::account::{AccountMode, OnDifference};
@@ -29,6 +30,7 @@ use domain::{Decimal, StrategyId, Symbol};
 use goldenscript::{ArgumentConsumer, Runner};
 
 use crate::desk::{TestDesk, account, decimal, instrument, intent, lease_name, name, note, strategy, token};
+use crate::desk_futures;
 use crate::words::{Result, number, time};
 
 /// Generates one test for each script, and one that checks that the list is complete.
@@ -167,6 +169,9 @@ impl Script {
                     order.time_in_force = Some(TimeInForce::Gtc);
                 }
                 "reduce" => order.reduce_only = true,
+                "close" => order.options.close_position = true,
+                "mark" => order.options.working_type = Some(WorkingType::MarkPrice),
+                "LONG" | "SHORT" => order.options.position_side = desk_futures::position_side(word)?,
                 _ => return Err(format!("unknown argument: {word}").into()),
             }
         }
@@ -347,7 +352,7 @@ impl Script {
         it.watch = args.take_key("watch").map(str::parse).transpose()?.unwrap_or(it.watch);
         it.lease = args.take_key("lease").map(lease_name).or(it.lease.take());
         it.window_ms = args.take_key("window_ms").map(number).transpose()?.unwrap_or(it.window_ms);
-        Ok(())
+        desk_futures::configure(it, args)
     }
 
     fn strategy(&mut self, id: &str, args: &mut ArgumentConsumer<'_>) -> Result<()> {

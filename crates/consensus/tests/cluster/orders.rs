@@ -9,6 +9,7 @@ use domain::orders::order::Sender;
 use domain::orders::report::Weight;
 use domain::orders::report::{Fact, OrderName, Report, ReportSource, VenueStatus};
 use domain::orders::{Intent, OrderId, OrderType, Reason, Side, Status, Tag, TermAndTime, TimeInForce};
+use domain::trading::Market;
 use domain::trading::account::{Account, AccountMode};
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::limits::Limits;
@@ -39,6 +40,7 @@ fn account(id: &str, mode: AccountMode) -> Account {
         close_on_unknown: false,
         limits: Limits { open_orders_max: Some(3), ..Limits::default() },
         symbol_limits: BTreeMap::new(),
+        futures: None,
     }
 }
 
@@ -55,6 +57,7 @@ pub fn draft(day_offset_minutes: i32) -> Draft {
         order_types: BTreeSet::from([OrderType::Limit]),
         reference_price: None,
         contract_size: Decimal::ONE,
+        market: Market::Spot,
     };
     let symbols = BTreeMap::from([(name("BTCUSDT"), instrument)]);
     Draft {

@@ -129,13 +129,13 @@ fn feed_denial(denial: Option<&Denial>, hasher: &mut Hasher) {
 
 #[cfg(test)]
 mod tests {
-    use crate::orders::PositionSide;
     use std::collections::BTreeSet;
 
     use super::*;
     use crate::limits::{CANCEL_BYTES, FILL_BYTES, ORDER_BYTES};
+    use crate::orders::amendment::Amendment;
     use crate::orders::evidence::CancelEvidence;
-    use crate::orders::external::External;
+    use crate::orders::external::{External, ForcedCause};
     use crate::orders::fill::{Commission, Fill, FillKey};
     use crate::orders::fills::{KeptFill, Layout, Overflow};
     use crate::orders::oco::Oco;
@@ -144,8 +144,8 @@ mod tests {
     use crate::orders::order::Sender;
     use crate::orders::report::{Rejection, Terms, Text, UnknownCause};
     use crate::orders::resolution::Resolution;
-    use crate::orders::{Contradiction, Intent, OrderId, Reason, Side};
-    use crate::{Decimal, Serial};
+    use crate::orders::{Contradiction, Intent, OrderId, PositionSide, Reason, Side};
+    use crate::{Decimal, Serial, StrategyId};
 
     fn external() -> Order {
         let origin = Origin::External(External {
@@ -309,10 +309,13 @@ mod tests {
         let row = |bytes: usize| bytes * 3 / 2;
         let head = 2 * size_of::<usize>();
 
-        // The estimate cannot grow, and is older than options and lists.
-        let newer = size_of::<(Options, Option<Oco>)>();
+        // The estimates cannot grow, and are older than options, lists and futures.
+        let of_futures =
+            size_of::<(Option<Box<Amendment>>, Market, Option<StrategyId>, Option<ForcedCause>)>();
+        let newer = size_of::<(Options, Option<Oco>)>() + of_futures;
+        let newer_in_fill = size_of::<Option<Decimal>>();
         assert!(ORDER_BYTES + newer >= size_of::<(Order, Intent)>() + 8 * head);
-        assert!(FILL_BYTES >= row(size_of::<(FillKey, Fill)>()) + 3 * head);
+        assert!(FILL_BYTES >= row(size_of::<(FillKey, Fill)>() - newer_in_fill) + 3 * head);
         assert!(CANCEL_BYTES >= row(size_of::<Serial>()) + 2 * row(size_of::<(Serial, CancelEvidence)>()));
 
         let mut order = external();

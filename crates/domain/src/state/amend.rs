@@ -74,10 +74,9 @@ impl State {
     ) -> Checked {
         let lease = self.lease_of(&amended.lease);
         let request = self.request(present, Sender::Cluster, lease.as_ref(), wall_ms);
-        let notional =
-            order.valuation.as_ref().map_or(Total::ZERO, |valuation| valuation.notional(before.quantity));
-        let checked =
-            self.with_agreement(self.desk().amend(amended, (before.quantity.into(), notional), &request));
+        let counted = order.quantity(&order.evidence()).unwrap_or(before.quantity);
+        let notional = order.valuation.as_ref().map_or(Total::ZERO, |valuation| valuation.notional(counted));
+        let checked = self.with_agreement(self.desk().amend(amended, (counted.into(), notional), &request));
 
         let mut faults = Vec::new();
         let is_resting = matches!(order.status(present), Status::Open | Status::PartiallyFilled);

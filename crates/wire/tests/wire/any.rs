@@ -21,6 +21,7 @@ use proptest::prelude::*;
 use wire::{Payload, log};
 
 mod access;
+pub(crate) mod futures;
 pub(crate) mod orders;
 mod reliability;
 pub(crate) mod trading;

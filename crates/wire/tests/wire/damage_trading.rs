@@ -138,7 +138,7 @@ fn invalid_trading_command_is_named() {
     assert_eq!(ledger(NO_NAME, read_to("BTCUSDT", "1")), "RecordLedger.account");
     assert_eq!(ledger("main", Some(Entry::Number(NO_NAME.into()))), "RecordLedger.number");
     assert_eq!(ledger("main", read_to(NO_NAME, "1")), "ReadTo.symbol");
-    assert_eq!(ledger("main", read_to("BTCUSDT", NO_NAME)), "ReadTo.trade");
+    assert_eq!(ledger("main", read_to("BTCUSDT", NO_NAME)), "ReadTo.cursor");
     let price = |change: fn(&mut log::MarketPrice)| wrong(Some(Action::RecordPrice(market_price(change))));
     assert_eq!(price(|it| it.venue.clear()), "MarketPrice.venue");
     assert_eq!(price(|it| it.symbol.clear()), "MarketPrice.symbol");

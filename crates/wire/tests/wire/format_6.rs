@@ -4,6 +4,7 @@ use domain::orders::id::Tag;
 use domain::trading::command::TradingAction;
 use domain::trading::{Day, Draft, Subject};
 use domain::{Action, Command, FeatureLevel, Fingerprint, IdempotencyKey, Key, LogTime, RequestId, Stamp};
+use proptest::prelude::*;
 use prost::Message;
 use wire::{Payload, encode_payload, log, required_level, required_level_of_command};
 
@@ -53,9 +54,22 @@ fn new_fields_need_level_6() {
         release(true),
         Action::Transaction { guards: Vec::new(), actions: vec![release(true)] },
         kill(true),
+        Action::Trading(Box::new(TradingAction::KillAndCancel {
+            subject: Subject::All,
+            keep_stops: false,
+            flatten: true,
+            audit: audit(),
+        })),
         Action::Trading(Box::new(TradingAction::SetDay { day: Day(1), audit: audit() })),
     ] {
         assert_eq!(required_level(&action), FeatureLevel(6), "{action:?}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn futures_commands_need_level_6(action in crate::any::futures::action()) {
+        prop_assert_eq!(required_level(&action), FeatureLevel(6));
     }
 }
 

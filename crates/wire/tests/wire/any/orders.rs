@@ -3,7 +3,6 @@
 use std::str::FromStr;
 
 use domain::orders::Contradiction;
-use domain::orders::PositionSide;
 use domain::orders::command::{
     Authority, Cancel, OrderAction, OrderAnswer, Replace, Signing, Submit, SubmitOco,
 };
@@ -32,7 +31,7 @@ use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::{audit, time, token};
+use super::{audit, futures, time, token};
 
 pub(super) fn name<T: FromStr<Err: std::fmt::Debug> + std::fmt::Debug>() -> impl Strategy<Value = T> {
     let text = prop_oneof![9 => "[a-zA-Z0-9._:/-]{1,6}", 1 => "[a-z]{64}"];
@@ -64,7 +63,7 @@ pub(super) fn serial() -> impl Strategy<Value = Serial> {
     any::<u64>().prop_map(Serial)
 }
 
-fn order_id() -> impl Strategy<Value = OrderId> {
+pub(super) fn order_id() -> impl Strategy<Value = OrderId> {
     serial().prop_map(OrderId)
 }
 
@@ -80,11 +79,11 @@ fn client_order_id() -> impl Strategy<Value = ClientOrderId> {
     })
 }
 
-fn text() -> impl Strategy<Value = Text> {
+pub(super) fn text() -> impl Strategy<Value = Text> {
     prop_oneof![9 => "\\PC{0,8}", 1 => "[ -~]{300}"].prop_map(|text| Text::new(&text))
 }
 
-fn side() -> impl Strategy<Value = Side> {
+pub(super) fn side() -> impl Strategy<Value = Side> {
     select(Side::ALL.to_vec())
 }
 
@@ -133,8 +132,14 @@ pub(crate) fn intent() -> BoxedStrategy<Intent> {
 
 fn options() -> BoxedStrategy<Options> {
     let prevention = option::of(select(SelfTradePrevention::ALL.to_vec()));
-    (any::<(Option<u32>, Option<i64>, Option<i32>)>(), prevention, option::of(decimal()), option::of(name()))
-        .prop_map(|(numbers, self_trade_prevention, quote_quantity, list_name)| {
+    (
+        any::<(Option<u32>, Option<i64>, Option<i32>)>(),
+        prevention,
+        option::of(decimal()),
+        option::of(name()),
+        futures::options(),
+    )
+        .prop_map(|(numbers, self_trade_prevention, quote_quantity, list_name, of_futures)| {
             let (trailing_delta_bps, venue_strategy_id, venue_strategy_type) = numbers;
             Options {
                 trailing_delta_bps,
@@ -143,9 +148,7 @@ fn options() -> BoxedStrategy<Options> {
                 venue_strategy_type,
                 quote_quantity,
                 list_name,
-                close_position: false,
-                position_side: PositionSide::Both,
-                working_type: None,
+                ..of_futures
             }
         })
         .boxed()
@@ -186,6 +189,7 @@ pub(crate) fn order_action() -> BoxedStrategy<OrderAction> {
         1 => (order_id(), submit())
             .prop_map(|(cancel, submit)| OrderAction::Replace(Replace { cancel, submit })),
         3 => report().prop_map(OrderAction::Report),
+        2 => futures::order_action(),
         1 => (order_id(), audit()).prop_map(|(order, audit)| OrderAction::Resolve { order, audit: Box::new(audit) }),
     ]
     .boxed()
@@ -209,14 +213,14 @@ fn report() -> BoxedStrategy<Report> {
 
 fn terms() -> BoxedStrategy<Terms> {
     let numbers = (option::of(decimal()), option::of(decimal()));
-    (side(), option::of(order_type()), time_in_force(), numbers)
-        .prop_map(|(side, order_type, time_in_force, (quantity, price))| Terms {
+    (side(), option::of(order_type()), time_in_force(), numbers, futures::position_side())
+        .prop_map(|(side, order_type, time_in_force, (quantity, price), position_side)| Terms {
             side,
             order_type,
             time_in_force,
             quantity,
             price,
-            position_side: PositionSide::Both,
+            position_side,
         })
         .boxed()
 }
@@ -252,6 +256,7 @@ fn fact() -> BoxedStrategy<Fact> {
         Just(Fact::NotSent),
         text().prop_map(Fact::Withheld),
         Just(Fact::Forgotten),
+        futures::fact(),
         (serial(), outcome).prop_map(|(cancel, outcome)| Fact::Cancel { cancel, outcome }),
     ]
     .boxed()
@@ -263,18 +268,22 @@ fn fill_key() -> impl Strategy<Value = FillKey> {
 
 fn fill() -> BoxedStrategy<Fill> {
     let commission = (decimal(), name()).prop_map(|(amount, asset)| Commission { amount, asset });
-    let numbers = (decimal(), decimal(), option::of(decimal()), any::<bool>());
+    let numbers = (decimal(), decimal(), option::of(decimal()), option::of(decimal()), any::<bool>());
     (numbers, option::of(commission), option::of(any::<bool>()), option::of(any::<i64>()))
-        .prop_map(|((quantity, price, quote_quantity, is_bust), commission, maker, venue_ms)| Fill {
-            quote_quantity,
-            quantity,
-            price,
-            is_bust,
-            commission,
-            maker,
-            venue_ms,
-            realized_profit: None,
-        })
+        .prop_map(
+            |((quantity, price, quote_quantity, realized_profit, is_bust), commission, maker, venue_ms)| {
+                Fill {
+                    quote_quantity,
+                    quantity,
+                    price,
+                    is_bust,
+                    commission,
+                    maker,
+                    venue_ms,
+                    realized_profit,
+                }
+            },
+        )
         .boxed()
 }
 
@@ -336,14 +345,28 @@ pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
         .boxed()
 }
 
-pub(crate) fn order() -> BoxedStrategy<Order> {
-    let origin = prop_oneof![
-        3 => intent().prop_map(|intent| Origin::Intent(Box::new(intent))),
-        1 => (name(), name(), option::of(client_order_id()), option::of(name()))
-            .prop_map(|(account, symbol, restored, list)| Origin::External(External { account, symbol, restored, list, owner: None, forced: None })),
-    ];
-    let authorization = (serial(), any::<u64>(), time(), sender(), any::<i64>(), any::<u64>()).prop_map(
-        |(serial, term, at, sender, wall_ms, window_ms)| Authorization {
+fn external() -> impl Strategy<Value = External> {
+    (
+        name(),
+        name(),
+        option::of(client_order_id()),
+        option::of(name()),
+        option::of(name()),
+        option::of(futures::forced_cause()),
+    )
+        .prop_map(|(account, symbol, restored, list, owner, forced)| External {
+            account,
+            symbol,
+            restored,
+            list,
+            owner,
+            forced,
+        })
+}
+
+pub(super) fn authorization() -> impl Strategy<Value = Authorization> {
+    (serial(), time(), sender(), any::<(u64, i64, u64)>()).prop_map(
+        |(serial, at, sender, (term, wall_ms, window_ms))| Authorization {
             serial,
             term,
             at,
@@ -351,7 +374,14 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
             wall_ms,
             window_ms,
         },
-    );
+    )
+}
+
+pub(crate) fn order() -> BoxedStrategy<Order> {
+    let origin = prop_oneof![
+        3 => intent().prop_map(|intent| Origin::Intent(Box::new(intent))),
+        1 => external().prop_map(Origin::External),
+    ];
     let denial = prop_oneof![
         Just(Denial::Withdrawn),
         Just(Denial::Expired),
@@ -362,14 +392,14 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
         contract_size,
         quote,
     });
-    let asked = (order_id(), origin, option::of(authorization), option::of(denial), epoch());
+    let asked = (order_id(), origin, option::of(authorization()), option::of(denial), epoch());
     let said = prop_oneof![1 => Just(Evidence::default()), 3 => evidence()];
     let hints = prop_oneof![2 => Just(Evidence::default()), 1 => evidence()];
     let stands = (serial(), time(), option::of(time()), option::of(time()), option::of(valuation));
     let wall = (option::of(any::<i64>()), option::of(any::<i64>()));
     let chain = (order_id(), option::of(order_id()))
         .prop_map(|(first, replaces)| Box::new(Chain { first, replaces }));
-    let presence = select(vec![Presence::AsReported, Presence::Forgotten, Presence::Gone]);
+    let presence = select(vec![Presence::AsReported, Presence::Forgotten, Presence::Gone, Presence::Ended]);
     (
         asked,
         btree_set(serial(), 0..3),
@@ -378,37 +408,41 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
         stands,
         wall,
         (presence, option::of(resolution()), option::of(chain), option::of(order_id())),
+        (select(&Market::ALL), any::<bool>(), option::of(futures::amendment())),
     )
-        .prop_map(|(asked, cancels, venue, hints, stands, (recorded_ms, updated_ms), resolved)| {
-            let (presence, resolution, chain, stop) = resolved;
-            let (id, origin, authorization, denial, epoch) = asked;
-            let (revision, updated_at, settled_at, held_until, valuation) = stands;
-            Order {
-                id,
-                origin,
-                authorization,
-                denial,
-                cancels,
-                chain,
-                oco: stop.map(|stop| Oco { stop }),
-                venue,
-                hints,
-                joined_fills: JoinedFills::default(),
-                presence,
-                resolution,
-                revision,
-                updated_at,
-                settled_at,
-                held_until,
-                valuation,
-                epoch,
-                recorded_ms,
-                updated_ms,
-                amendment: None,
-                is_closing: false,
-                market: Market::Spot,
-            }
-        })
+        .prop_map(
+            |(asked, cancels, venue, hints, stands, (recorded_ms, updated_ms), resolved, of_futures)| {
+                let (market, is_closing, amendment) = of_futures;
+                let (presence, resolution, chain, stop) = resolved;
+                let (id, origin, authorization, denial, epoch) = asked;
+                let (revision, updated_at, settled_at, held_until, valuation) = stands;
+                Order {
+                    id,
+                    origin,
+                    authorization,
+                    denial,
+                    cancels,
+                    chain,
+                    oco: stop.map(|stop| Oco { stop }),
+                    venue,
+                    hints,
+                    joined_fills: JoinedFills::default(),
+                    presence,
+                    resolution,
+                    revision,
+                    updated_at,
+                    settled_at,
+                    held_until,
+                    valuation,
+                    epoch,
+                    recorded_ms,
+                    updated_ms,
+                    amendment,
+                    is_closing,
+                    market,
+                }
+            },
+        )
         .boxed()
 }
 
@@ -438,6 +472,9 @@ fn fault() -> impl Strategy<Value = Fault> {
         Fault::OnlyForBuys,
         Fault::NotOfThisLeg,
         Fault::AsOtherLeg,
+        Fault::NotInPositionMode,
+        Fault::NotWithClosePosition,
+        Fault::NotAmendable,
     ];
     prop_oneof![
         4 => select(plain.to_vec()),
@@ -509,6 +546,11 @@ pub(super) fn order_answer() -> BoxedStrategy<OrderAnswer> {
         (order_id(), reasons()).prop_map(|(order, reasons)| OrderAnswer::Held { order, reasons }),
         order_id().prop_map(|order| OrderAnswer::Existing { order }),
         (order_id(), serial(), signing()).prop_map(|(order, attempt, signing)| OrderAnswer::Canceling {
+            order,
+            attempt,
+            signing
+        }),
+        (order_id(), serial(), signing()).prop_map(|(order, attempt, signing)| OrderAnswer::Amending {
             order,
             attempt,
             signing

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use domain::image::{Configured, TradingRecords};
 use domain::orders::OrderId;
-use domain::orders::PositionSide;
 use domain::orders::reason::{Limit, LimitScope, Mode};
 use domain::orders::report::Weight;
 use domain::trading::Market;
@@ -16,7 +15,7 @@ use domain::trading::breaker::{Breaker, BreakerTransition, Phase};
 use domain::trading::command::{Adjustment, TradingAction, TradingAnswer};
 use domain::trading::configuration::{Configuration, Day, Draft, Problem, Revision};
 use domain::trading::counters::{Counters, LastTrade, NotionalKey};
-use domain::trading::incident::{IgnoredPrice, Incidents};
+use domain::trading::incident::{FailedStop, IgnoredPrice, Incidents};
 use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, LedgerEntry, Ledgers};
 use domain::trading::limits::{Limits, MessageRate};
@@ -36,6 +35,7 @@ use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
 
+use super::futures;
 use super::orders::{decimal, lease_name, name, order_type, serial, tag};
 use super::{audit, time};
 
@@ -104,8 +104,16 @@ fn account() -> BoxedStrategy<Account> {
         select(&OnDifference::ALL),
     );
     let all_limits = (limits(), btree_map(name(), limits(), 0..2));
-    (name(), name(), option::of(lease_name()), any::<u64>(), kind, all_limits)
-        .prop_map(|(id, venue, lease, window_ms, kind, (limits, symbol_limits))| {
+    (
+        name(),
+        name(),
+        option::of(lease_name()),
+        any::<u64>(),
+        kind,
+        all_limits,
+        option::of(futures::settings()),
+    )
+        .prop_map(|(id, venue, lease, window_ms, kind, (limits, symbol_limits), futures)| {
             let (mode, bot_reports, (reconciliation, watch, close_on_unknown), on_difference) = kind;
             Account {
                 id,
@@ -120,7 +128,7 @@ fn account() -> BoxedStrategy<Account> {
                 close_on_unknown,
                 limits,
                 symbol_limits,
-                futures: None,
+                futures,
             }
         })
         .boxed()
@@ -182,6 +190,7 @@ fn configuration() -> BoxedStrategy<Configuration> {
                 venue: venue.id.clone(),
                 lease: None,
                 watch: true,
+                futures: None,
                 close_on_unknown: account.close_on_unknown && account.mode == AccountMode::Gateway,
                 window_ms: 1 + account.window_ms % 60_000,
                 limits: mended(account.limits),
@@ -255,7 +264,7 @@ pub(super) fn configured() -> impl Strategy<Value = Configured> {
         .prop_map(|(tag, configuration)| Configured { tag, configuration: Arc::new(configuration) })
 }
 
-fn subject() -> impl Strategy<Value = Subject> {
+pub(super) fn subject() -> impl Strategy<Value = Subject> {
     prop_oneof![
         Just(Subject::All),
         name().prop_map(Subject::Venue),
@@ -334,7 +343,7 @@ fn limit_key() -> impl Strategy<Value = LimitKey> {
 }
 
 /// Generates totals with up to 19 digits before the point and 18 after it.
-fn total() -> impl Strategy<Value = Total> {
+pub(super) fn total() -> impl Strategy<Value = Total> {
     (any::<i64>(), 0_u64..10_u64.pow(18))
         .prop_map(|(whole, fraction)| format!("{whole}.{fraction:018}").parse().expect("it is a sum"))
 }
@@ -345,13 +354,10 @@ fn ledgers() -> BoxedStrategy<Ledgers> {
     btree_map(name(), ledger, 0..3).prop_map(Ledgers).boxed()
 }
 
-fn position_key() -> impl Strategy<Value = PositionKey> {
+pub(super) fn position_key() -> impl Strategy<Value = PositionKey> {
     let holder = prop_oneof![Just(Holder::ByHand), Just(Holder::Restored), name().prop_map(Holder::Strategy)];
-    (name(), name(), holder).prop_map(|(account, symbol, holder)| PositionKey {
-        account,
-        symbol,
-        holder,
-        position_side: PositionSide::Both,
+    (name(), name(), holder, futures::position_side()).prop_map(|(account, symbol, holder, position_side)| {
+        PositionKey { account, symbol, holder, position_side }
     })
 }
 
@@ -360,8 +366,8 @@ fn notional_key() -> impl Strategy<Value = NotionalKey> {
 }
 
 fn profits() -> BoxedStrategy<Profits> {
-    let sums = (total(), btree_map(name(), total(), 0..3), decimal())
-        .prop_map(|(cost, fees, price)| PositionSums { cost, fees, price, income: Total::ZERO });
+    let sums = (total(), btree_map(name(), total(), 0..3), decimal(), total())
+        .prop_map(|(cost, fees, price, income)| PositionSums { cost, fees, price, income });
     let day = (total(), total()).prop_map(|(now, lowest)| DayProfit { now, lowest });
     (
         btree_map(position_key(), sums, 0..3),
@@ -378,7 +384,7 @@ fn profits() -> BoxedStrategy<Profits> {
         .boxed()
 }
 
-fn difference() -> impl Strategy<Value = Difference> {
+pub(super) fn difference() -> impl Strategy<Value = Difference> {
     (total(), total(), any::<i64>()).prop_map(|(expected, actual, since_ms)| Difference {
         expected,
         actual,
@@ -421,16 +427,15 @@ fn balances() -> BoxedStrategy<Balances> {
 
 fn mass_cancel() -> BoxedStrategy<MassCancel> {
     let open = btree_map(name(), btree_set(serial().prop_map(OrderId), 1..3), 0..3);
-    (select(&Stage::ALL), open, btree_set(serial().prop_map(OrderId), 0..3), any::<(u64, u64, u64, u64)>())
-        .prop_map(|(stage, open, kept_stops, (canceled, filled, never_placed, canceled_stops))| MassCancel {
-            kept_stops,
-            canceled_stops,
-            stage,
-            open,
-            canceled,
-            filled,
-            never_placed,
-            flatten: None,
+    (
+        select(&Stage::ALL),
+        open,
+        btree_set(serial().prop_map(OrderId), 0..3),
+        any::<(u64, u64, u64, u64)>(),
+        option::of(futures::flatten()),
+    )
+        .prop_map(|(stage, open, kept_stops, (canceled, filled, never_placed, canceled_stops), flatten)| {
+            MassCancel { kept_stops, canceled_stops, stage, open, canceled, filled, never_placed, flatten }
         })
         .boxed()
 }
@@ -448,26 +453,34 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
         transfer().prop_map(BalanceEntry::Transfer),
     ];
     let from = option::of(select(&[Unassigned::ByHand, Unassigned::Restored]));
-    let adjustment = (name(), name(), from, option::of(name()), decimal(), option::of(decimal())).prop_map(
-        |(account, symbol, from, to, quantity, price)| Adjustment {
+    let adjustment = (
+        name(),
+        name(),
+        from,
+        option::of(name()),
+        decimal(),
+        option::of(decimal()),
+        futures::position_side(),
+    )
+        .prop_map(|(account, symbol, from, to, quantity, price, position_side)| Adjustment {
             account,
             symbol,
             from,
             to,
             quantity,
             price,
-            position_side: PositionSide::Both,
-        },
-    );
+            position_side,
+        });
     let audit = || audit().prop_map(Box::new);
     prop_oneof![
         (name(), entry).prop_map(|(account, entry)| TradingAction::RecordBalance { account, entry }),
         (adjustment, audit())
             .prop_map(|(adjustment, audit)| TradingAction::AdjustPosition { adjustment, audit }),
         (serial(), audit()).prop_map(|(id, audit)| TradingAction::AcceptFinding { id, audit }),
-        (subject(), any::<bool>(), audit()).prop_map(|(subject, keep_stops, audit)| {
-            TradingAction::KillAndCancel { subject, keep_stops, audit, flatten: false }
+        (subject(), any::<[bool; 2]>(), audit()).prop_map(|(subject, [keep_stops, flatten], audit)| {
+            TradingAction::KillAndCancel { subject, keep_stops, flatten, audit }
         }),
+        futures::trading_action(),
         (any::<i64>(), audit()).prop_map(|(day, audit)| TradingAction::SetDay { day: Day(day), audit }),
         (subject(), select(&Stage::ALL), audit())
             .prop_map(|(subject, stage, audit)| TradingAction::AdvanceMassCancel { subject, stage, audit }),
@@ -486,7 +499,7 @@ fn market_price() -> BoxedStrategy<MarketPrice> {
 }
 
 fn ledger_entry() -> BoxedStrategy<LedgerEntry> {
-    let read_to = (name(), name()).prop_map(|(symbol, trade)| LedgerEntry::ReadTo { symbol, cursor: trade });
+    let read_to = (name(), name()).prop_map(|(symbol, cursor)| LedgerEntry::ReadTo { symbol, cursor });
     prop_oneof![name().prop_map(LedgerEntry::Number), read_to].boxed()
 }
 
@@ -555,6 +568,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
         profits(),
         btree_map(name(), balances(), 0..2),
         (btree_map(position_key(), incidents(), 0..3), reserves(), btree_map(name(), lease_loss(), 0..3)),
+        btree_map(name(), futures::books(), 0..2),
     )
         .prop_map(
             |(
@@ -567,6 +581,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                 profits,
                 balances,
                 protection,
+                futures,
             )| {
                 let (incidents, reserves, lease_losses) = protection;
                 TradingRecords {
@@ -581,7 +596,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                     breakers,
                     ledgers,
                     market_prices,
-                    futures: BTreeMap::new(),
+                    futures,
                 }
             },
         );
@@ -592,12 +607,14 @@ fn incidents() -> BoxedStrategy<Incidents> {
     let limit = (select(&Limit::ALL), select(&LimitScope::ALL));
     let price = (serial().prop_map(OrderId), decimal(), decimal(), time())
         .prop_map(|(order, reported, exchange, at)| IgnoredPrice { order, reported, exchange, at });
-    (option::of(limit), option::of(price), option::of(serial().prop_map(OrderId)))
-        .prop_map(|(refused_exit, ignored_price, canceled_stop)| Incidents {
+    let failed = (serial().prop_map(OrderId), time(), any::<bool>())
+        .prop_map(|(order, at, is_protective)| FailedStop { order, at, is_protective });
+    (option::of(limit), option::of(price), option::of(serial().prop_map(OrderId)), option::of(failed))
+        .prop_map(|(refused_exit, ignored_price, canceled_stop, failed_stop)| Incidents {
             refused_exit,
             ignored_price,
             canceled_stop,
-            failed_stop: None,
+            failed_stop,
         })
         .boxed()
 }
