@@ -164,7 +164,7 @@ impl Pass<'_> {
         }
 
         let Ok(parts) = self.sale_parts(key, instrument, wanted.min(*available)) else {
-            return rest(format!("only {available} {base} are free"));
+            return rest(format!("only {} {base} are free", Total::from(*available)));
         };
         let orders = self.next_round(key, Side::Sell, parts)?;
         *available = orders.iter().fold(*available, |left, order| left.saturating_minus(order.quantity));

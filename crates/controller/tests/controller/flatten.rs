@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use controller::NoteKind;
 use domain::Action;
-use domain::orders::{PositionSide, Side, Status};
+use domain::orders::{Intent, PositionSide, Side, Status};
 use domain::trading::command::TradingAction;
 use domain::trading::futures::settings::PositionMode::{Hedge, OneWay};
 use domain::trading::mass_cancel::{MassCancel, Stage};
@@ -110,7 +110,7 @@ async fn futures_are_flattened_across_failovers() {
         for (position_side, side, price, stop_price) in
             [(PositionSide::Long, Side::Buy, "99", "90"), (PositionSide::Short, Side::Sell, "101", "110")]
         {
-            let entry = |intent: &mut domain::orders::Intent| {
+            let entry = |intent: &mut Intent| {
                 (intent.symbol, intent.side, intent.price) = (name(&symbol), side, Some(name(price)));
                 intent.options.position_side = position_side;
             };
@@ -318,4 +318,23 @@ async fn spot_rests_are_reported_with_causes() {
         "A0007USDT 0.999: no strategy has the position",
     ];
     assert_eq!(harness.rests().await, rests);
+}
+
+#[tokio::test(start_paused = true)]
+async fn spot_flatten_waits_for_unknown_order() {
+    let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;
+    harness.buy_spot(SYMBOL, "2").await;
+    harness.quote("spot", SYMBOL, "BUY", "20", "98").await;
+    harness.fault("POST", &json!("drop_request")).await;
+    let lost = authorized(&harness.submit(SYMBOL, Side::Sell, "1").await);
+    harness.until(lost, &[Status::SubmitUnknown]).await;
+
+    harness.flatten(Subject::All).await;
+    sleep(Duration::from_secs(10)).await;
+    let note = harness.note_text(NoteKind::FlattenWaits).await.expect("it waits");
+    assert!(note.ends_with(&format!("order {lost} in {SYMBOL} is open, unknown, or lacks fills")), "{note}");
+    assert_eq!(closing_orders(&harness.mass_cancel().await), 0);
+
+    assert_eq!(harness.rests().await, [""; 0]);
+    assert_eq!(harness.spot_balance(SYMBOL, "0").await, name("0"));
 }

@@ -60,20 +60,20 @@ async fn funding_across_failovers_counts_once() {
 
 #[tokio::test(start_paused = true)]
 async fn equal_rows_of_one_millisecond_count() {
-    // The second number fills more than a page.
-    for rows in [200, 1_200] {
-        let harness = Harness::one_way().await;
-        sleep(Duration::from_secs(20)).await;
-        let reads = harness.requests("GET /fapi/v1/income").await;
+    let harness = Harness::one_way().await;
+    sleep(Duration::from_secs(20)).await;
+    let reads = harness.requests("GET /fapi/v1/income").await;
+
+    // The second burst fills a page together with the first.
+    for (rows, sum) in [(200, "-2"), (900, "-11")] {
         for _ in 0..rows {
             let row = json!({"type": "FUNDING_FEE", "amount": "-0.01", "symbol": SYMBOL});
             harness.operate("POST", "/futures/income", row).await;
         }
-
         harness.assert_log_equals_ledger().await;
-        assert_eq!(income(&harness).await, name(&(-rows / 100).to_string()));
-        assert!(harness.requests("GET /fapi/v1/income").await - reads <= 8, "events share their reads");
+        assert_eq!(income(&harness).await, name(sum));
     }
+    assert!(harness.requests("GET /fapi/v1/income").await - reads <= 6, "events share their reads");
 }
 
 #[tokio::test(start_paused = true)]

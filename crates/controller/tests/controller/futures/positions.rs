@@ -136,7 +136,8 @@ async fn forced_order_limits_symbol_until_accepted() {
 async fn only_gap_beyond_memory_is_finding() {
     for (days, is_lost) in [(10, false), (100, true)] {
         let mut harness = Harness::futures(OneWay, json!({}), 3).await;
-        sleep(Duration::from_secs(30)).await;
+        harness.trade(|_| ()).await;
+        sleep(Duration::from_secs(15)).await;
         let killed = harness.kill_leader().await;
         harness.skip(Duration::from_secs((days - 1) * 86_400));
         harness.buy_futures_by_hand(SYMBOL).await;

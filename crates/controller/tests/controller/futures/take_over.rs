@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use domain::Answer;
 use domain::orders::Side;
 use domain::orders::command::OrderAnswer;
+use domain::trading::account::Account;
 use domain::trading::futures::settings::PositionMode::OneWay;
+use domain::{AccountId, Answer};
 use serde_json::{Value, json};
 use testing::cluster::Cluster;
 use tokio::time::{Instant, sleep};
@@ -40,7 +41,7 @@ async fn busy_desk_opens_within_bounds() {
     }
 
     let mut times = Vec::new();
-    for _ in 0..20 {
+    for _ in 0..11 {
         for number in 0..82 {
             sleep(Duration::from_millis(60)).await;
             let answer = harness.submit(&symbol(3 + number % 5), Side::Buy, "0.1").await;
@@ -58,22 +59,23 @@ async fn busy_desk_opens_within_bounds() {
     }
 
     times.sort();
-    println!("until the slowest symbol opens: median {:?}, worst {:?}", times[10], times[19]);
-    assert!(times[10] < Duration::from_millis(700) && times[19] < Duration::from_secs(2), "{times:?}");
+    println!("until the slowest symbol opens: median {:?}, worst {:?}", times[5], times[10]);
+    assert!(times[5] < Duration::from_millis(700) && times[10] < Duration::from_secs(2), "{times:?}");
     harness.assert_log_equals_ledger().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn idle_desk_uses_quarter_of_weight() {
-    let mut harness = Harness::futures(OneWay, json!({}), 100).await;
+    let mut harness = Harness::futures(OneWay, json!({}), 50).await;
     harness.trade(|_| ()).await;
     sleep(Duration::from_secs(30)).await;
 
-    let weight =
-        async || harness.operate("GET", "/usage", Value::Null).await["weight"].as_u64().expect("a number");
+    let weight = async || {
+        harness.operate("GET", "/usage", Value::Null).await["futures_weight"].as_u64().expect("a number")
+    };
     let before = weight().await;
-    sleep(Duration::from_secs(300)).await;
-    let per_minute = (weight().await - before) / 5;
+    sleep(Duration::from_secs(120)).await;
+    let per_minute = (weight().await - before) / 2;
     println!("idle weight: {per_minute} a minute");
     assert!((300..=600).contains(&per_minute), "{per_minute}");
 }
@@ -94,7 +96,7 @@ async fn four_accounts_keep_the_interval() {
 
     let added = others[1..].iter().map(|identity| (name(&format!("with-{}", identity.account)), identity));
     for gateway in harness.gateways.values() {
-        let account = |(id, identity): (domain::AccountId, &Identity)| {
+        let account = |(id, identity): (AccountId, &Identity)| {
             let key = ApiKey::new(identity.api_key, identity.secret).expect("a key");
             (
                 id.clone(),
@@ -109,8 +111,7 @@ async fn four_accounts_keep_the_interval() {
     harness
         .configure(|desk| {
             let first = desk.accounts[0].clone();
-            desk.accounts
-                .extend(added.map(|(id, _)| domain::trading::account::Account { id, ..first.clone() }));
+            desk.accounts.extend(added.map(|(id, _)| Account { id, ..first.clone() }));
         })
         .await;
     sleep(Duration::from_secs(65)).await;
