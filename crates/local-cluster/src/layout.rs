@@ -10,6 +10,12 @@ use venue_sim::identity::{self, Identity};
 use crate::ports::Ports;
 use crate::process::{Environment, Process};
 
+/// Flags that give the simulated exchange the account of the futures example, with the settings of its desk file.
+pub const FUTURES_FLAGS: [&str; 2] = ["--futures-account", "hedge,hedge,leverage=5"];
+
+/// Name of the venue of the futures example.
+const FUTURES_VENUE: &str = "usdm";
+
 /// Files, ports and environment of a local cluster. Node ids begin at 1.
 pub struct Layout {
     /// Directory for the data, the configuration files and the logs of all processes.
@@ -61,16 +67,41 @@ impl Layout {
         Some(Process::new("the exchange".into(), arguments, self.data.join("exchange.log"), self.environment))
     }
 
-    /// Returns the settings for the exchange and its gateway account, and writes the files with the account's key.
+    /// Returns the settings that add the venue and the account of the futures example to a node's file, and writes the account's key.
+    pub fn futures(&self) -> Result<toml::Table> {
+        let Some([listen, _]) = self.ports.exchange() else { return Ok(toml::Table::new()) };
+        let venue = format!("[venues.{FUTURES_VENUE}]\nkind = \"binance-usdm\"\nurl = \"http://{listen}\"\n");
+        Ok(toml::from_str(&(venue + &self.account(identity::HEDGE, FUTURES_VENUE, "hedge")?))?)
+    }
+
+    /// Returns whether an earlier run in this directory had the settings of [`Self::futures`].
+    pub fn had_futures(&self) -> bool {
+        self.last_settings(1).get("venues").is_some_and(|venues| venues.get(FUTURES_VENUE).is_some())
+    }
+
+    /// Returns the configuration file of a node's last run; empty if there was none.
+    pub fn last_settings(&self, id: u16) -> toml::Table {
+        let text = std::fs::read_to_string(self.file_of(id)).unwrap_or_default();
+        toml::from_str(&text).unwrap_or_default()
+    }
+
+    /// Returns the settings for the exchange and its gateway account.
     fn trading(&self) -> Result<String> {
         let Some([listen, _]) = self.ports.exchange() else { return Ok(String::new()) };
-        let [_, Identity { account, api_key, secret, .. }] = identity::ACCOUNTS;
-        let (key_file, secret_file) = (self.data.join("exchange.key"), self.data.join("exchange.secret"));
+        let [_, main] = identity::ACCOUNTS;
+        Ok(format!("[venues.sim]\nurl = \"http://{listen}\"\n{}", self.account(main, "sim", "exchange")?))
+    }
+
+    /// Writes the key of an account into two files with this stem, and returns the table that names them.
+    fn account(&self, identity: Identity, venue: &str, stem: &str) -> Result<String> {
+        let Identity { account, api_key, secret, .. } = identity;
+        let [key_file, secret_file] =
+            ["key", "secret"].map(|suffix| self.data.join(format!("{stem}.{suffix}")));
         std::fs::write(&key_file, api_key)?;
         std::fs::write(&secret_file, secret)?;
         Ok(format!(
-            "[venues.sim]\nurl = \"http://{listen}\"\n[accounts.{account}]\nvenue = \"sim\"\n\
-         api_key = {{ file = {key_file:?} }}\nsecret = {{ file = {secret_file:?} }}\n"
+            "[accounts.{account}]\nvenue = \"{venue}\"\n\
+             api_key = {{ file = {key_file:?} }}\nsecret = {{ file = {secret_file:?} }}\n"
         ))
     }
 }

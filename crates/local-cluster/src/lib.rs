@@ -15,8 +15,8 @@ mod ports;
 mod process;
 mod ready;
 
-pub use example::{EXAMPLE, example, set_up_example};
-pub use layout::Layout;
+pub use example::{EXAMPLE, add_futures_example, example, set_up_example};
+pub use layout::{FUTURES_FLAGS, Layout};
 pub use ports::Ports;
 pub use process::{Environment, Process, stop};
 pub use ready::{found, wait_reconciled};

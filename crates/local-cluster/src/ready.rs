@@ -59,13 +59,18 @@ async fn is_open(exchange: Option<SocketAddr>) -> bool {
 
 /// Waits until the cluster takes orders for its accounts. Gives up after a while: without trading everything else still works.
 pub async fn wait_reconciled(client: &Client) {
+    // A node that has not applied the last desk would not list its new accounts.
+    let shown = requests::show_desk(client).await.ok();
+    let desk_serial = shown.and_then(|shown| shown.header).map_or(0, |header| header.serial);
+    let takes_orders = |status: &v1::StatusResponse| {
+        let has_desk = status.header.as_ref().is_some_and(|header| header.serial >= desk_serial);
+        has_desk && !status.accounts.is_empty() && status.accounts.iter().all(|account| account.reconciled)
+    };
+
     let deadline = Instant::now() + RECONCILED_WITHIN;
     while Instant::now() < deadline {
         let statuses = client.statuses(Duration::from_millis(500)).await;
-        let mut accounts =
-            statuses.iter().filter_map(|(_, status)| status.as_ref().ok()).map(|status| &status.accounts);
-        if accounts.any(|accounts| !accounts.is_empty() && accounts.iter().all(|account| account.reconciled))
-        {
+        if statuses.iter().any(|(_, status)| status.as_ref().is_ok_and(takes_orders)) {
             return;
         }
         tokio::time::sleep(Duration::from_millis(20)).await;

@@ -19,7 +19,7 @@ use clap::Args;
 use cli_common::connection::TlsFlags;
 use cli_common::output::{say, warn};
 use cli_common::target::implicit_context;
-use local_cluster::{Environment, Layout, Ports, Process};
+use local_cluster::{Environment, FUTURES_FLAGS, Layout, Ports, Process};
 use node::config::Listener;
 use tenure_client::{Client, ConnectOptions};
 use tokio::signal::unix::{SignalKind, signal};
@@ -27,7 +27,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::cluster::stopped;
 use crate::venue_sim::announcement;
 
-#[derive(Args, Debug)]
+#[derive(Args, Clone, Debug)]
 pub struct Dev {
     /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=7))]
@@ -54,6 +54,10 @@ pub struct Dev {
     /// Add two bots that compete for a lease and trade, so that the console has something to show.
     #[arg(long, conflicts_with = "no_desk")]
     demo: bool,
+    /// Add the futures venue `usdm`, its gateway account `hedge` in hedge mode, and the strategy and lease `hedge`. Data that had them
+    /// keeps them.
+    #[arg(long, conflicts_with = "test_network")]
+    futures: bool,
     /// Let the exchange serve only the REST paths below /api, as Binance's test network does.
     #[arg(long)]
     test_network: bool,
@@ -78,6 +82,10 @@ pub fn run(args: &Dev) -> Result<()> {
     let ports = Ports::from_base(args.base_port, args.nodes);
     check_ports(args, &ports)?;
     let layout = Layout { data, ports, environment: Environment::Inherited };
+
+    // The desk in this data has the futures account, which could not trade without its key.
+    let args = &Dev { futures: args.futures || layout.had_futures(), ..args.clone() };
+
     // One thread: a child dies with the thread that started it, and this one lives as long as the process.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let result = runtime.block_on(supervise(args, &layout));
@@ -117,9 +125,11 @@ async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let has_moved = (1..=args.nodes).any(|id| has_moved(layout, id));
     let nodes = (1..=args.nodes).map(|id| prepare(args, layout, id));
-    let exchange_flags = args.test_network.then_some("--test-network");
-    let mut processes =
-        nodes.chain(layout.exchange(exchange_flags.as_slice()).map(Ok)).collect::<Result<Vec<_>>>()?;
+    let mut exchange_flags = Vec::from_iter(args.test_network.then_some("--test-network"));
+    if args.futures {
+        exchange_flags.extend(FUTURES_FLAGS);
+    }
+    let mut processes = nodes.chain(layout.exchange(&exchange_flags).map(Ok)).collect::<Result<Vec<_>>>()?;
     if has_moved {
         let files: Vec<PathBuf> = (1..=args.nodes).map(|id| layout.file_of(id)).collect();
         stopped::move_group(&files).await?;
@@ -157,6 +167,11 @@ async fn operate(ports: &Client, args: &Dev, layout: &Layout) -> Result<Infallib
     let client = login::remind(client, sockets.as_ref()).await;
     if !args.no_desk {
         local_cluster::set_up_example(client).await?;
+        if args.futures {
+            local_cluster::add_futures_example(client).await.context(
+                "the futures account cannot be added; use another --data, or start with --no-desk and correct the cause",
+            )?;
+        }
         local_cluster::wait_reconciled(client).await;
     }
     if args.demo {
@@ -168,8 +183,7 @@ async fn operate(ports: &Client, args: &Dev, layout: &Layout) -> Result<Infallib
 
 /// Whether the node had other ports in its last run. Then the log has outdated addresses of the other nodes.
 fn has_moved(layout: &Layout, id: u16) -> bool {
-    let before = std::fs::read_to_string(layout.file_of(id)).ok().and_then(|text| toml::from_str(&text).ok());
-    let before: toml::Table = before.unwrap_or_default();
+    let before = layout.last_settings(id);
     let peer = before.get("listen").and_then(|listen| listen.get("peer")?.as_str());
     peer.is_some_and(|peer| !peer.ends_with(&format!(":{}", layout.ports.node(id, Listener::Peer).port())))
 }
@@ -177,6 +191,9 @@ fn has_moved(layout: &Layout, id: u16) -> bool {
 fn prepare(args: &Dev, layout: &Layout, id: u16) -> Result<Process> {
     let tls = if args.tls { certificates::settings(&layout.data, id) } else { String::new() };
     let mut overrides = vec![toml::from_str(&format!("[redis]\nallow_flush = true\n{tls}"))?];
+    if args.futures {
+        overrides.push(layout.futures()?);
+    }
     for set in &args.set {
         overrides.push(toml::from_str(set).with_context(|| format!("--set {set:?} is not TOML"))?);
     }
@@ -233,6 +250,14 @@ fn announce(args: &Dev, layout: &Layout) {
              --symbol BTCUSDT --side buy --type market --quantity 0.001 --trader $(id -un) --key $(date +%s%3N)-1 \
              --wait acknowledged"
         ));
+    }
+    if args.futures && !args.no_desk {
+        say(&format!(
+            "  {environment}{tenure} lease exec hedge -- {tenure} order submit --account hedge --strategy hedge \
+             --symbol BTCUSDT --side sell --position-side short --type market --quantity 0.01 --trader $(id -un) \
+             --key $(date +%s%3N)-2 --wait closed"
+        ));
+        say(&format!("  {environment}{tenure} position list --account hedge"));
     }
     say(&format!("  {environment}{tenure} status"));
 }
