@@ -41,7 +41,7 @@ impl Services {
             access: AccessControl::new(replica.clone(), gate.clone(), wall_ms.clone()),
             cluster: Guarded::new(cluster, gate.clone(), replica.clone()),
             backups: Backups::new(replica.clone(), wall_ms.clone()),
-            venues: Venues { replica: replica.clone(), gate: gate.clone(), local },
+            venues: Venues { replica: replica.clone(), gate: gate.clone(), local, wall_ms: wall_ms.clone() },
         }
     }
 }

@@ -1,7 +1,10 @@
-//! `tenure.v1.VenueService`: symbol rules, checks, probes and relayed reads, for which this node asks the exchanges in its own file.
+//! `tenure.v1.VenueService`: symbol rules, checks, settings, probes and relayed reads, for which this node asks the exchanges in its
+//! own file.
 //!
-//! This crate knows no exchange: the node passes in [`LocalVenues`] and [`LeaderRelay`]. Nothing is proposed and nothing is forwarded
-//! to the leader.
+//! This crate knows no exchange: the node passes in [`LocalVenues`] and [`LeaderRelay`]. No call is forwarded to the leader, and only
+//! the audit records of `configure` are proposed.
+
+mod configure;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,9 +18,10 @@ use tonic::{Request, Response, Status, Streaming};
 use wire::v1::probe_request::Probe;
 use wire::v1::{self, venue_service_server::VenueService};
 
+pub use self::configure::{FuturesAccount, SETTING_CHANGES_MAX, describe_difference};
 use crate::access::Guarded;
 use crate::call::local_header;
-use crate::cluster::LocalNode;
+use crate::cluster::{LocalNode, WallClock};
 use crate::refusal::Reason;
 
 /// Selects the accounts that a caller may check.
@@ -36,6 +40,13 @@ pub trait LocalVenues: Send + Sync {
         venue: Option<VenueId>,
         accounts: Box<AccountFilter>,
     ) -> Result<Vec<v1::VenueFinding>, Status>;
+
+    /// Returns each setting of the account that differs from the desk. Sets those to the desk's value that are `confirmed`.
+    async fn configure(
+        &self,
+        account: FuturesAccount,
+        confirmed: Vec<v1::SettingDifference>,
+    ) -> Result<Vec<v1::SettingChange>, Status>;
 
     /// Describes the venue in a first answer. Unless it may be live, then answers each question about the account and the symbol.
     fn probe(&self, subject: ProbeSubject, questions: ProbeQuestions) -> Result<ProbeAnswers, Status>;
@@ -71,6 +82,7 @@ pub struct Venues {
     pub(crate) replica: Replica,
     pub(crate) gate: Gate,
     pub(crate) local: Arc<dyn LocalNode>,
+    pub(crate) wall_ms: WallClock,
 }
 
 #[tonic::async_trait]
@@ -101,9 +113,12 @@ impl VenueService for Venues {
 
     async fn configure(
         &self,
-        _: Request<v1::ConfigureVenueRequest>,
+        request: Request<v1::ConfigureVenueRequest>,
     ) -> Result<Response<v1::ConfigureVenueResponse>, Status> {
-        Err(Status::unimplemented("this node cannot change the settings of an account"))
+        self.guard().account(&request.get_ref().account)?;
+        let request = self.guard().sign(request, |request| &mut request.reason);
+        let changes = self.change_settings(request.into_inner()).await?;
+        Ok(Response::new(v1::ConfigureVenueResponse { header: Some(local_header(&self.replica)), changes }))
     }
 
     async fn relay(&self, request: Request<v1::RelayRequest>) -> Result<Response<v1::RelayResponse>, Status> {

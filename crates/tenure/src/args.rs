@@ -172,7 +172,7 @@ pub enum Command {
     /// Help with the migration from a Redis server.
     #[command(subcommand)]
     Redis(Redis),
-    /// Check whether the nodes can trade at their exchanges, or cancel all orders without a cluster.
+    /// Check whether the nodes can trade at their exchanges, configure a futures account there, or cancel all orders without a cluster.
     #[command(subcommand)]
     Venue(VenueCommand),
     /// Run a simulated exchange with the wire format of Binance Spot.

@@ -48,7 +48,7 @@ impl<S> Guarded<S> {
 
     /// Replaces the actor that the client names by its proven identity, or adds its address if it is not logged in. In a cluster
     /// without users the name stays as it is: programs may look for their own.
-    pub(super) fn sign<T: Message>(
+    pub(crate) fn sign<T: Message>(
         &self,
         mut request: Request<T>,
         reason_of: fn(&mut T) -> &mut Option<v1::Reason>,

@@ -1,4 +1,4 @@
-//! The checks of one venue: each route, the clock, and the API key and the event stream of each account.
+//! The checks of one venue: each route, the clock, and the API key, the event stream and the futures settings of each account.
 //!
 //! A finding is critical if the node could not trade, or if that could not be found out. A check that depends on a failed one is
 //! left out.
@@ -7,12 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
-use api::venue::AccountFilter;
+use api::venue::{AccountFilter, FuturesAccount};
 use diagnosis::limits::EXCHANGE_CLOCK_DIFFERENCE_MAX_MS;
+use domain::trading::account::AccountMode;
+use domain::trading::venue::Market;
 use domain::{AccountId, AccountNumber, Symbol, VenueId};
 use tonic::Status;
-use venue::binance::{Account, Transport};
-use venue::{Endpoint, Endpoints, Exchange, Purpose, Queries, ReadError, Signal, WeightBudget};
+use venue::{Endpoint, Endpoints, Exchange, Purpose, ReadError, Signal, Venue, WeightBudget};
 use wire::v1::FindingLevel::{self, Critical, Warning};
 use wire::v1::VenueFinding;
 
@@ -27,9 +28,10 @@ const TEST_SYMBOL: &str = "BTCUSDT";
 /// Share of the address's request weight, in percent, from which keys are not checked. The rest is for trading.
 const WEIGHT_PERCENT_MAX: u64 = 80;
 
+/// Differences of settings that a finding names. `tenure venue configure` lists all.
+const DIFFERENCES_NAMED_MAX: usize = 5;
+
 const MEND_WAY: &str = "check the URL, and the DNS, firewall and proxy of this machine";
-const MEND_KEY: &str =
-    "allow the key Spot trading from this machine's address, or replace it and send SIGHUP";
 const REPLACE_KEY: &str = "correct the key and send SIGHUP";
 const WAIT: &str = "run this again after the pause; `tenure breaker list` shows its end";
 
@@ -39,7 +41,7 @@ type Verdict = Result<String, Fault>;
 struct Fault {
     level: FindingLevel,
     cause: String,
-    remedy: &'static str,
+    remedy: String,
 }
 
 struct Check<'a> {
@@ -56,11 +58,11 @@ pub(super) async fn venue(
 ) -> Result<Vec<VenueFinding>, Status> {
     let finding = |check: &str, subject: &str, verdict: Verdict| {
         let (level, message, next) = match verdict {
-            Ok(message) => (FindingLevel::Ok, message, ""),
+            Ok(message) => (FindingLevel::Ok, message, String::new()),
             Err(Fault { level, cause, remedy }) => (level, cause, remedy),
         };
         let (node, check, subject) = (inspector.node.clone(), check.into(), subject.into());
-        VenueFinding { node, check, subject, level: level.into(), message, next: next.into() }
+        VenueFinding { node, check, subject, level: level.into(), message, next }
     };
     let mut check =
         Check { inspector, visit: Visit::begin(inspector, venue.clone())?, numbers: BTreeMap::new() };
@@ -68,15 +70,24 @@ pub(super) async fn venue(
     let mut findings: Vec<_> =
         routes.into_iter().map(|route| finding("way", venue.as_str(), route)).collect();
     let Some(transport) = transport else { return Ok(findings) };
-    findings.push(finding("clock", venue.as_str(), clock(&transport)));
+    findings.push(finding("clock", venue.as_str(), clock(&*transport)));
     for id in check.accounts().into_iter().filter(is_visible) {
         let key = inspector.exchanges.key_in_use(&venue, &id).unwrap_or_default();
-        let account = Account::new(id.clone(), key, transport.clone());
-        let key = check.key(&id, &account).await;
+        let account = transport.account(id.clone(), key);
+
+        // The key would be tried in the wrong market.
+        if let Err(fault) = check.market(&id) {
+            findings.push(finding("settings", id.as_str(), Err(fault)));
+            continue;
+        }
+
+        let key = check.key(&id, &*account).await;
         let works = key.is_ok();
         findings.push(finding("key", id.as_str(), key));
         if works {
-            findings.push(finding("events", id.as_str(), check.events(&account).await));
+            findings.push(finding("events", id.as_str(), check.events(&*account).await));
+            let settings = check.settings(&id, &*account).await;
+            findings.extend(settings.map(|verdict| finding("settings", id.as_str(), verdict)));
         }
     }
     Ok(findings)
@@ -84,14 +95,14 @@ pub(super) async fn venue(
 
 impl Check<'_> {
     /// Tries each URL. Also returns the exchange at the first one that answers.
-    async fn routes(&self) -> Result<(Vec<Verdict>, Option<Arc<Transport>>), Status> {
+    async fn routes(&self) -> Result<(Vec<Verdict>, Option<Arc<dyn Venue>>), Status> {
         let all = &self.visit.endpoints;
         let (mut verdicts, mut working) = (Vec::new(), None);
         for endpoint in [&all.primary].into_iter().chain(&all.fallbacks) {
             let alone =
                 Endpoints { primary: endpoint.clone(), fallbacks: Vec::new(), events: all.events.clone() };
             let transport = self.visit.transport(alone)?;
-            let verdict = self.route(endpoint, &transport).await;
+            let verdict = self.route(endpoint, &*transport).await;
             working = working.or(verdict.is_ok().then_some(transport));
             verdicts.push(verdict);
         }
@@ -101,7 +112,7 @@ impl Check<'_> {
         Ok((verdicts, working))
     }
 
-    async fn route(&self, endpoint: &Endpoint, transport: &Transport) -> Verdict {
+    async fn route(&self, endpoint: &Endpoint, transport: &dyn Venue) -> Verdict {
         let failed = |error| self.failed(Critical, format!("{endpoint}: {error}"), MEND_WAY);
         // The first request also pays for DNS, TCP and TLS.
         transport.measure_clock(Purpose::Query).await.map_err(failed)?;
@@ -118,13 +129,40 @@ impl Check<'_> {
         all.filter(|(_, venue)| *venue == self.visit.venue).map(|(id, _)| id).collect()
     }
 
-    async fn key(&mut self, id: &AccountId, account: &Account) -> Verdict {
+    /// Fails if the desk has the account in another market than the node's file.
+    fn market(&self, id: &AccountId) -> Result<(), Fault> {
+        let Some(state) = self.inspector.replica.as_ref().map(|replica| replica.local()) else {
+            return Ok(());
+        };
+        let Some(account) = state.trading().configuration.account(id) else { return Ok(()) };
+
+        // The cluster does not use the key of a direct account that it does not watch.
+        let (venue, kind) = (&self.visit.venue, self.visit.settings.kind);
+        let is_used = account.mode == AccountMode::Gateway || account.watch;
+        if !is_used || account.market() == kind.market() {
+            return Ok(());
+        }
+        let has = if account.futures.is_some() { "has a" } else { "has no" };
+        Err(critical(
+            format!("the account {has} position_mode in the desk, and the node's file has {venue} as {kind}"),
+            "correct the desk file, or set kind in the node's file and restart the node",
+        ))
+    }
+
+    async fn key(&mut self, id: &AccountId, account: &dyn Exchange) -> Verdict {
         if !account.has_key() {
             return Err(self.missing_key(id));
         }
         leave_weight(account.weight_budget())?;
+        let permission = match account.market() {
+            Market::Spot => "Spot",
+            Market::Linear => "futures",
+        };
+        let allow = format!(
+            "allow the key {permission} trading from this machine's address, or replace it and send SIGHUP"
+        );
         let failed = |what: &str, error: ReadError| match error.signal {
-            Signal::Unauthorized => critical(format!("the key {what}: {error}"), MEND_KEY),
+            Signal::Unauthorized => critical(format!("the key {what}: {error}"), &allow),
             _ => self.failed(Critical, format!("the key was not checked: {error}"), "run this again"),
         };
         let number = account.holdings().await.map_err(|error| failed("is refused", error))?.number;
@@ -158,32 +196,67 @@ impl Check<'_> {
         }
     }
 
-    async fn events(&self, account: &Account) -> Verdict {
+    async fn events(&self, account: &dyn Exchange) -> Verdict {
         let remedy = "fills are seen late, by polling: let the firewall pass WebSockets, or set events_url";
         let subscribed = account.events().await.map(|_| "subscribed".into());
         subscribed.map_err(|error| self.failed(Warning, error.message, remedy))
     }
 
+    /// Compares the settings of a futures account with the desk; `None` for a Spot account, which has none.
+    async fn settings(&self, id: &AccountId, account: &dyn Exchange) -> Option<Verdict> {
+        let actual = match account.settings().await {
+            Ok(actual) => actual?,
+            Err(error) => {
+                let cause = format!("the settings cannot be read: {error}");
+                return Some(Err(self.failed(Critical, cause, "run this again")));
+            }
+        };
+
+        let mode = actual.position_mode;
+        let replica = self.inspector.replica.as_ref();
+        let Some(desk) = replica.and_then(|replica| FuturesAccount::of(&replica.local(), id)) else {
+            return Some(if actual.is_multi_asset {
+                Err(critical("multi-asset mode is on".into(), "switch it off: it is not supported"))
+            } else {
+                Ok(format!("{mode} mode; there is no desk to compare with"))
+            });
+        };
+
+        let differences = actual.differences(&desk.settings, &desk.symbols);
+        if differences.is_empty() {
+            return Some(Ok(format!("{mode} mode, leverages and margin types are those of the desk")));
+        }
+        let first = differences.iter().take(DIFFERENCES_NAMED_MAX);
+        let mut named = Vec::from_iter(first.map(ToString::to_string));
+        if differences.len() > named.len() {
+            named.push(format!("{} more", differences.len() - named.len()));
+        }
+        let remedy = format!("tenure venue configure {} --account {id}", self.visit.venue);
+        Some(Err(critical(format!("only reducing orders pass: {}", named.join("; ")), &remedy)))
+    }
+
     /// Returns the fault of a request that failed. During a pause, that is its cause.
-    fn failed(&self, level: FindingLevel, cause: String, remedy: &'static str) -> Fault {
-        self.visit.pause().map_or(Fault { level, cause, remedy }, |pause| critical(pause, WAIT))
+    fn failed(&self, level: FindingLevel, cause: String, remedy: &str) -> Fault {
+        self.visit
+            .pause()
+            .map_or(Fault { level, cause, remedy: remedy.into() }, |pause| critical(pause, WAIT))
     }
 }
 
 /// Orders carry the exchange's time, so a wrong clock does not stop them.
-fn clock(transport: &Transport) -> Verdict {
+fn clock(transport: &dyn Venue) -> Verdict {
     let now_ms = transport
         .now_ms()
         .ok_or_else(|| critical("the exchange's time is unknown".into(), "run this again"))?;
     let difference_ms = now_ms.abs_diff(host::wall_ms());
     let found = format!("this machine's clock differs from the exchange's by {difference_ms} ms");
     if difference_ms > EXCHANGE_CLOCK_DIFFERENCE_MAX_MS {
-        return Err(Fault { level: Warning, cause: found, remedy: "check its time service (NTP)" });
+        return Err(Fault { level: Warning, cause: found, remedy: "check its time service (NTP)".into() });
     }
     Ok(found)
 }
 
-fn leave_weight(WeightBudget { weight_per_minute, used }: WeightBudget) -> Result<(), Fault> {
+fn leave_weight(WeightBudget { weight_per_minute, used, .. }: WeightBudget) -> Result<(), Fault> {
     if u64::from(used) * 100 < u64::from(weight_per_minute) * WEIGHT_PERCENT_MAX {
         return Ok(());
     }
@@ -193,8 +266,8 @@ fn leave_weight(WeightBudget { weight_per_minute, used }: WeightBudget) -> Resul
     Err(critical(cause, "run this again in the next minute"))
 }
 
-fn critical(cause: String, remedy: &'static str) -> Fault {
-    Fault { level: Critical, cause, remedy }
+fn critical(cause: String, remedy: &str) -> Fault {
+    Fault { level: Critical, cause, remedy: remedy.into() }
 }
 
 #[cfg(test)]
@@ -203,7 +276,8 @@ mod tests {
 
     #[test]
     fn last_fifth_of_weight_stays_unused() {
-        let is_checked = |used| leave_weight(WeightBudget { weight_per_minute: 6_000, used }).is_ok();
+        let window = std::time::Duration::from_secs(60);
+        let is_checked = |used| leave_weight(WeightBudget { weight_per_minute: 6_000, used, window }).is_ok();
         assert_eq!([4_799, 4_800].map(is_checked), [true, false]);
     }
 }

@@ -1,12 +1,15 @@
-//! [`Inspector`]: asks the exchanges in a node's file for an operator: `tenure desk symbols`, `venue check` and `drill exchange`.
+//! [`Inspector`]: asks the exchanges in a node's file for an operator: `tenure desk symbols`, `venue check`, `venue configure`
+//! and `drill exchange`.
 //!
 //! A running node answers `VenueService` with it; with `--config` the command uses one itself. Each inspection
 //! has a thread and connections of its own, so it delays neither Raft nor orders, and its failures open no circuit breaker.
 //!
 //! `inspector/visit.rs` connects and obeys pauses; `inspector/check.rs` makes the findings. Only `inspector/probe.rs` sends
-//! orders, and only after `inspector/session.rs` has proven that the venue is not live.
+//! orders, and only after `inspector/session.rs` has proven that the venue is not live. Only `inspector/configure.rs` changes the settings
+//! of an account.
 
 mod check;
+mod configure;
 mod probe;
 mod session;
 mod visit;
@@ -17,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::Reason;
-use api::venue::{AccountFilter, LocalVenues, ProbeAnswers, ProbeQuestions, ProbeSubject};
+use api::venue::{AccountFilter, FuturesAccount, LocalVenues, ProbeAnswers, ProbeQuestions, ProbeSubject};
 use consensus::Replica;
 use domain::trading::account::AccountMode;
 use domain::{AccountId, Symbol, VenueId};
@@ -26,6 +29,7 @@ use tokio::runtime::Builder;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
 use tonic::Status;
+use venue::SymbolRules;
 use wire::v1;
 
 use self::visit::Visit;
@@ -77,6 +81,14 @@ impl LocalVenues for Inspector {
             Ok(try_join_all(checks).await?.concat())
         })
         .await
+    }
+
+    async fn configure(
+        &self,
+        account: FuturesAccount,
+        confirmed: Vec<v1::SettingDifference>,
+    ) -> Result<Vec<v1::SettingChange>, Status> {
+        self.inspect(async move |inspector| configure::run(&inspector, &account, &confirmed).await).await
     }
 
     fn probe(&self, subject: ProbeSubject, questions: ProbeQuestions) -> Result<ProbeAnswers, Status> {
@@ -135,16 +147,26 @@ impl Inspector {
 async fn list(visit: &Visit, names: &BTreeSet<Symbol>) -> Result<Vec<v1::ListedSymbol>, Status> {
     let venue = &visit.venue;
     let read = visit.transport(visit.endpoints.clone())?.symbol_rules(names).await;
-    let mut rules = read.map_err(|error| match visit.pause() {
-        Some(pause) => Reason::BreakerOpen.status(pause),
-        None => Reason::Refused.status(format!("cannot read the symbols of {venue}: {error}")),
-    })?;
-    rules.retain(|symbol, it| it.instrument.is_some() && (it.halted.is_none() || names.contains(symbol)));
-    let unknown = names.iter().filter(|name| !rules.contains_key(*name));
-    let messages: Vec<_> = unknown.map(|name| format!("{venue} publishes no rules for {name}")).collect();
+    let mut rules =
+        read.map_err(|error| visit.refusal(format!("cannot read the symbols of {venue}: {error}")))?;
+
+    let mut messages = Vec::new();
+    for name in names {
+        match rules.get(name) {
+            Some(SymbolRules { instrument: Some(_), .. }) => {}
+            Some(SymbolRules { unsupported: Some(why), .. }) => {
+                messages.push(format!("{name} at {venue} is not supported: {why}"));
+            }
+            _ => messages.push(format!("{venue} publishes no rules for {name}")),
+        }
+    }
     if !messages.is_empty() {
         return Err(api::refusal::status_of_all(Reason::UnknownName, &messages));
     }
+
+    rules.retain(|symbol, rules| {
+        rules.instrument.is_some() && (rules.halted.is_none() || names.contains(symbol))
+    });
     let listed = rules.iter().map(|(symbol, rules)| v1::ListedSymbol {
         instrument: rules.instrument.as_ref().map(|it| api::config::instrument_to_wire(symbol, it)),
         trading: rules.halted.is_none(),

@@ -1,22 +1,25 @@
 //! [`Prober`]: puts the questions of `tenure drill exchange` to a test exchange, through the adapter that trading uses.
 //!
-//! It judges nothing. Its own orders are not in the log, so they must never be able to rest.
+//! It judges nothing. Its own orders are not in the log, so they must never be able to rest. A stop among them is canceled at
+//! once, and could only trigger such an order.
 
 use std::fmt::Display;
 use std::str::FromStr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::order::fill_to_wire;
+use domain::orders::PositionSide;
 use domain::orders::id::{ClientOrderId, OrderId, Tag};
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
+use domain::orders::options::Options;
 use domain::orders::report::{Fact, OrderName, Report, VenueStatus};
-use domain::{AccountId, Decimal, Epoch, LeaseName, Serial, Symbol, Token};
+use domain::{AccountId, Decimal, Epoch, LeaseName, Serial, Symbol, Token, VenueOrderId};
 use futures_util::StreamExt;
 use tokio::sync::mpsc::{self, error::TryRecvError};
-use venue::binance::{Account, Transport};
 use venue::{
-    Event, Exchange, OrderQuery, OrderRef, Outcome, Placement, Purpose, Queries, ReadError, Resolution,
-    Signal, TradesFrom,
+    Event, Exchange, OrderQuery, OrderRef, Outcome, Placement, Purpose, ReadError, Resolution, Signal,
+    TradesFrom, Venue,
 };
 use wire::v1::probe_request::Probe;
 use wire::v1::{self, OrderStatus, ProbeResponse, ProbeResult};
@@ -27,6 +30,9 @@ const WINDOW_MS: u64 = 2_000;
 /// Age of a late order. It is below the 5 s that Binance allows by default, so only the order's own window can refuse it.
 const LATE_ORDER_AGE_MS: i64 = 4_000;
 
+/// Longest countdown. One that outlives its drill must not cancel later orders.
+const COUNTDOWN_MAX: Duration = Duration::from_secs(10);
+
 /// Events that wait for the next question about them. A drill causes some thirty.
 const EVENTS_QUEUED_MAX: usize = 4_096;
 
@@ -36,8 +42,8 @@ const NAME: &str = "drill";
 pub(super) struct Prober {
     account: AccountId,
     symbol: Symbol,
-    adapter: Account,
-    transport: Arc<Transport>,
+    adapter: Arc<dyn Exchange>,
+    transport: Arc<dyn Venue>,
     /// `None` before the subscription.
     events: Option<mpsc::Receiver<Result<Vec<Report>, ReadError>>>,
 }
@@ -46,8 +52,8 @@ impl Prober {
     pub(super) fn new(
         account: AccountId,
         symbol: Symbol,
-        adapter: Account,
-        transport: Arc<Transport>,
+        adapter: Arc<dyn Exchange>,
+        transport: Arc<dyn Venue>,
     ) -> Self {
         Self { account, symbol, adapter, transport, events: None }
     }
@@ -69,12 +75,13 @@ impl Prober {
             Some(Probe::Cancel(id)) => self.cancel(id).await,
             Some(Probe::LateOrder(order)) => self.late_order(order).await,
             Some(Probe::Replacement(replacement)) => self.replace(replacement).await,
+            Some(Probe::CountdownMs(span_ms)) => self.countdown(Duration::from_millis(span_ms)).await,
             Some(Probe::Open(_)) | None => Err("this node does not know the question; upgrade it".into()),
         }
     }
 
     async fn market(&self) -> Result<ProbeResponse, String> {
-        let market = self.transport.market(&self.symbol).await.map_err(cause)?;
+        let market = self.transport.quotes(&self.symbol).await.map_err(cause)?;
         let market = v1::ProbedMarket {
             bid: text(market.bid),
             ask: text(market.ask),
@@ -115,7 +122,11 @@ impl Prober {
         let holdings = self.adapter.holdings().await.map_err(cause)?;
         let balances =
             holdings.balances.iter().map(|(asset, amount)| (asset.to_string(), amount.to_string()));
+        let of_symbol = holdings.positions.iter().filter(|((symbol, _), _)| *symbol == self.symbol);
+        let positions =
+            of_symbol.map(|((_, side), position)| (side.to_string(), position.quantity.to_string()));
         Ok(ProbeResponse {
+            positions: positions.collect(),
             balances: balances.collect(),
             balances_updated_ms: holdings.updated_ms,
             ..Default::default()
@@ -167,9 +178,30 @@ impl Prober {
         Ok(ProbeResponse { cancel: Some(outcome(&answer.outcome, answer.signal)), ..self.show(reports) })
     }
 
+    async fn countdown(&self, span: Duration) -> Result<ProbeResponse, String> {
+        if span > COUNTDOWN_MAX {
+            return Err(format!("a countdown of {span:?} exceeds the limit of {COUNTDOWN_MAX:?}"));
+        }
+        let answer = self.adapter.set_countdown(&self.symbol, span, &|| Ok(())).await;
+        Ok(ProbeResponse { cancel: Some(outcome(&answer.outcome, answer.signal)), ..Default::default() })
+    }
+
     async fn late_order(&self, order: v1::ProbeOrder) -> Result<ProbeResponse, String> {
-        let answer = self.adapter.place(&self.placement(&order, LATE_ORDER_AGE_MS)?, &|| Ok(())).await;
-        Ok(ProbeResponse { placement: Some(outcome(&answer.outcome, answer.signal)), ..Default::default() })
+        let placement = self.placement(&order, LATE_ORDER_AGE_MS)?;
+        let answer = self.adapter.place(&placement, &|| Ok(())).await;
+        let response =
+            ProbeResponse { placement: Some(outcome(&answer.outcome, answer.signal)), ..Default::default() };
+
+        let may_exist = matches!(answer.outcome, Outcome::Accepted(_) | Outcome::Unknown(_));
+        if order.stop_price.is_none() || !may_exist {
+            return Ok(response);
+        }
+
+        // A wrong timestamp can have made the adapter doubt its clock.
+        let _ = self.transport.measure_clock(Purpose::Query).await;
+        let client_order_id = Some(placement.client_order_id.to_string());
+        let stop = v1::ExchangeOrderId { client_order_id, is_stop: true, ..Default::default() };
+        Ok(ProbeResponse { cancel: self.cancel(stop).await?.cancel, ..response })
     }
 
     async fn replace(&self, replacement: v1::ProbeReplacement) -> Result<ProbeResponse, String> {
@@ -183,7 +215,7 @@ impl Prober {
         })
     }
 
-    /// Returns a fill-or-kill BUY whose timestamp has this age.
+    /// Returns a fill-or-kill BUY, or a stop for one, whose timestamp has this age.
     fn placement(&self, order: &v1::ProbeOrder, age_ms: i64) -> Result<Placement, String> {
         let now_ms = self.adapter.now_ms().ok_or("the exchange's time is unknown")?;
 
@@ -191,6 +223,7 @@ impl Prober {
         let epoch = Epoch::MAX;
         let client_order_id =
             ClientOrderId { tag: Tag::of(rand::random()), epoch, order: OrderId(Serial(1)) };
+        let position_side = if order.is_long { PositionSide::Long } else { PositionSide::Both };
         let intent = Intent {
             key: parse(NAME)?,
             account: self.account.clone(),
@@ -199,25 +232,28 @@ impl Prober {
             trader: parse(NAME)?,
             symbol: self.symbol.clone(),
             side: Side::Buy,
-            order_type: OrderType::Limit,
+            order_type: if order.stop_price.is_some() { OrderType::StopLossLimit } else { OrderType::Limit },
             time_in_force: Some(TimeInForce::Fok),
             quantity: parse(&order.quantity)?,
             price: Some(parse(&order.price)?),
-            stop_price: None,
+            stop_price: order.stop_price.as_deref().map(parse).transpose()?,
             reduce_only: false,
             lease: LeaseName::new(NAME).expect("the name is not empty"),
             token: Token::new(epoch, Serial(1)),
-            options: Default::default(),
+            options: Options { position_side, ..Options::default() },
         };
         let timestamp_ms = now_ms - age_ms;
         Ok(Placement { client_order_id, intent, timestamp_ms, window_ms: WINDOW_MS, only_if_unfilled: false })
     }
 
     fn order_ref(&self, id: v1::ExchangeOrderId) -> Result<OrderRef, String> {
+        let stop_id = |id| VenueOrderId::of_stop(id).ok_or_else(|| format!("{id:?} is not the id of a stop"));
         Ok(OrderRef {
             symbol: self.symbol.clone(),
             client_order_id: id.client_order_id.as_deref().and_then(ClientOrderId::parse),
             venue_order_id: id.venue_order_id.as_deref().map(parse).transpose()?,
+            venue_stop_id: id.venue_stop_id.as_deref().map(stop_id).transpose()?,
+            is_stop: id.is_stop,
         })
     }
 
@@ -261,6 +297,7 @@ fn add(order: &mut v1::ExchangeOrder, report: &Report) {
         Fact::Trades(trades) => {
             order.fills.extend(trades.iter().map(|(key, fill)| fill_to_wire((key, fill))))
         }
+        Fact::Triggered => order.triggered = true,
         _ => {}
     }
 }

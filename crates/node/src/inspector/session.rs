@@ -12,8 +12,7 @@ use tokio::runtime::Builder;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tonic::Status;
-use venue::binance::Account;
-use venue::{Endpoint, Endpoints, Queries};
+use venue::{Endpoint, Endpoints};
 use wire::v1;
 use wire::v1::probe_request::Probe;
 
@@ -79,13 +78,7 @@ async fn serve(
         return Ok(());
     }
 
-    // The orders of the account go to the venue that the node's file names for it, whatever the desk or the caller says.
-    let key = inspector.exchanges.key_in_use(&venue, &account).ok_or_else(|| {
-        let node = &inspector.node;
-        Reason::UnknownName.status(format!("the config file of {node} has no account {account} at {venue}"))
-    })?;
-    let transport = visit.transport(visit.endpoints.clone())?;
-    let adapter = Account::new(account.clone(), key, transport.clone());
+    let (transport, adapter) = visit.account(inspector, &account)?;
     let read_lag_ms = u64::try_from(adapter.read_lag().as_millis()).unwrap_or(u64::MAX);
     answer(about(v1::ProbedVenue { live: None, host, read_lag_ms })).await;
 
@@ -145,8 +138,6 @@ async fn why_live(visit: &Visit) -> Result<Option<String>, Status> {
 
 async fn is_simulator(visit: &Visit, endpoint: &Endpoint) -> Result<bool, Status> {
     let alone = Endpoints { primary: endpoint.clone(), fallbacks: Vec::new(), events: None };
-    visit.transport(alone)?.is_simulator().await.map_err(|error| match visit.pause() {
-        Some(pause) => Reason::BreakerOpen.status(pause),
-        None => Reason::Refused.status(format!("cannot ask {endpoint} whether it is simulated: {error}")),
-    })
+    let answer = visit.transport(alone)?.is_simulator().await;
+    answer.map_err(|error| visit.refusal(format!("cannot ask {endpoint} whether it is simulated: {error}")))
 }

@@ -4,11 +4,10 @@ use std::sync::{Arc, OnceLock};
 
 use api::Reason;
 use consensus::Replica;
-use domain::VenueId;
 use domain::trading::Phase;
+use domain::{AccountId, VenueId};
 use tonic::Status;
-use venue::binance::Transport;
-use venue::{Breaker, Endpoints, NotSentReason, Purpose, Signal};
+use venue::{Breaker, Endpoints, Exchange, NotSentReason, Purpose, Signal, Venue};
 
 use super::Inspector;
 use crate::config::exchange;
@@ -46,11 +45,34 @@ impl Visit {
     }
 
     /// Returns the exchange at these of its addresses.
-    pub(super) fn transport(&self, endpoints: Endpoints) -> Result<Arc<Transport>, Status> {
+    pub(super) fn transport(&self, endpoints: Endpoints) -> Result<Arc<dyn Venue>, Status> {
         let transport = exchanges::transport(&self.settings, endpoints)
             .map_err(|error| Status::internal(error.to_string()))?;
         transport.set_breaker(Arc::downgrade(&self.pauses));
         Ok(transport)
+    }
+
+    /// Returns an account with the key that this node has in use. Its requests go to the venue that the node's file names for it,
+    /// whatever the desk or the caller says.
+    pub(super) fn account(
+        &self,
+        inspector: &Inspector,
+        id: &AccountId,
+    ) -> Result<(Arc<dyn Venue>, Arc<dyn Exchange>), Status> {
+        let (node, venue) = (&inspector.node, &self.venue);
+        let key = inspector.exchanges.key_in_use(venue, id).ok_or_else(|| {
+            Reason::UnknownName.status(format!("the config file of {node} has no account {id} at {venue}"))
+        })?;
+        let transport = self.transport(self.endpoints.clone())?;
+        Ok((transport.clone(), transport.account(id.clone(), key)))
+    }
+
+    /// Returns the refusal for a read that has failed. During a pause, that is its cause.
+    pub(super) fn refusal(&self, message: String) -> Status {
+        match self.pause() {
+            Some(pause) => Reason::BreakerOpen.status(pause),
+            None => Reason::Refused.status(message),
+        }
     }
 
     /// Returns why no request may be sent now.

@@ -1,6 +1,6 @@
 //! The commands that configure the desk, trade, stop trading, and compare the log with the exchanges.
 //!
-//! * the desk: [`desk`], [`desk_file`], [`desk_symbols`], [`venue`](mod@self::venue);
+//! * the desk: [`desk`], [`desk_file`], [`desk_symbols`], [`venue`](mod@self::venue), [`venue_configure`];
 //! * orders: [`order`];
 //! * stop trading: [`switch`], [`mass_cancel`], [`flatten`], [`break_glass`];
 //! * accounts: [`position`], [`balance`], [`reconcile`].
@@ -17,3 +17,4 @@ pub mod position;
 pub mod reconcile;
 pub mod switch;
 pub mod venue;
+mod venue_configure;

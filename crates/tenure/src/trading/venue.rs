@@ -20,12 +20,13 @@ use wire::v1;
 use wire::v1::venue_service_client::VenueServiceClient;
 
 use super::break_glass::{self, CancelAll};
+use super::venue_configure::{self, Configure};
 use crate::command::check_result::{self, CheckResult, Level};
 
 #[derive(Subcommand, Debug)]
 pub enum VenueCommand {
-    /// Let each node at the endpoints try its ways to the exchanges, their clocks, its API keys and the event streams. Places no
-    /// order. Exit code 1 if a node could not trade.
+    /// Let each node at the endpoints try its ways to the exchanges, their clocks, its API keys, the event streams and the
+    /// settings of futures accounts. Places no order. Exit code 1 if a node could not trade.
     Check {
         /// Name of the venue. Default: all in the node's file.
         venue: Option<VenueId>,
@@ -33,6 +34,8 @@ pub enum VenueCommand {
         #[arg(long, value_name = "FILE")]
         config: Option<PathBuf>,
     },
+    /// Set position mode, margin types and leverages of a futures account at the exchange to those of the desk.
+    Configure(Configure),
     /// Cancel the cluster's orders at the exchanges with one node's file, when there is no cluster to ask. Orders that were placed by
     /// hand stay.
     CancelAll(CancelAll),
@@ -41,6 +44,7 @@ pub enum VenueCommand {
 pub async fn run(client: &Client, command: VenueCommand, format: Format) -> Result<()> {
     let (venue, config) = match command {
         VenueCommand::Check { venue, config } => (venue, config),
+        VenueCommand::Configure(command) => return venue_configure::run(client, command, format).await,
         VenueCommand::CancelAll(command) => return break_glass::run(command, format).await,
     };
     let results = match config {
