@@ -1,6 +1,7 @@
 //! `tenure venue cancel-all --break-glass`: cancels the cluster's orders at the exchanges in one node's file, without a cluster.
 //!
 //! It knows them by the cluster's tag in their client order ids, so orders that were placed by hand, or by another cluster, stay.
+//! So do the stops that protect a futures position, unless the operator asks for them too.
 //! It writes nothing: the cluster finds the cancels when it reconciles. It sends no more once an exchange demands a pause.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +12,9 @@ use anyhow::{Result, ensure};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, or_dash};
 use domain::orders::Tag;
-use domain::orders::report::{Fact, OrderName};
+use domain::orders::intent::Side;
+use domain::orders::report::{Fact, Terms};
+use domain::trading::venue::Market;
 use domain::{AccountId, Serial, Symbol, VenueOrderId};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
@@ -44,6 +47,9 @@ pub struct CancelAll {
     /// the only one among the open orders.
     #[arg(long, value_parser = |text: &str| Tag::parse(text).ok_or("must be four characters, a to z and 0 to 9"))]
     tag: Option<Tag>,
+    /// Also cancel the stops that protect a futures position.
+    #[arg(long)]
+    all_stops: bool,
     #[command(flatten)]
     why: Why,
 }
@@ -54,6 +60,8 @@ struct Canceled {
     canceled: usize,
     /// Stop orders among them. Without the cluster nobody knows which of them protected a position.
     stops_canceled: usize,
+    /// Stops of the cluster that stay, because they protect a futures position.
+    stops_kept: usize,
     /// Orders of the cluster that the exchange still lists.
     open: usize,
     /// Orders that were left alone: those placed by hand, and those of other clusters by tag.
@@ -62,8 +70,14 @@ struct Canceled {
     error: Option<String>,
 }
 
+/// A row of the exchange's list of open orders.
+struct Open {
+    order: OrderRef,
+    terms: Option<Terms>,
+}
+
 pub(super) async fn run(
-    CancelAll { config, account, tag, why, .. }: CancelAll,
+    CancelAll { config, account, tag, all_stops, why, .. }: CancelAll,
     format: Format,
 ) -> Result<()> {
     let config = Config::load(&config)?;
@@ -80,8 +94,10 @@ pub(super) async fn run(
     let tag = tag.or_else(|| Some(Tag::of(u128::from_be_bytes(identity()?.cluster_id))));
     let results = join_all(accounts.iter().map(async |(id, account)| {
         let mut result = Canceled { account: id.to_string(), ..Canceled::default() };
-        result.error =
-            cancel_all(&*account.exchange, tag, &mut result).await.err().map(|error| error.to_string());
+        result.error = cancel_all(&*account.exchange, tag, all_stops, &mut result)
+            .await
+            .err()
+            .map(|error| error.to_string());
         result
     }))
     .await;
@@ -89,29 +105,41 @@ pub(super) async fn run(
     Ok(verdict(&results)?)
 }
 
-async fn cancel_all(exchange: &dyn Exchange, mut tag: Option<Tag>, result: &mut Canceled) -> Result<()> {
-    let (mut canceled, mut stops, pause) = (BTreeSet::new(), BTreeSet::new(), OnceLock::new());
+async fn cancel_all(
+    exchange: &dyn Exchange,
+    mut tag: Option<Tag>,
+    all_stops: bool,
+    result: &mut Canceled,
+) -> Result<()> {
+    let (mut canceled, pause) = (BTreeSet::new(), OnceLock::new());
     for round in 0..=ROUNDS {
         exchange.measure_clock().await?;
-        let mut by_tag = open_orders(exchange, &mut stops).await?;
+        let mut by_tag = open_orders(exchange).await?;
         result.by_hand = by_tag.remove(&None).map_or(0, |orders| orders.len());
         tag = tag.or(by_tag.keys().next().copied().flatten().filter(|_| by_tag.len() == 1));
+
         // The list can lag behind the cancels.
         let mut own = by_tag.remove(&tag).unwrap_or_default();
-        own.retain(|order| !canceled.contains(&name_of(order)));
+        own.retain(|open| !canceled.contains(&open.name()));
         result.other_clusters =
             by_tag.iter().filter_map(|(tag, orders)| Some(((*tag)?.to_string(), orders.len()))).collect();
+
+        if !all_stops {
+            result.stops_kept = spare_protective_stops(exchange, &mut own).await;
+        }
         result.open = own.len();
         if own.is_empty() || round == ROUNDS {
             break;
         }
+
         let gate = || pause.get().map_or(Ok(()), |_| Err(NotSentReason(String::new())));
-        let cancel =
-            async |order: &OrderRef| (name_of(order), exchange.cancel(order, Serial(0), &gate).await);
+        let cancel = async |open: &Open| {
+            (open.name(), open.order.is_stop, exchange.cancel(&open.order, Serial(0), &gate).await)
+        };
         let mut answers = stream::iter(&own).map(cancel).buffer_unordered(CANCEL_CONNECTIONS);
-        while let Some((name, Answer { outcome, signal })) = answers.next().await {
-            if matches!(outcome, Outcome::Accepted(_)) && canceled.insert(name.clone()) {
-                result.stops_canceled += usize::from(stops.contains(&name));
+        while let Some((name, is_stop, Answer { outcome, signal })) = answers.next().await {
+            if matches!(outcome, Outcome::Accepted(_)) && canceled.insert(name) {
+                result.stops_canceled += usize::from(is_stop);
                 (result.canceled, result.open) = (result.canceled + 1, result.open - 1);
             }
             if let Signal::Throttled(time) | Signal::Blocked(time) | Signal::Banned(time) = signal {
@@ -125,29 +153,44 @@ async fn cancel_all(exchange: &dyn Exchange, mut tag: Option<Tag>, result: &mut 
     Ok(())
 }
 
-/// Returns the open orders by the tag of their cluster; under `None` those that were placed by hand. Adds the stop orders
-/// to `stops`.
-async fn open_orders(
-    exchange: &dyn Exchange,
-    stops: &mut BTreeSet<(Symbol, Option<VenueOrderId>)>,
-) -> Result<BTreeMap<Option<Tag>, Vec<OrderRef>>> {
+/// Returns the open orders by the tag of their cluster; under `None` those that were placed by hand.
+async fn open_orders(exchange: &dyn Exchange) -> Result<BTreeMap<Option<Tag>, Vec<Open>>> {
     let mut by_tag: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for report in
-        exchange.open_orders().await?.into_iter().filter(|report| matches!(report.fact, Fact::Status { .. }))
-    {
-        let client_order_id = if let OrderName::Client(id) = report.order { Some(id) } else { None };
-        let order =
-            OrderRef { symbol: report.symbol, client_order_id, venue_order_id: report.venue_order_id };
-        if report.terms.and_then(|terms| terms.order_type).is_some_and(|order_type| order_type.has_stop()) {
-            stops.insert(name_of(&order));
+    for report in exchange.open_orders().await? {
+        if matches!(report.fact, Fact::Status { .. }) {
+            let order = OrderRef::of_report(&report);
+            let tag = order.client_order_id.map(|id| id.tag);
+            by_tag.entry(tag).or_default().push(Open { order, terms: report.terms });
         }
-        by_tag.entry(client_order_id.map(|id| id.tag)).or_default().push(order);
     }
     Ok(by_tag)
 }
 
-fn name_of(order: &OrderRef) -> (Symbol, Option<VenueOrderId>) {
-    (order.symbol.clone(), order.venue_order_id.clone())
+/// Removes the stops that trade against a position at the exchange, and returns their number. Without them a leveraged position
+/// would be unprotected. On Spot only the cluster knows the positions.
+async fn spare_protective_stops(exchange: &dyn Exchange, orders: &mut Vec<Open>) -> usize {
+    if exchange.market() == Market::Spot || !orders.iter().any(|open| open.order.is_stop) {
+        return 0;
+    }
+
+    // A failed read must not hold up the other cancels. Every stop may be a protective one then.
+    let positions = exchange.holdings().await.ok().map(|holdings| holdings.positions);
+    let protects = |Open { order, terms }: &Open| {
+        let (Some(positions), Some(terms)) = (&positions, terms) else { return true };
+        let position = positions.get(&(order.symbol.clone(), terms.position_side));
+        position.is_some_and(|position| position.quantity.is_positive() == (terms.side == Side::Sell))
+    };
+
+    let listed = orders.len();
+    orders.retain(|open| !(open.order.is_stop && protects(open)));
+    listed - orders.len()
+}
+
+impl Open {
+    fn name(&self) -> (Symbol, Option<VenueOrderId>) {
+        let OrderRef { symbol, venue_order_id, venue_stop_id, .. } = &self.order;
+        (symbol.clone(), venue_order_id.clone().or_else(|| venue_stop_id.clone()))
+    }
 }
 
 fn table(results: &[Canceled]) -> Table {
@@ -159,16 +202,18 @@ fn table(results: &[Canceled]) -> Table {
         "other_clusters",
         "error",
         "stops_canceled",
+        "stops_kept",
     ]);
-    for Canceled { account, canceled, stops_canceled, open, by_hand, other_clusters, error } in results {
+    for Canceled { account, canceled, stops_canceled, stops_kept, open, by_hand, other_clusters, error } in
+        results
+    {
         let others: Vec<_> =
             other_clusters.iter().map(|(tag, count)| format!("{count} with tag {tag}")).collect();
         let others = Some(others.join(", ")).filter(|list| !list.is_empty());
         let counts = [canceled, open, by_hand].map(usize::to_string);
         let texts = [others, error.clone()].map(or_dash);
-        table.row(
-            [account.clone()].into_iter().chain(counts).chain(texts).chain([stops_canceled.to_string()]),
-        );
+        let stops = [stops_canceled, stops_kept].map(usize::to_string);
+        table.row([account.clone()].into_iter().chain(counts).chain(texts).chain(stops));
     }
     table
 }
@@ -185,7 +230,7 @@ fn verdict(results: &[Canceled]) -> Result<(), Failure> {
         ));
     }
     match results.iter().find_map(|result| result.other_clusters.keys().next()) {
-        Some(tag) if results.iter().all(|result| result.canceled == 0) => {
+        Some(tag) if results.iter().all(|result| result.canceled + result.stops_kept == 0) => {
             let next = format!("if they are of this cluster, as after a restore, add --tag {tag}");
             Err(Failure::new(
                 Exit::NotFound,
