@@ -80,6 +80,16 @@ pub const QUERY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Time for an event to arrive. Binance sends it within milliseconds.
 pub const EVENTS_WITHIN: Duration = Duration::from_secs(5);
 
+/// Distance from the last price of a stop that is meant to trigger, in basis points. A closer one is often refused, because the price
+/// has reached it on its way.
+pub const TRIGGER_DISTANCE_BPS: i64 = 2;
+
+/// Time for the market to move that far. A test network can stand still.
+pub const TRIGGER_WITHIN: Duration = Duration::from_secs(20);
+
+/// The countdown after which the exchange must cancel an order, and the time for which it may then still cancel a stop.
+pub const COUNTDOWN: Duration = Duration::from_secs(1);
+
 /// Time for a node to answer a question about the exchange. It gives up after 60 s.
 pub const PROBE_TIMEOUT: Duration = Duration::from_secs(65);
 

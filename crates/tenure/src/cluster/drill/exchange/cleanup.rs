@@ -19,6 +19,16 @@ use crate::command::check_result::Level;
 impl Trial {
     /// A further signal ends the step that is running.
     pub(super) async fn clean_up(&mut self, lock: &mut Lock, steps: &mut Steps) {
+        // The sale needs the lease, which is released with the last orders.
+        if self.plan.is_futures() {
+            let sell = async {
+                self.cancel_in_log().await;
+                self.close_position().await;
+                Ok(())
+            };
+            let _ = lock.unless_stopped(sell).await;
+        }
+
         let mut doubtful = Vec::from_iter(self.trader.orders().map(|order| order.key.clone()));
         let close = async {
             self.close_orders(&mut doubtful).await;
@@ -27,7 +37,10 @@ impl Trial {
         let _ = lock.unless_stopped(close).await;
         steps.judge("cleanup", self.name_doubtful(&doubtful));
 
-        if !self.position().is_zero() {
+        if self.plan.is_futures() {
+            let flat = lock.unless_stopped(self.wait_flat()).await;
+            steps.judge("position", flat.map_err(|failure| self.position_left(&failure.message)));
+        } else if !self.position().is_zero() {
             match lock.unless_stopped(self.return_position()).await {
                 Ok(message) => steps.judge("position", Ok(message)),
                 Err(Failure { message, .. }) => {
@@ -46,10 +59,7 @@ impl Trial {
 
     /// Closes the orders, and removes the key of each from `doubtful` once that is certain.
     async fn close_orders(&mut self, doubtful: &mut Vec<String>) {
-        self.hand_over.settle().await;
-
-        // A cancel in the log is repeated by every leader, also after the drill has ended.
-        let _ = timeout(CLUSTER_CANCELS_WITHIN, self.trader.cancel_all()).await;
+        self.cancel_in_log().await;
         let is_fenced = self.trader.release().await;
 
         let mut queries = Queries::begin();
@@ -63,6 +73,12 @@ impl Trial {
                 return;
             }
         }
+    }
+
+    /// Cancels the orders through the cluster. Every leader repeats such a cancel, also after the drill has ended.
+    async fn cancel_in_log(&mut self) {
+        self.hand_over.settle().await;
+        let _ = timeout(CLUSTER_CANCELS_WITHIN, self.trader.cancel_all()).await;
     }
 
     /// Returns whether an order is certainly not open. Otherwise cancels it at the exchange, which needs no lease and no quorum.

@@ -5,17 +5,19 @@
 //! - Every order that can rest goes through the log, under the lease of a strategy. So the desk books its fills, and knows it if
 //!   the drill dies.
 //! - A node asks the exchange itself for what the cluster never sends, and for the exchange's own view. The API key stays there.
-//! - A drill that has begun always cleans up, and names each order that it cannot prove closed.
+//! - A drill that has begun always cleans up, and names each order that it cannot prove closed, and a futures position that is left.
 //!
 //! In reading order: `plan` (strategy and rules), `prices`, `trader` (orders through the cluster), `witness` (questions to the
-//! exchange); the checks in `orders`, `hand_over` and `trades`; then `cleanup` and `report`.
+//! exchange); the checks in `orders`, `hand_over`, `trades`, `stops` and `positions`; then `cleanup` and `report`.
 
 mod cleanup;
 mod hand_over;
 mod orders;
 mod plan;
+mod positions;
 mod prices;
 mod report;
+mod stops;
 mod trader;
 mod trades;
 mod witness;
@@ -88,6 +90,8 @@ enum Verdict {
     Holds(String),
     /// The desk or the symbol does not allow the check.
     NotTried(String),
+    /// The exchange behaves in a way that Tenure can live with, but that the operator must know: the finding and the advice.
+    Caution(String, &'static str),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -105,10 +109,17 @@ enum Check {
     Rounding,
     Events,
     ReadLag,
+    Amend,
+    Stop,
+    StopWindow,
+    Trigger,
+    Countdown,
+    Reducing,
+    Position,
 }
 
-/// The checks in their order, with their names.
-const CHECKS: [(Check, &str); 13] = [
+/// The checks of a Spot account in their order, with their names.
+const SPOT_CHECKS: &[(Check, &str)] = &[
     (Check::Place, "place"),
     (Check::Query, "query"),
     (Check::Cancel, "cancel"),
@@ -124,6 +135,32 @@ const CHECKS: [(Check, &str); 13] = [
     (Check::ReadLag, "read_lag"),
 ];
 
+/// Those of a futures account.
+const FUTURES_CHECKS: &[(Check, &str)] = &[
+    (Check::Place, "place"),
+    (Check::Query, "query"),
+    (Check::Cancel, "cancel"),
+    (Check::Replace, "replace"),
+    (Check::Amend, "amend"),
+    (Check::Window, "window"),
+    (Check::Stop, "stop"),
+    (Check::StopWindow, "stop_window"),
+    (Check::Trigger, "trigger"),
+    (Check::Countdown, "countdown"),
+    (Check::Reducing, "reducing"),
+    (Check::HandOver, "hand_over"),
+    (Check::Trade, "trade"),
+    (Check::Position, "positions"),
+    (Check::Balances, "balances"),
+    (Check::Fees, "fees"),
+    (Check::Events, "events"),
+    (Check::ReadLag, "read_lag"),
+];
+
+/// The uncertain facts of futures that no drill can try: it would need a delay inside the exchange, a liquidation, and a ban.
+const UNSETTLED: &str = "not tried: whether the matching engine checks the window of a stop again, whether each liquidation and ADL \
+    is listed among the trades, and whether a rate limit comes with Retry-After";
+
 pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<()> {
     let Exchange { venue, account, symbol, .. } = &exchange;
     let question =
@@ -134,7 +171,7 @@ pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<
     }
 
     // A live venue is the refusal to report, whatever else is wrong.
-    let witness = Witness::open(client, &exchange).await?;
+    let mut witness = Witness::open(client, &exchange).await?;
     let mut drill = Drill::begin(client, Kind::Exchange, reason, format).await?;
     let Drill { cluster, reason, lock, steps, .. } = &mut drill;
 
@@ -142,7 +179,7 @@ pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<
     let prepare = async {
         witness.require_same(&voters)?;
         let answers = venues::ask(client, cluster, &voters).await?;
-        Ok((answers, plan::make(client, &exchange, cluster.level).await?))
+        Ok((answers, plan::make(client, &exchange, cluster.level, &mut witness).await?))
     };
     let (answers, (plan, trader)) = match lock.guard(prepare).await {
         Ok(prepared) => prepared,
@@ -165,20 +202,24 @@ pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<
     trial.clean_up(lock, steps).await;
 
     let report = report::write(exchange.report, &trial, steps, format).inspect_err(|error| warn(error)).ok();
-    let not_tried = CHECKS.iter().filter(|(_, name)| steps.status_of(name) == Some(Level::Warning)).count();
-    let success =
-        format!("{} of {} checks hold at {}", CHECKS.len() - not_tried, CHECKS.len(), trial.witness.host());
+    let checks = trial.checks();
+    let held = checks.iter().filter(|(_, name)| steps.status_of(name) != Some(Level::Warning)).count();
+    let success = format!("{held} of {} checks hold at {}", checks.len(), trial.witness.host());
     drill.finish(Figures { report }, success).await
 }
 
 impl Trial {
+    fn checks(&self) -> &'static [(Check, &'static str)] {
+        if self.plan.is_futures() { FUTURES_CHECKS } else { SPOT_CHECKS }
+    }
+
     /// Runs the checks. One that fails ends only those that need its result.
     async fn check_all(&mut self, lock: &mut Lock, steps: &mut Steps) {
         if let Err(stopped) = lock.guard(self.subscribe().map(Ok)).await {
             return steps.judge("events", Err(stopped));
         }
 
-        for (check, name) in CHECKS {
+        for &(check, name) in self.checks() {
             let verdict = match lock.guard(self.check_undisturbed(check).map(Ok)).await {
                 Ok(verdict) => verdict,
                 Err(stopped) => return steps.judge(name, Err(stopped)),
@@ -188,9 +229,14 @@ impl Trial {
                 Ok(Verdict::NotTried(why)) => {
                     steps.add(name, Level::Warning, format!("not tried: {why}"), "")
                 }
+                Ok(Verdict::Caution(finding, advice)) => steps.add(name, Level::Warning, finding, advice),
                 Err(failure) if check == Check::Place => return steps.judge(name, Err(failure)),
                 Err(failure) => steps.judge(name, Err(failure)),
             }
+        }
+
+        if self.plan.is_futures() {
+            steps.add("unsettled", Level::Warning, UNSETTLED, "");
         }
     }
 
@@ -224,6 +270,13 @@ impl Trial {
             Check::Rounding => self.check_rounding().await,
             Check::Events => self.check_events().await,
             Check::ReadLag => self.witness.check_read_lag(),
+            Check::Amend => self.check_amend().await,
+            Check::Stop => self.check_stop().await,
+            Check::StopWindow => self.check_stop_window().await,
+            Check::Trigger => self.check_trigger().await,
+            Check::Countdown => self.check_countdown().await,
+            Check::Reducing => self.check_reducing().await,
+            Check::Position => self.check_position().await,
         }
     }
 

@@ -1,4 +1,4 @@
-//! The checks with orders that are not meant to trade: place, query, cancel, replace, OCO and the window.
+//! The checks with orders that are not meant to trade: place, query, cancel, replace, amend, OCO and the window.
 //!
 //! Each places its own orders, so that one deviation fails one check.
 
@@ -9,7 +9,7 @@ use wire::v1::{self, OrderStatus, OrderType, PlainProbe, ProbeResult, Side, Time
 
 use super::super::steps::failed;
 use super::trader::require;
-use super::witness::ids;
+use super::witness::{ids, shown_id};
 use super::{Trial, Verdict, deviation, number, status_name};
 
 impl Trial {
@@ -31,8 +31,15 @@ impl Trial {
     /// Either id finds an order. After a lost answer only the client order id can.
     pub(super) async fn check_query(&mut self) -> Result<Verdict, Failure> {
         let order = self.rest().await?;
-        let by_venue_id = v1::ExchangeOrderId { client_order_id: None, ..ids(&order) };
-        let by_client_id = v1::ExchangeOrderId { venue_order_id: None, ..ids(&order) };
+        self.find_everywhere(&order).await?;
+        Ok(Verdict::Holds("both ids and the list of open orders show the order as it was sent".into()))
+    }
+
+    /// Fails unless each kind of query shows an open order with its terms.
+    pub(super) async fn find_everywhere(&mut self, order: &v1::Order) -> Result<(), Failure> {
+        let by_venue_id = v1::ExchangeOrderId { client_order_id: None, ..ids(order) };
+        let by_client_id = v1::ExchangeOrderId { venue_order_id: None, venue_stop_id: None, ..ids(order) };
+        let id = shown_id(order).unwrap_or_default();
 
         for (how, probe) in [
             ("by its own id", Probe::Order(by_venue_id)),
@@ -41,7 +48,7 @@ impl Trial {
         ] {
             let what = format!("order {} {how}", order.order_id);
             let find = |answer: v1::ProbeResponse| {
-                answer.orders.into_iter().find(|shown| shown.venue_order_id == order.venue_order_id())
+                answer.orders.into_iter().find(|shown| shown.venue_order_id == id)
             };
             let shown = self.witness.until(&what, probe, find).await?;
 
@@ -53,24 +60,30 @@ impl Trial {
                 return Err(deviation(format!("the exchange shows {what} as {id:?}, {quantity} at {price}")));
             }
         }
-        Ok(Verdict::Holds("both ids and the list of open orders show the order as it was sent".into()))
+        Ok(())
     }
 
     /// A confirmed cancel is final, and a repeated one is refused.
     pub(super) async fn check_cancel(&mut self) -> Result<Verdict, Failure> {
         let order = self.rest().await?;
+        self.cancel_for_good(&order).await?;
+        Ok(Verdict::Holds("the order is canceled, and a second cancel is refused".into()))
+    }
+
+    /// Cancels an open order, and fails unless the exchange then treats it as closed.
+    pub(super) async fn cancel_for_good(&mut self, order: &v1::Order) -> Result<(), Failure> {
         require(&self.trader.cancel(&order.key).await?, OrderStatus::Canceled)?;
 
-        let again = self.witness.ask(Probe::Cancel(ids(&order))).await?;
+        let again = self.witness.ask(Probe::Cancel(ids(order))).await?;
         expect("a second cancel", again.cancel, ProbeResult::Refused)?;
 
-        self.witness.shows(&order, OrderStatus::Canceled).await?;
+        self.witness.shows(order, OrderStatus::Canceled).await?;
         let what = format!("the open orders without order {}", order.order_id);
+        let id = shown_id(order).unwrap_or_default();
         let is_gone = |answer: v1::ProbeResponse| {
-            answer.orders.iter().all(|shown| shown.venue_order_id != order.venue_order_id()).then_some(())
+            answer.orders.iter().all(|shown| shown.venue_order_id != id).then_some(())
         };
-        self.witness.until(&what, Probe::OpenOrders(PlainProbe {}), is_gone).await?;
-        Ok(Verdict::Holds("the order is canceled, and a second cancel is refused".into()))
+        self.witness.until(&what, Probe::OpenOrders(PlainProbe {}), is_gone).await
     }
 
     /// A replacement never leaves two orders: if its cancel fails, its new order is not placed.
@@ -83,12 +96,37 @@ impl Trial {
         self.witness.shows(&old, OrderStatus::Canceled).await?;
         self.witness.shows(&new, OrderStatus::Open).await?;
 
-        let order = v1::ProbeOrder { quantity: new.quantity.clone(), price: new.price().into() };
+        let order = self.probe_order(new.quantity.clone(), new.price().into());
         let replacement = v1::ProbeReplacement { closed: Some(ids(&old)), order: Some(order) };
         let answer = self.witness.ask(Probe::Replacement(replacement)).await?;
         expect("the replacement of a closed order", answer.cancel, ProbeResult::Refused)?;
         expect("the new order after a failed cancel", answer.placement, ProbeResult::NotSent)?;
         Ok(Verdict::Holds("the new order takes the old one's place, and none follows a failed cancel".into()))
+    }
+
+    /// An amendment changes the order under both of its ids. After a lost answer a query must show whether it was applied.
+    pub(super) async fn check_amend(&mut self) -> Result<Verdict, Failure> {
+        let order = self.rest().await?;
+        let price = number(order.price()) + self.plan.rules.tick;
+        let amended = self.trader.amend(&order, price).await?;
+        require(&amended, OrderStatus::Open)?;
+
+        let amendment = amended.amendment.unwrap_or_default();
+        if amendment.state() != v1::AmendmentState::Applied {
+            let reason = amendment.reason();
+            return Err(deviation(format!(
+                "the amendment of order {} was not applied: {reason}",
+                order.order_id
+            )));
+        }
+
+        let what = format!("order {} at {price} under its first ids", order.order_id);
+        let is_amended = |shown: &v1::ExchangeOrder| {
+            shown.client_order_id() == order.client_order_id && number(shown.price()) == price
+        };
+        let find = |answer: v1::ProbeResponse| answer.orders.into_iter().find(is_amended);
+        self.witness.until(&what, Probe::Order(ids(&order)), find).await?;
+        Ok(Verdict::Holds("the order has its new price, and keeps both ids".into()))
     }
 
     /// Both legs of an OCO are placed together, and the cancel of one closes both.
@@ -141,11 +179,16 @@ impl Trial {
     /// An order that arrives after its window is refused. The proof that an order was never placed rests on that.
     pub(super) async fn check_window(&mut self) -> Result<Verdict, Failure> {
         let prices = self.prices().await?;
-        let order =
-            v1::ProbeOrder { quantity: prices.quantity.to_string(), price: prices.resting.to_string() };
+        let order = self.probe_order(prices.quantity.to_string(), prices.resting.to_string());
         let answer = self.witness.ask(Probe::LateOrder(order)).await?;
         expect("an order after its window", answer.placement, ProbeResult::TooLate)?;
         Ok(Verdict::Holds("an order that arrives after its window is refused".into()))
+    }
+
+    /// Returns a BUY that a node sends outside the log.
+    pub(super) fn probe_order(&self, quantity: String, price: String) -> v1::ProbeOrder {
+        let is_long = self.plan.position_side == Some(v1::PositionSide::Long);
+        v1::ProbeOrder { quantity, price, stop_price: None, is_long }
     }
 
     /// Places a BUY below the market, and returns it once it is open.
@@ -163,7 +206,11 @@ impl Trial {
 }
 
 /// Fails unless a request had the expected result. A lost answer shows no deviation, and no conformity either.
-fn expect(what: &str, outcome: Option<v1::ProbeOutcome>, expected: ProbeResult) -> Result<(), Failure> {
+pub(super) fn expect(
+    what: &str,
+    outcome: Option<v1::ProbeOutcome>,
+    expected: ProbeResult,
+) -> Result<(), Failure> {
     let outcome = outcome.unwrap_or_default();
     let spoken = |result| match result {
         ProbeResult::Executed => "executed",

@@ -9,6 +9,7 @@ use super::super::limits::{DISTANCE_BPS_MAX, LEASE_TTL};
 use super::super::lock::holder;
 use super::prices::Rules;
 use super::trader::Trader;
+use super::witness::Witness;
 use super::{Exchange, number};
 
 pub struct Plan {
@@ -17,9 +18,22 @@ pub struct Plan {
     pub rules: Rules,
     /// The feature level of the cluster.
     pub level: u32,
+    /// The position that the drill's orders change on a futures account: BOTH, or LONG in hedge mode. `None` on Spot.
+    pub position_side: Option<v1::PositionSide>,
 }
 
-pub async fn make(client: &Client, exchange: &Exchange, level: u32) -> Result<(Plan, Trader), Failure> {
+impl Plan {
+    pub fn is_futures(&self) -> bool {
+        self.position_side.is_some()
+    }
+}
+
+pub async fn make(
+    client: &Client,
+    exchange: &Exchange,
+    level: u32,
+    witness: &mut Witness,
+) -> Result<(Plan, Trader), Failure> {
     let (venue, name, symbol) =
         (exchange.venue.as_str(), exchange.account.as_str(), exchange.symbol.as_str());
     let desk = show_desk(client).await?.configuration.unwrap_or_default();
@@ -39,14 +53,22 @@ pub async fn make(client: &Client, exchange: &Exchange, level: u32) -> Result<(P
     let listed = client.call(async |node| Client::venues(node).symbols(request.clone()).await).await?;
     let listed = listed.symbols.into_iter().find_map(|listed| listed.instrument).unwrap_or_default();
 
+    let position_side = account.futures.as_ref().map(|futures| match futures.position_mode() {
+        v1::PositionMode::Hedge => v1::PositionSide::Long,
+        _ => v1::PositionSide::Both,
+    });
+    if position_side.is_some() {
+        require_no_position(witness, exchange).await?;
+    }
+
     let mut held = Vec::new();
     for strategy in strategies(&desk, exchange) {
         match client.try_acquire(&LeaseOptions::new(&strategy.lease, holder(), LEASE_TTL)).await? {
             Acquisition::Held(lease) => held.push(format!("{} holds {}", lease.holder(), strategy.lease)),
             Acquisition::Granted(lease) => {
-                let rules = rules(instrument, &listed, distance_bps(account, strategy, symbol));
-                let trader = Trader::new(client, lease, name, &strategy.id, symbol);
-                return Ok((Plan { instrument: instrument.clone(), rules, level }, trader));
+                let rules = rules(instrument, &listed, account, strategy);
+                let trader = Trader::new(client, lease, name, &strategy.id, symbol, position_side);
+                return Ok((Plan { instrument: instrument.clone(), rules, level, position_side }, trader));
             }
         }
     }
@@ -65,6 +87,15 @@ pub async fn make(client: &Client, exchange: &Exchange, level: u32) -> Result<(P
         message,
         "stop the bot, or add a strategy for the drill to the desk",
     ))
+}
+
+/// The exchange keeps one position for the account, so the drill's orders would change one that is there.
+async fn require_no_position(witness: &mut Witness, exchange: &Exchange) -> Result<(), Failure> {
+    let Some((side, quantity)) = witness.positions().await?.pop_first() else { return Ok(()) };
+    let Exchange { account, symbol, .. } = exchange;
+    let message =
+        format!("account {account} has a position of {quantity} {symbol} ({side}); nothing was changed");
+    Err(Failure::new(Exit::Conflict, "CONFLICT", message, "close it, or choose another symbol"))
 }
 
 /// Returns the strategies that the drill may use. Unasked, it takes no lease that a bot needs for another venue, which may be live.
@@ -99,7 +130,12 @@ fn distance_bps(account: &v1::Account, strategy: &v1::Strategy, symbol: &str) ->
 }
 
 /// Returns the stricter of the desk's and the exchange's rules: an order must pass both.
-fn rules(desk: &v1::Instrument, exchange: &v1::Instrument, distance_bps: u32) -> Rules {
+fn rules(
+    desk: &v1::Instrument,
+    exchange: &v1::Instrument,
+    account: &v1::Account,
+    strategy: &v1::Strategy,
+) -> Rules {
     let stricter = |ours: &str, theirs: &str| number(ours).max(number(theirs));
     Rules {
         tick: stricter(&desk.tick, &exchange.tick),
@@ -110,7 +146,8 @@ fn rules(desk: &v1::Instrument, exchange: &v1::Instrument, distance_bps: u32) ->
             .order_types()
             .filter(|kind| exchange.order_types().any(|other| other == *kind))
             .collect(),
-        distance_bps,
+        distance_bps: distance_bps(account, strategy, &desk.symbol),
+        has_fee_in_base: account.futures.is_none(),
     }
 }
 

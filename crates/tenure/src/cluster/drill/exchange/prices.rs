@@ -4,7 +4,7 @@ use cli_common::failure::Failure;
 use rust_decimal::Decimal;
 use wire::v1;
 
-use super::super::limits::NOTIONAL_MARGIN_BPS;
+use super::super::limits::{NOTIONAL_MARGIN_BPS, TRIGGER_DISTANCE_BPS};
 use super::super::steps::failed;
 use super::number;
 
@@ -20,6 +20,8 @@ pub struct Rules {
     pub order_types: Vec<v1::OrderType>,
     /// The greatest distance of a price from the market.
     pub distance_bps: u32,
+    /// Whether a buyer can pay its fee in the asset that it gets, as on Spot.
+    pub has_fee_in_base: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -30,6 +32,9 @@ pub struct Prices {
     pub resting: Decimal,
     /// A BUY with this stop price waits above the market.
     pub stop: Decimal,
+    /// Stop prices that the market reaches with its next move up, or down.
+    pub just_above: Decimal,
+    pub just_below: Decimal,
     /// A BUY, or a SELL, at this price trades at once. `None`: that side of the book is empty.
     pub buying: Option<Decimal>,
     pub selling: Option<Decimal>,
@@ -67,13 +72,16 @@ impl Prices {
             return Err(no_room(&format!("allows no BUY below its price {}", low.normalize())));
         }
 
-        // One step more, because a fee in the base asset makes the rest a step smaller.
+        // A fee in the base asset makes the rest a step smaller.
+        let spare = if rules.has_fee_in_base { rules.step } else { Decimal::ZERO };
         let notional = rules.notional_min.saturating_mul(Decimal::ONE + Decimal::new(NOTIONAL_MARGIN_BPS, 4));
         let least = notional.checked_div(resting).unwrap_or_default().max(rules.quantity_min);
         Ok(Self {
-            quantity: round_up(least, rules.step).saturating_add(rules.step).normalize(),
+            quantity: round_up(least, rules.step).saturating_add(spare).normalize(),
             resting,
             stop: raise(high, distance).min(buy_max),
+            just_above: raise(last, Decimal::new(TRIGGER_DISTANCE_BPS, 4)),
+            just_below: lower(last, Decimal::new(TRIGGER_DISTANCE_BPS, 4)),
             buying: ask.map(|ask| raise(ask, slippage).min(buy_max)),
             selling: bid.map(|bid| lower(bid, slippage).max(sell_min)),
             has_oco: market.has_oco,
@@ -105,6 +113,7 @@ mod tests {
             notional_min: number("5"),
             order_types: Vec::new(),
             distance_bps: 200,
+            has_fee_in_base: true,
         };
         let market = v1::ProbedMarket { bid, ask, last, buy_price_min, buy_price_max, ..Default::default() };
         Prices::choose(&rules, &market, turn)

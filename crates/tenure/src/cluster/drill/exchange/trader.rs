@@ -6,13 +6,14 @@ use std::time::Instant;
 
 use cli_common::failure::Failure;
 use rust_decimal::Decimal;
-use tenure_client::{Client, Error, LeaseGuard};
+use tenure_client::{Client, Error, LeaseGuard, request_id};
 use tokio::time::sleep;
 use wire::reason::Reason;
 use wire::v1::{self, OrderStatus, OrderType, Side, TimeInForce};
 
 use super::super::limits::{POLL_INTERVAL, PRICE_WITHIN, RESOLVED_WITHIN, RETRY_PAUSE};
 use super::super::steps::failed;
+use super::witness::shown_id;
 use super::{deviation, is_closed, status_name};
 
 /// The algorithm and the trader of each order.
@@ -29,7 +30,14 @@ pub struct Trader {
 }
 
 impl Trader {
-    pub fn new(client: &Client, lease: LeaseGuard, account: &str, strategy: &str, symbol: &str) -> Self {
+    pub fn new(
+        client: &Client,
+        lease: LeaseGuard,
+        account: &str,
+        strategy: &str,
+        symbol: &str,
+        position_side: Option<v1::PositionSide>,
+    ) -> Self {
         let template = v1::NewOrder {
             account: account.into(),
             strategy: strategy.into(),
@@ -38,6 +46,7 @@ impl Trader {
             trader: NAME.into(),
             lease: lease.name().into(),
             token: lease.token(),
+            position_side: position_side.unwrap_or_default().into(),
             ..Default::default()
         };
         Self { client: client.clone(), lease: Some(lease), template, orders: Vec::new() }
@@ -47,7 +56,7 @@ impl Trader {
         self.orders.iter()
     }
 
-    /// Returns a limit order under a new key.
+    /// Returns a limit order under a new key. On futures a SELL only reduces.
     pub fn limit(
         &mut self,
         side: Side,
@@ -62,6 +71,8 @@ impl Trader {
             time_in_force: time_in_force.into(),
             quantity: quantity.to_string(),
             price: Some(price.to_string()),
+            // A SELL of the LONG position reduces by itself, and must not have the flag.
+            reduce_only: side == Side::Sell && self.template.position_side() == v1::PositionSide::Both,
             ..self.template.clone()
         }
     }
@@ -108,6 +119,24 @@ impl Trader {
         let request = v1::ReplaceRequest { which, order: Some(order), ..Default::default() };
         retry(async || self.client.replace(request.clone()).await).await?;
         self.answered(&key).await
+    }
+
+    /// Changes the price of a limit order, and returns the order once the outcome is known.
+    pub async fn amend(&mut self, order: &v1::Order, price: Decimal) -> Result<v1::Order, Failure> {
+        let request = v1::AmendRequest {
+            which: Some(v1::amend_request::Which::OrderId(order.order_id)),
+            price: Some(price.to_string()),
+            lease: self.template.lease.clone(),
+            token: self.template.token,
+            request_id: request_id(),
+            ..Default::default()
+        };
+        retry(async || self.client.amend(request.clone()).await).await?;
+
+        let is_known = |amendment: &v1::Amendment| {
+            matches!(amendment.state(), v1::AmendmentState::Applied | v1::AmendmentState::NotApplied)
+        };
+        self.wait(&order.key, |order| order.amendment.as_ref().is_some_and(is_known)).await
     }
 
     /// Cancels an order unless it is closed, and returns it once it is.
@@ -161,7 +190,7 @@ impl Trader {
 
     /// Waits until the outcome of an order is known. After a lost answer the leader finds it out. Fails unless the exchange took it.
     async fn answered(&mut self, key: &str) -> Result<v1::Order, Failure> {
-        let is_known = |order: &v1::Order| order.venue_order_id.is_some() || is_closed(order.status());
+        let is_known = |order: &v1::Order| shown_id(order).is_some() || is_closed(order.status());
         let order = self.wait(key, is_known).await?;
         if matches!(order.status(), OrderStatus::Denied | OrderStatus::Rejected | OrderStatus::NeverPlaced) {
             return Err(failed(describe(&order), "correct the cause, and run the drill again"));

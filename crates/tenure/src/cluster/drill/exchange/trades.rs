@@ -15,7 +15,7 @@ use wire::v1::{self, PlainProbe, Side, TimeInForce};
 use super::super::limits::{AMOUNT_PLACES, CHECK_ATTEMPTS_MAX, EVENTS_WITHIN, POLL_INTERVAL};
 use super::super::steps::failed;
 use super::prices::round_down;
-use super::witness::Queries;
+use super::witness::{Queries, shown_id};
 use super::{Trial, Verdict, deviation, number, status_name};
 
 /// The exchange's balance less the log's, by asset.
@@ -68,7 +68,7 @@ impl Trial {
         Ok(Verdict::Holds(format!("{} equal the log after {after}", Vec::from_iter(assets).join(", "))))
     }
 
-    /// The answer to an order and the list of trades name the same fee.
+    /// The answer to an order, on futures its event, and the list of trades name the same fee with the same sign.
     pub(super) async fn check_fees(&mut self) -> Result<Verdict, Failure> {
         let fills = self.listed_fills().await?;
         if fills.is_empty() {
@@ -227,7 +227,8 @@ impl Trial {
     async fn compare_balances(&mut self, opening: &Differences) -> Result<BTreeSet<String>, Failure> {
         let v1::Instrument { base, quote, .. } = &self.plan.instrument;
         let fee_assets = self.fills().filter_map(fee).map(|(_, asset)| asset);
-        let assets = BTreeSet::from_iter(fee_assets.chain([&**base, &**quote]).map(str::to_owned));
+        let base = (!self.plan.is_futures()).then_some(&**base);
+        let assets = BTreeSet::from_iter(fee_assets.chain(base).chain([&**quote]).map(str::to_owned));
         let last_fill_ms = self.fills().filter_map(|fill| fill.time_ms).max();
 
         // The log has a fill unrounded until it learns the exchange's amount.
@@ -281,8 +282,8 @@ impl Trial {
 
 /// Returns the first fact of an order that no event shows.
 fn missing_event(order: &v1::Order, events: &[v1::ExchangeOrder]) -> Option<String> {
-    let venue_order_id = order.venue_order_id.as_ref()?;
-    let of_order = || events.iter().filter(|event| event.venue_order_id == *venue_order_id);
+    let venue_order_id = shown_id(order)?;
+    let of_order = || events.iter().filter(|event| event.venue_order_id == venue_order_id);
 
     for fill in &order.fills {
         let mut shown = of_order().flat_map(|event| &event.fills);
@@ -313,6 +314,6 @@ fn fee(fill: &v1::Fill) -> Option<(Decimal, &str)> {
     (!amount.is_zero()).then(|| (amount.normalize(), fill.commission_asset()))
 }
 
-fn nothing_traded() -> Verdict {
+pub(super) fn nothing_traded() -> Verdict {
     Verdict::NotTried("nothing was bought".into())
 }

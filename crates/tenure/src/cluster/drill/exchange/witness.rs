@@ -2,10 +2,11 @@
 //!
 //! There is no witness of a venue that any voter calls live.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use cli_common::failure::{Exit, Failure};
+use domain::VenueOrderId;
 use futures_util::future::join_all;
 use tenure_client::{Channel, Client};
 use tenure_json::diagnosis::Node;
@@ -15,7 +16,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
 use wire::reason::reason_of;
 use wire::v1::probe_request::Probe;
-use wire::v1::{self, OrderStatus, PlainProbe, ProbeResponse};
+use wire::v1::{self, OrderStatus, OrderType, PlainProbe, ProbeResponse};
 
 use super::super::limits::{
     POLL_INTERVAL, PROBE_TIMEOUT, QUERY_PAUSE_MAX, SHOWN_WITHIN, TRANSCRIPT_LINES_MAX,
@@ -115,6 +116,11 @@ impl Witness {
 
     pub async fn market(&mut self) -> Result<v1::ProbedMarket, Failure> {
         Ok(self.ask(Probe::Market(PlainProbe {})).await?.market.unwrap_or_default())
+    }
+
+    /// Returns the futures positions in the symbol that are not zero, by their side.
+    pub async fn positions(&mut self) -> Result<BTreeMap<String, String>, Failure> {
+        Ok(self.ask(Probe::Balances(PlainProbe {})).await?.positions.into_iter().collect())
     }
 
     /// Waits until a query by the exchange's id shows the order with this status.
@@ -275,10 +281,19 @@ impl Queries {
 
 /// Returns the ids that the log has for an order.
 pub fn ids(order: &v1::Order) -> v1::ExchangeOrderId {
+    use OrderType::{StopLoss, StopLossLimit, TakeProfit, TakeProfitLimit};
     v1::ExchangeOrderId {
         client_order_id: Some(order.client_order_id.clone()),
         venue_order_id: order.venue_order_id.clone(),
+        venue_stop_id: order.venue_stop_id.clone(),
+        is_stop: matches!(order.r#type(), StopLoss | StopLossLimit | TakeProfit | TakeProfitLimit),
     }
+}
+
+/// Returns the id under which the exchange shows an order: for a futures stop that of the stop until its trigger.
+pub fn shown_id(order: &v1::Order) -> Option<String> {
+    let of_stop = || VenueOrderId::of_stop(order.venue_stop_id.as_deref()?).map(|id| id.to_string());
+    order.venue_order_id.clone().or_else(of_stop)
 }
 
 /// Returns the refusal for a voter that has not shown that the venue is a test exchange.
