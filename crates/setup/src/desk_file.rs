@@ -97,12 +97,17 @@ impl DeskFile {
         venue.map_or(&[], |venue| &venue.symbols)
     }
 
+    /// Returns whether a venue has the kind of futures; `None` if the file lacks the venue.
+    pub(crate) fn is_futures_venue(&self, name: &str) -> Option<bool> {
+        let venue = self.desk.venues.iter().find(|venue| venue.id == name)?;
+        Some(venue.kind == domain::VenueKind::BINANCE_USDM)
+    }
+
     /// Adds new symbols to a venue. Each account of the venue can trade them, so each gets limits for them.
-    pub(crate) fn add_symbols(&mut self, venue: &str, symbols: &[v1::Instrument]) -> Result<()> {
+    pub(crate) fn add_symbols(&mut self, venue: &str, kind: &str, symbols: &[v1::Instrument]) -> Result<()> {
         let mut tables = String::new();
         if !self.desk.venues.iter().any(|candidate| candidate.id == venue) {
-            tables +=
-                &format!("\n[venues.{}]\nkind = \"{}\"\n", Key::new(venue), domain::VenueKind::BINANCE_SPOT);
+            tables += &format!("\n[venues.{}]\nkind = \"{kind}\"\n", Key::new(venue));
         }
 
         for symbol in symbols {
@@ -121,28 +126,24 @@ impl DeskFile {
         self.append(&tables)
     }
 
-    /// Adds a gateway account with limits for every symbol of its venue, and lets the strategy `manual` trade on it.
+    /// Adds a futures account with these lines of settings. `manual` would own all its symbols, so it gets a strategy of its own
+    /// name, which a bot can take over.
+    pub(crate) fn add_futures_account(&mut self, name: &str, venue: &str, settings: &str) -> Result<()> {
+        self.append(&self.account_tables(name, venue, settings, "")?)?;
+        self.add_first_strategy(
+            "The owner of the account's symbols: its bot, orders by hand, and drills.",
+            name,
+            name,
+        )
+    }
+
+    /// Adds a Spot account, and lets the strategy `manual` trade on it.
     pub(crate) fn add_account(&mut self, name: &str, venue: &str) -> Result<()> {
-        let key = Key::new(name);
-        let mut tables = format!(
-            "\n[accounts.{key}]\n\
-             venue = \"{venue}\"\n\
-             mode = \"gateway\"        # the cluster sends the orders, so no bot needs the API key\n\n\
-             [accounts.{key}.limits]\n\
-             price_collar_bps = 500  # a price is at most 5 % from the market's\n\
-             open_orders_max = 20\n\
-             message_rate = {{ count = 50, per_ms = 10000 }}\n\
-             long_only = true        # a strategy sells only what it has bought\n\
-             limit_exits = false     # an order that reduces a position passes the limits on size\n"
-        );
-        for symbol in self.symbols(venue) {
-            tables += &symbol_limits(name, symbol)?;
-        }
-        self.append(&tables)?;
+        let long_only = "long_only = true        # a strategy sells only what it has bought\n";
+        self.append(&self.account_tables(name, venue, "", long_only)?)?;
 
         if self.strategy(MANUAL).is_none() {
-            self.append(&format!("\n# For orders by hand, and for drills.\n{}", strategy(MANUAL, name)))?;
-            return self.replace(self.text.replacen(&format!("\n\n{EMPTY_TABLES}"), "\n", 1));
+            return self.add_first_strategy("For orders by hand, and for drills.", MANUAL, name);
         }
 
         let mut document: DocumentMut = self.text.parse()?;
@@ -165,6 +166,33 @@ impl DeskFile {
     /// Follows a change of the cluster's desk that this file has too. A file that was outdated before stays so.
     pub(crate) fn follow(&mut self, before: &str, after: &str) {
         self.text = self.text.replacen(&format!("{TRACKS}{before}"), &format!("{TRACKS}{after}"), 1);
+    }
+
+    /// Returns the tables of a gateway account with limits for every symbol of its venue, and these further lines.
+    fn account_tables(&self, name: &str, venue: &str, settings: &str, limits: &str) -> Result<String> {
+        let key = Key::new(name);
+        let mut tables = format!(
+            "\n[accounts.{key}]\n\
+             venue = \"{venue}\"\n\
+             mode = \"gateway\"        # the cluster sends the orders, so no bot needs the API key\n\
+             {settings}\n\
+             [accounts.{key}.limits]\n\
+             price_collar_bps = 500  # a price is at most 5 % from the market's\n\
+             open_orders_max = 20\n\
+             message_rate = {{ count = 50, per_ms = 10000 }}\n\
+             {limits}\
+             limit_exits = false     # an order that reduces a position passes the limits on size\n"
+        );
+        for symbol in self.symbols(venue) {
+            tables += &symbol_limits(name, symbol)?;
+        }
+        Ok(tables)
+    }
+
+    /// Adds the first strategy of an account. The file is then valid without the empty tables.
+    fn add_first_strategy(&mut self, comment: &str, name: &str, account: &str) -> Result<()> {
+        self.append(&format!("\n# {comment}\n{}", strategy(name, account)))?;
+        self.replace(self.text.replacen(&format!("\n\n{EMPTY_TABLES}"), "\n", 1))
     }
 
     fn append(&mut self, tables: &str) -> Result<()> {
@@ -236,7 +264,7 @@ mod tests {
 
     fn with_account() -> DeskFile {
         let mut file = DeskFile::open(NAME.into(), None).unwrap();
-        file.add_symbols("x", &[symbol("BTCUSDT", "5")]).unwrap();
+        file.add_symbols("x", "binance-spot", &[symbol("BTCUSDT", "5")]).unwrap();
         file.add_account("main", "x").unwrap();
         file
     }
@@ -245,7 +273,8 @@ mod tests {
     fn every_account_limits_every_symbol() {
         let edited = with_account().text.replace("\"100\"", "\"250\"") + "# mine";
         let mut file = DeskFile::open(NAME.into(), Some(edited)).unwrap();
-        file.add_symbols("x", &[symbol("ETHBTC", "0.0001"), symbol("币安USDT", "0")]).unwrap();
+        file.add_symbols("x", "binance-spot", &[symbol("ETHBTC", "0.0001"), symbol("币安USDT", "0")])
+            .unwrap();
         file.add_account("second", "x").unwrap();
 
         let desk: toml::Table = toml::from_str(file.text()).unwrap();

@@ -1,6 +1,6 @@
 //! The exchange of a new account: its settings for the nodes, and the questions that set-up asks it from the operator's machine.
 //!
-//! An address alone must never make a venue live: real money needs `--exchange binance`.
+//! An address alone must never make a venue live: real money needs `--exchange binance` or `binance-usdm`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,8 +13,7 @@ use domain::Symbol;
 use node::config::exchange::{Accounts, Venue, Venues};
 use node::exchanges::{self, Exchanges};
 use node::inspector::Inspector;
-use venue::binance::{Account, ApiKey};
-use venue::{Exchange as _, Queries, ReadError};
+use venue::{Adapter, ApiKey, ReadError};
 use wire::v1;
 
 use super::key_file::Key;
@@ -25,6 +24,26 @@ pub(super) enum Known {
     Binance,
     /// The test network of Binance Spot.
     BinanceTestnet,
+    /// Binance USD-M futures, with real money.
+    BinanceUsdm,
+    /// The test network of Binance USD-M futures.
+    BinanceUsdmTestnet,
+}
+
+impl Known {
+    /// Returns the value of `--exchange` that leads to the settings of a venue.
+    pub(super) fn of(venue: &Venue) -> Self {
+        match (venue.kind, venue.live) {
+            (Adapter::BinanceSpot, true) => Self::Binance,
+            (Adapter::BinanceSpot, false) => Self::BinanceTestnet,
+            (Adapter::BinanceUsdm, true) => Self::BinanceUsdm,
+            (Adapter::BinanceUsdm, false) => Self::BinanceUsdmTestnet,
+        }
+    }
+
+    fn is_real(self) -> bool {
+        matches!(self, Self::Binance | Self::BinanceUsdm)
+    }
 }
 
 pub(super) struct Exchange {
@@ -36,10 +55,16 @@ pub(super) struct Exchange {
 impl Exchange {
     /// Returns the exchange that the flags `--exchange`, `--url` and `--venue` name.
     pub(super) fn of(known: Option<Known>, url: Option<&str>, name: Option<&str>) -> Result<Self, Failure> {
-        let (known_name, known_url) = match known {
-            Some(Known::Binance) => ("binance", "https://api.binance.com"),
-            Some(Known::BinanceTestnet) => ("binance-testnet", "https://testnet.binance.vision"),
-            None => ("exchange", ""),
+        let (known_name, kind, known_url) = match known {
+            Some(Known::Binance) => ("binance", Adapter::BinanceSpot, "https://api.binance.com"),
+            Some(Known::BinanceTestnet) => {
+                ("binance-testnet", Adapter::BinanceSpot, "https://testnet.binance.vision")
+            }
+            Some(Known::BinanceUsdm) => ("binance-usdm", Adapter::BinanceUsdm, "https://fapi.binance.com"),
+            Some(Known::BinanceUsdmTestnet) => {
+                ("binance-usdm-testnet", Adapter::BinanceUsdm, "https://demo-fapi.binance.com")
+            }
+            None => ("exchange", Adapter::BinanceSpot, ""),
         };
         let url = url.unwrap_or(known_url).trim().trim_end_matches('/');
         if url.contains('@') {
@@ -47,14 +72,15 @@ impl Exchange {
         }
 
         // The node's own rule decides whether an address is that of a test exchange.
-        let [test, live] = [false, true].map(|live| Venue { url: url.into(), live, ..Venue::default() });
+        let [test, live] =
+            [false, true].map(|live| Venue { kind, url: url.into(), live, ..Venue::default() });
         let settings = match test.endpoints() {
             Ok(_) => test,
             Err(error) if live.endpoints().is_err() => return Err(Failure::usage(error)),
-            Err(_) if known == Some(Known::Binance) => live,
+            Err(_) if known.is_some_and(Known::is_real) => live,
             Err(_) => {
                 return Err(Failure::usage(format!(
-                    "{url} is no known test exchange; to trade there with real money, pass --exchange binance beside --url"
+                    "{url} is no known test exchange; to trade there with real money, pass --exchange binance or binance-usdm beside --url"
                 )));
             }
         };
@@ -79,7 +105,7 @@ impl Exchange {
     pub(super) async fn try_key(&self, account: &str, key: &Key) -> Result<Option<ReadError>> {
         let endpoints = self.settings.endpoints().map_err(anyhow::Error::msg)?;
         let transport = exchanges::transport(&self.settings, endpoints)?;
-        let adapter = Account::new(account.parse()?, ApiKey::new(&key.id, &key.secret)?, transport);
+        let adapter = transport.account(account.parse()?, ApiKey::new(&key.id, &key.secret)?.into());
         if let Err(error) = adapter.measure_clock().await {
             return Ok(Some(error));
         }
@@ -94,15 +120,23 @@ mod tests {
     #[test]
     fn only_binance_by_name_is_live() {
         let is_live = |known, url| Exchange::of(known, url, None).map(|exchange| exchange.settings.live).ok();
-        let (real, testnet) = (Some(Known::Binance), Some(Known::BinanceTestnet));
-        assert_eq!([is_live(real, None), is_live(testnet, None)], [Some(true), Some(false)]);
-        for (url, expected) in [
-            ("http://127.0.0.1:7900/", [Some(false); 3]),
-            ("https://exchange.invalid", [Some(true), None, None]),
-            ("http://exchange.invalid", [None; 3]),
-            ("127.0.0.1:7900", [None; 3]),
-        ] {
-            assert_eq!([real, testnet, None].map(|known| is_live(known, Some(url))), expected, "{url}");
+        for (real, testnet) in
+            [(Known::Binance, Known::BinanceTestnet), (Known::BinanceUsdm, Known::BinanceUsdmTestnet)]
+        {
+            for known in [real, testnet] {
+                assert_eq!(Known::of(&Exchange::of(Some(known), None, None).unwrap().settings), known);
+            }
+
+            let (real, testnet) = (Some(real), Some(testnet));
+            assert_eq!([is_live(real, None), is_live(testnet, None)], [Some(true), Some(false)]);
+            for (url, expected) in [
+                ("http://127.0.0.1:7900/", [Some(false); 3]),
+                ("https://exchange.invalid", [Some(true), None, None]),
+                ("http://exchange.invalid", [None; 3]),
+                ("127.0.0.1:7900", [None; 3]),
+            ] {
+                assert_eq!([real, testnet, None].map(|known| is_live(known, Some(url))), expected, "{url}");
+            }
         }
     }
 }

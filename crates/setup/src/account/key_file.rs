@@ -6,7 +6,7 @@
 use std::io::Read;
 use std::path::Path;
 
-use venue::binance::ApiKey;
+use venue::ApiKey;
 
 /// Maximum size of a key file. It leaves room for a bot's whole configuration.
 const FILE_BYTES_MAX: u64 = 64 * 1024;

@@ -1,10 +1,11 @@
 //! `tenure setup account`: adds an account at an exchange to the desk file, and its API key to the folder of each node.
 //!
 //! It asks no cluster. It checks everything before its first write, and never prints a key. In reading order:
-//! * `exchange`: the venue and its symbols; `key_file`: the key as the user has saved it;
+//! * `exchange`: the venue and its symbols; `futures`: the settings of a futures account; `key_file`: the key as the user has saved it;
 //! * `node_files`: the tables and key files of the nodes.
 
 mod exchange;
+mod futures;
 mod key_file;
 mod node_files;
 
@@ -15,6 +16,7 @@ use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{self, Format};
 use domain::Symbol;
+use domain::trading::venue::Market;
 use serde::Serialize;
 use toml_edit::DocumentMut;
 
@@ -51,6 +53,8 @@ pub struct Account {
     /// Symbols to add, separated by commas, such as BTCUSDT,ETHUSDT. Required for a new exchange.
     #[arg(long, value_delimiter = ',')]
     symbols: Vec<String>,
+    #[command(flatten)]
+    futures: futures::Flags,
     /// Replace the key that the account has. The new one must belong to the same account at the exchange.
     #[arg(long, requires = "key_file")]
     replace_key: bool,
@@ -120,7 +124,7 @@ fn exchange_of(options: &Account) -> Result<Exchange> {
             let Some(venue) = config.venues.get(&account.venue) else { continue };
 
             // Only the operator's own flag has made a venue live.
-            let known = venue.live.then_some(Known::Binance);
+            let known = Some(Known::of(venue));
             let name = options.venue.as_deref().unwrap_or(&account.venue);
             return Ok(Exchange::of(known, Some(&venue.url), Some(name))?);
         }
@@ -162,7 +166,8 @@ fn add_to_folder(options: &Account, exchange: &Exchange) -> Result<Report> {
         next.push(format!("tenure setup install {}   {once}", shell::path(&folder.path(OPERATOR))));
         next.push(format!("tenure --context {} init   {once}", folder.cluster()));
     }
-    next.push(format!("tenure --context {} {}", folder.cluster(), apply_command(options)));
+    let tenure = format!("tenure --context {}", folder.cluster());
+    next.extend(desk_commands(options, exchange).iter().map(|command| format!("{tenure} {command}")));
     Ok(folder.report(notes, next))
 }
 
@@ -185,8 +190,8 @@ fn add_without_folder(options: &Account, exchange: &Exchange) -> Result<Report> 
         "on each node, copy {} to {MANUAL_DIRECTORY}, let the group tenure read it, and add the tables below to node.toml",
         directory.join(node_files::KEYS).display()
     ));
-    let next =
-        vec!["systemctl reload tenure   # on each node".into(), format!("tenure {}", apply_command(options))];
+    let mut next = vec!["systemctl reload tenure   # on each node".into()];
+    next.extend(desk_commands(options, exchange).iter().map(|command| format!("tenure {command}")));
     Ok(Report { cluster: directory.display().to_string(), changed: !files.is_empty(), files, notes, next })
 }
 
@@ -199,8 +204,26 @@ fn plan(options: &Account, exchange: &Exchange, key_holders: &[PathBuf]) -> Resu
         return Err(node_files::other_venue(name, &account.venue, &path));
     }
 
+    let market = exchange.settings.kind.market();
+    if desk.is_futures_venue(venue).is_some_and(|is_futures| is_futures != (market == Market::Linear)) {
+        let message = format!(
+            "{} has the venue {venue} with another kind than {}",
+            path.display(),
+            exchange.settings.kind
+        );
+        return Err(conflict(message, "give the other exchange a name with --venue"));
+    }
+    let futures = match desk.account(name) {
+        Some(account) => options.futures.check_against(account).map(|()| None)?,
+        None => options.futures.lines(market)?,
+    };
+
+    // At Binance one key serves the Spot account and the futures account of its owner.
+    let is_of_other_market = |other: &str| {
+        desk.account(other).is_some_and(|other| other.futures.is_some() != (market == Market::Linear))
+    };
     let given = options.key_file.as_deref().map(read_key).transpose()?;
-    let chosen = node_files::choose_key(name, given, options.replace_key, key_holders)?;
+    let chosen = node_files::choose_key(name, given, options.replace_key, key_holders, &is_of_other_market)?;
     let new_symbols = new_symbols(&options.symbols, &desk, venue)?;
 
     let mut notes = Vec::new();
@@ -213,9 +236,22 @@ fn plan(options: &Account, exchange: &Exchange, key_holders: &[PathBuf]) -> Resu
         }
         symbols.push(rules);
     }
-    desk.add_symbols(venue, &symbols)?;
-    if desk.account(name).is_none() {
-        desk.add_account(name, venue)?;
+    desk.add_symbols(venue, exchange.settings.kind.kind(), &symbols)?;
+    match futures {
+        Some(_) if desk.strategy(name).is_some() => {
+            let message = format!(
+                "a futures account gets a strategy of its name, and the desk file has a strategy {name}"
+            );
+            return Err(conflict(message, "give the account another name"));
+        }
+        Some(settings) => {
+            desk.add_futures_account(name, venue, &settings)?;
+            notes.push(format!(
+                "each futures symbol belongs to one strategy, here {name}; give its bot that name"
+            ));
+        }
+        None if desk.account(name).is_none() => desk.add_account(name, venue)?,
+        None => {}
     }
     notes.push(format!("read the limits of the account {name} in {}: they begin small", path.display()));
 
@@ -261,9 +297,14 @@ fn new_symbols(given: &[String], desk: &DeskFile, venue: &str) -> Result<BTreeSe
     Ok(symbols)
 }
 
-fn apply_command(options: &Account) -> String {
-    let file = shell::path(&options.directory.join(desk_file::NAME));
-    format!("desk apply {file} --reason 'account {}'", options.name)
+/// Returns the commands that bring the account into the cluster's desk, and its futures settings to the exchange.
+fn desk_commands(options: &Account, exchange: &Exchange) -> Vec<String> {
+    let (name, file) = (&options.name, shell::path(&options.directory.join(desk_file::NAME)));
+    let mut commands = vec![format!("desk apply {file} --reason 'account {name}'")];
+    if exchange.settings.kind.market() == Market::Linear {
+        commands.push(format!("venue configure {} --account {name}", exchange.name));
+    }
+    commands
 }
 
 fn mention_desk_only(error: anyhow::Error) -> anyhow::Error {

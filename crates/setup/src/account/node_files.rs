@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use cli_common::failure::Failure;
 use toml_edit::{DocumentMut, value};
+use venue::Adapter;
 
 use super::conflict;
 use super::exchange::Exchange;
@@ -37,6 +38,10 @@ pub(super) fn extended(
     let (venue, url) = (&exchange.name, &exchange.settings.url);
     match config.venues.get(venue) {
         None => text += &venue_table(exchange),
+        Some(known) if known.kind != exchange.settings.kind => {
+            let message = format!("{} has the venue {venue} as {}", path.display(), known.kind);
+            return Err(conflict(message, "give the other exchange a name with --venue"));
+        }
         Some(known) if known.url.trim_end_matches('/') == url => {}
         Some(known) => {
             let message = format!("{} has the venue {venue} at {}, not at {url}", path.display(), known.url);
@@ -65,7 +70,11 @@ pub(super) fn other_venue(account: &str, venue: &str, file: &Path) -> anyhow::Er
 pub(super) fn venue_table(exchange: &Exchange) -> String {
     let (name, url) = (toml_edit::Key::new(&exchange.name), value(&exchange.settings.url));
     let live = if exchange.settings.live { "live = true  # REAL MONEY\n" } else { "" };
-    format!("\n[venues.{name}]\nurl = {url}\n{live}")
+
+    // Nodes of an earlier version refuse the key, so the default is left out.
+    let kind = exchange.settings.kind;
+    let kind = if kind == Adapter::default() { String::new() } else { format!("kind = \"{kind}\"\n") };
+    format!("\n[venues.{name}]\n{kind}url = {url}\n{live}")
 }
 
 /// Returns the table of an account whose key files are below `directory`, which is empty or ends with a slash.
@@ -94,11 +103,13 @@ fn file_names(account: &str) -> [String; 2] {
 }
 
 /// Returns the key that the `holders` must have: the given one, or else the one that they have. `None` if there is no holder.
+/// `may_share` selects the accounts that may have the same key.
 pub(super) fn choose_key(
     account: &str,
     given: Option<Key>,
     may_replace: bool,
     holders: &[PathBuf],
+    may_share: &dyn Fn(&str) -> bool,
 ) -> Result<Option<ChosenKey>> {
     if holders.is_empty() {
         let message = format!("the nodes take the key of {account} from outside the folder");
@@ -124,7 +135,7 @@ pub(super) fn choose_key(
             "pass --replace-key, or another name for another account at the exchange",
         ));
     }
-    refuse_key_of_other_account(account, &key, &holders[0])?;
+    refuse_key_of_other_account(account, &key, &holders[0], may_share)?;
     Ok(Some(ChosenKey { is_new: !stored.contains(&key), key }))
 }
 
@@ -137,11 +148,19 @@ fn stored_key(holder: &Path, account: &str) -> Result<Option<Key>> {
 }
 
 /// The cluster refuses two names for one account at the exchange, but only when it first trades.
-fn refuse_key_of_other_account(account: &str, key: &Key, holder: &Path) -> Result<()> {
+fn refuse_key_of_other_account(
+    account: &str,
+    key: &Key,
+    holder: &Path,
+    may_share: &dyn Fn(&str) -> bool,
+) -> Result<()> {
     for entry in holder.join(KEYS).read_dir().into_iter().flatten() {
         let file = entry?.file_name();
         let Some(other) = file.to_str().and_then(|file| file.strip_suffix(".key")) else { continue };
-        if other != account && stored_key(holder, other)?.is_some_and(|stored| stored.id == key.id) {
+        if other != account
+            && !may_share(other)
+            && stored_key(holder, other)?.is_some_and(|stored| stored.id == key.id)
+        {
             let message = format!("the account {other} has this API key already");
             return Err(conflict(
                 message,

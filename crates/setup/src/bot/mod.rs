@@ -49,7 +49,7 @@ pub struct Bot {
     /// The bot acquires the lease itself, as with `Client.lease` in Python: run it without `lease exec`.
     #[arg(long, conflicts_with_all = ["ttl", "exchange_port"])]
     own_lease: bool,
-    /// Serve the API of Binance Spot to the bot at 127.0.0.1:PORT. 0 takes a free port.
+    /// Serve the API of Binance to the bot at 127.0.0.1:PORT. 0 takes a free port.
     #[arg(long, value_name = "PORT")]
     exchange_port: Option<u16>,
     /// Also set the variables that this bot needs.

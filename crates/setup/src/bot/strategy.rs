@@ -55,6 +55,7 @@ impl<'a> Strategy<'a> {
         if file.strategy(&bot.name).is_none() {
             file.add_bot(&bot.name, &bot.account)?;
         }
+        check_owner(&desk, &file, bot)?;
         desk.strategies.extend(file.strategy(&bot.name).cloned());
         let request = v1::ApplyRequest {
             configuration: Some(desk),
@@ -110,6 +111,23 @@ fn check_beside(strategy: &v1::Strategy, bot: &Bot) -> Result<()> {
         ));
     }
     Ok(())
+}
+
+/// Refuses a bot for all symbols of a futures account, if some of them have an owner.
+fn check_owner(desk: &v1::Configuration, file: &DeskFile, bot: &Bot) -> Result<()> {
+    let is_futures =
+        desk.accounts.iter().any(|account| account.id == bot.account && account.futures.is_some());
+    let wants_all = file.strategy(&bot.name).is_some_and(|strategy| strategy.symbols.is_empty());
+    let owner = desk.strategies.iter().find(|strategy| strategy.accounts.contains(&bot.account));
+    let Some(v1::Strategy { id, .. }) = owner.filter(|_| is_futures && wants_all) else { return Ok(()) };
+
+    let message = format!(
+        "each symbol of the futures account {} belongs to one strategy, and {id} has some",
+        bot.account
+    );
+    let next =
+        format!("name the bot {id}, or give each strategy its own `symbols` in the desk file, and apply it");
+    Err(conflict(message, &next))
 }
 
 fn not_found(message: String, next: &str) -> anyhow::Error {
