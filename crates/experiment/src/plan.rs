@@ -222,9 +222,18 @@ impl Bot {
 /// Checks the format of a desk file. The cluster checks its values.
 fn check_desk(path: PathBuf) -> Result<PathBuf, String> {
     let text = text::file::read(&path).map_err(|error| format!("desk {path:?} cannot be read: {error}"))?;
-    toml::from_str::<tenure_json::desk::Desk>(&text)
+    let desk = toml::from_str::<tenure_json::desk::Desk>(&text)
         .map_err(|error| format!("desk {path:?}: {}", error.to_string().trim_end()))?;
-    Ok(path)
+
+    // The measurements would net LONG against SHORT, and take stops and amendments for mismatches and duplicates.
+    let accounts = wire::v1::Configuration::from(desk).accounts;
+    match accounts.iter().find(|account| account.futures.is_some()) {
+        Some(account) => Err(format!(
+            "desk {path:?}: {} is a futures account, which experiments do not support; try faults with `tenure dev --futures`",
+            account.id
+        )),
+        None => Ok(path),
+    }
 }
 
 async fn check_faults(
@@ -268,6 +277,17 @@ mod tests {
 
     async fn problem(rest: &str) -> Option<String> {
         Plan::parse(&format!("{HEAD}{rest}"), Path::new(".")).await.err().map(|(_, problem)| problem)
+    }
+
+    #[test]
+    fn futures_desk_is_refused_by_name() {
+        let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster");
+        assert!(check_desk(examples.join("desk.toml")).is_ok());
+        assert!(
+            check_desk(examples.join("desk-futures.toml"))
+                .unwrap_err()
+                .contains("hedge is a futures account")
+        );
     }
 
     #[tokio::test]
