@@ -37,6 +37,8 @@ pub struct Options {
     pub no_restart: bool,
     /// Apply the configuration of the example desk, which can trade.
     pub with_desk: bool,
+    /// Pass `--futures`.
+    pub futures: bool,
     /// Encrypt all connections.
     pub tls: bool,
     /// TOML settings for every node's file.
@@ -94,6 +96,12 @@ impl Cluster {
         (self.dev, self.lines) = spawn(&self.options, self.ports.base, self.data())?;
         self.announced.clear();
         self.read_until_ready().await
+    }
+
+    /// Starts `tenure dev` again on the same data and ports, with other options.
+    pub async fn start_again_with(&mut self, options: Options) -> Result<()> {
+        self.options = options;
+        self.start_again().await
     }
 
     /// Starts `tenure dev` again on the same data, at other ports.
@@ -328,6 +336,9 @@ fn spawn(options: &Options, base_port: u16, data: &Path) -> Result<(Child, Lines
     }
     if !options.with_desk {
         command.arg("--no-desk");
+    }
+    if options.futures {
+        command.arg("--futures");
     }
     if options.tls {
         command.arg("--tls");

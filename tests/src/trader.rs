@@ -1,6 +1,6 @@
 //! Trader on a gateway account, as an operator on the command line.
 //!
-//! The desk must have the strategy `manual` under the lease of that name.
+//! The desk must have the trader's strategy, by default `manual`, under the lease of that name.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -32,15 +32,16 @@ pub struct Trader {
     pub exchange: Control,
     pub cli: Cli,
     pub account: &'static str,
+    pub strategy: &'static str,
     /// The `trader` of its orders.
     pub person: &'static str,
-    /// Fencing token of the lease `manual`.
+    /// Fencing token of the strategy's lease.
     token: u64,
 }
 
 impl Trader {
-    pub(crate) fn new(exchange: Control, cli: Cli, token: u64) -> Self {
-        Self { exchange, cli, account: ACCOUNT, person: "ann", token }
+    pub fn new(exchange: Control, cli: Cli, token: u64) -> Self {
+        Self { exchange, cli, account: ACCOUNT, strategy: "manual", person: "ann", token }
     }
 
     /// Runs a command line with `-o json`.
@@ -55,7 +56,8 @@ impl Trader {
 
     /// Submits an order under a new key.
     pub async fn submit(&self, terms: &str) -> Result<CommandResult> {
-        let names = format!("--account {} --strategy manual --trader {}", self.account, self.person);
+        let names =
+            format!("--account {} --strategy {} --trader {}", self.account, self.strategy, self.person);
         self.attempt(&format!("order submit {names} {} {} {terms}", self.next_key(), self.lease())).await
     }
 
@@ -141,7 +143,7 @@ impl Trader {
 
     /// Returns the options that name the lease and its fencing token.
     pub fn lease(&self) -> String {
-        format!("--lease manual --token {}", self.token)
+        format!("--lease {} --token {}", self.strategy, self.token)
     }
 
     fn next_key(&self) -> String {

@@ -48,6 +48,18 @@ impl Setup {
             ..Self::example()
         }
     }
+
+    /// Returns the same with futures accounts in hedge mode, and with a limit for each position.
+    pub fn generated_futures(size: Size, position_max: u32) -> Self {
+        let mut setup = Self::generated(size);
+        let flags =
+            setup.accounts.iter().map(|account| format!("--futures-account={account},hedge,leverage=5"));
+        setup.exchange_flags.extend(flags);
+
+        let settings = "position_mode = 'hedge'\nleverage = 5\nmargin_type = 'cross'\n";
+        let desk_file = Some(desk_file_of(size, position_max, "binance-usdm", settings));
+        Self { desk_file, is_futures: true, ..setup }
+    }
 }
 
 impl Desk {
@@ -102,18 +114,23 @@ impl Desk {
 
 /// Returns the desk file of a size, with a limit for the position in each symbol.
 pub fn desk_file(size: Size, position_max: u32) -> String {
+    desk_file_of(size, position_max, "binance-spot", "")
+}
+
+/// Does the same for a kind of venue, with further settings for each account.
+fn desk_file_of(size: Size, position_max: u32, kind: &str, settings: &str) -> String {
     const RULES: &str = "quote = 'USDT'\ntick = '0.01'\nstep = '0.001'\nquantity_min = '0.001'\nquantity_max = '9000'\n\
         notional_min = '5'\norder_types = ['LIMIT']\nreference_price = '100'";
     const LIMITS: &str =
         "price_collar_bps = 1000, open_orders_max = 100000, daily_notional_max = '1000000000'";
 
     let accounts = Orders::accounts(size);
-    let mut text = "day_offset_minutes = 0\n[venues.sim]\nkind = 'binance-spot'\n".to_owned();
+    let mut text = format!("day_offset_minutes = 0\n[venues.sim]\nkind = '{kind}'\n");
     for base in (0..size.symbols).map(asset) {
         text += &format!("[venues.sim.symbols.{base}USDT]\nbase = '{base}'\n{RULES}\n");
     }
     for account in &accounts {
-        text += &format!("[accounts.{account}]\nvenue = 'sim'\nmode = 'gateway'\n");
+        text += &format!("[accounts.{account}]\nvenue = 'sim'\nmode = 'gateway'\n{settings}");
         text += &format!("limits = {{ {LIMITS}, position_max = '{position_max}' }}\n");
     }
     text += &format!("[strategies.bench]\naccounts = {accounts:?}\nlease = 'bench'\n");

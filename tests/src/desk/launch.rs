@@ -49,12 +49,13 @@ pub(super) async fn nodes(
     };
 
     let keys = api_keys(setup, directory, exchange).await?;
+    let kind = if setup.is_futures { "kind = \"binance-usdm\"\n" } else { "" };
     for file in &mut files {
         let address = match &links {
             Some(links) => links.attach(file),
             None => exchange.address(),
         };
-        file.settings += &format!("[venues.{}]\nurl = \"http://{address}\"\n{keys}", setup.venue);
+        file.settings += &format!("[venues.{}]\n{kind}url = \"http://{address}\"\n{keys}", setup.venue);
     }
 
     Ok((try_join_all(files.into_iter().map(NodeFile::start)).await?, links))

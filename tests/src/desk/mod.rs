@@ -19,11 +19,11 @@ use tokio::time::sleep;
 
 pub use self::generated::Size;
 use self::orders::Orders;
-pub use self::setup::{EXAMPLE, Setup};
+pub use self::setup::{EXAMPLE, FUTURES_EXAMPLE, Setup};
 use crate::audit::{Audit, Logged};
 use crate::cli::Cli;
 use crate::exchange::Exchange;
-use crate::exchange::ledger::NEW_ORDER;
+use crate::exchange::ledger::{NEW_FUTURES_ORDER, NEW_ORDER};
 use crate::links::Links;
 use crate::node::{Node, NodeFile};
 use crate::ports::Ports;
@@ -50,6 +50,7 @@ pub struct Desk {
     pub ports: Ports,
     links: Option<Links>,
     orders: Option<Orders>,
+    is_futures: bool,
     /// Gateway accounts of the desk file that was applied last.
     gateway_accounts: Vec<String>,
 }
@@ -69,6 +70,7 @@ impl Desk {
             ports,
             links,
             orders: None,
+            is_futures: setup.is_futures,
             gateway_accounts: Vec::new(),
         };
 
@@ -76,7 +78,8 @@ impl Desk {
         desk.leader().await?;
 
         desk.token = desk.acquire(setup.lease).await?;
-        desk.orders = setup.size.map(|size| Orders::new(size, desk.token));
+        desk.orders =
+            setup.size.map(|size| Orders { is_futures: setup.is_futures, ..Orders::new(size, desk.token) });
 
         if let Some(desk_file) = &setup.desk_file {
             desk.apply(desk_file).await?;
@@ -195,11 +198,13 @@ impl Desk {
 
     /// Returns the request weight that the nodes have used so far.
     pub async fn weight(&self) -> Result<u64> {
-        self.usage().await?["weight"].as_u64().context("the exchange reports no weight")
+        let key = if self.is_futures { "futures_weight" } else { "weight" };
+        self.usage().await?[key].as_u64().context("the exchange reports no weight")
     }
 
     pub async fn orders_arrived(&self) -> Result<usize> {
-        Ok(self.usage().await?["requests"][NEW_ORDER].as_u64().unwrap_or(0).try_into()?)
+        let endpoint = if self.is_futures { NEW_FUTURES_ORDER } else { NEW_ORDER };
+        Ok(self.usage().await?["requests"][endpoint].as_u64().unwrap_or(0).try_into()?)
     }
 
     async fn usage(&self) -> Result<Value> {
@@ -211,6 +216,7 @@ impl Desk {
         wait::until(TIMEOUT, "the log to equal the ledger", || async {
             sleep(AUDIT_PAUSE).await;
             let ledger = self.exchange.control().ledger().await?;
+            let ledger = if self.is_futures { ledger.of_futures() } else { ledger };
             let (log, _) = trading::all(self.nodes[0].file.first_port).await?;
             Audit::pass(log.iter().map(Logged::from).collect(), &ledger).map(Some)
         })

@@ -36,12 +36,14 @@ pub enum Kind {
 pub struct Orders {
     pub(super) size: Size,
     pub token: u64,
-    count: Rc<Cell<usize>>,
+    /// Whether the accounts are in hedge mode. All orders are then for the LONG position.
+    pub(super) is_futures: bool,
+    pub(super) count: Rc<Cell<usize>>,
 }
 
 impl Orders {
     pub fn new(size: Size, token: u64) -> Self {
-        Self { size, token, count: Rc::default() }
+        Self { size, token, is_futures: false, count: Rc::default() }
     }
 
     pub fn accounts(size: Size) -> Vec<String> {
@@ -61,14 +63,24 @@ impl Orders {
         let (side, time_in_force, price) = match kind {
             Kind::Resting => ("BUY", "GTC", "95"),
             Kind::Expiring => ("BUY", "IOC", "95"),
-            Kind::Filled => ("BUY", "IOC", "105"),
-            Kind::Sold => ("SELL", "IOC", "95"),
+            Kind::Filled => ("BUY", "IOC", self.marketable_price(true)),
+            Kind::Sold => ("SELL", "IOC", self.marketable_price(false)),
         };
-        json!({
+        let mut order = json!({
             "key": format!("{}-{}", wall_ms(SystemTime::now()), self.count.get()), "lease": "bench", "token": self.token,
             "strategy": "bench", "algorithm": "bench", "trader": "bench", "account": account, "symbol": symbol,
             "side": side, "type": "LIMIT", "time_in_force": time_in_force, "quantity": "1", "price": price,
-        })
+        });
+        if self.is_futures {
+            order["position_side"] = json!("LONG");
+        }
+        order
+    }
+
+    /// Returns a price at which an order trades at once. Futures allow only 5 % beyond the mark price.
+    pub fn marketable_price(&self, buys: bool) -> &'static str {
+        let [sale, purchase] = if self.is_futures { ["97", "103"] } else { ["95", "105"] };
+        if buys { purchase } else { sale }
     }
 
     /// Returns an order for gRPC that is filled at once.

@@ -10,6 +10,9 @@ use crate::{node, suite};
 /// The desk file of the manual.
 pub const EXAMPLE: &str = include_str!("../../../cluster/desk.toml");
 
+/// Its desk file with a futures account.
+pub const FUTURES_EXAMPLE: &str = include_str!("../../../cluster/desk-futures.toml");
+
 /// A test begins with [`Setup::example`] or [`Setup::generated`], and replaces the fields that matter to it.
 pub struct Setup {
     /// Text of the desk file; `None` if the test applies one later.
@@ -19,6 +22,8 @@ pub struct Setup {
 
     /// Name of the simulated exchange in the nodes' config files.
     pub venue: &'static str,
+    /// Whether the nodes use its futures API.
+    pub is_futures: bool,
     /// Accounts of the exchange whose API keys the nodes have.
     pub accounts: Vec<String>,
     /// Flags of `tenure venue-sim`.
@@ -46,6 +51,7 @@ impl Setup {
             desk_file: Some(EXAMPLE.into()),
             lease: "manual",
             venue: "sim",
+            is_futures: false,
             accounts: vec![ACCOUNT.into()],
             exchange_flags: Vec::new(),
             size: None,
@@ -55,6 +61,19 @@ impl Setup {
             environment: Vec::new(),
             has_links: false,
             data: None,
+        }
+    }
+
+    /// Returns the same with the futures example. The test holds the lease of the strategy `hedge`, on the account of that name.
+    pub fn futures_example() -> Self {
+        Self {
+            desk_file: Some(FUTURES_EXAMPLE.into()),
+            lease: "hedge",
+            venue: "usdm",
+            is_futures: true,
+            accounts: vec!["hedge".into()],
+            exchange_flags: vec!["--futures-account=hedge,hedge,leverage=5".into()],
+            ..Self::example()
         }
     }
 }

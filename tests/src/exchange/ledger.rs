@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
-/// Endpoint of the exchange for new orders.
+/// Endpoints of the exchange for new orders.
 pub const NEW_ORDER: &str = "POST /api/v3/order";
+pub const NEW_FUTURES_ORDER: &str = "POST /fapi/v1/order";
 
 /// HTTP status and error code with which the exchange rejects a request that arrives after its window.
 const TOO_LATE: (Option<u16>, Option<i64>) = (Some(400), Some(-1021));
@@ -19,6 +20,14 @@ pub struct Ledger {
     pub requests_forgotten: u64,
     pub orders: Vec<Placed>,
     pub trades: Vec<Trade>,
+    #[serde(default)]
+    futures: Futures,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+struct Futures {
+    orders: Vec<Placed>,
+    trades: Vec<Trade>,
 }
 
 /// A request that arrived at the exchange.
@@ -60,12 +69,21 @@ pub struct Trade {
     pub symbol: String,
     pub order_id: u64,
     pub id: u64,
+    #[serde(alias = "buyer")]
     is_buyer: bool,
+    /// `None` on Spot.
+    position_side: Option<String>,
     qty: String,
     commission: String,
 }
 
 impl Ledger {
+    /// Returns the ledger with the orders and trades of futures in the place of those of Spot. It has no stops.
+    pub fn of_futures(self) -> Self {
+        let Futures { orders, trades } = self.futures;
+        Self { orders, trades, futures: Futures::default(), ..self }
+    }
+
     /// Returns the part of the ledger that concerns one account.
     pub fn of_account(mut self, account: &str) -> Self {
         self.requests.retain(|request| request.account.as_deref() == Some(account));
@@ -91,16 +109,15 @@ impl Ledger {
 
     /// Returns the greatest position, long or short, that the trades have made in a symbol. It assumes one account.
     pub fn greatest_position(&self) -> Result<f64> {
-        let mut positions = BTreeMap::<&str, f64>::new();
+        let mut positions = BTreeMap::new();
         let mut greatest = 0.0_f64;
-        for Trade { symbol, is_buyer, qty, commission, .. } in &self.trades {
-            let position = positions.entry(symbol).or_default();
-            // A buyer pays the fee in the asset that it gets.
-            *position += if *is_buyer {
-                qty.parse::<f64>()? - commission.parse::<f64>()?
-            } else {
-                -qty.parse::<f64>()?
-            };
+        for Trade { symbol, position_side, is_buyer, qty, commission, .. } in &self.trades {
+            let position: &mut f64 = positions.entry((symbol, position_side)).or_default();
+            let quantity: f64 = qty.parse()?;
+
+            // On Spot a buyer pays the fee in the asset that it gets.
+            let fee = if position_side.is_none() { commission.parse()? } else { 0.0 };
+            *position += if *is_buyer { quantity - fee } else { -quantity };
             greatest = greatest.max(position.abs());
         }
         Ok(greatest)
@@ -110,7 +127,7 @@ impl Ledger {
 impl Request {
     /// Whether the request places an order.
     pub fn is_new_order(&self) -> bool {
-        self.endpoint == NEW_ORDER
+        [NEW_ORDER, NEW_FUTURES_ORDER].contains(&self.endpoint.as_str())
     }
 
     pub fn is_refused_as_late(&self) -> bool {

@@ -20,18 +20,36 @@ use tokio::time::{interval, sleep};
 use super::Settings;
 use super::figure::Figure;
 
-const DESK: Size = Size { accounts: 1, symbols: 5, pairs: 5, round_trip_ms: 80 };
+pub(super) const DESK: Size = Size { accounts: 1, symbols: 5, pairs: 5, round_trip_ms: 80 };
 const QUERY_LAG_MS: u32 = 2000;
 
-/// Ten orders a second in each symbol.
-const ORDER_INTERVAL: Duration = Duration::from_millis(20);
+/// Ten orders a second in each symbol, for which the exchange's limit of orders is lifted.
+pub(super) const SPOT: Load = Load {
+    name: "busy desk",
+    is_futures: false,
+    order_interval: Duration::from_millis(20),
+    position_max: 20,
+};
 
-/// The bot reaches it within two seconds.
-const POSITION_MAX: u32 = 20;
+/// Three orders a second in each symbol: 900 a minute, of the 1,200 that Binance allows.
+pub(super) const FUTURES: Load = Load {
+    name: "busy futures desk",
+    is_futures: true,
+    order_interval: Duration::from_micros(66_667),
+    position_max: 6,
+};
 
 /// Duration of a failure, and the time from its end to the next one.
 const FAILURE_TIME: Duration = Duration::from_secs(3);
 const RECOVERY_TIME: Duration = Duration::from_secs(3);
+
+pub(super) struct Load {
+    name: &'static str,
+    is_futures: bool,
+    order_interval: Duration,
+    /// The bot reaches it within two seconds.
+    position_max: u32,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Failure {
@@ -48,7 +66,7 @@ struct Measured {
     refused: usize,
 }
 
-pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
+pub(super) async fn run(settings: &Settings, load: &Load) -> Result<Vec<Figure>> {
     let goals = [
         (Failure::Killed, "killed", 0.7, 2.0),
         (Failure::Frozen, "frozen", 1.0, 2.5),
@@ -57,15 +75,15 @@ pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
 
     let (mut figures, count) = (Vec::new(), settings.kills);
     for (failure, name, median_goal, worst_goal) in goals {
-        let (median, worst) = median_and_worst(&measure(settings, failure).await?.times);
-        let what = format!("busy desk, leader {name}: until the slowest symbol trades");
+        let (median, worst) = median_and_worst(&measure(settings, load, failure).await?.times);
+        let what = format!("{}, leader {name}: until the slowest symbol trades", load.name);
         figures.push(Figure::seconds(format!("{what}, median of {count}"), median, median_goal));
         figures.push(Figure::seconds(format!("{what}, worst"), worst, worst_goal));
     }
 
-    let refused = measure(settings, Failure::Drained).await?.refused as f64;
+    let refused = measure(settings, load, Failure::Drained).await?.refused as f64;
     figures.push(Figure::new(
-        format!("busy desk, leader drained {count} times: refused"),
+        format!("{}, leader drained {count} times: refused", load.name),
         refused,
         0.0,
         "orders",
@@ -73,18 +91,21 @@ pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-async fn measure(settings: &Settings, failure: Failure) -> Result<Measured> {
-    let setup = Setup {
-        desk_file: Some(generated::desk_file(DESK, POSITION_MAX)),
-        has_links: failure == Failure::CutOff,
-        ..settings.setup(DESK)
+async fn measure(settings: &Settings, load: &Load, failure: Failure) -> Result<Measured> {
+    let setup = match load.is_futures {
+        true => settings.futures_setup(DESK, load.position_max),
+        false => {
+            Setup { desk_file: Some(generated::desk_file(DESK, load.position_max)), ..settings.setup(DESK) }
+        }
     };
-    let mut desk = Desk::start(setup).await?;
+    let mut desk = Desk::start(Setup { has_links: failure == Failure::CutOff, ..setup }).await?;
+
+    // Futures have limits of their own, which stay as at Binance.
     let exchange = json!({"orders_per_10_seconds": u32::MAX, "memory_lag_ms": QUERY_LAG_MS, "database_lag_ms": QUERY_LAG_MS});
     desk.control("/settings", exchange).await?;
 
     let (mut failures, mut refusals) = (Vec::new(), Vec::new());
-    let load = trade(desk.orders().clone(), desk.http_ports(), &mut refusals);
+    let bot = trade(desk.orders().clone(), load.order_interval, desk.http_ports(), &mut refusals);
     let fail = async {
         sleep(RECOVERY_TIME).await;
         for _ in 0..settings.kills {
@@ -94,12 +115,12 @@ async fn measure(settings: &Settings, failure: Failure) -> Result<Measured> {
         anyhow::Ok(())
     };
     tokio::select! {
-        never = load => match never {},
+        never = bot => match never {},
         done = fail => done?,
     }
 
     let audit = desk.finish().await?;
-    let (position, limit) = (audit.greatest_position, f64::from(POSITION_MAX));
+    let (position, limit) = (audit.greatest_position, f64::from(load.position_max));
     ensure!(position <= limit, "a position of {position} exceeds the limit of {limit}");
     ensure!(position > limit - 1.0, "inconclusive: the greatest position, {position}, is not at the limit");
     if let Some(refusal) = refusals.first().filter(|_| failure == Failure::Drained) {
@@ -142,24 +163,29 @@ impl Failure {
 }
 
 /// Submits orders through all nodes in turn, without waiting for answers. Collects the refusals that are not those of the limit.
-async fn trade(orders: Orders, mut ports: Vec<u16>, refusals: &mut Vec<String>) -> Infallible {
-    let (mut ticks, mut in_flight) = (interval(ORDER_INTERVAL), FuturesUnordered::new());
+async fn trade(
+    orders: Orders,
+    order_interval: Duration,
+    mut ports: Vec<u16>,
+    refusals: &mut Vec<String>,
+) -> Infallible {
+    let (mut ticks, mut in_flight) = (interval(order_interval), FuturesUnordered::new());
     loop {
         tokio::select! {
             _ = ticks.tick() => {
                 ports.rotate_left(1);
-                in_flight.push(buy_or_sell(orders.next(Kind::Filled), ports.clone()));
+                in_flight.push(buy_or_sell(orders.next(Kind::Filled), orders.marketable_price(false), ports.clone()));
             }
             Some(result) = in_flight.next() => refusals.extend(result.err()),
         }
     }
 }
 
-async fn buy_or_sell(mut order: Value, ports: Vec<u16>) -> Result<(), String> {
+async fn buy_or_sell(mut order: Value, sale_price: &str, ports: Vec<u16>) -> Result<(), String> {
     match submit(&order, &ports).await {
         Err(refusal) if refusal.contains("position_max") => {
             order["key"] = json!(format!("{}-sale", order["key"].as_str().unwrap_or_default()));
-            (order["side"], order["price"]) = (json!("SELL"), json!("95"));
+            (order["side"], order["price"]) = (json!("SELL"), json!(sale_price));
             submit(&order, &ports).await
         }
         result => result,

@@ -21,8 +21,9 @@ use crate::page;
 use figure::Figure;
 
 /// Scenarios of one stage run at the same time. One of each pair mostly waits.
-const STAGES: [&[Scenario]; 4] = [
+const STAGES: [&[Scenario]; 5] = [
     &[Scenario::Busy],
+    &[Scenario::BusyFutures, Scenario::IdleFutures],
     &[Scenario::Kills],
     &[Scenario::Outage, Scenario::Empty],
     &[Scenario::Idle, Scenario::Volume],
@@ -34,7 +35,7 @@ const STAGES: [&[Scenario]; 4] = [
 pub(crate) struct Settings {
     /// Scenarios to run. Default: all.
     scenarios: Vec<Scenario>,
-    /// Number of failures of each kind in the scenarios `busy` and `kills`.
+    /// Number of failures of each kind in the scenarios `busy`, `busy-futures` and `kills`.
     #[arg(long, default_value_t = 20, value_parser = value_parser!(u32).range(1..=200))]
     kills: u32,
     /// Use a tenth of the orders and trades, to test the benchmark itself.
@@ -52,6 +53,10 @@ pub(crate) struct Settings {
 enum Scenario {
     /// Time from a failure to the next accepted order in the slowest symbol, at 50 orders a second.
     Busy,
+    /// The same on a futures account in hedge mode, at 15 orders a second and under Binance's limits.
+    BusyFutures,
+    /// Request weight of that desk while it is idle.
+    IdleFutures,
     /// Time from a kill to the next accepted order, with 200 and with 2,000 symbols.
     Kills,
     /// Time to open all symbols after foreign trades and expiries during an outage.
@@ -99,7 +104,9 @@ impl Scenario {
     /// Runs the scenario and prints its rows. Returns them, or `None` if it has failed.
     async fn report(self, settings: &Settings) -> Option<Vec<Figure>> {
         let figures = match self {
-            Self::Busy => busy::run(settings).await,
+            Self::Busy => busy::run(settings, &busy::SPOT).await,
+            Self::BusyFutures => busy::run(settings, &busy::FUTURES).await,
+            Self::IdleFutures => scenarios::idle_futures(settings).await,
             Self::Kills => scenarios::kills(settings).await,
             Self::Outage => scenarios::outage(settings).await,
             Self::Empty => scenarios::empty(settings).await,
@@ -119,6 +126,10 @@ impl Scenario {
 impl Settings {
     fn setup(&self, size: Size) -> Setup {
         Setup { data: Some(self.data.clone()), ..Setup::generated(size) }
+    }
+
+    fn futures_setup(&self, size: Size, position_max: u32) -> Setup {
+        Setup { data: Some(self.data.clone()), ..Setup::generated_futures(size, position_max) }
     }
 
     /// Returns the number of orders or trades of this run for that of a full one.

@@ -8,8 +8,8 @@ use tests::figures::median_and_worst;
 use tests::wait;
 use tokio::time::sleep;
 
-use super::Settings;
 use super::figure::Figure;
+use super::{Settings, busy};
 use tests::desk::{Desk, Size, TIMEOUT};
 use tests::wall_time::wall_ms;
 
@@ -30,6 +30,10 @@ const IDLE_AFTER: Duration = Duration::from_secs(30);
 
 const MINUTE: Duration = Duration::from_secs(60);
 const WEIGHT_PER_MINUTE: f64 = 6000.0;
+const FUTURES_WEIGHT_PER_MINUTE: f64 = 2400.0;
+
+/// Resting orders of the idle futures desk: a grid of 20 in each symbol.
+const FUTURES_RESTING_ORDERS: usize = 100;
 
 /// Kills the leaders of a small and a large desk in turn.
 pub(super) async fn kills(settings: &Settings) -> Result<Vec<Figure>> {
@@ -127,15 +131,25 @@ pub(super) async fn empty(settings: &Settings) -> Result<Vec<Figure>> {
     ])
 }
 
-/// Measures the request weight of all three nodes over one minute.
 pub(super) async fn idle(settings: &Settings) -> Result<Vec<Figure>> {
     let desk = desk_with_orders(settings, DESK).await?;
+    idle_weight(desk, "request weight of the idle desk", WEIGHT_PER_MINUTE).await
+}
+
+pub(super) async fn idle_futures(settings: &Settings) -> Result<Vec<Figure>> {
+    let desk = Desk::start(settings.futures_setup(busy::DESK, FUTURES_RESTING_ORDERS as u32)).await?;
+    desk.rest(settings.scaled(FUTURES_RESTING_ORDERS)).await?;
+    idle_weight(desk, "request weight of the idle futures desk", FUTURES_WEIGHT_PER_MINUTE).await
+}
+
+/// Measures the request weight of all three nodes over one minute, as a share of the allowance.
+async fn idle_weight(desk: Desk, name: &str, allowance: f64) -> Result<Vec<Figure>> {
     sleep(IDLE_AFTER).await;
     let before = desk.weight().await?;
     sleep(MINUTE).await;
-    let percent = 100.0 * (desk.weight().await? - before) as f64 / WEIGHT_PER_MINUTE;
+    let percent = 100.0 * (desk.weight().await? - before) as f64 / allowance;
     desk.finish().await?;
-    Ok(vec![Figure::new("request weight of the idle desk", percent, 25.0, "%")])
+    Ok(vec![Figure::new(name, percent, 25.0, "%")])
 }
 
 async fn desk_with_orders(settings: &Settings, size: Size) -> Result<Desk> {

@@ -99,7 +99,7 @@ async fn submit_acknowledged(
         account: gateway::ACCOUNT.into(),
         strategy: "manual".into(),
         after_serial,
-        progress: false,
+        ..Default::default()
     };
     let mut changes = orders.watch(request).await?.into_inner();
     while order.status() == v1::OrderStatus::Submitting {

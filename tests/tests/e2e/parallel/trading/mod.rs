@@ -8,6 +8,7 @@ mod desk;
 mod exchange;
 mod exchange_drill;
 mod experiments;
+mod futures;
 pub(crate) mod gateway;
 mod gateway_clients;
 mod gateway_leader_killed;
