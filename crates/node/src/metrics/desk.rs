@@ -12,7 +12,7 @@ use wire::v1::{TradingState, Verdict};
 use super::ScrapeData;
 use super::instrument::{Instrument, Samples, by, counter, gauge, histogram, labelled, nested, one};
 use super::listeners::by_result;
-use super::positions::{self, AccountFigures, float};
+use super::positions::{self, AccountFigures, by_position, float};
 
 /// The values of the desk at one scrape.
 pub(super) struct DeskData {
@@ -213,33 +213,35 @@ pub(super) const ACCOUNTS: &[Instrument] = &[
     gauge(
         "tenure_position_quantity",
         "Position after fees, for the 100 open positions of the greatest value in their quote asset. \
-         `tenure position list` has all. In hedge mode it has the label `position_side`. Leader only.",
-        |seen| by_figures(seen, AccountFigures::largest),
+         `tenure position list` has all. Only hedge mode has `position_side`. Leader only.",
+        |seen| by_figures(seen, |it| by_position(it.largest())),
     ),
     gauge(
         "tenure_position_liquidation_distance_ratio",
         "Distance from the mark price to the liquidation price, for the 100 nearest futures positions. Leader only.",
         |seen| {
             by_figures(seen, |it| {
-                it.riskiest(|margin| Some(f64::from(margin.liquidation_distance_bps?) / 1e4))
+                by_position(it.riskiest(|margin| Some(f64::from(margin.liquidation_distance_bps?) / 1e4)))
             })
         },
     ),
     gauge("tenure_position_mark_price", "Mark price of those positions. Leader only.", |seen| {
-        by_figures(seen, |it| it.riskiest(|margin| Some(float(margin.figures.mark_price.into()))))
+        by_figures(seen, |it| {
+            by_position(it.riskiest(|margin| Some(float(margin.figures.mark_price.into()))))
+        })
     }),
     gauge("tenure_position_margin", "Margin that those positions use. Leader only.", |seen| {
-        by_figures(seen, |it| it.riskiest(|margin| Some(float(margin.figures.margin.into()))))
+        by_figures(seen, |it| by_position(it.riskiest(|margin| Some(float(margin.figures.margin.into())))))
     }),
     gauge(
         "tenure_account_margin_balance",
         "Wallet plus unrealised profit of this futures account. Leader only.",
-        |seen| by_figures(seen, |it| it.margin(|margin| margin.margin_balance)),
+        |seen| by_figures(seen, |it| by("asset", it.margin(|margin| margin.margin_balance))),
     ),
     gauge(
         "tenure_account_maintenance_margin",
         "Margin balance below which this account is liquidated. Leader only.",
-        |seen| by_figures(seen, |it| it.margin(|margin| margin.maintenance_margin)),
+        |seen| by_figures(seen, |it| by("asset", it.margin(|margin| margin.maintenance_margin))),
     ),
     gauge(
         "tenure_account_funding",

@@ -9,12 +9,13 @@ use consensus::Replica;
 use domain::orders::PositionSide;
 use domain::orders::reason::Limit;
 use domain::trading::Total;
+use domain::trading::futures::PositionName;
 use domain::trading::futures::margin::{AssetMargin, MarginView};
 use domain::trading::position::Position;
 use domain::trading::venue::{Instrument, Market};
-use domain::{AccountId, Asset, Decimal, State, Symbol};
+use domain::{AccountId, Asset, Decimal, State};
 
-use super::instrument::{Labels, Samples, by};
+use super::instrument::{Samples, by, nested, optional};
 
 /// Maximum number of positions of an account that have a series of their own: those of the greatest value, or the nearest to
 /// liquidation.
@@ -25,10 +26,10 @@ const SYMBOLS_PER_LOCK_MAX: usize = 100;
 
 #[derive(Default)]
 pub(super) struct AccountFigures {
-    /// Open positions, the greatest value first: labels, quantity, and value in the quote asset.
-    open: Vec<(Labels, f64, f64)>,
+    /// Open positions, the greatest value first: name, quantity, and value in the quote asset.
+    open: Vec<(PositionName, f64, f64)>,
     /// Open futures positions, the nearest to liquidation first.
-    leveraged: Vec<(Labels, MarginView)>,
+    leveraged: Vec<(PositionName, MarginView)>,
     margins: BTreeMap<Asset, AssetMargin>,
     pub(super) funding: BTreeMap<Asset, f64>,
     pub(super) profit: BTreeMap<Asset, f64>,
@@ -74,23 +75,22 @@ impl AccountFigures {
         self.open.len() as u64
     }
 
-    pub(super) fn largest(&self) -> Samples {
-        self.open
-            .iter()
-            .take(POSITION_SERIES_MAX)
-            .map(|(labels, quantity, _)| (labels.clone(), *quantity))
-            .collect()
+    pub(super) fn largest(&self) -> impl Iterator<Item = (&PositionName, f64)> {
+        self.open.iter().take(POSITION_SERIES_MAX).map(|(name, quantity, _)| (name, *quantity))
     }
 
     /// Returns a figure of the futures positions that are nearest to liquidation.
-    pub(super) fn riskiest(&self, figure: fn(&MarginView) -> Option<f64>) -> Samples {
+    pub(super) fn riskiest(
+        &self,
+        figure: fn(&MarginView) -> Option<f64>,
+    ) -> impl Iterator<Item = (&PositionName, f64)> {
         let riskiest = self.leveraged.iter().take(POSITION_SERIES_MAX);
-        riskiest.filter_map(|(labels, margin)| Some((labels.clone(), figure(margin)?))).collect()
+        riskiest.filter_map(move |(name, margin)| Some((name, figure(margin)?)))
     }
 
     /// Returns a figure of the account's margin in each asset.
-    pub(super) fn margin(&self, figure: fn(&AssetMargin) -> Decimal) -> Samples {
-        by("asset", self.margins.iter().map(|(asset, margin)| (asset, float(figure(margin).into()))))
+    pub(super) fn margin(&self, figure: fn(&AssetMargin) -> Decimal) -> impl Iterator<Item = (&Asset, f64)> {
+        self.margins.iter().map(move |(asset, margin)| (asset, float(figure(margin).into())))
     }
 
     fn add(&mut self, position: Position, instrument: Option<&Instrument>) {
@@ -111,20 +111,23 @@ impl AccountFigures {
             *self.funding.entry(instrument.quote.clone()).or_default() += float(position.income);
         }
 
-        let labels = labels(&position.symbol, position.position_side);
-        self.leveraged.extend(position.margin.map(|margin| (labels.clone(), margin)));
+        let name = (position.symbol, position.position_side);
+        self.leveraged.extend(position.margin.map(|margin| (name.clone(), margin)));
         if !position.quantity.is_zero() {
             let (quantity, price) =
                 (float(position.quantity), position.value.map_or(0.0, |it| float(it.price.into())));
-            self.open.push((labels, quantity, (quantity * price).abs()));
+            self.open.push((name, quantity, (quantity * price).abs()));
         }
     }
 }
 
-/// Returns the labels of a position. Only hedge mode has `position_side`, so the series of other accounts stay as they are.
-fn labels(symbol: &Symbol, side: PositionSide) -> Labels {
-    let side = (side != PositionSide::Both).then(|| ("position_side", side.to_string()));
-    [("symbol", symbol.to_string())].into_iter().chain(side).collect()
+/// Labels the values of positions. Only hedge mode has `position_side`, so the series of other accounts stay as they are.
+pub(super) fn by_position<'a>(values: impl Iterator<Item = (&'a PositionName, f64)>) -> Samples {
+    let of_side = |side: PositionSide, value: f64| match side {
+        PositionSide::Both => optional(Some(value)),
+        PositionSide::Long | PositionSide::Short => by("position_side", [(side, value)]),
+    };
+    nested("symbol", values.map(|((symbol, side), value)| (symbol, of_side(*side, value))))
 }
 
 pub(super) fn float(amount: Total) -> f64 {
@@ -137,11 +140,13 @@ mod tests {
 
     #[test]
     fn only_hedge_mode_labels_its_sides() {
-        let [both, long, short] = PositionSide::ALL.map(|side| labels(&"BTCUSDT".parse().unwrap(), side));
-        assert_eq!(both, [("symbol", "BTCUSDT".to_owned())]);
-        assert_eq!(
-            [&long[1], &short[1]],
-            [&("position_side", "LONG".to_owned()), &("position_side", "SHORT".to_owned())]
-        );
+        let names: [PositionName; 3] = PositionSide::ALL.map(|side| ("BTCUSDT".parse().unwrap(), side));
+        let samples = by_position(names.iter().map(|name| (name, 1.0)));
+
+        let labels: Vec<Vec<&str>> = samples
+            .iter()
+            .map(|(labels, _)| labels.iter().map(|(_, value)| value.as_str()).collect())
+            .collect();
+        assert_eq!(labels, [&["BTCUSDT"][..], &["LONG", "BTCUSDT"], &["SHORT", "BTCUSDT"]]);
     }
 }
