@@ -4,12 +4,18 @@
 /**
  * @typedef {{
  *   close_on_unknown?: boolean,
+ *   countdown_ms?: number | null,
  *   lease?: string | null,
+ *   leverage?: number | null,
  *   limits?: Limits,
+ *   liquidation_distance_min_bps?: number | null,
+ *   margin_type?: MarginType | null,
  *   mode?: AccountMode | null,
  *   on_difference?: OnDifference | null,
+ *   position_mode?: PositionMode | null,
  *   reconciliation?: boolean | null,
  *   symbol_limits?: Record<string, Limits>,
+ *   symbols?: Record<string, SymbolMargin>,
  *   trust_bot_reports?: boolean,
  *   venue?: string,
  *   watch?: boolean,
@@ -28,6 +34,17 @@
  */
 
 /**
+ * @typedef {{
+ *   account: string,
+ *   asset: string,
+ *   at: string | null,
+ *   available: string,
+ *   maintenance_margin: string,
+ *   margin_balance: string,
+ * }} AccountMargin
+ */
+
+/**
  * @typedef {"gateway" | "direct"} AccountMode
  */
 
@@ -37,6 +54,22 @@
  *   figures: Array<Figures>,
  *   limits: Array<LimitUse>,
  * }} AccountOverview
+ */
+
+/**
+ * @typedef {{
+ *   previous_price: string,
+ *   previous_quantity: string,
+ *   price: string,
+ *   quantity: string,
+ *   reason: string | null,
+ *   serial: number,
+ *   state: AmendmentState | null,
+ * }} Amendment
+ */
+
+/**
+ * @typedef {"PENDING" | "UNKNOWN" | "APPLIED" | "NOT_APPLIED"} AmendmentState
  */
 
 /**
@@ -218,6 +251,7 @@
  *   price: string,
  *   quantity: string,
  *   quote_quantity: string | null,
+ *   realized_profit: string | null,
  *   trade_id: string,
  *   venue_order_id: string,
  * }} Fill
@@ -231,8 +265,33 @@
  *   effect: string,
  *   expected: string,
  *   id: number,
+ *   kind: string,
+ *   order_id: number | null,
+ *   position_side: PositionSide | null,
  *   since: string | null,
+ *   symbol: string | null,
+ *   what: string,
  * }} Finding
+ */
+
+/**
+ * @typedef {{
+ *   direct: Array<LeftPosition>,
+ *   orders: number,
+ *   pending_accounts: Array<string>,
+ *   rests: Array<LeftPosition>,
+ * }} Flatten
+ */
+
+/**
+ * @typedef {{
+ *   left: Array<LeftPosition>,
+ *   orders: Array<PlannedClose>,
+ * }} FlattenPlan
+ */
+
+/**
+ * @typedef {"LIQUIDATION" | "ADL" | "SETTLEMENT"} ForcedCause
  */
 
 /**
@@ -316,6 +375,16 @@
 
 /**
  * @typedef {{
+ *   account: string,
+ *   cause: string,
+ *   position_side: PositionSide,
+ *   quantity: string,
+ *   symbol: string,
+ * }} LeftPosition
+ */
+
+/**
+ * @typedef {{
  *   allowed: string,
  *   limit: string,
  *   scope: string,
@@ -329,6 +398,7 @@
  *   allowed: string,
  *   asset: string | null,
  *   limit: string,
+ *   position_side: PositionSide | null,
  *   share: number,
  *   symbol: string | null,
  *   used: string,
@@ -357,6 +427,10 @@
  *   proof: string | null,
  *   user: User | null,
  * }} Login
+ */
+
+/**
+ * @typedef {"cross" | "isolated"} MarginType
  */
 
 /**
@@ -441,19 +515,24 @@
  * @typedef {{
  *   account: string | null,
  *   algorithm: string | null,
+ *   amendment: Amendment | null,
  *   authorized_serial: number | null,
  *   average_price: string | null,
  *   client_order_id: string | null,
+ *   close_position: boolean,
  *   fees: Record<string, string>,
  *   filled_quantity: string,
  *   fills: Array<Fill>,
  *   flags: Array<string>,
+ *   forced: ForcedCause | null,
  *   key: string | null,
  *   lease: string | null,
  *   list_id: number | null,
  *   list_name: string | null,
  *   order_id: number,
  *   other_leg_id: number | null,
+ *   owner: string | null,
+ *   position_side: PositionSide | null,
  *   price: string | null,
  *   quantity: string | null,
  *   quote_quantity: string | null,
@@ -473,13 +552,16 @@
  *   token: number | null,
  *   trader: string | null,
  *   trailing_delta_bps: number | null,
+ *   triggered: boolean,
  *   type: OrderType | null,
  *   updated_at: string | null,
  *   venue: string | null,
  *   venue_order_id: string | null,
+ *   venue_stop_id: string | null,
  *   venue_strategy_id: number | null,
  *   venue_strategy_type: number | null,
  *   window_ms: number | null,
+ *   working_type: WorkingType | null,
  * }} Order
  */
 
@@ -513,12 +595,26 @@
 /**
  * @typedef {{
  *   account: string,
+ *   position_side: PositionSide,
+ *   quantity: string,
+ *   side: Side | null,
+ *   strategy: string,
+ *   symbol: string,
+ * }} PlannedClose
+ */
+
+/**
+ * @typedef {{
+ *   account: string,
  *   by_hand: string,
  *   cost: string | null,
  *   fees: Record<string, string>,
+ *   funding: string | null,
  *   limits: Array<LimitUsage>,
+ *   margin: PositionMargin | null,
  *   open_buy: string,
  *   open_sell: string,
+ *   position_side: PositionSide,
  *   price: string | null,
  *   profit: string | null,
  *   quantity: string,
@@ -526,6 +622,28 @@
  *   strategy: string | null,
  *   symbol: string,
  * }} Position
+ */
+
+/**
+ * @typedef {{
+ *   at: string | null,
+ *   entry_price: string,
+ *   leverage: number,
+ *   liquidation_distance_bps: number | null,
+ *   liquidation_price: string | null,
+ *   maintenance_margin: string,
+ *   margin: string,
+ *   margin_type: string,
+ *   mark_price: string,
+ * }} PositionMargin
+ */
+
+/**
+ * @typedef {"one-way" | "hedge"} PositionMode
+ */
+
+/**
+ * @typedef {"BOTH" | "LONG" | "SHORT"} PositionSide
  */
 
 /**
@@ -543,6 +661,7 @@
  * @typedef {{
  *   canceled?: number,
  *   filled?: number,
+ *   flatten: Flatten | null,
  *   never_placed?: number,
  *   not_canceled?: number,
  *   not_canceled_orders?: Array<number>,
@@ -604,6 +723,13 @@
  */
 
 /**
+ * @typedef {{
+ *   leverage?: number | null,
+ *   margin_type?: MarginType | null,
+ * }} SymbolMargin
+ */
+
+/**
  * @typedef {"GTC" | "IOC" | "FOK"} TimeInForce
  */
 
@@ -659,6 +785,10 @@
  *   obstacles: Array<Obstacle>,
  *   state: string,
  * }} Verdict
+ */
+
+/**
+ * @typedef {"CONTRACT_PRICE" | "MARK_PRICE"} WorkingType
  */
 
 export {};
