@@ -23,7 +23,7 @@ record! {
     #[derive(Serialize, ToSchema)]
     pub struct Obstacle from v1::Obstacle {
         /// The code of its problem.
-        code: String,
+        pub code: String,
         symbols: Vec<String>,
         strategy: Option<String>,
         trader: Option<String>,

@@ -7,6 +7,7 @@ use clap::Subcommand;
 use cli_common::failure::{Exit, Failure};
 use cli_common::hint::for_target;
 use cli_common::output::{Format, Table, or_dash};
+use diagnosis::Code;
 use serde::Serialize;
 use tenure_client::{Client, request_id};
 use tenure_json::account::{Accepted, Finding, Report, position_name};
@@ -104,7 +105,12 @@ async fn show(client: &Client, format: Format) -> Result<()> {
             let findings = restricting.map(|finding| {
                 format!("only reducing orders pass: finding {} in {}", finding.id, subject(finding))
             });
-            let mut closed = whole.chain(findings).chain(symbols);
+            let verdicts = cluster.verdicts.iter().filter(|verdict| verdict.account == account.account);
+            let obstacles = verdicts.flat_map(|verdict| &verdict.obstacles);
+            let settings = obstacles.filter(|obstacle| obstacle.code == Code::SettingsDiffer.as_str());
+            let settings = settings.map(|obstacle| obstacle.what.clone());
+
+            let mut closed = whole.chain(findings).chain(settings).chain(symbols);
             let first = closed.next().unwrap_or_default();
             table.row([
                 account.account.clone(),
