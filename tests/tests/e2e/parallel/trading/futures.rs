@@ -21,7 +21,7 @@ const RESTING: &str =
 
 /// A stop that protects a half of the position of [`LONG`].
 const STOP: &str =
-    "--symbol BTCUSDT --side sell --position-side long --type stop-loss --quantity 0.01 --stop-price 57500";
+    "--symbol BTCUSDT --side sell --position-side long --type stop_loss --quantity 0.01 --stop-price 57500";
 
 const CONFIGURE: &str = "venue configure usdm --account hedge";
 
@@ -212,7 +212,7 @@ fn direct_account_without_mode_stays_spot() {
             "{positions}"
         );
 
-        trader.attempt(&authorize("second", "--position-side long")).await?.expect(2, "INVALID")?;
+        trader.attempt(&authorize("second", "--position-side long")).await?.expect(2, "INVALID_ORDER")?;
         trader.attempt("venue configure sim --account sim --yes").await?.expect(2, "INVALID").map(drop)
     });
 }
