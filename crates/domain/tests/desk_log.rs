@@ -92,6 +92,7 @@ scripts! { Script, "tests/desk_log",
     finding_in_foreign_asset
     flatten_futures
     flatten_spot
+    flatten_two_symbols
     found_covered_sale
     found_day_offset
     found_full_key_store
@@ -100,12 +101,15 @@ scripts! { Script, "tests/desk_log",
     found_replacement
     futures_account
     futures_amendment
+    futures_countdown
     futures_ended
     futures_failed_stop
     futures_findings
     futures_liquidation
     futures_mark_price
+    futures_new_owner
     futures_reducing
+    futures_reversal
     futures_sides
     futures_stop
     futures_stops_stay

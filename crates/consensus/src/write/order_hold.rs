@@ -6,8 +6,8 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use domain::orders::intent::Intent;
-use domain::{Action, Command, State};
+use domain::orders::command::OrderAction;
+use domain::{AccountId, Action, Command, State, Symbol};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -49,7 +49,10 @@ impl OrderHold {
             return false;
         }
 
-        let must_wait = |intent: &Intent| state.awaits_take_over(intent, term);
+        let must_wait = |order: &OrderAction| {
+            place_of(order, state)
+                .is_some_and(|(account, symbol)| state.awaits_take_over(account, symbol, term))
+        };
         commands.iter().any(|command| any_new_order(&command.action, &must_wait))
     }
 }
@@ -60,16 +63,31 @@ impl Drop for HoldGuard<'_> {
     }
 }
 
-/// Returns whether a command submits an order or a replacement. A cancel is no new order.
+/// Returns whether a command has a new order. A replacement, an amendment and a closing order are new orders; a cancel is none.
 pub(crate) fn has_new_order(commands: &[Command]) -> bool {
     commands.iter().any(|command| any_new_order(&command.action, &|_| true))
 }
 
-/// Returns whether an action submits an order or a replacement that matches.
-pub(crate) fn any_new_order(action: &Action, matches: &impl Fn(&Intent) -> bool) -> bool {
+/// Returns whether an action has a new order that matches.
+pub(crate) fn any_new_order(action: &Action, matches: &impl Fn(&OrderAction) -> bool) -> bool {
     match action {
-        Action::Order(order) => order.submit().is_some_and(|submit| matches(&submit.intent)),
+        Action::Order(order) => {
+            let is_new =
+                order.submit().is_some() || matches!(**order, OrderAction::Amend(_) | OrderAction::Close(_));
+            is_new && matches(order)
+        }
         Action::Transaction { actions, .. } => actions.iter().any(|action| any_new_order(action, matches)),
         _ => false,
+    }
+}
+
+/// Returns the account and the symbol of a new order; `None` for the amendment of an unknown one.
+fn place_of<'a>(order: &'a OrderAction, state: &'a State) -> Option<(&'a AccountId, &'a Symbol)> {
+    match order {
+        OrderAction::Amend(amend) => {
+            state.orders().get(amend.order).map(|order| (order.account(), order.symbol()))
+        }
+        OrderAction::Close(close) => Some((&close.position.account, &close.position.symbol)),
+        _ => order.submit().map(|submit| (&submit.intent.account, &submit.intent.symbol)),
     }
 }

@@ -149,7 +149,7 @@ impl Pass<'_> {
 
         let wanted = self.state.flattenable(key).decimal();
         if !wanted.is_positive() {
-            return rest("open or unassigned sales cover the position");
+            return rest("open or unassigned sales, or trades in another symbol, cover the position");
         }
         self.sale_parts(key, instrument, wanted)?;
 

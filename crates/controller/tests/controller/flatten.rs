@@ -293,7 +293,10 @@ async fn unseen_sale_never_costs_holdings() {
         .await;
     harness.flatten(Subject::All).await;
 
-    assert_eq!(harness.rests().await, ["A0003USDT 1.5: open or unassigned sales cover the position"]);
+    assert_eq!(
+        harness.rests().await,
+        ["A0003USDT 1.5: open or unassigned sales, or trades in another symbol, cover the position"]
+    );
     assert_eq!(harness.spot_balance(SYMBOL, "7").await, name("7"));
 }
 

@@ -157,7 +157,7 @@ impl State {
     }
 
     /// Returns the quantity that a flatten may sell of a spot position: what the strategy holds after fees, less its open and
-    /// unknown sales, and less the sales that nobody has assigned.
+    /// unknown sales, the sales that nobody has assigned, and the coins that have left through another symbol.
     pub fn flattenable(&self, key: &PositionKey) -> Total {
         self.desk().certainly_held(key).max(Total::ZERO)
     }

@@ -2,7 +2,6 @@
 
 use super::State;
 use crate::limits::ORDERS_MAX;
-use crate::orders::intent::Intent;
 use crate::trading::account::Account;
 use crate::trading::{BlockCause, LimitKey, Obstacle, Phase, StopCause, Subject, TradingBlock};
 use crate::{AccountId, Symbol, VenueId};
@@ -59,13 +58,13 @@ impl State {
     }
 
     /// Returns whether the leader of `term` has yet to open the account or the symbol of an order.
-    pub fn awaits_take_over(&self, intent: &Intent, term: u64) -> bool {
-        let Some(account) = self.trading.configuration.account(&intent.account) else { return false };
+    pub fn awaits_take_over(&self, account: &AccountId, symbol: &Symbol, term: u64) -> bool {
+        let Some(account) = self.trading.configuration.account(account) else { return false };
         if !account.is_followed() {
             return false;
         }
 
-        let of_symbol = || self.symbol_block(&account.id, &intent.symbol).cloned();
+        let of_symbol = || self.symbol_block(&account.id, symbol).cloned();
         let block = self.account_block(account, term).or_else(of_symbol);
         block.is_some_and(|block| StopCause::from(block.cause).is_of_failover())
     }

@@ -148,6 +148,7 @@ impl State {
         self.trading.renumber_day(before, wall_ms);
         self.trading.keep_former_bases(before, self.exposures.positions());
         self.trading.correct_asset_names(before);
+        self.trading.move_positions_to_owners();
         self.drop_unconfigured_flattens();
         self.name_desk_leases();
         self.update_lease_timers(GrantEnd::Ordinary);

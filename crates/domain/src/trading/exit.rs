@@ -46,6 +46,26 @@ impl DeskView<'_> {
     /// Returns the coins of a spot position that are certainly left to sell, without any allowance for fees: a sale beyond them
     /// would take from the holdings. Below zero, the open sales exceed the position.
     pub(crate) fn certainly_held(&self, key: &PositionKey) -> Total {
+        let in_symbol = self.left_in_symbol(key);
+        let venue = self.trading.configuration.venue_of(&key.account);
+        let Some((venue, coin)) = venue.zip(self.trading.base_of(key)) else { return in_symbol };
+
+        // The coins can have left through another symbol: sold for another currency, or paid for another coin.
+        let mut elsewhere = Total::ZERO;
+        for (symbol, instrument) in venue.symbols.iter().filter(|(symbol, _)| **symbol != key.symbol) {
+            let other = PositionKey { symbol: symbol.clone(), ..key.clone() };
+            if instrument.base == *coin {
+                elsewhere = elsewhere.plus(self.left_in_symbol(&other));
+            } else if instrument.quote == *coin {
+                let cost = self.trading.profits.sums.get(&other).map_or(Total::ZERO, |sums| sums.cost);
+                elsewhere = elsewhere.minus(cost.plus(self.trading.fee(&other, coin)).max(Total::ZERO));
+            }
+        }
+        in_symbol.plus(elsewhere.min(Total::ZERO))
+    }
+
+    /// Returns a position less the unassigned and the open sales in its symbol.
+    fn left_in_symbol(&self, key: &PositionKey) -> Total {
         let position =
             self.confirmed_position(key, Side::Sell).minus(self.all_unassigned_against(key, Side::Sell));
         position.minus(self.open_against(key, Side::Sell))

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use consensus::Change;
 use domain::orders::amendment::{AmendOutcome, Size};
 use domain::orders::command::{Amend, OrderAction, OrderAnswer};
 use domain::orders::{OrderId, Status};
 use domain::{Action, Answer, LeaseName};
+use futures_util::future::join_all;
 use serde_json::json;
-use testing::cluster::key;
+use testing::cluster::{audit, key};
 use tokio::time::{Instant, sleep};
 
 use super::harness::{ORDER, total};
@@ -111,4 +113,33 @@ async fn gate_withholds_amendment_after_lease_loss() {
 
     assert!(matches!(outcome(&harness, order).await, AmendOutcome::NotApplied(_)));
     assert_eq!(harness.requests(&format!("PUT {ORDER}")).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn hand_over_refuses_no_amendment() {
+    let mut harness = Harness::one_way().await;
+    let mut orders = Vec::new();
+    for _ in 0..20 {
+        orders.push(harness.rest_futures(|_| ()).await);
+    }
+    harness.operate("POST", "/settings", json!({"round_trip_ms": 80})).await;
+    let leader = harness.leading().await;
+
+    let amendments = join_all((0..).zip(&orders).map(async |(number, order)| {
+        sleep(Duration::from_millis(40 * number)).await;
+        harness.cluster.propose(1 + number % 3, amendment(&harness, *order)).await.answer
+    }));
+    let hand_over = async {
+        sleep(Duration::from_millis(210)).await;
+        leader.change(Change::Transfer(None), audit()).await.expect("a follower takes over");
+    };
+    let (answers, ()) = tokio::join!(amendments, hand_over);
+
+    for (order, answer) in orders.into_iter().zip(answers) {
+        assert!(
+            matches!(&answer, Answer::Order(it) if matches!(**it, OrderAnswer::Amending { .. })),
+            "{answer:?}"
+        );
+        within(1, "the outcome", async || harness.order(order).await.pending_amendment().is_none()).await;
+    }
 }

@@ -13,10 +13,11 @@ use crate::orders::reason::{Limit, LimitScope, PriceSource, Reason, ReferencePri
 use crate::trading::before_level_6;
 use crate::trading::controls::Control;
 use crate::trading::desk::DeskView;
+use crate::trading::exit::closed_by;
 use crate::trading::limits::Limits;
 use crate::trading::scope::{LimitKey, Owner, PositionKey};
 use crate::trading::total::Total;
-use crate::trading::venue::{Instrument, Valuation};
+use crate::trading::venue::{Instrument, Market, Valuation};
 use crate::{Decimal, FeatureLevel, LogTime, level};
 
 impl DeskView<'_> {
@@ -180,13 +181,11 @@ impl DeskView<'_> {
             objections.add(Control::LongOnly, (added > sellable).then_some(reason));
         }
 
-        if limits.position_max.is_none() {
-            return;
-        }
+        let Some(position_max) = limits.position_max else { return };
 
         let name = (symbol, intent.options.position_side);
         let before = self.worst_position(&key.owner, name, instrument, *side);
-        let after = before.plus(added);
+        let after = before.plus(added).plus(self.unreliable_offset(intent, position_max));
         let reason = |position| exceeded(Limit::Position, key.scope(), limits.position_max, position);
 
         // At earlier feature levels no class of order passes the limit.
@@ -205,6 +204,18 @@ impl DeskView<'_> {
             Control::Position
         };
         objections.add(control, reason(after));
+    }
+
+    /// Returns the part of an opposite futures position that makes no room for an entry: that beyond the limit. A reducing order
+    /// can close the position first, and without this bound each reversal could be greater than the last.
+    fn unreliable_offset(&self, intent: &Intent, position_max: Decimal) -> Total {
+        let market = self.trading.configuration.market_of(&intent.account);
+        if market == Market::Spot || intent.is_reducing(market) {
+            return Total::ZERO;
+        }
+
+        let opposite = closed_by(intent.side, self.trading.quantity(&PositionKey::of(intent)));
+        opposite.minus(position_max.into()).max(Total::ZERO)
     }
 
     /// Returns whether the position of an owner can be the sum of several strategies or accounts.

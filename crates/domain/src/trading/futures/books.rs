@@ -21,7 +21,7 @@ use crate::trading::futures::PositionName;
 use crate::trading::futures::income::{Income, IncomeLog};
 use crate::trading::futures::margin::Margins;
 use crate::trading::records::Trading;
-use crate::trading::scope::PositionKey;
+use crate::trading::scope::{Holder, PositionKey};
 use crate::trading::total::Total;
 use crate::{AccountId, Decimal, Serial, Symbol};
 
@@ -122,6 +122,21 @@ impl Trading {
 
 // Changes.
 impl Trading {
+    /// Gives each futures position to the owner of its symbol, after a change of the desk. The owner's orders act on the venue's one
+    /// position, so its limits must count all of it. The profit so far stays with the former holder.
+    pub(crate) fn move_positions_to_owners(&mut self) {
+        for (former, quantity) in self.counters.positions.clone() {
+            let Some(owner) = self.configuration.owner_of(&former.account, &former.symbol) else { continue };
+            if former.holder.strategy() == Some(owner) || quantity.is_zero() {
+                continue;
+            }
+
+            let (present, price) = (former.held_by(Holder::Strategy(owner.clone())), self.valued_at(&former));
+            self.change_position(former, quantity.negated(), price, price);
+            self.change_position(present, quantity, price, price);
+        }
+    }
+
     /// Applies an entry other than the opening. `serial` becomes the id of a new finding. Returns false if the entry was known.
     pub(crate) fn record_futures(
         &mut self,
