@@ -54,7 +54,7 @@ pub enum NoteKind {
     /// The income of a futures account cannot be read, so the log may lack funding payments.
     /// * Next: `tenure venue check`
     IncomeUnread,
-    /// The settings of a futures account cannot be read, so a changed leverage goes unnoticed.
+    /// The settings of a futures account cannot be read. After a change of leader only reducing orders pass until they can.
     /// * Next: `tenure venue check`
     SettingsUnread,
     /// The countdown of a futures account was not renewed. The exchange cancels its orders when it runs out.

@@ -1,14 +1,14 @@
 //! Compares the settings of a futures account with the desk: its position mode, and each symbol's leverage and margin type.
 //!
 //! A difference is logged with both values, and limits its symbol or the whole account to reducing orders. Nothing here changes a
-//! setting at the exchange: only an operator does.
+//! setting at the exchange: only an operator does. Settings that a take-over cannot read count as a difference: they must not keep
+//! the account closed, or nothing could close its positions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::Symbol;
 use domain::orders::report::Text;
 use domain::trading::futures::books::FuturesEntry;
-use domain::trading::{BlockCause, TradingBlock};
 use venue::{ReadError, ReadKind, Settings};
 
 use super::Reconciler;
@@ -24,7 +24,11 @@ impl Reconciler<'_> {
         // The first read goes beside the subscription, and can miss a change just before it.
         self.prompts.settings.raise_after_lag();
         loop {
-            self.read_until_done(|| self.compare_settings(), |error| self.note_settings_error(error)).await;
+            self.read_until_done(
+                || self.compare_settings(),
+                |error| self.handle.faults.lock().settings = error,
+            )
+            .await;
 
             // The correction of a setting need not bring an event.
             let interval = if self.logged_differences().is_empty() {
@@ -40,26 +44,28 @@ impl Reconciler<'_> {
         let is_first = !self.progress.lock().has_settings;
         let reservation = self
             .reserve(&[ReadKind::Settings], if is_first { Priority::TakeOver } else { Priority::Urgent })?;
-        let settings = self.query_uncounted(self.handle.adapter.settings()).await?;
+        let answer = self.query_uncounted(self.handle.adapter.settings()).await;
         drop(reservation);
 
         // Nothing is recorded before the first comparison has confirmed that the key belongs to this account.
         self.until_compared().await;
-        let differences = settings.map(|settings| self.differences(&settings)).unwrap_or_default();
+        let differences = match &answer {
+            Ok(Some(settings)) => self.differences(settings),
+            Ok(None) => Differences::new(),
+            Err(error) if is_first => {
+                let mut differences = self.logged_differences();
+                differences
+                    .entry(None)
+                    .or_insert(Text::new(&format!("the settings cannot be read: {error}")));
+                differences
+            }
+            Err(error) => return Err(error.clone()),
+        };
         self.record_futures(self.changed_differences(&differences)).await?;
 
         self.progress.lock().has_settings = true;
         self.handle.wake();
-        Ok(())
-    }
-
-    fn note_settings_error(&self, error: Option<String>) {
-        if let Some(error) = &error {
-            let block =
-                TradingBlock::new(BlockCause::TakeOver, &format!("cannot read the settings: {error}"));
-            self.progress.lock().obstacle.get_or_insert(block);
-        }
-        self.handle.faults.lock().settings = error;
+        answer.map(drop)
     }
 
     /// Returns the differences from the desk, in the symbols that the account's strategies own.

@@ -259,7 +259,9 @@ impl Reconciler<'_> {
         trades: &[Trade],
     ) -> Result<Vec<Report>, ReadError> {
         // Any order of this symbol that the exchange has not shown yet could be the one, also the order of a stop.
-        let has_unlisted_stop = !self.unlisted_by_id(symbol, untriggered_stop_id).is_empty();
+        // A stop that has vanished waits for this read, and so must not hold it back.
+        let stops = self.unlisted_by_id(symbol, untriggered_stop_id);
+        let has_unlisted_stop = stops.values().any(|stop| self.second_list_at(stop).is_none());
         let may_be_ours = has_unlisted_stop
             || self
                 .state()

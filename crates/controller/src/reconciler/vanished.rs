@@ -71,9 +71,13 @@ impl Reconciler<'_> {
     }
 
     fn has_ended(&self, order: &Order) -> bool {
-        let second_list_at =
-            self.progress.lock().missing.get(&order.id).and_then(|missing| missing.second_list_at);
-        second_list_at
-            .is_some_and(|at| self.symbols_not_read_since([order.symbol()].into_iter(), at).is_empty())
+        let symbol = [order.symbol()];
+        self.second_list_at(order)
+            .is_some_and(|at| self.symbols_not_read_since(symbol.into_iter(), at).is_empty())
+    }
+
+    /// Returns the time of the second list that has lacked an old order.
+    pub(super) fn second_list_at(&self, order: &Order) -> Option<Instant> {
+        self.progress.lock().missing.get(&order.id)?.second_list_at
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use controller::NoteKind;
 use domain::trading::BlockCause;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -57,17 +58,22 @@ async fn silent_change_of_mode_is_found() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unreadable_settings_keep_account_closed() {
+async fn unreadable_settings_limit_to_reducing_orders() {
     let mut harness = Harness::one_way().await;
+    harness.trade(|_| ()).await;
     let refusal = json!({"answer": {"status": 400, "code": -1102, "msg": "no", "executed": false}});
     let fault =
         json!({"on": "request", "match": {"path": "/fapi/v1/symbolConfig"}, "count": null, "do": refusal});
     harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
     harness.kill_leader().await;
-    sleep(Duration::from_secs(15)).await;
+    harness.reconciled().await;
 
-    let block = harness.account().await.blocks.account.expect("a block");
-    assert!(block.detail().starts_with("cannot read the settings"), "{block}");
+    let difference = harness.books().await.setting_differences[&None].to_string();
+    assert!(difference.starts_with("the settings cannot be read"), "{difference}");
+    assert!(harness.note_text(NoteKind::SettingsUnread).await.is_some());
+    assert_eq!(refused(&harness.submit_futures(|_| ()).await).len(), 1);
+    harness.rest_futures(exit).await;
+
     harness.operate("DELETE", "/faults", Value::Null).await;
-    within(6, "the account opens", async || harness.is_all_open().await).await;
+    until_restriction(&harness, 6, None).await;
 }

@@ -7,7 +7,7 @@ use domain::trading::futures::settings::PositionMode;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::harness::{ALGO_ORDER, SYMBOL, stop_loss};
+use super::harness::{ALGO_ORDER, ORDER, SYMBOL, stop_loss};
 use crate::harness::{Harness, authorized, name};
 use crate::symbols::within;
 
@@ -93,6 +93,26 @@ async fn failed_trigger_expires_the_stop() {
         harness.until(stop, &[Status::Expired]).await;
         harness.assert_log_equals_ledger().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn vanished_stop_holds_back_no_trade() {
+    let (mut harness, stop) = protected(json!({})).await;
+    sleep(Duration::from_secs(15)).await;
+    harness.skip(Duration::from_secs(73 * 3_600));
+    harness.lose_events().await;
+
+    // The liquidation ends the stop, and the exchange lists its trade without finding its order.
+    let not_found =
+        json!({"answer": {"status": 400, "code": -2013, "msg": "Order does not exist.", "executed": false}});
+    let fault =
+        json!({"on": "request", "match": {"method": "GET", "path": ORDER}, "count": null, "do": not_found});
+    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    harness.operate("POST", "/futures/liquidate", json!({"symbol": SYMBOL})).await;
+    harness.fail_over().await;
+
+    harness.until(stop, &[Status::Canceled]).await;
+    assert_eq!(harness.futures_position(SYMBOL, PositionSide::Both).await, name("0"));
 }
 
 #[tokio::test(start_paused = true)]
