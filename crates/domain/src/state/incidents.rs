@@ -58,8 +58,12 @@ impl State {
         let stop = self.orders.get(order).expect("the order was just reported");
         let key = stop.position_key();
 
-        let failed =
-            FailedStop { order, at: self.now, is_protective: stop.is_reducing() && self.is_tradable(&key) };
+        // A stop that was left behind by a closed position always fails, and nobody misses it.
+        if stop.is_reducing() && !self.is_tradable(&key) {
+            return;
+        }
+
+        let failed = FailedStop { order, at: self.now, is_protective: stop.is_reducing() };
         self.change_incidents(key, |incidents| incidents.failed_stop = Some(failed));
     }
 
