@@ -1,16 +1,17 @@
-//! Commands of the scripts in `tests/desk_log` on futures accounts and on closing positions. All concern BTCUSDT on `main`.
+//! Commands of the scripts in `tests/desk_log` on futures accounts and on closing positions. All concern `main`, and BTCUSDT unless
+//! they have `symbol=S`.
 //!
 //! | command | meaning |
 //! |---|---|
 //! | `account main futures=hedge\|one-way [leverage=N] [countdown=MS]` | makes it a futures account in the draft |
 //! | `buy … LONG\|SHORT`, `… close`, `… mark` | names the position side, closes the position, triggers at the mark price |
-//! | `amend KEY QUANTITY PRICE [token=N]` | requests an amendment |
+//! | `amend KEY QUANTITY PRICE [lease=L] [token=N]` | requests an amendment |
 //! | `venue KEY triggered\|ended\|failed WHY\|forced CAUSE\|amended SERIAL yes\|no\|unknown` | reports a fact; `terms=SELL/1:LONG` has a position side, a trade `profit=P` |
 //! | `futures opening [SIDE QUANTITY ENTRY MARK]`, `futures difference SIDE [EXPECTED ACTUAL]` | records positions at the venue |
 //! | `futures income ID KIND AMOUNT MS`, `futures read MS`, `futures lost` | records income, its end, and lost trades |
-//! | `futures settings [TEXT]`, `futures margin SIDE MARK LIQUIDATION` | records a differing setting, and margin figures |
-//! | `close buy\|sell QUANTITY [side=SIDE] [round=N] [scope=STRATEGY]` | requests a closing order for `mm` |
-//! | `flattened [SIDE QUANTITY]` | ends the flatten of `main`, with a rest |
+//! | `futures settings [TEXT]`, `futures margin SIDE MARK LIQUIDATION` | records a differing setting (`symbol=none`: of the account), and margin figures |
+//! | `close buy\|sell QUANTITY [side=SIDE] [round=N] [strategy=S] [scope=NAME]` | requests a closing order, by default for `mm` |
+//! | `flattened [SIDE QUANTITY] [scope=NAME]` | ends the flatten of `main`, with a rest |
 //! | `show findings` | prints the findings of symbols |
 
 use domain::limits::LIQUIDATION_DISTANCE_BPS_DEFAULT;
@@ -30,7 +31,7 @@ use domain::trading::futures::margin::{Margins, PositionMargin};
 use domain::trading::futures::settings::{FuturesSettings, MarginSettings, MarginType, PositionMode};
 use domain::trading::mass_cancel::MassCancel;
 use domain::trading::{Holder, PositionKey, Subject};
-use domain::{Audit, Decimal, Serial, State};
+use domain::{Audit, Decimal, Serial, State, Symbol};
 use goldenscript::ArgumentConsumer;
 
 use crate::desk::name;
@@ -60,23 +61,26 @@ pub(crate) fn action(
     Ok(match command {
         "futures" => TradingAction::RecordFutures { account, entry: entry(args)? },
         "flattened" => {
+            let symbol = symbol(args);
             let mut rests = Vec::new();
             while let Some(side) = args.next_pos() {
-                let (symbol, position_side) = position_name(side)?;
                 rests.push(Rest {
-                    symbol,
-                    position_side,
+                    symbol: symbol.clone(),
+                    position_side: position_side(side)?,
                     quantity: next(args)?.parse()?,
                     cause: Text::new("halted"),
                 });
             }
-            TradingAction::EndFlatten { subject: Subject::All, account, rests, audit }
+            TradingAction::EndFlatten { subject: scope(args), account, rests, audit }
         }
         other => return Err(format!("there is no command {other}").into()),
     })
 }
 
 fn entry(args: &mut ArgumentConsumer<'_>) -> Result<FuturesEntry> {
+    let symbol = symbol(args);
+    let position_name = |side: &str| -> Result<PositionName> { Ok((symbol.clone(), position_side(side)?)) };
+
     Ok(match next(args)? {
         "opening" => {
             let mut positions = std::collections::BTreeMap::new();
@@ -102,11 +106,14 @@ fn entry(args: &mut ArgumentConsumer<'_>) -> Result<FuturesEntry> {
             amount: next(args)?.parse()?,
             venue_ms: next(args)?.parse()?,
             asset: name("USDT"),
-            symbol: Some(name("BTCUSDT")),
+            symbol: Some(symbol),
         }),
         "read" => FuturesEntry::IncomeReadTo(next(args)?.parse()?),
-        "lost" => FuturesEntry::TradesLost { symbol: name("BTCUSDT"), from_ms: 0, to_ms: 10 * 86_400_000 },
-        "settings" => FuturesEntry::SettingDifference(Some(name("BTCUSDT")), args.next_pos().map(Text::new)),
+        "lost" => FuturesEntry::TradesLost { symbol, from_ms: 0, to_ms: 10 * 86_400_000 },
+        "settings" => FuturesEntry::SettingDifference(
+            (symbol.as_str() != "none").then_some(symbol),
+            args.next_pos().map(Text::new),
+        ),
         "margin" => {
             let position = position_name(next(args)?)?;
             let [mark_price, liquidation_price] = decimals(args)?;
@@ -128,14 +135,13 @@ fn entry(args: &mut ArgumentConsumer<'_>) -> Result<FuturesEntry> {
 }
 
 pub(crate) fn close(args: &mut ArgumentConsumer<'_>) -> Result<Close> {
-    let (symbol, position_side) = position_name(args.take_key("side").unwrap_or("BOTH"))?;
     Ok(Close {
-        subject: args.take_key("scope").map_or(Subject::All, |strategy| Subject::Strategy(name(strategy))),
+        subject: scope(args),
         position: PositionKey {
             account: name("main"),
-            symbol,
-            position_side,
-            holder: Holder::Strategy(name("mm")),
+            symbol: symbol(args),
+            position_side: position_side(args.take_key("side").unwrap_or("BOTH"))?,
+            holder: Holder::Strategy(name(args.take_key("strategy").unwrap_or("mm"))),
         },
         side: if next(args)? == "buy" { Side::Buy } else { Side::Sell },
         quantity: next(args)?.parse()?,
@@ -187,8 +193,18 @@ pub(crate) fn position_side(word: &str) -> Result<PositionSide> {
     named(PositionSide::ALL, PositionSide::as_str, word)
 }
 
-fn position_name(side: &str) -> Result<PositionName> {
-    Ok((name("BTCUSDT"), position_side(side)?))
+fn symbol(args: &mut ArgumentConsumer<'_>) -> Symbol {
+    name(args.take_key("symbol").unwrap_or("BTCUSDT"))
+}
+
+/// Parses the scope of a kill switch: by default all, or else the account, a symbol or a strategy by its name.
+fn scope(args: &mut ArgumentConsumer<'_>) -> Subject {
+    match args.take_key("scope") {
+        None => Subject::All,
+        Some("main") => Subject::Account(name("main")),
+        Some(symbol) if symbol.ends_with("USDT") => Subject::Symbol(name(symbol)),
+        Some(strategy) => Subject::Strategy(name(strategy)),
+    }
 }
 
 fn named<T: Copy, const N: usize>(all: [T; N], name_of: fn(T) -> &'static str, word: &str) -> Result<T> {

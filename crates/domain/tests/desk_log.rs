@@ -466,11 +466,12 @@ impl Script {
     fn amend(&self, args: &mut ArgumentConsumer<'_>) -> Result<Amend> {
         let order = self.order(args)?;
         let size = Size { quantity: next(args)?.parse()?, price: next(args)?.parse()? };
+        let lease = args.take_key("lease").unwrap_or("desk");
         let token = match args.take_key("token") {
             Some(given) => token(number(given)?),
-            None => self.lease("desk").map_or(token(0), |lease| lease.token),
+            None => self.lease(lease).map_or(token(0), |lease| lease.token),
         };
-        Ok(Amend { order, account: name("main"), size, lease: lease_name("desk"), token, wall_ms: None })
+        Ok(Amend { order, account: name("main"), size, lease: lease_name(lease), token, wall_ms: None })
     }
 
     fn report(&self, by: ReportSource, args: &mut ArgumentConsumer<'_>) -> Result<Report> {

@@ -57,7 +57,8 @@ pub struct IncomeLog {
 impl IncomeLog {
     /// Returns whether a row has not been counted.
     pub fn is_news(&self, income: &Income) -> bool {
-        income.venue_ms >= self.read_to_ms && !self.recent.contains_key(&income.id)
+        let is_known = self.recent.contains_key(&income.id) && !planted::is_active(Bug::FundingCountedTwice);
+        income.venue_ms >= self.read_to_ms && !is_known
     }
 
     /// Records that the log has all income before a time, and drops those rows. An earlier time changes nothing.
@@ -96,8 +97,7 @@ impl Trading {
         let log = &mut self.futures.entry(account.clone()).or_default().income;
 
         // The opening balances contain all earlier income.
-        let is_new = log.is_news(&income) || planted::is_active(Bug::FundingCountedTwice);
-        if !is_new || income.venue_ms < balances.opened_ms {
+        if !log.is_news(&income) || income.venue_ms < balances.opened_ms {
             return false;
         }
 
