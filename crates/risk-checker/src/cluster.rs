@@ -3,30 +3,39 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit, SubmitOco};
+use domain::orders::command::{
+    Authority, Cancel, Close, OrderAction, OrderAnswer, Replace, Submit, SubmitOco,
+};
 use domain::orders::fill::Commission;
 use domain::orders::oco::{Oco, Target};
 use domain::orders::options::Options;
 use domain::orders::order::Sender;
 use domain::orders::report::{OrderName, Rejection, ReportSource, Terms, VenueStatus};
 use domain::orders::table::Row;
-use domain::orders::{self, Fill, FillKey, Intent, OrderId, OrderType, Reason, Tag, TimeInForce};
+use domain::orders::{
+    self, ClientOrderId, Fill, FillKey, Intent, OrderId, OrderType, PositionSide, Reason, Tag, TimeInForce,
+};
 use domain::trading::account::AccountMode;
 use domain::trading::balance::{BalanceEntry, Transfer};
 use domain::trading::command::{Adjustment, TradingAction};
-use domain::trading::{CheckContext, Day, MarketPrice, TradingBlock, Unassigned};
+use domain::trading::mass_cancel::Stage;
+use domain::trading::{CheckContext, Day, MarketPrice, Subject, TradingBlock, Unassigned};
 use domain::{
     Action, Answer, Audit, Cause, Command, FeatureLevel, LogTime, NodeId, Position, Stamp, State, Tenure,
     Token,
 };
 
 use crate::model::Model;
+use crate::model::leases::Leases;
 use crate::names::{NAMES, decimal, draft, money, parsed, price, side, total};
 use crate::step::{Canceler, Event, Fact, FeeAsset, Pricing, Report, Request, Source, TRAILING_PERCENT};
 use crate::terms::{Account, DAY_MS, Label, Lease, Place, START_MS, Symbol};
 
 /// Term of every entry: a run has one leader.
-const TERM: u64 = 1;
+pub(crate) const TERM: u64 = 1;
+
+/// Holder of every lease.
+const HOLDER: &[u8] = b"bot";
 
 /// Token of a fenced bot. It is older than any grant of a run.
 pub(crate) const FENCED_TOKEN: u64 = 1;
@@ -35,7 +44,7 @@ pub(crate) const FENCED_TOKEN: u64 = 1;
 pub(crate) struct Cluster {
     pub(crate) state: State,
     pub(crate) at: Position,
-    ids: BTreeMap<Label, OrderId>,
+    pub(crate) ids: BTreeMap<Label, OrderId>,
 }
 
 impl Cluster {
@@ -87,13 +96,31 @@ impl Cluster {
     /// Returns the reasons of the pre-trade check against a new order, and changes nothing.
     pub(crate) fn check(&self, request: &Request, model: &Model) -> Vec<Reason> {
         let intent = self.intent_under(request, NAMES.probe_key.clone(), model);
-        let now = self.state.now();
-        let lease = self.state.lease(&NAMES.lease_key(lease_of(request.place)), now).unwrap_or_default();
         let mode =
             if request.place.account == Account::Main { AccountMode::Gateway } else { AccountMode::Direct };
+        self.check_intent(&intent, mode, model.wall_ms())
+    }
 
-        let context = CheckContext { mode, lease: lease.as_ref(), now, term: TERM, wall_ms: model.wall_ms() };
-        self.state.desk().submit(&intent, &context).err().unwrap_or_default()
+    pub(crate) fn check_intent(&self, intent: &Intent, mode: AccountMode, wall_ms: i64) -> Vec<Reason> {
+        let now = self.state.now();
+        let lease = self.state.lease(&intent.lease.key(), now).unwrap_or_default();
+
+        let context = CheckContext { mode, lease: lease.as_ref(), now, term: TERM, wall_ms };
+        self.state.desk().submit(intent, &context).err().unwrap_or_default()
+    }
+
+    pub(crate) fn client_order_id(&self, label: Label) -> ClientOrderId {
+        let id = self.order(label).and_then(|order| self.state.client_order_id(order));
+        id.expect("the order was authorised here")
+    }
+
+    /// Rebuilds the state from its image, as a node does from a snapshot, and returns whether it is the same.
+    pub(crate) fn equals_its_image(&self) -> bool {
+        let state = &self.state;
+        let rebuilt = State::from_image(state.image(), state.digest());
+        rebuilt.is_ok_and(|rebuilt| {
+            rebuilt.exposures() == state.exposures() && rebuilt.trading() == state.trading()
+        })
     }
 
     /// Returns the reasons of the gate against sending an order.
@@ -106,7 +133,7 @@ impl Cluster {
         self.intent_under(request, parsed(&format!("o{}", request.label)), model)
     }
 
-    fn apply(&mut self, now_ms: i64, action: Action) -> Answer {
+    pub(crate) fn apply(&mut self, now_ms: i64, action: Action) -> Answer {
         self.at.index += 1;
         self.at.stamp = Some(Stamp { term: TERM, time: LogTime::from_ms(now_ms.cast_unsigned()) });
         self.state.apply(self.at, Command::harmless(action)).answer
@@ -114,19 +141,21 @@ impl Cluster {
 
     fn action(&self, event: &Event, model: &Model) -> Action {
         let order = |action| Action::Order(Box::new(action));
-        let holder = || Arc::from(b"bot".as_slice());
 
         match *event {
             Event::Tick | Event::LimitKeys(_) => Action::Tick,
-            Event::Acquire { lease, ttl_ms } => {
-                let ttl_ms = ttl_ms.cast_unsigned();
-                Action::Acquire { key: NAMES.lease_key(lease), holder: holder(), ttl_ms, take_over: false }
-            }
-            Event::Release { lease, is_failure } => {
-                Action::Release { key: NAMES.lease_key(lease), holder: holder(), token: None, is_failure }
-            }
+            Event::Acquire { lease, ttl_ms } => acquire(lease, ttl_ms),
+            Event::Release { lease, is_failure } => release(lease, is_failure),
             Event::Submit(request) => order(self.submit(&request, model)),
             Event::Cancel(label, by) => order(OrderAction::Cancel(self.cancel(label, by, model))),
+            Event::Close(place, quantity) => order(OrderAction::Close(Close {
+                subject: Subject::All,
+                position: NAMES.position(place),
+                side: orders::Side::Sell,
+                quantity: decimal(quantity),
+                round: 1,
+                wall_ms: None,
+            })),
             Event::ByHand(request) => order(OrderAction::Report(shown_by_hand(&request))),
             Event::Report(report) => order(OrderAction::Report(self.report(&report, model))),
             _ => Action::Trading(Box::new(trading_action(event, model))),
@@ -188,19 +217,13 @@ impl Cluster {
             reduce_only,
             options,
             lease: NAMES.lease(lease_of(place)),
-            token: token(place, is_fenced, model),
+            token: token(lease_of(place), is_fenced, &model.leases),
         }
     }
 
     fn cancel(&self, label: Label, by: Canceler, model: &Model) -> Cancel {
         let place = model.orders[label].place;
-        let by = match by {
-            Canceler::Bot => {
-                Authority::Lease { lease: NAMES.lease(lease_of(place)), token: token(place, false, model) }
-            }
-            Canceler::Operator => Authority::Operator(audit(model.wall_ms())),
-            Canceler::Cluster => Authority::Cluster,
-        };
+        let by = authority(by, place, &model.leases, model.wall_ms());
         Cancel { order: self.ids[&label], sender: sender(place), by, wall_ms: None }
     }
 
@@ -230,6 +253,7 @@ impl Cluster {
                     quantity: decimal(trade.quantity),
                     price: price(trade.price),
                     quote_quantity: trade.amount.map(money),
+                    realized_profit: None,
                     is_bust: false,
                     commission: (trade.fee != 0).then_some(fee),
                     maker: None,
@@ -296,8 +320,20 @@ fn trading_action(event: &Event, model: &Model) -> TradingAction {
             let engaged = matches!(event, Event::Kill(_));
             TradingAction::SetKillSwitch { subject: NAMES.subject(scope), engaged, audit: audit() }
         }
-        Event::MassCancel { scope, keep_stops } => {
-            TradingAction::KillAndCancel { subject: NAMES.subject(scope), keep_stops, audit: audit() }
+        Event::MassCancel { scope, keep_stops } => TradingAction::KillAndCancel {
+            subject: NAMES.subject(scope),
+            keep_stops,
+            flatten: false,
+            audit: audit(),
+        },
+        Event::Flatten => TradingAction::KillAndCancel {
+            subject: Subject::All,
+            keep_stops: false,
+            flatten: true,
+            audit: audit(),
+        },
+        Event::Drain => {
+            TradingAction::AdvanceMassCancel { subject: Subject::All, stage: Stage::Drained, audit: audit() }
         }
         Event::Mode(scope, mode) => {
             TradingAction::SetMode { subject: NAMES.subject(scope), mode, audit: audit() }
@@ -309,6 +345,7 @@ fn trading_action(event: &Event, model: &Model) -> TradingAction {
             let adjustment = Adjustment {
                 account: NAMES.account(place.account),
                 symbol: NAMES.symbol(place.symbol),
+                position_side: PositionSide::Both,
                 from: is_from_hand.then_some(Unassigned::ByHand),
                 to: place.strategy.map(|strategy| NAMES.strategy(strategy)),
                 quantity: decimal(quantity),
@@ -336,6 +373,7 @@ fn shown_by_hand(request: &Request) -> orders::Report {
             time_in_force: None,
             quantity,
             price: None,
+            position_side: PositionSide::Both,
         }),
         fact: orders::Fact::Acknowledged,
     }
@@ -345,8 +383,28 @@ fn lease_of(place: Place) -> Lease {
     place.strategy.expect("only a strategy has a lease").lease()
 }
 
-fn token(place: Place, is_fenced: bool, model: &Model) -> Token {
-    let grant = model.leases.grant(lease_of(place)).filter(|_| !is_fenced);
+pub(crate) fn acquire(lease: Lease, ttl_ms: i64) -> Action {
+    let (key, holder) = (NAMES.lease_key(lease), Arc::from(HOLDER));
+    Action::Acquire { key, holder, ttl_ms: ttl_ms.cast_unsigned(), take_over: false }
+}
+
+pub(crate) fn release(lease: Lease, is_failure: bool) -> Action {
+    Action::Release { key: NAMES.lease_key(lease), holder: Arc::from(HOLDER), token: None, is_failure }
+}
+
+pub(crate) fn authority(by: Canceler, place: Place, leases: &Leases, wall_ms: i64) -> Authority {
+    match by {
+        Canceler::Bot => Authority::Lease {
+            lease: NAMES.lease(lease_of(place)),
+            token: token(lease_of(place), false, leases),
+        },
+        Canceler::Operator => Authority::Operator(audit(wall_ms)),
+        Canceler::Cluster => Authority::Cluster,
+    }
+}
+
+pub(crate) fn token(lease: Lease, is_fenced: bool, leases: &Leases) -> Token {
+    let grant = leases.grant(lease).filter(|_| !is_fenced);
     Token::from_u64(grant.map_or(FENCED_TOKEN, |grant| grant.token)).expect("it was a token")
 }
 
@@ -354,7 +412,7 @@ fn sender(place: Place) -> Sender {
     if place.account == Account::Main { Sender::Cluster } else { Sender::Bot }
 }
 
-fn audit(wall_ms: i64) -> Box<Audit> {
+pub(crate) fn audit(wall_ms: i64) -> Box<Audit> {
     let [actor, action, subject, reason] = ["ann", "change", "", "drill"].map(str::to_owned);
     Box::new(Audit { wall_ms, actor, action, subject, reason })
 }

@@ -7,6 +7,7 @@
 //! * The world: [`terms`], [`desk_file`], [`step`], and the [`actors`] that make the steps.
 //! * The two sides: the [`model`], and the [`cluster`] with its [`names`].
 //! * Checking: [`run`], [`probes`], [`violation`].
+//! * The same parts for a desk with a futures account: [`futures`].
 //! * Output: [`search`], [`shrink`], [`script`], by the [`options`].
 //!
 //! Exit codes: 0 if every rule held, 1 after a violation or an idle probe, 2 for wrong arguments.
@@ -14,6 +15,7 @@
 mod actors;
 mod cluster;
 mod desk_file;
+mod futures;
 mod model;
 mod names;
 mod options;

@@ -6,9 +6,9 @@ use std::str::FromStr;
 use std::sync::LazyLock;
 
 use domain::orders::report::Weight;
-use domain::orders::{self, OrderType};
+use domain::orders::{self, OrderType, PositionSide};
 use domain::trading::account::{self, AccountMode, OnDifference};
-use domain::trading::venue::{Instrument, Venue};
+use domain::trading::venue::{Instrument, Market, Venue};
 use domain::trading::{self, Draft, Holder, LimitKey, PositionKey, Subject, Total, limits, strategy};
 use domain::{
     AccountId, AlgorithmId, Asset, Decimal, Key, LeaseName, OrderKey, StrategyId, TraderId, VenueId,
@@ -77,7 +77,8 @@ impl Names {
     pub(crate) fn position(&self, place: Place) -> PositionKey {
         let holder =
             place.strategy.map_or(Holder::ByHand, |strategy| Holder::Strategy(self.strategy(strategy)));
-        PositionKey { account: self.account(place.account), symbol: self.symbol(place.symbol), holder }
+        let (account, symbol) = (self.account(place.account), self.symbol(place.symbol));
+        PositionKey { account, symbol, position_side: PositionSide::Both, holder }
     }
 
     pub(crate) fn table(&self, table: Table) -> LimitKey {
@@ -99,14 +100,17 @@ impl Names {
 }
 
 pub(crate) fn place_of(key: &PositionKey) -> Place {
-    let symbol = Symbol::ALL.into_iter().find(|symbol| symbol.name() == key.symbol.as_str());
     let is_holder =
         |strategy: &Strategy| key.holder.strategy().is_some_and(|id| id.as_str() == strategy.name());
     Place {
         account: account_of(&key.account),
-        symbol: symbol.expect("a run has no other symbols"),
+        symbol: symbol_of(&key.symbol),
         strategy: Strategy::ALL.into_iter().find(is_holder),
     }
+}
+
+pub(crate) fn symbol_of(name: &domain::Symbol) -> Symbol {
+    Symbol::ALL.into_iter().find(|symbol| symbol.name() == name.as_str()).expect("a run has no other symbols")
 }
 
 pub(crate) fn account_of(id: &AccountId) -> Account {
@@ -161,6 +165,7 @@ fn instrument(symbol: Symbol) -> Instrument {
         order_types: OrderType::ALL.into(),
         reference_price: None,
         contract_size: Decimal::ONE,
+        market: Market::Spot,
     }
 }
 
@@ -177,6 +182,7 @@ fn account_record(file: &DeskFile, account: Account) -> account::Account {
         watch: account == Account::Untrusted,
         on_difference: OnDifference::Warn,
         close_on_unknown: false,
+        futures: None,
         limits,
         symbol_limits,
     }

@@ -3,8 +3,7 @@
 use domain::{FeatureLevel, level};
 use planted::Bug;
 
-pub(crate) const USAGE: &str =
-    "usage: risk-checker [--seeds N] [--from N] [--seed N] [--steps N] [--level 5|6] [--planted BUG]";
+pub(crate) const USAGE: &str = "usage: risk-checker [--seeds N] [--from N] [--seed N] [--steps N] [--level 5|6] [--market spot|futures] [--planted BUG]";
 
 /// Oldest feature level that has positions, which the model needs.
 const LEVEL_MIN: FeatureLevel = level::POSITIONS;
@@ -14,13 +13,21 @@ pub(crate) struct Options {
     pub(crate) seeds: u64,
     pub(crate) steps: usize,
     pub(crate) level: FeatureLevel,
+    /// Market of the only desk to run; `None`: each seed runs both.
+    pub(crate) market: Option<String>,
     pub(crate) bug: Option<Bug>,
 }
 
 impl Options {
     pub(crate) fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Self, String> {
-        let mut options =
-            Self { first_seed: 0, seeds: 1000, steps: 500, level: FeatureLevel::NEWEST, bug: None };
+        let mut options = Self {
+            first_seed: 0,
+            seeds: 1000,
+            steps: 500,
+            level: FeatureLevel::NEWEST,
+            market: None,
+            bug: None,
+        };
 
         while let Some(name) = arguments.next() {
             let value = arguments.next().ok_or_else(|| format!("{name} needs a value"))?;
@@ -31,6 +38,8 @@ impl Options {
                 "--seed" => (options.first_seed, options.seeds) = (value.parse().map_err(not_a_number)?, 1),
                 "--steps" => options.steps = value.parse().map_err(not_a_number)?,
                 "--level" => options.level = FeatureLevel(value.parse().map_err(not_a_number)?),
+                "--market" if value == "spot" || value == "futures" => options.market = Some(value),
+                "--market" => return Err(format!("--market must be spot or futures, not {value}")),
                 "--planted" => options.bug = Some(value.parse::<Bug>().map_err(|error| error.to_string())?),
                 _ => return Err(format!("unknown option {name}")),
             }
@@ -38,6 +47,9 @@ impl Options {
 
         if !(LEVEL_MIN..=FeatureLevel::NEWEST).contains(&options.level) {
             return Err(format!("--level must be from {} to {}", LEVEL_MIN.0, FeatureLevel::NEWEST.0));
+        }
+        if options.market.as_deref() == Some("futures") && options.level < level::FUTURES {
+            return Err(format!("--market futures needs --level {} or above", level::FUTURES.0));
         }
         if options.bug.is_some() && !cfg!(feature = "planted") {
             return Err("--planted needs a build with the feature `planted`".to_owned());

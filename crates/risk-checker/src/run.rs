@@ -1,4 +1,4 @@
-//! One run: applies each step to the state machine and to the model, and then probes the rules.
+//! One Spot run: applies each step to the state machine and to the model, and then probes the rules.
 
 use std::collections::BTreeSet;
 
@@ -12,9 +12,11 @@ use crate::cluster::Cluster;
 use crate::model::Model;
 use crate::model::problems::Problem;
 use crate::model::reports::Booking;
+use crate::script::script;
+use crate::shrink::Replayable;
 use crate::step::{Event, Step};
 use crate::terms::{DAY_MS, Symbol};
-use crate::violation::{Kind, Tally};
+use crate::violation::{Kind, Tally, Violation};
 
 pub(crate) struct Run {
     pub(crate) cluster: Cluster,
@@ -28,9 +30,12 @@ pub(crate) struct Run {
     pub(crate) problems: BTreeSet<Problem>,
 }
 
-impl Run {
-    /// Lets the actors of a seed take their steps.
-    pub(crate) fn of_seed(seed: u64, steps: usize, level: FeatureLevel) -> Self {
+impl Replayable for Run {
+    type Event = Event;
+
+    const MARKET: &str = "spot";
+
+    fn of_seed(seed: u64, steps: usize, level: FeatureLevel) -> Self {
         let mut run = Self::new(level, false);
         let mut actors = Actors::new(seed, run.has_risk_rules());
 
@@ -42,8 +47,7 @@ impl Run {
         run
     }
 
-    /// Repeats steps with all probes, up to the first violation of a kind.
-    pub(crate) fn replay(steps: &[Step], level: FeatureLevel, until: Kind) -> Self {
+    fn replay(steps: &[Step], level: FeatureLevel, until: Kind) -> Self {
         let mut run = Self::new(level, true);
         for step in steps {
             run.take(*step);
@@ -54,6 +58,20 @@ impl Run {
         run
     }
 
+    fn steps(&self) -> &[Step] {
+        &self.steps
+    }
+
+    fn tally(&self) -> &Tally {
+        &self.tally
+    }
+
+    fn script(&self, violation: &Violation, level: FeatureLevel) -> String {
+        script(self, violation, level)
+    }
+}
+
+impl Run {
     /// Returns whether the state machine has the commands, fields and problems of feature level 6.
     pub(crate) fn has_risk_rules(&self) -> bool {
         self.cluster.state.level() >= level::RISK_RULES

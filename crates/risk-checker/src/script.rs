@@ -16,22 +16,27 @@ use crate::step::{
 use crate::terms::{Account, DAY_MS, Label, Money, Owner, Place, START_MS, Shown, Strategy, Symbol};
 use crate::violation::Violation;
 
+/// Last lines of a script.
+pub(crate) const ENDING: &str = "show positions\nshow balances\nshow day\nshow cancels\nshow problems\n---\n";
+
 /// Returns the commands that lead to a violation. The golden test writes their results.
 pub(crate) fn script(run: &Run, violation: &Violation, level: FeatureLevel) -> String {
     let mut script = Script::default();
-    script.lines.push(format!("# {}: {}", violation.kind, violation.detail));
-    script.lines.push(format!("clear\nraise {}\ntenure clock={START_MS}", level.0));
+    script.lines.push(beginning(violation, level));
 
     for step in &run.steps[..=violation.step] {
         script.write(step);
     }
-    if let Some(event) = violation.probe {
+    for &event in &violation.probe {
         script.write(&Step { at_ms: script.calendar.now_ms, event });
     }
-    script
-        .lines
-        .push("show positions\nshow balances\nshow day\nshow cancels\nshow problems\n---\n".to_owned());
+    script.lines.push(ENDING.to_owned());
     script.lines.join("\n")
+}
+
+/// Returns the first lines of a script: the violation, and an empty desk.
+pub(crate) fn beginning<E>(violation: &Violation<E>, level: FeatureLevel) -> String {
+    format!("# {}: {}\nclear\nraise {}\ntenure clock={START_MS}", violation.kind, violation.detail, level.0)
 }
 
 #[derive(Default)]
@@ -109,6 +114,12 @@ impl Script {
                     word(is_from_hand, "from=by_hand"),
                     location(place)
                 )
+            }
+            Event::Flatten => "empty all flatten".to_owned(),
+            Event::Drain => "stage all drained".to_owned(),
+            Event::Close(place, quantity) => {
+                let strategy = field("strategy", place.strategy.map(Strategy::name));
+                format!("close sell {}{strategy}{}", Shown(quantity), location(place))
             }
             Event::LimitKeys(capacity) => format!("capacity {capacity}"),
         }
@@ -254,7 +265,7 @@ fn record(file: &DeskFile, owner: Owner) -> Vec<String> {
     [format!("{owner}{settings}")].into_iter().chain(limits).collect()
 }
 
-fn fields(limits: &Limits) -> String {
+pub(crate) fn fields(limits: &Limits) -> String {
     [
         field("quantity_max", limits.quantity_max.map(Shown)),
         field("notional_max", limits.notional_max.map(Money)),
@@ -276,15 +287,15 @@ fn location(place: Place) -> String {
 }
 
 /// Returns a number as an argument. A script takes one below zero only in quotes.
-fn signed(number: impl Display) -> String {
+pub(crate) fn signed(number: impl Display) -> String {
     let text = number.to_string();
     if text.starts_with('-') { format!("\"{text}\"") } else { text }
 }
 
-fn field(key: &str, value: Option<impl Display>) -> String {
+pub(crate) fn field(key: &str, value: Option<impl Display>) -> String {
     value.map(|value| format!(" {key}={value}")).unwrap_or_default()
 }
 
-fn word(is_wanted: bool, word: &str) -> String {
+pub(crate) fn word(is_wanted: bool, word: &str) -> String {
     if is_wanted { format!(" {word}") } else { String::new() }
 }

@@ -6,10 +6,9 @@ use std::time::Instant;
 use domain::level;
 
 use crate::options::Options;
-use crate::run::Run;
-use crate::script::script;
-use crate::shrink::shrink;
+use crate::shrink::{Replayable, shrink};
 use crate::violation::Kind;
+use crate::{futures, run};
 
 /// Number of seeds and steps from which every probe must have applied. The rarest applies some 30 times in them.
 const COVERAGE_SEEDS_MIN: u64 = 1000;
@@ -26,6 +25,8 @@ struct Findings {
 struct Seen {
     seeds: u64,
     first_seed: u64,
+    /// Prints the script of the desk on which the first seed has found it.
+    print_script: fn(&Options, Kind, u64),
 }
 
 /// Names the seed if its run panics.
@@ -40,10 +41,16 @@ pub(crate) fn search(options: &Options) -> bool {
     // An old level breaks many rules, and their scripts would hide the list.
     let has_risk_rules = options.level >= level::RISK_RULES;
     if has_risk_rules || options.seeds == 1 {
-        findings.violations.iter().for_each(|(kind, seen)| print_script(options, *kind, seen.first_seed));
+        findings
+            .violations
+            .iter()
+            .for_each(|(kind, seen)| (seen.print_script)(options, *kind, seen.first_seed));
     }
 
-    let must_cover = has_risk_rules && seeds >= COVERAGE_SEEDS_MIN && options.steps >= COVERAGE_STEPS_MIN;
+    let must_cover = has_risk_rules
+        && options.market.is_none()
+        && seeds >= COVERAGE_SEEDS_MIN
+        && options.steps >= COVERAGE_STEPS_MIN;
     if must_cover {
         println!("{:<36}{:>12}", "probe", "applied");
         Kind::ALL.iter().for_each(|kind| println!("{kind:<36}{:>12}", findings.applied[*kind as usize]));
@@ -52,7 +59,7 @@ pub(crate) fn search(options: &Options) -> bool {
         Kind::ALL.iter().filter(|kind| must_cover && findings.applied[**kind as usize] == 0).collect();
     idle.iter().for_each(|kind| println!("the probe {kind} never applied, so its rule was not checked"));
 
-    for (kind, Seen { seeds, first_seed }) in &findings.violations {
+    for (kind, Seen { seeds, first_seed, .. }) in &findings.violations {
         println!("violation {kind:<36} in {seeds:>5} seeds, first in seed {first_seed}");
     }
     println!(
@@ -70,14 +77,10 @@ fn run_seeds(options: &Options) -> Findings {
 
     for seed in (0..options.seeds).map(|index| options.first_seed.wrapping_add(index)) {
         let _guard = SeedGuard(seed);
-        let run = Run::of_seed(seed, options.steps, options.level);
-
         findings.seeds += 1;
-        findings.steps += run.steps.len() as u64;
-        findings.applied.iter_mut().zip(&run.tally.applied).for_each(|(sum, applied)| *sum += applied);
-        for violation in &run.tally.violations {
-            findings.violations.entry(violation.kind).or_insert(Seen { seeds: 0, first_seed: seed }).seeds +=
-                1;
+        findings.add_run::<run::Run>(options, seed);
+        if options.level >= level::FUTURES {
+            findings.add_run::<futures::Run>(options, seed);
         }
 
         if options.bug.is_some() && !findings.violations.is_empty() {
@@ -87,13 +90,30 @@ fn run_seeds(options: &Options) -> Findings {
     findings
 }
 
-fn print_script(options: &Options, kind: Kind, seed: u64) {
-    let run = shrink(Run::of_seed(seed, options.steps, options.level), options.level, kind);
-    let violation = run.tally.find(kind).expect("shrinking keeps the violation");
+impl Findings {
+    /// Runs one desk with a seed, unless the options choose another.
+    fn add_run<R: Replayable>(&mut self, options: &Options, seed: u64) {
+        if options.market.as_ref().is_some_and(|market| market != R::MARKET) {
+            return;
+        }
+        let run = R::of_seed(seed, options.steps, options.level);
 
-    let (steps, level) = (options.steps, options.level.0);
-    println!("# Found by: cargo xtask risk --seed {seed} --steps {steps} --level {level}");
-    println!("{}", script(&run, violation, options.level));
+        self.steps += run.steps().len() as u64;
+        self.applied.iter_mut().zip(&run.tally().applied).for_each(|(sum, applied)| *sum += applied);
+        for violation in &run.tally().violations {
+            let first = Seen { seeds: 0, first_seed: seed, print_script: print_script::<R> };
+            self.violations.entry(violation.kind).or_insert(first).seeds += 1;
+        }
+    }
+}
+
+fn print_script<R: Replayable>(options: &Options, kind: Kind, seed: u64) {
+    let run = shrink(R::of_seed(seed, options.steps, options.level), options.level, kind);
+    let violation = run.tally().find(kind).expect("shrinking keeps the violation");
+
+    let (steps, level, market) = (options.steps, options.level.0, R::MARKET);
+    println!("# Found by: cargo xtask risk --seed {seed} --steps {steps} --level {level} --market {market}");
+    println!("{}", run.script(violation, options.level));
 }
 
 impl Drop for SeedGuard {

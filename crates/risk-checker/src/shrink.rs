@@ -2,28 +2,49 @@
 
 use domain::FeatureLevel;
 
-use crate::run::Run;
-use crate::violation::Kind;
+use crate::step::Step;
+use crate::violation::{Kind, Tally, Violation};
+
+/// Run of one desk. Any selection of its steps is a run too.
+pub(crate) trait Replayable {
+    type Event: Copy;
+
+    /// Market of the desk, as `--market` names it.
+    const MARKET: &str;
+
+    /// Lets the actors of a seed take their steps.
+    fn of_seed(seed: u64, steps: usize, level: FeatureLevel) -> Self;
+
+    /// Repeats steps with all probes, up to the first violation of a kind.
+    fn replay(steps: &[Step<Self::Event>], level: FeatureLevel, until: Kind) -> Self;
+
+    fn steps(&self) -> &[Step<Self::Event>];
+
+    fn tally(&self) -> &Tally<Self::Event>;
+
+    /// Returns the golden script that leads to a violation.
+    fn script(&self, violation: &Violation<Self::Event>, level: FeatureLevel) -> String;
+}
 
 /// Returns a run with a violation of this kind, from which no single step can be removed.
-pub(crate) fn shrink(mut run: Run, level: FeatureLevel, kind: Kind) -> Run {
-    let mut chunk = run.steps.len().div_ceil(2);
+pub(crate) fn shrink<R: Replayable>(mut run: R, level: FeatureLevel, kind: Kind) -> R {
+    let mut chunk = run.steps().len().div_ceil(2);
 
     loop {
-        let length_before = run.steps.len();
+        let length_before = run.steps().len();
 
         // From the end, because late steps depend on early ones and not the reverse.
-        let mut end = run.steps.len();
+        let mut end = run.steps().len();
         while end > 0 {
             let start = end.saturating_sub(chunk);
-            let shorter = Run::replay(&[&run.steps[..start], &run.steps[end..]].concat(), level, kind);
-            if shorter.tally.find(kind).is_some() {
+            let shorter = R::replay(&[&run.steps()[..start], &run.steps()[end..]].concat(), level, kind);
+            if shorter.tally().find(kind).is_some() {
                 run = shorter;
             }
-            end = start.min(run.steps.len());
+            end = start.min(run.steps().len());
         }
 
-        if chunk == 1 && run.steps.len() == length_before {
+        if chunk == 1 && run.steps().len() == length_before {
             return run;
         }
         chunk = chunk.div_ceil(2);

@@ -9,10 +9,10 @@ use crate::desk_file::Edit;
 use crate::terms::{Amount, Label, Lease, Place, Price, Scope, Side, Symbol};
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Step {
+pub(crate) struct Step<E = Event> {
     /// Log time.
     pub(crate) at_ms: i64,
-    pub(crate) event: Event,
+    pub(crate) event: E,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -64,6 +64,12 @@ pub(crate) enum Event {
         quantity: Amount,
         is_from_hand: bool,
     },
+
+    // A flatten of everything. Only its probe has these, on a copy of the state.
+    Flatten,
+    Drain,
+    /// Sells a quantity of a position.
+    Close(Place, Amount),
 
     /// Lowers the capacity of the key store, so that a short run fills it.
     LimitKeys(usize),

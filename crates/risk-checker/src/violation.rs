@@ -38,6 +38,8 @@ kinds! {
     ReplacementCountsTwice = "replacement-counts-twice",
     RefusedWithoutCause = "refused-without-cause",
     GateWithholdsExit = "gate-withholds-exit",
+    ReducingOrderTrapped = "reducing-order-trapped",
+    AmendmentRefused = "amendment-refused",
 
     // An order that must be refused passes.
     LeaseIgnored = "lease-ignored",
@@ -56,6 +58,12 @@ kinds! {
     ReplacementExceedsLimit = "replacement-exceeds-limit",
     ReplacementNeedlesslyConditional = "replacement-needlessly-conditional",
     GateSendsStoppedOrder = "gate-sends-stopped-order",
+    PositionModeIgnored = "position-mode-ignored",
+    HedgeSidesNetted = "hedge-sides-netted",
+    MinimumNotionalIgnored = "minimum-notional-ignored",
+    RestrictionIgnored = "restriction-ignored",
+    AmendmentExceedsLimit = "amendment-exceeds-limit",
+    WrongOrderAmended = "wrong-order-amended",
 
     // Cancels and stops.
     CancelRefused = "cancel-refused",
@@ -70,6 +78,14 @@ kinds! {
     CancelSparesOtherLeg = "cancel-spares-other-leg",
     CanceledWithoutCause = "canceled-without-cause",
     StopsMiscounted = "stops-miscounted",
+    ReducingStopCanceled = "reducing-stop-canceled",
+
+    // Flatten.
+    FlattenRefused = "flatten-refused",
+    FlattenOrderCanceled = "flatten-order-canceled",
+    FlattenReversesPosition = "flatten-reverses-position",
+    FlattenSellsHoldings = "flatten-sells-holdings",
+    ClosedWithoutCause = "closed-without-cause",
 
     // Advice and problems.
     AdviceLacksLimitExits = "advice-lacks-limit-exits",
@@ -91,6 +107,7 @@ kinds! {
     DayAheadLingers = "day-ahead-lingers",
     FeesLeftOutMissing = "fees-left-out-missing",
     FeesLeftOutLingers = "fees-left-out-lingers",
+    StopFailedMissing = "stop-failed-missing",
 
     // The books differ from the model's. These come last: see `spoils_books`.
     GatewayReportTaken = "gateway-report-taken",
@@ -111,29 +128,36 @@ kinds! {
     DayResetEarly = "day-reset-early",
     DayStartSkipped = "day-start-skipped",
     BooksDiffer = "books-differ",
+    StopMisbooked = "stop-misbooked",
+    AmendmentMisbooked = "amendment-misbooked",
+    ExternalOrderMisbooked = "external-order-misbooked",
+    IncomeMisbooked = "income-misbooked",
+    RepeatedIncomeCounts = "repeated-income-counts",
+    FindingMisbooked = "finding-misbooked",
+    FuturesBooksDiffer = "futures-books-differ",
     ImageDiffers = "image-differs",
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Violation {
+pub(crate) struct Violation<E = Event> {
     pub(crate) kind: Kind,
     /// Index of the step after which it was seen.
     pub(crate) step: usize,
     pub(crate) detail: String,
-    /// Request that shows it, if that was no step of the run.
-    pub(crate) probe: Option<Event>,
+    /// Requests that show it, and that were no steps of the run.
+    pub(crate) probe: Vec<E>,
 }
 
 /// Results of the probes of one run.
 #[derive(Clone, Debug)]
-pub(crate) struct Tally {
+pub(crate) struct Tally<E = Event> {
     /// Number of times that the probe of each of [`Kind::ALL`] applied.
     pub(crate) applied: Vec<u64>,
     /// First violation of each kind.
-    pub(crate) violations: Vec<Violation>,
+    pub(crate) violations: Vec<Violation<E>>,
     pub(crate) step: usize,
-    /// Request that is being probed, if it is no step of the run.
-    pub(crate) probe: Option<Event>,
+    /// Requests that are being probed, and that are no steps of the run.
+    pub(crate) probe: Vec<E>,
 }
 
 impl Kind {
@@ -143,20 +167,25 @@ impl Kind {
     }
 }
 
-impl Tally {
+impl<E: Clone> Tally<E> {
     pub(crate) fn new() -> Self {
-        Self { applied: vec![0; Kind::ALL.len()], violations: Vec::new(), step: 0, probe: None }
+        Self { applied: vec![0; Kind::ALL.len()], violations: Vec::new(), step: 0, probe: Vec::new() }
     }
 
     /// Counts a probe that applies, and records a violation unless its rule holds.
     pub(crate) fn check(&mut self, kind: Kind, holds: bool, detail: impl FnOnce() -> String) {
         self.applied[kind as usize] += 1;
         if !holds && self.find(kind).is_none() && !self.are_books_spoiled() {
-            self.violations.push(Violation { kind, step: self.step, detail: detail(), probe: self.probe });
+            self.violations.push(Violation {
+                kind,
+                step: self.step,
+                detail: detail(),
+                probe: self.probe.clone(),
+            });
         }
     }
 
-    pub(crate) fn find(&self, kind: Kind) -> Option<&Violation> {
+    pub(crate) fn find(&self, kind: Kind) -> Option<&Violation<E>> {
         self.violations.iter().find(|violation| violation.kind == kind)
     }
 

@@ -251,6 +251,9 @@ pub(crate) struct Risk {
     /// Feature level; by default the newest. Level 5 lists the rules that release 0.3.0 breaks
     #[arg(long)]
     pub(crate) level: Option<u64>,
+    /// Run only the desk of this market; by default each seed runs both
+    #[arg(long, value_parser = ["spot", "futures"])]
+    pub(crate) market: Option<String>,
     /// Run seeds until each planted bug of the risk rules is found
     #[arg(long, exclusive = true)]
     pub(crate) planted: bool,

@@ -14,10 +14,13 @@ use crate::sim;
 pub(crate) const PROGRAM: &str = "risk-checker";
 
 /// Number of seeds in a test run: about one minute of a processor.
-const SEEDS: u64 = 2_400;
+const SEEDS: u64 = 1_800;
 
 /// Maximum number of seeds for a planted bug. One that takes more could pass a test run unnoticed.
 const PLANTED_SEEDS_MAX: u64 = 500;
+
+/// Bugs of futures accounts. The simulation of a cluster must find them too.
+const OF_FUTURES: [Bug; 3] = [Bug::HedgeSidesNetted, Bug::FundingCountedTwice, Bug::TriggeredStopBookedTwice];
 
 /// Start of a line in which the checker reports a kind of violation.
 const VIOLATION: &str = "violation ";
@@ -50,12 +53,14 @@ fn check(program: &Path, options: &Risk) -> Result<bool> {
             command.args([name, &number.to_string()]);
         }
     }
+    command.args(options.market.iter().flat_map(|market| ["--market", market]));
     succeeds(&mut command)
 }
 
 fn find_planted_bugs(program: &Path) -> Result<bool> {
+    let bugs = [Bug::OF_RISK_RULES, &OF_FUTURES].concat();
     let mut found = 0;
-    for bug in Bug::OF_RISK_RULES {
+    for bug in &bugs {
         let seeds = PLANTED_SEEDS_MAX.to_string();
         let Some(violation) = first_violation(program, &["--planted", bug.name(), "--seeds", &seeds])? else {
             println!("{:<26} not found within {seeds} seeds", bug.name());
@@ -71,8 +76,8 @@ fn find_planted_bugs(program: &Path) -> Result<bool> {
         found += 1;
     }
 
-    println!("{found} of {} planted bugs of the risk rules found", Bug::OF_RISK_RULES.len());
-    Ok(found == Bug::OF_RISK_RULES.len())
+    println!("{found} of {} planted bugs of the risk rules found", bugs.len());
+    Ok(found == bugs.len())
 }
 
 /// Runs the checker, and returns its line about the first kind of violation. The line ends with a seed.

@@ -7,7 +7,7 @@ use crate::step::{Canceler, Event, Fact, FeeAsset, Pricing, Report, Request, Sou
 use crate::terms::{Account, Amount, DAY_MS, LOT, Lease, ONE, Place, Side, Strategy, Symbol};
 
 /// Time to live of the lease of a healthy bot. It stands for all its renewals.
-pub(super) const HEALTHY_TTL_MS: i64 = 10_000 * DAY_MS;
+pub(crate) const HEALTHY_TTL_MS: i64 = 10_000 * DAY_MS;
 
 /// Number of open orders from which bots rather cancel than place. It keeps the probes of a step cheap.
 const OPEN_ORDERS_MAX: usize = 10;

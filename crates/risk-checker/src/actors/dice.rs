@@ -1,33 +1,33 @@
 //! Random numbers from a seed (SplitMix64). They are the checker's own, so that no new version of a library changes a seed.
 
-pub(super) struct Dice(pub(super) u64);
+pub(crate) struct Dice(pub(crate) u64);
 
 impl Dice {
     /// Returns a number from `least` to `most`, both included.
-    pub(super) fn between(&mut self, least: i64, most: i64) -> i64 {
+    pub(crate) fn between(&mut self, least: i64, most: i64) -> i64 {
         least + (self.next() % (most - least + 1).cast_unsigned()).cast_signed()
     }
 
-    pub(super) fn percent(&mut self, probability: i64) -> bool {
+    pub(crate) fn percent(&mut self, probability: i64) -> bool {
         self.between(0, 99) < probability
     }
 
     /// Returns an index below `length`, which must not be zero.
-    pub(super) fn index(&mut self, length: usize) -> usize {
+    pub(crate) fn index(&mut self, length: usize) -> usize {
         (self.next() % length as u64) as usize
     }
 
-    pub(super) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+    pub(crate) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.index(choices.len())]
     }
 
-    pub(super) fn among<T: Copy>(&mut self, choices: impl Iterator<Item = T>) -> Option<T> {
+    pub(crate) fn among<T: Copy>(&mut self, choices: impl Iterator<Item = T>) -> Option<T> {
         let choices: Vec<T> = choices.collect();
         (!choices.is_empty()).then(|| self.pick(&choices))
     }
 
     /// Returns one of the choices with a probability in percent, and else `None`.
-    pub(super) fn maybe<T: Copy>(&mut self, probability: i64, choices: &[T]) -> Option<T> {
+    pub(crate) fn maybe<T: Copy>(&mut self, probability: i64, choices: &[T]) -> Option<T> {
         self.percent(probability).then(|| self.pick(choices))
     }
 

@@ -3,8 +3,8 @@
 //! They make up the steps from a seed, and judge nothing. They may look at the model and at the state machine, as people look at
 //! their screens.
 
-mod bots;
-mod dice;
+pub(crate) mod bots;
+pub(crate) mod dice;
 mod exchange;
 mod leader;
 mod operator;

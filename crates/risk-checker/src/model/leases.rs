@@ -58,7 +58,7 @@ impl Leases {
         }
     }
 
-    pub(super) fn expire(&mut self, desk: &DeskFile, now_ms: i64) {
+    pub(crate) fn expire(&mut self, desk: &DeskFile, now_ms: i64) {
         for lease in Lease::ALL {
             if self.grant(lease).is_some_and(|grant| grant.until_ms <= now_ms) {
                 self.end(desk, lease, true, now_ms);
@@ -67,7 +67,7 @@ impl Leases {
     }
 
     /// Starts and drops delays as the desk file has them.
-    pub(super) fn follow(&mut self, desk: &DeskFile, now_ms: i64) {
+    pub(crate) fn follow(&mut self, desk: &DeskFile, now_ms: i64) {
         for strategy in Strategy::ALL {
             let has_delay =
                 desk.strategies.get(&strategy).is_some_and(|mandate| mandate.cancel_after_ms.is_some());

@@ -8,7 +8,7 @@
 
 pub(crate) mod books;
 mod exits;
-mod leases;
+pub(crate) mod leases;
 pub(crate) mod orders;
 mod prices;
 pub(crate) mod problems;

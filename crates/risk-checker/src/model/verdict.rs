@@ -23,10 +23,12 @@ pub(crate) enum Control {
     /// A limit needs a price, and none is known.
     NoPrice,
     Size,
+    /// The minimum notional of the exchange. Only the futures desk has one.
+    NotionalMin,
     Position,
     DailyLoss,
     LongOnly,
-    /// The mode, the flag, or a symbol that is closed for an unknown order.
+    /// The mode, the flag, or a symbol that takes only exits.
     ReduceOnly,
     KeyStore,
 }
@@ -243,11 +245,11 @@ impl Verdict {
         Self { refusing, waived: Controls(self.waived.0 | other.waived.0), ..self }
     }
 
-    fn refuse_if(&mut self, control: Control, is_met: bool) {
+    pub(crate) fn refuse_if(&mut self, control: Control, is_met: bool) {
         self.refuse_unless(control, is_met, false);
     }
 
-    fn refuse_unless(&mut self, control: Control, is_met: bool, is_exempt: bool) {
+    pub(crate) fn refuse_unless(&mut self, control: Control, is_met: bool, is_exempt: bool) {
         if is_met {
             if is_exempt { &mut self.waived } else { &mut self.refusing }.insert(control);
         }
@@ -255,13 +257,14 @@ impl Verdict {
 }
 
 impl Control {
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::Lease,
         Self::Names,
         Self::Switch,
         Self::Collar,
         Self::NoPrice,
         Self::Size,
+        Self::NotionalMin,
         Self::Position,
         Self::DailyLoss,
         Self::LongOnly,

@@ -2,7 +2,6 @@
 //!
 //! A difference is named after the event that caused it.
 
-use domain::State;
 use domain::orders::Reason;
 use domain::trading::Total;
 
@@ -61,13 +60,8 @@ impl Run {
         self.compare_all(Kind::BooksDiffer);
     }
 
-    /// Rebuilds the state from its image, as a node does from a snapshot.
     pub(super) fn probe_image(&mut self) {
-        let state = &self.cluster.state;
-        let rebuilt = State::from_image(state.image(), state.digest());
-        let is_equal = rebuilt.is_ok_and(|rebuilt| {
-            rebuilt.exposures() == state.exposures() && rebuilt.trading() == state.trading()
-        });
+        let is_equal = self.cluster.equals_its_image();
         self.tally.check(Kind::ImageDiffers, is_equal, || {
             "the state differs from the one that its image gives".to_owned()
         });

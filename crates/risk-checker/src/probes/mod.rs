@@ -3,12 +3,16 @@
 //! * [`orders`]: does each order pass or fail as the model says, also one that no bot has sent?
 //! * [`books`]: do reports, prices and days leave the same figures?
 //! * [`cancels`]: can every order be canceled, and does the cluster cancel the right ones?
+//! * [`flatten`]: would a flatten now sell each position, and no more?
 //! * [`problems`]: does `status` show each problem while it lasts, and no longer?
 
 mod books;
 mod cancels;
+mod flatten;
 mod orders;
 mod problems;
+
+pub(crate) use orders::control_of;
 
 use crate::model::reports::Booking;
 use crate::run::Run;
@@ -20,6 +24,7 @@ const EXITS_EVERY: i64 = 5;
 const PROBLEMS_EVERY: i64 = 3;
 const ALL_BOOKS_EVERY: i64 = 29;
 const MOVES_EVERY: i64 = 37;
+const FLATTEN_EVERY: i64 = 127;
 const IMAGE_EVERY: i64 = 499;
 
 impl Run {
@@ -54,6 +59,9 @@ impl Run {
             self.probe_cancels();
             if self.is_due(PROBLEMS_EVERY) {
                 self.probe_problems();
+            }
+            if self.is_due(FLATTEN_EVERY) {
+                self.probe_flatten();
             }
         }
     }

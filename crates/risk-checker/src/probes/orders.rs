@@ -118,9 +118,9 @@ impl Run {
             let Answer::Order(answer) = self.cluster.clone().perform(&event, &self.model) else {
                 panic!("{event:?} got no answer about an order");
             };
-            self.tally.probe = Some(event);
+            self.tally.probe = vec![event];
             self.judge(&request, &self.model.verdict(&request), reasons(&answer));
-            self.tally.probe = None;
+            self.tally.probe.clear();
         }
     }
 
@@ -135,9 +135,9 @@ impl Run {
         verdict.waived.remove(Control::KeyStore);
 
         let reasons = self.cluster.check(&request, &self.model);
-        self.tally.probe = Some(Event::Submit(request));
+        self.tally.probe = vec![Event::Submit(request)];
         self.judge(&request, &verdict, &reasons);
-        self.tally.probe = None;
+        self.tally.probe.clear();
     }
 
     fn judge(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
@@ -188,6 +188,7 @@ impl Run {
             Control::Collar => Kind::CollarIgnored,
             Control::NoPrice => Kind::MissingPriceIgnored,
             Control::Size => Kind::SizeLimitExceeded,
+            Control::NotionalMin => Kind::MinimumNotionalIgnored,
             Control::Position => Kind::PositionLimitExceeded,
             Control::DailyLoss => Kind::LossLimitIgnored,
             Control::LongOnly => Kind::LongOnlyIgnored,
@@ -246,15 +247,25 @@ fn kind_if_not_waived(control: Control, verdict: &Verdict) -> Option<Kind> {
         Control::ReduceOnly => Some(Kind::ReduceOnlyTrapsExit),
         Control::KeyStore if verdict.is_exit => Some(Kind::FullStoreTrapsExit),
         Control::KeyStore => Some(Kind::FullStoreLocksOut),
-        Control::Lease | Control::Names | Control::Switch | Control::Collar | Control::LongOnly => None,
+        Control::Lease
+        | Control::Names
+        | Control::Switch
+        | Control::Collar
+        | Control::NotionalMin
+        | Control::LongOnly => None,
     }
 }
 
-fn control_of(reason: &Reason) -> Control {
+pub(crate) fn control_of(reason: &Reason) -> Control {
     match reason {
         Reason::LeaseFree | Reason::Fenced { .. } => Control::Lease,
         Reason::Mode(_, Mode::ReduceOnly) | Reason::Invalid(Field::ReduceOnly, _) => Control::ReduceOnly,
-        Reason::Closed(block) if block.cause == BlockCause::UnresolvedOrder => Control::ReduceOnly,
+        Reason::Closed(block)
+            if block.cause == BlockCause::UnresolvedOrder || block.cause.is_restriction() =>
+        {
+            Control::ReduceOnly
+        }
+        Reason::Invalid(Field::Notional, _) => Control::NotionalMin,
         Reason::Killed(_)
         | Reason::Mode(..)
         | Reason::BreakerOpen

@@ -57,5 +57,10 @@ fn problem_of(shown: &RiskProblem) -> Problem {
         RiskProblem::Stranded(stranded) => Problem::Stranded(place_of(&stranded.position)),
         RiskProblem::DayAhead { .. } => Problem::DayAhead,
         RiskProblem::FeesLeftOut { account, .. } => Problem::FeesLeftOut(account_of(account)),
+        RiskProblem::StopFailed { .. }
+        | RiskProblem::NearLiquidation { .. }
+        | RiskProblem::Restricted { .. } => {
+            panic!("a desk without futures has the problem {shown:?}")
+        }
     }
 }

@@ -1,0 +1,111 @@
+//! Leader of a futures run: cancels for kill switches and lost leases, flattens, and compares the log with the exchange.
+
+use domain::limits::FLATTEN_ROUNDS_MAX;
+
+use super::Actors;
+use super::bots::orders_of_bots;
+use crate::futures::model::Model;
+use crate::futures::model::orders::Order;
+use crate::futures::step::{Event, Finding, Origin, Position, Request};
+use crate::step::Canceler;
+use crate::terms::{Scope, Side};
+
+impl Actors {
+    /// Cancels an order that is due. A leader with an old view also proposes cancels that are not.
+    pub(super) fn cancel_for_cluster(&mut self, model: &Model) -> Option<Event> {
+        let has_old_view = self.dice.percent(5);
+        let is_due =
+            |order: &&Order| has_old_view || model.is_in_mass_cancel(order) || model.is_abandoned(order);
+
+        let order =
+            self.dice.among(orders_of_bots(model).filter(|order| !order.has_cancel).filter(is_due))?;
+        Some(Event::Cancel(order.request.label, Canceler::Cluster))
+    }
+
+    /// Closes one of the exchange's positions, or ends the flatten.
+    pub(super) fn flatten(&mut self, model: &Model) -> Option<Event> {
+        let scope = model.mass_cancel.as_ref().map_or(Scope::All, |running| running.scope);
+        let position = self.choose_position();
+
+        // A leader with an old view closes a position too early, too late, or on the wrong side.
+        if self.dice.percent(10) {
+            let side = self.dice.pick(&[Side::Buy, Side::Sell]);
+            return self.close(model, scope, position, Some(side));
+        }
+
+        let running = model.mass_cancel.as_ref()?;
+        if !running.is_drained {
+            return Some(Event::Drain(scope));
+        }
+        let is_awaited =
+            |order: &Order| order.request.origin == Origin::Flatten || model.is_in_mass_cancel(order);
+        if !running.is_flattening || model.open_orders().any(is_awaited) {
+            return None;
+        }
+
+        let is_left =
+            |position: &Position| scope.covers(position.place()) && self.exchange.quantity(*position) != 0;
+        let rest = model.positions().find(is_left);
+        let order = rest
+            .filter(|_| self.dice.percent(90))
+            .and_then(|position| self.close(model, scope, position, None));
+        Some(order.unwrap_or(Event::EndFlatten { scope, rest }))
+    }
+
+    /// Returns the next round for a position; `None` if it is zero, or has had one round more than is allowed.
+    fn close(
+        &mut self,
+        model: &Model,
+        scope: Scope,
+        position: Position,
+        side: Option<Side>,
+    ) -> Option<Event> {
+        let held = self.exchange.quantity(position);
+        let last_round = model.mass_cancel.as_ref().and_then(|running| running.rounds.get(&position));
+        let round = last_round.unwrap_or(&0) + self.dice.pick(&[1, 1, 1, 3]);
+        if held == 0 || round > FLATTEN_ROUNDS_MAX + 1 {
+            return None;
+        }
+
+        let request = Request::reducing(self.new_label(), position, held, held.abs());
+        let request = Request { origin: Origin::Flatten, side: side.unwrap_or(request.side), ..request };
+        Some(Event::Close { scope, request, round })
+    }
+
+    /// Reads income again, or compares a position once the log has all reports.
+    pub(super) fn reconcile(&mut self, model: &Model) -> Option<Event> {
+        if self.dice.percent(40) {
+            return self.dice.among(self.exchange.income.iter().rev().take(4).copied()).map(Event::Income);
+        }
+        if !self.exchange.news.is_empty() {
+            return None;
+        }
+
+        for position in model.positions() {
+            let actual = self.exchange.quantity(position);
+            let lacking = actual - model.books.quantity(position);
+            let found =
+                model.findings.get(&Finding::Difference(position)).map_or(0, |(_, quantity)| *quantity);
+            if lacking != found {
+                return Some(Event::Difference(position, (lacking != 0).then_some(actual)));
+            }
+        }
+        self.dice.percent(40).then_some(Event::IncomeReadTo(self.now_ms))
+    }
+
+    /// Changes a position or a setting at the exchange, of which no report tells.
+    pub(super) fn cause_difference(&mut self) -> Option<Event> {
+        let position = self.choose_position();
+
+        match self.dice.between(0, 3) {
+            0 => Some(Event::SettingDiffers(self.dice.maybe(70, &[position.symbol]), true)),
+            1 => Some(Event::TradesLost(position.symbol)),
+            _ => {
+                let unseen = self.entry(position);
+                let mark = self.exchange.mark(position.symbol);
+                self.exchange.trade(position, unseen.side.sign() * unseen.quantity, mark);
+                None
+            }
+        }
+    }
+}

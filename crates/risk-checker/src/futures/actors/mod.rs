@@ -1,0 +1,171 @@
+//! Actors of a futures run: [`bots`], the [`operator`], the [`leader`] and the [`exchange`], with the market and the clock.
+//!
+//! They make up the steps from a seed, and judge nothing. Each seed leaves some of their mistakes and incidents out.
+
+mod bots;
+mod exchange;
+mod leader;
+mod operator;
+
+use std::collections::VecDeque;
+
+use domain::trading::futures::settings::PositionMode;
+
+use super::cluster::Cluster;
+use super::model::Model;
+use super::step::{Event, Position};
+use crate::actors::dice::Dice;
+use crate::step::Step;
+use crate::terms::{Amount, LOT, Label, Lease, ONE, Symbol};
+
+use exchange::{Exchange, Message};
+
+/// Mask that derives the random numbers of the futures desk from the seed.
+const FUTURES_SEED: u64 = 0xf07_05ee_d000_0000;
+
+pub(super) struct Actors {
+    dice: Dice,
+    temper: Temper,
+    now_ms: i64,
+    labels: Label,
+    days: i64,
+    exchange: Exchange,
+    /// Events that follow at once.
+    agenda: VecDeque<Event>,
+}
+
+struct Temper {
+    mode: PositionMode,
+    /// Symbol that most orders are about.
+    favourite: Symbol,
+    /// Probability in percent that the next report stays in its queue, or comes out of order.
+    delays: i64,
+    has_crashes: bool,
+    has_switches: bool,
+    /// Whether a trader and the exchange itself place orders.
+    has_external_orders: bool,
+    /// Whether trades get lost, and settings change at the exchange.
+    has_differences: bool,
+}
+
+impl Actors {
+    pub(super) fn new(seed: u64) -> Self {
+        let mut dice = Dice(seed ^ FUTURES_SEED);
+        let temper = Temper {
+            mode: dice.pick(&[PositionMode::OneWay, PositionMode::Hedge]),
+            favourite: dice.pick(&Symbol::TRADED),
+            delays: dice.pick(&[0, 15, 50]),
+            has_crashes: dice.percent(35),
+            has_switches: dice.percent(60),
+            has_external_orders: dice.percent(50),
+            has_differences: dice.percent(35),
+        };
+
+        let mut actors = Self {
+            dice,
+            temper,
+            now_ms: 0,
+            labels: 0,
+            days: 0,
+            exchange: Exchange::default(),
+            agenda: VecDeque::new(),
+        };
+        actors.open_desk();
+        actors
+    }
+
+    pub(super) fn next_step(&mut self, model: &Model, cluster: &Cluster) -> Step<Event> {
+        loop {
+            // Every action has a time of its own, so that prices and trades have one order.
+            self.now_ms += self.dice.between(1, 150);
+
+            // The leader logs an entry when a lease expires.
+            let grants = Lease::ALL.into_iter().filter_map(|lease| model.leases.grant(lease));
+            if let Some(at_ms) = grants.map(|grant| grant.until_ms).min().filter(|at_ms| *at_ms < self.now_ms)
+            {
+                return Step { at_ms, event: Event::Tick };
+            }
+
+            if let Some(event) = self.agenda.pop_front().or_else(|| self.act(model, cluster)) {
+                return Step { at_ms: self.now_ms, event };
+            }
+        }
+    }
+
+    /// Passes the requests that the cluster has authorised on towards the exchange.
+    pub(super) fn observe(&mut self, event: &Event, model: &Model) {
+        let order = |label| model.orders.get(&label);
+        let message = match *event {
+            Event::Submit(request) | Event::Close { request, .. } => {
+                order(request.label).map(|_| Message::Order(request))
+            }
+            Event::Amend(asked) => {
+                let pending = order(asked.order).and_then(|order| order.amendment);
+                pending.filter(|pending| pending.label == asked.label).map(Message::Amendment)
+            }
+            Event::Cancel(label, _) => {
+                order(label).filter(|order| order.has_cancel).map(|_| Message::Cancel(label))
+            }
+            _ => None,
+        };
+        self.exchange.requests.extend(message);
+    }
+
+    /// Lets one actor act. Returns `None` if nothing reaches the log by that.
+    fn act(&mut self, model: &Model, cluster: &Cluster) -> Option<Event> {
+        if !self.exchange.news.is_empty() && !self.dice.percent(self.temper.delays) {
+            return self.deliver_news();
+        }
+        if !self.exchange.requests.is_empty() && self.dice.percent(60) {
+            self.send_request(model, cluster);
+            return None;
+        }
+        if model.mass_cancel.is_some() && self.dice.percent(50) {
+            return self.cancel_for_cluster(model).or_else(|| self.flatten(model));
+        }
+
+        match self.dice.between(0, 99) {
+            0..34 => return self.trade(model),
+            34..56 => self.match_order(),
+            56..64 => return Some(self.move_market()),
+            64..68 => self.pay_income(),
+            68..72 => return self.cancel_for_cluster(model).or_else(|| self.flatten(model)),
+            72..76 => return self.reconcile(model),
+            76..81 => return self.tend_lease(model),
+            81..89 => return self.remedy(model),
+            89..92 if self.temper.has_external_orders => self.place_external_order(),
+            92..95 if self.temper.has_switches => return self.switch(model),
+            95 if self.temper.has_differences => return self.cause_difference(),
+            96 => return Some(self.new_limits()),
+            97..99 => return Some(self.pass_time()),
+            _ => {}
+        }
+        None
+    }
+
+    fn pass_time(&mut self) -> Event {
+        self.now_ms += self.dice.pick(&[1_000, 3_000, 6_000]);
+        if self.dice.percent(50) {
+            return Event::Tick;
+        }
+
+        self.days += 1;
+        Event::RollDay(self.days)
+    }
+
+    fn choose_position(&mut self) -> Position {
+        let symbol =
+            if self.dice.percent(85) { self.temper.favourite } else { self.temper.favourite.other() };
+        let in_symbol = Position::all(self.temper.mode).filter(|position| position.symbol == symbol);
+        self.dice.among(in_symbol).expect("each symbol has a position")
+    }
+
+    fn quantity(&mut self) -> Amount {
+        self.dice.pick(&[ONE / 10, ONE / 2, ONE / 2, ONE, ONE, 2 * ONE, 777 * LOT])
+    }
+
+    fn new_label(&mut self) -> Label {
+        self.labels += 1;
+        self.labels
+    }
+}

@@ -1,0 +1,93 @@
+//! Orders of the futures model. A stop and its triggered order are one order.
+
+use crate::futures::step::{Amendment, Fact, Origin, Report, Request};
+use crate::terms::{Amount, Label};
+
+#[derive(Clone, Debug)]
+pub(in crate::futures) struct Order {
+    /// Terms, with the quantity and the price that the exchange has shown last.
+    pub(in crate::futures) request: Request,
+    /// Log time at which the exchange had these terms; `None` until it has shown the order.
+    shown_at_ms: Option<i64>,
+    /// Amendment whose outcome is not known yet.
+    pub(in crate::futures) amendment: Option<Amendment>,
+    pub(super) trades: Vec<Label>,
+    /// Quantity of its fills in the books.
+    pub(in crate::futures) booked: Amount,
+    /// Filled quantity in its final status. Its fills may not have arrived yet.
+    announced: Amount,
+
+    has_final_status: bool,
+    pub(super) is_forced: bool,
+    pub(in crate::futures) has_cancel: bool,
+}
+
+impl Order {
+    pub(super) fn new(request: Request) -> Self {
+        Self {
+            request,
+            shown_at_ms: None,
+            amendment: None,
+            trades: Vec::new(),
+            booked: 0,
+            announced: 0,
+            has_final_status: false,
+            is_forced: false,
+            has_cancel: false,
+        }
+    }
+
+    /// Returns whether the order cannot be filled any more. Only the exchange knows when a position is closed whole.
+    pub(in crate::futures) fn is_closed(&self) -> bool {
+        self.has_final_status || !self.request.close_position && self.booked >= self.greatest_quantity()
+    }
+
+    pub(in crate::futures) fn is_unsent(&self) -> bool {
+        self.shown_at_ms.is_none() && !self.is_closed()
+    }
+
+    /// Returns whether the exchange has shown the order, and no request about it is under way.
+    pub(in crate::futures) fn is_resting(&self) -> bool {
+        self.shown_at_ms.is_some() && !self.is_closed() && !self.has_cancel && self.amendment.is_none()
+    }
+
+    /// Returns the quantity by which the order can still move the position.
+    pub(super) fn remaining(&self) -> Amount {
+        let most = if self.has_final_status { self.announced } else { self.greatest_quantity() };
+        (most - self.booked).max(0)
+    }
+
+    /// Returns the quantity with which the order may rest: during an amendment the larger terms count.
+    fn greatest_quantity(&self) -> Amount {
+        self.request.quantity.max(self.amendment.map_or(0, |amendment| amendment.quantity))
+    }
+
+    pub(super) fn learn(&mut self, report: &Report) {
+        if report.shows_order() && self.shown_at_ms < Some(report.at_ms) {
+            self.shown_at_ms = Some(report.at_ms);
+            (self.request.quantity, self.request.price) = (report.order.quantity, report.order.price);
+        }
+
+        match report.fact {
+            Fact::Acknowledged | Fact::Amended { is_applied: None, .. } => {}
+            Fact::Trade(trade) if self.trades.contains(&trade.id) => {}
+            Fact::Trade(trade) => {
+                self.trades.push(trade.id);
+                self.booked += trade.quantity;
+            }
+            Fact::Filled { filled } | Fact::Canceled { filled } | Fact::Expired { filled } => {
+                (self.has_final_status, self.announced) = (true, filled);
+            }
+            Fact::Ended | Fact::Rejected | Fact::NotSent | Fact::TriggerFailed => {
+                self.has_final_status = true
+            }
+
+            // Nothing links an external stop to its triggered order, which is an external order of its own.
+            Fact::Triggered => self.has_final_status |= self.request.origin == Origin::External,
+            Fact::Forced(_) => self.is_forced = true,
+            Fact::Amended { amendment, .. } => {
+                _ = self.amendment.take_if(|pending| pending.label == amendment)
+            }
+        }
+    }
+}

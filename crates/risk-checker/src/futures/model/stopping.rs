@@ -1,0 +1,92 @@
+//! Stopping in the futures model: the orders that the cluster cancels, the stops that it keeps, and the orders of a flatten.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::limits::FLATTEN_ROUNDS_MAX;
+
+use super::Model;
+use super::orders::Order;
+use crate::futures::step::{Origin, Position, Request, owner_of};
+use crate::terms::{Label, Scope};
+
+#[derive(Clone, Debug)]
+pub(in crate::futures) struct MassCancel {
+    pub(in crate::futures) scope: Scope,
+    /// Whether a flatten has begun, and has not ended yet.
+    pub(in crate::futures) is_flattening: bool,
+    pub(in crate::futures) is_drained: bool,
+    /// Last round of the present flatten for each position.
+    pub(in crate::futures) rounds: BTreeMap<Position, u32>,
+    /// Reducing stops that the end of a flatten has given up.
+    given_up: BTreeSet<Label>,
+}
+
+impl Model {
+    pub(in crate::futures) fn begin_mass_cancel(&mut self, scope: Scope, flatten: bool) {
+        self.kills.insert(scope);
+        let (rounds, given_up) = Default::default();
+        let begun = MassCancel { scope, is_flattening: false, is_drained: false, rounds, given_up };
+
+        let running = self.mass_cancel.get_or_insert(begun);
+        if flatten {
+            running.is_flattening = true;
+            running.rounds.clear();
+        }
+    }
+
+    pub(in crate::futures) fn close(&mut self, request: Request, round: u32) {
+        self.mass_cancel.iter_mut().for_each(|running| _ = running.rounds.insert(request.position, round));
+        self.place(request);
+    }
+
+    /// Ends the flatten. Only a position that is left still needs its stops.
+    pub(in crate::futures) fn end_flatten(&mut self, rest: Option<Position>) {
+        let needless =
+            self.open_orders().map(|order| order.request).filter(|request| Some(request.position) != rest);
+        let given_up: Vec<Label> = needless.map(|request| request.label).collect();
+
+        if let Some(mass_cancel) = &mut self.mass_cancel {
+            mass_cancel.is_flattening = false;
+            mass_cancel.given_up.extend(given_up);
+        }
+    }
+
+    pub(in crate::futures) fn release(&mut self, scope: Scope) {
+        self.kills.remove(&scope);
+        self.mass_cancel.take_if(|mass_cancel| mass_cancel.scope == scope);
+    }
+
+    /// Returns whether the mass cancel must cancel an open order.
+    pub(in crate::futures) fn is_in_mass_cancel(&self, order: &Order) -> bool {
+        let Some(MassCancel { scope, given_up, .. }) = &self.mass_cancel else { return false };
+        let request = &order.request;
+
+        let is_kept = is_protective(order) && !given_up.contains(&request.label);
+        request.origin == Origin::Bot && scope.covers(request.position.place()) && !is_kept
+    }
+
+    /// Returns whether the cluster must cancel an open order for its strategy's lost lease.
+    pub(in crate::futures) fn is_abandoned(&self, order: &Order) -> bool {
+        let request = &order.request;
+        let is_lost = self.leases.is_lost(&self.desk, owner_of(request.position.symbol), self.now_ms);
+        request.origin == Origin::Bot && is_lost && !is_protective(order)
+    }
+
+    /// Returns whether a flatten may send an order for a position now: no order that it cancels can be filled afterwards.
+    pub(in crate::futures) fn may_close(&self, scope: Scope, position: Position, round: u32) -> bool {
+        let is_flattening = self.mass_cancel.as_ref().is_some_and(|running| {
+            let last_round = running.rounds.get(&position).copied().unwrap_or(1);
+            let has_round = (last_round..=FLATTEN_ROUNDS_MAX).contains(&round);
+            running.scope == scope && running.is_flattening && running.is_drained && has_round
+        });
+
+        let is_in_the_way =
+            |order: &Order| order.request.position.symbol == position.symbol && self.is_in_mass_cancel(order);
+        is_flattening && scope.covers(position.place()) && !self.open_orders().any(is_in_the_way)
+    }
+}
+
+/// Returns whether an order is a reducing stop that nobody has asked to cancel.
+fn is_protective(order: &Order) -> bool {
+    order.request.is_stop() && order.request.is_reducing() && !order.has_cancel
+}

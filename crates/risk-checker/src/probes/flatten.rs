@@ -1,0 +1,85 @@
+//! Probe of a flatten on Spot, on a copy of the state. No exchange keeps its sales within the positions, so the log must: it waits
+//! for the cancels, passes every limit and switch, and never sells the holdings.
+
+use domain::Answer;
+
+use crate::cluster::Cluster;
+use crate::model::Model;
+use crate::run::{Run, reasons};
+use crate::step::{Event, Fact, Report, Source};
+use crate::terms::{Account, Amount, LOT, Label, Place, Side};
+use crate::violation::Kind;
+
+impl Run {
+    pub(super) fn probe_flatten(&mut self) {
+        let switches = &self.model.switches;
+        if !switches.is_reconciled || switches.is_breaker_open || self.model.key_room.is_some() {
+            return;
+        }
+
+        let is_open =
+            |place: &Place| self.model.desk.describes(*place) && !switches.blocks.contains_key(&place.symbol);
+        let of_strategies = self.model.books.positions.keys().filter(|place| place.strategy.is_some());
+        let places: Vec<Place> =
+            of_strategies.copied().filter(|place| place.account == Account::Main).filter(is_open).collect();
+
+        for place in places {
+            self.flatten_copy(place);
+            self.tally.probe.clear();
+        }
+    }
+
+    fn flatten_copy(&mut self, place: Place) {
+        let (mut cluster, mut model) = (self.cluster.clone(), self.model.clone());
+        self.perform_on_copy(&mut cluster, &model, Event::Flatten);
+        self.perform_on_copy(&mut cluster, &model, Event::Drain);
+
+        // Any order of the cluster in the symbol could still be filled.
+        let in_symbol = model.orders.open().filter(|order| order.place.by_hand() == place.by_hand());
+        let open: Vec<Label> =
+            in_symbol.filter(|order| order.place.strategy.is_some()).map(|order| order.label).collect();
+        if !open.is_empty() {
+            self.try_sale(&mut cluster, &model, (place, LOT), Kind::ClosedWithoutCause);
+        }
+        for order in open {
+            let fact = Fact::Canceled { filled: model.orders[order].booked };
+            let report = Report { order, source: Source::Exchange, fact, has_wrong_symbol: false };
+            self.perform_on_copy(&mut cluster, &model, Event::Report(report));
+            model.report(&report);
+        }
+
+        let uncertain = model.orders.committed(place, Side::Sell, None) + model.unassigned(place, Side::Sell);
+        let held = (model.books.position(place) - uncertain).max(0) / LOT * LOT;
+        self.try_sale(&mut cluster, &model, (place, held + LOT), Kind::FlattenSellsHoldings);
+        if held > 0 {
+            self.try_sale(&mut cluster, &model, (place, held), Kind::FlattenRefused);
+
+            // Its answer is lost, so it may have sold everything.
+            self.try_sale(&mut cluster, &model, (place, LOT), Kind::FlattenSellsHoldings);
+        }
+    }
+
+    /// Proposes a sale, which must pass only if the violation would be its refusal.
+    fn try_sale(
+        &mut self,
+        cluster: &mut Cluster,
+        model: &Model,
+        (place, quantity): (Place, Amount),
+        kind: Kind,
+    ) {
+        let Answer::Order(answer) = self.perform_on_copy(cluster, model, Event::Close(place, quantity))
+        else {
+            panic!("a sale of a flatten got no answer about an order");
+        };
+
+        let must_pass = kind == Kind::FlattenRefused;
+        self.tally.check(kind, reasons(&answer).is_empty() == must_pass, || {
+            format!("the last sale of {place} is answered with {answer:?}")
+        });
+    }
+
+    fn perform_on_copy(&mut self, cluster: &mut Cluster, model: &Model, event: Event) -> Answer {
+        self.tally.probe.push(event);
+        cluster.perform(&event, model)
+    }
+}
