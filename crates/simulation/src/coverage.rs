@@ -120,12 +120,12 @@ names! {
     Action::Trading(action) => trading_action_name(action)
 }
 
-names! { ORDER_ACTIONS, order_action_name, OrderAction, "Order::", [Submit, SubmitOco, Cancel, Replace, Report, Resolve] }
+names! { ORDER_ACTIONS, order_action_name, OrderAction, "Order::", [Submit, SubmitOco, Cancel, Replace, Amend, Close, Report, Resolve] }
 
 names! {
     TRADING_ACTIONS, trading_action_name, TradingAction, "Trading::",
     [
         Configure, SetKillSwitch, KillAndCancel, AdvanceMassCancel, SetMode, SetBreaker, TurnBreaker, RecordLedger, RecordPrice,
-        RecordReconciled, SetBlock, RecordBalance, AcceptFinding, AdjustPosition, RollDay, SetDay
+        RecordReconciled, SetBlock, RecordBalance, AcceptFinding, AdjustPosition, RollDay, SetDay, RecordFutures, EndFlatten
     ]
 }

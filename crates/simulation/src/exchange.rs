@@ -8,12 +8,13 @@ use std::sync::Arc;
 use futures_util::{StreamExt, stream};
 use turmoil::Sim;
 use turmoil::net::TcpStream;
-use venue_sim::engine::{Rounding, Symbol};
-use venue_sim::{Connection, Options, Quoting};
+use venue_sim::engine::{MarginType, Rounding, Symbol};
+use venue_sim::{Connection, FuturesAccount, Options, Quoting};
 
 use crate::clock::true_ms;
+use crate::gateway::IDENTITY;
 use crate::nodes::{accept, listen, place};
-use crate::plan::Exchange;
+use crate::plan::{Exchange, Futures, Plan};
 
 pub(crate) const HOST: &str = "exchange";
 pub(crate) const PORT: u16 = 7900;
@@ -26,6 +27,9 @@ pub(crate) const ORDERS_PER_10_SECONDS: u32 = 1000;
 /// Maximum price move a second, in basis points: enough that the price reaches orders that rest near it.
 const PRICE_STEP: u32 = 5;
 
+/// Leverage of a futures account. No move of a run comes near its liquidation price.
+pub(crate) const LEVERAGE: u32 = 5;
+
 /// The symbol in which price × quantity has more decimal places than a balance, and its quote asset.
 pub(crate) const ROUNDED_SYMBOL: &str = "ETHBTC";
 pub(crate) const ROUNDED_ASSET: &str = "BTC";
@@ -35,19 +39,41 @@ pub(crate) fn symbols(plan: &Exchange) -> Vec<Symbol> {
     [Symbol::many(plan.symbols), vec![Symbol::ethbtc()]].concat()
 }
 
-/// Adds a host for the exchange and starts it.
-pub(crate) fn install(sim: &mut Sim<'_>, seed: u64, plan: Exchange) {
-    sim.host(HOST, move || live(seed, plan));
+/// Adds a host for the exchange and starts it, in a run that trades.
+pub(crate) fn install(sim: &mut Sim<'_>, plan: &Plan) {
+    let quoting = Some(Quoting { levels: 3, step: PRICE_STEP, ..Quoting::default() });
+    let options = Options { seed: plan.seed, quoting, ..Options::default() };
+
+    let options = match (plan.trading, plan.futures) {
+        (Some(trading), _) => with_spot(options, &trading.exchange),
+        (None, Some(futures)) => with_futures(options, &futures),
+        (None, None) => return,
+    };
+    sim.host(HOST, move || live(options.clone()));
 }
 
-async fn live(seed: u64, plan: Exchange) -> turmoil::Result {
-    let quoting = Some(Quoting { levels: 3, step: PRICE_STEP, ..Quoting::default() });
-    let mut options = Options { seed, quoting, round_trip_ms: plan.round_trip_ms, ..Options::default() };
-    options.spot.symbols = symbols(&plan);
-    options.quote_rounding = [Rounding::Down, Rounding::Up, Rounding::Nearest][(seed % 3) as usize];
+fn with_spot(mut options: Options, plan: &Exchange) -> Options {
+    options.round_trip_ms = plan.round_trip_ms;
+    options.spot.symbols = symbols(plan);
+    options.quote_rounding = [Rounding::Down, Rounding::Up, Rounding::Nearest][(options.seed % 3) as usize];
+
     // A banned client would stop trading and prove nothing, so the request limits are never reached.
     options.spot.allowance.weight_per_minute = u32::MAX;
     options.spot.allowance.orders_per_10_seconds = ORDERS_PER_10_SECONDS;
+    options
+}
+
+fn with_futures(mut options: Options, plan: &Futures) -> Options {
+    options.round_trip_ms = plan.round_trip_ms;
+    options.futures.allowance.weight_per_minute = u32::MAX;
+
+    let margin_type = if plan.is_isolated { MarginType::Isolated } else { MarginType::Crossed };
+    let account = FuturesAccount { hedge_mode: plan.is_hedge, leverage: LEVERAGE, margin_type };
+    options.futures_accounts.insert(IDENTITY.account.into(), account);
+    options
+}
+
+async fn live(options: Options) -> turmoil::Result {
     let exchange =
         stream::select(accept(listen(PORT).await?), accept(listen(FALLBACK_PORT).await?)).map(connection);
     let control = accept(listen(CONTROL_PORT).await?).map(connection);

@@ -15,8 +15,7 @@ use controller::{Account, Accounts, Controller};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::net::TcpStream;
-use venue::binance::{self, ApiKey, Transport};
-use venue::{Connect, Endpoint, Endpoints, Socket};
+use venue::{Adapter, ApiKey, Connect, Endpoint, Endpoints, Socket};
 use venue_sim::identity::{ACCOUNTS, Identity};
 
 use crate::exchange::{FALLBACK_PORT, HOST, PORT};
@@ -28,9 +27,15 @@ pub(crate) const IDENTITY: Identity = ACCOUNTS[1];
 /// Name of the exchange in the desk's configuration.
 pub(crate) const VENUE: &str = "sim";
 
-/// First bytes of a request for a new order. A test order is none.
-const NEW_ORDER: [&[u8]; 3] =
-    [b"POST /api/v3/order?", b"POST /api/v3/order/cancelReplace?", b"POST /api/v3/orderList/oco?"];
+/// First bytes of a request that must be sent at most once: a new order or an amendment. A test order is none.
+const NEW_ORDER: [&[u8]; 6] = [
+    b"POST /api/v3/order?",
+    b"POST /api/v3/order/cancelReplace?",
+    b"POST /api/v3/orderList/oco?",
+    b"POST /fapi/v1/order?",
+    b"POST /fapi/v1/algoOrder?",
+    b"PUT /fapi/v1/order?",
+];
 
 /// Number of bytes that are sent before the process stops in the middle of a request.
 const FIRST_BYTES: usize = 1;
@@ -43,11 +48,12 @@ pub(crate) fn control(node: &Arc<Node>, replica: &Replica, spawn: Arc<dyn Spawn>
     let endpoints = Endpoints { primary: at(PORT), fallbacks, events: None };
     let steady = node.clone();
     let steady_ms = Arc::new(move || steady.clock.monotonic_ns() / 1_000_000);
-    let transport = Transport::new(endpoints, Arc::new(Network(node.trap.clone())), steady_ms);
+    let adapter = if node.plan.futures.is_some() { Adapter::BinanceUsdm } else { Adapter::BinanceSpot };
+    let venue = adapter.open(endpoints, Arc::new(Network(node.trap.clone())), steady_ms);
     let key = ApiKey::new(IDENTITY.api_key, IDENTITY.secret).expect("the exchange's own key is valid");
     let id: domain::AccountId = IDENTITY.account.parse().expect("the name is valid");
-    let adapter = binance::Account::new(id.clone(), key, Arc::new(transport));
-    let account = Account { venue: VENUE.parse().expect("the name is valid"), exchange: Arc::new(adapter) };
+    let exchange = venue.account(id.clone(), key.into());
+    let account = Account { venue: VENUE.parse().expect("the name is valid"), exchange };
     Controller::start(
         replica.clone(),
         spawn.clone(),

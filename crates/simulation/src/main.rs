@@ -1,5 +1,5 @@
 //! Runs one seed of the simulation: `simulation --seed S`. With `--planted NAME` the cluster has this planted bug,
-//! which needs a build with the feature `planted`.
+//! which needs a build with the feature `planted`. `simulation --futures-from S COUNT` only lists seeds that have a futures account.
 //!
 //! Exit codes: 0 if no promise was broken, 1 if one was or the run failed, 3 if too little happened for a verdict, 2 if
 //! the arguments are wrong or the build has no planted bugs.
@@ -7,12 +7,14 @@
 use std::process::ExitCode;
 
 use mimalloc::MiMalloc;
-use simulation::plan::Plan;
+use simulation::plan::{Futures, Plan};
 use simulation::run;
 
 /// The allocator of the product. That of the C library takes a quarter of the CPU time of a run.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
+
+const USAGE: &str = "usage: simulation --seed S [--planted NAME] | --futures-from S COUNT";
 
 fn main() -> ExitCode {
     consensus::abort_on_panic();
@@ -21,10 +23,11 @@ fn main() -> ExitCode {
     let (seed, bug) = match arguments[..] {
         ["--seed", seed] => (seed.parse().ok(), None),
         ["--seed", seed, "--planted", bug] => (seed.parse().ok(), Some(bug)),
+        ["--futures-from", first, count] => return list_futures_seeds(first, count),
         _ => (None, None),
     };
     let Some(seed) = seed else {
-        eprintln!("usage: simulation --seed S [--planted NAME]");
+        eprintln!("{USAGE}");
         return ExitCode::from(2);
     };
     if let Some(Err(error)) = bug.map(plant) {
@@ -49,6 +52,16 @@ fn main() -> ExitCode {
             ExitCode::from(1)
         }
     }
+}
+
+fn list_futures_seeds(first: &str, count: &str) -> ExitCode {
+    let (Ok(first), Ok(count)) = (first.parse::<u64>(), count.parse()) else {
+        eprintln!("{USAGE}");
+        return ExitCode::from(2);
+    };
+
+    (first..).filter(|seed| Futures::is_in(*seed)).take(count).for_each(|seed| println!("{seed}"));
+    ExitCode::SUCCESS
 }
 
 /// Initializes logging if `SIMULATION_LOG` holds a filter. It does so in a thread of its own: the order of hash maps is

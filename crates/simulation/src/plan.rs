@@ -117,8 +117,26 @@ pub struct Plan {
     pub sync_time: Duration,
     /// Maximum drift of a node's clock from true time, in parts per million.
     pub drift_ppm_max: i64,
-    /// Trading load, in seven runs of nine. Six of them have a gateway.
+    /// Trading load on Spot, in seven of nine runs without futures. Six of them have a gateway.
     pub trading: Option<Trading>,
+    /// Trading load on a futures account, in a quarter of the runs.
+    pub futures: Option<Futures>,
+}
+
+/// Futures gateway account, its load, and its exchange.
+#[derive(Clone, Copy, Debug)]
+pub struct Futures {
+    pub is_hedge: bool,
+    pub is_isolated: bool,
+    /// Mean pause of a bot between two actions.
+    pub pause: Duration,
+    pub cancels_after_lease_loss: bool,
+    /// Whether the operator flattens the account under faults. Every run ends with a flatten.
+    pub has_flattens: bool,
+    pub has_liquidations: bool,
+    pub round_trip_ms: u32,
+    /// Whether the events of a triggered order come before those of its stop.
+    pub fills_before_trigger_event: bool,
 }
 
 /// Trading load and the limits of its desk.
@@ -220,7 +238,7 @@ impl Plan {
 
     /// Whether the elected node sends orders.
     pub fn has_gateway(&self) -> bool {
-        self.trading.is_some_and(|trading| trading.has_gateway)
+        self.futures.is_some() || self.trading.is_some_and(|trading| trading.has_gateway)
     }
 
     pub fn evicts_keys(&self) -> bool {
@@ -257,13 +275,39 @@ impl Plan {
             value_bytes: *[0, 0, 1000].choose(&mut random).expect("it is not empty"),
             // New fields are drawn last, so that a seed keeps its old values.
             trading: Trading::draw(&mut random),
+            futures: Futures::draw(seed),
         };
         plan.faults.extend(Fault::MISLEADING.into_iter().filter(|_| random.random()));
         plan.faults.extend(Fault::OCCASIONAL.into_iter().filter(|_| random.random_ratio(1, 3)));
         if let Some(trading) = &mut plan.trading {
             trading.closes_on_unknown = random.random();
         }
+        plan.trading = plan.trading.filter(|_| plan.futures.is_none());
         plan
+    }
+}
+
+impl Futures {
+    /// Mask that derives its random numbers from the seed, so that the rest of a plan is the same with and without it.
+    const SEED: u64 = 0xf07_05eed;
+
+    /// Returns whether a seed has a futures account. No seed that was recorded for a bug on Spot has one of these remainders.
+    pub fn is_in(seed: u64) -> bool {
+        [6, 8, 10].contains(&(seed % 12))
+    }
+
+    fn draw(seed: u64) -> Option<Self> {
+        let mut random = StdRng::seed_from_u64(seed ^ Self::SEED);
+        Self::is_in(seed).then(|| Self {
+            is_hedge: random.random_ratio(3, 5),
+            is_isolated: random.random_ratio(1, 3),
+            pause: Duration::from_millis(random.random_range(50..=250)),
+            cancels_after_lease_loss: random.random(),
+            has_flattens: random.random(),
+            has_liquidations: random.random_ratio(2, 3),
+            round_trip_ms: *[0, 20, 80, 250].choose(&mut random).expect("it is not empty"),
+            fills_before_trigger_event: random.random(),
+        })
     }
 }
 

@@ -16,11 +16,11 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use turmoil::{Builder, Sim};
 
-use crate::clients::{Clients, Phase, RESOLVED_WITHIN, trace};
+use crate::clients::{Clients, FINISHED_WITHIN, Phase, RESOLVED_WITHIN, trace};
 use crate::clock::{EPOCH_MS, LEAP};
 use crate::invariants::Invariants;
 use crate::judge::orders::{self, Figures};
-use crate::judge::{judge, messages};
+use crate::judge::{futures, judge, messages};
 use crate::nemesis::Nemesis;
 use crate::nodes::{Node, NodeRequest, Place, founder, host};
 use crate::openings::Openings;
@@ -98,9 +98,7 @@ pub fn run(plan: Plan) -> Result<Report> {
     }
     let clients = Clients::start(&plan, &mut sim, &mut random);
     let nemesis = Nemesis::new(plan.clone(), StdRng::seed_from_u64(random.random()), nodes.clone());
-    if let Some(trading) = plan.trading {
-        exchange::install(&mut sim, plan.seed, trading.exchange);
-    }
+    exchange::install(&mut sim, &plan);
     let openings = plan.trading.filter(|it| it.has_gateway).map(|it| Openings::new(&it));
     let invariants = Invariants::default();
     Run {
@@ -144,8 +142,12 @@ impl Run {
         }
         self.clients.enter(Phase::LastLook);
         trouble.extend(self.wait_for_symbols("a power cut")?);
-        // Once for the outcomes of all orders, and once for the last mass cancel.
-        let settling = if self.plan.has_gateway() { 2 * RESOLVED_WITHIN } else { Duration::ZERO };
+        let settling = match self.plan.futures {
+            Some(_) => FINISHED_WITHIN,
+            // Once for the outcomes of all orders, and once for the last mass cancel.
+            None if self.plan.has_gateway() => 2 * RESOLVED_WITHIN,
+            None => Duration::ZERO,
+        };
         let last_look = self.plan.liveness + settling;
         if !self.steps_until(last_look, |run| run.clients.are_done())? {
             trouble.push(format!("the final reads took longer than {last_look:?}"));
@@ -338,13 +340,19 @@ impl Run {
         if let Some((record, desk)) = &orders {
             violations.extend(orders::examine(record, &history, desk).iter().map(ToString::to_string));
         }
-        let figures = orders.as_ref().map(|(record, desk)| Figures::of(record, desk)).unwrap_or_default();
+        let mut figures = orders.as_ref().map(|(record, desk)| Figures::of(record, desk)).unwrap_or_default();
+        let futures = self.clients.futures();
+        if let Some(record) = &futures {
+            violations.extend(futures::examine(record).iter().map(ToString::to_string));
+            figures.counts = futures::figures(record);
+        }
         let faults = self.nemesis.done();
         let kinds = faults.len();
         let is_conclusive = kinds >= 2
             && judged.acknowledged >= ACKNOWLEDGED_MIN
             && self.invariants.compared > 0
-            && (orders.is_none() || figures.says_something());
+            && (orders.is_none() || figures.says_something())
+            && (futures.is_none() || futures::is_conclusive(&figures.counts));
         let summary = serde_json::json!({
             "seed": self.plan.seed,
             "nodes": self.plan.nodes,
@@ -363,7 +371,7 @@ impl Run {
             "orders_refused": figures.refused,
             "commands": coverage::commands(),
             "reasons": coverage::reasons(),
-            "trace": format!("{:016x}", trace(&history, &talk, orders.as_ref().map(|(record, _)| record))),
+            "trace": format!("{:016x}", trace(&(&history, &talk, &orders, &futures))),
             "conclusive": is_conclusive,
             "violations": violations.len(),
         });

@@ -226,6 +226,9 @@ pub(crate) struct Sim {
     /// First seed; by default the committed source code determines it
     #[arg(long, conflicts_with_all = ["seed", "planted"])]
     pub(crate) from: Option<u64>,
+    /// Run only seeds that have a futures account, and none of those that once failed
+    #[arg(long, requires = "seeds")]
+    pub(crate) futures: bool,
     /// Run one seed and show its output
     #[arg(long)]
     pub(crate) seed: Option<u64>,

@@ -74,6 +74,9 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Soak { minutes, seed, kind: None } => on_request::soak(minutes, seed),
         Task::Soak { minutes, kind: Some(Soak::Stalls), .. } => on_request::soak_stalls(minutes),
         Task::Sim(Sim { seed: Some(seed), .. }) => sim::one(seed),
+        Task::Sim(Sim { seeds: Some(count), from, futures: true, .. }) => {
+            sim::futures(&sim::build()?, count, from)
+        }
         Task::Sim(Sim { seeds: Some(count), from, .. }) => sim::sim(&sim::build()?, count, from),
         Task::Sim(Sim { planted, .. }) => planted::search(planted.flatten()),
         Task::Risk(options) => risk::risk(&options),

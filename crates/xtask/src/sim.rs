@@ -70,10 +70,25 @@ impl Run {
 /// Runs the seeds that once failed, `count` fresh ones from `first` on, and repeats some of them.
 pub(crate) fn sim(program: &Path, count: u64, first: Option<u64>) -> Result<bool> {
     let first = first.map_or_else(of_the_code, Ok)?;
-    let old = regressions()?;
+    check(program, &regressions()?, &Vec::from_iter(first..first + count), &REFUSALS)
+}
+
+/// Runs the first `count` seeds from `first` on that have a futures account, and repeats some of them.
+pub(crate) fn futures(program: &Path, count: u64, first: Option<u64>) -> Result<bool> {
+    let first = first.map_or_else(of_the_code, Ok)?;
+    let listing =
+        Command::new(program).args(["--futures-from", &first.to_string(), &count.to_string()]).output();
+    let listing = String::from_utf8(listing.context("cannot run the simulation")?.stdout)?;
+
+    let fresh = listing.lines().map(str::parse).collect::<Result<Vec<u64>, _>>()?;
+    check(program, &[], &fresh, &[])
+}
+
+/// Runs old and fresh seeds, and returns whether all have passed. Enough seeds must show each of the `refusals`.
+fn check(program: &Path, old: &[u64], fresh: &[u64], refusals: &[&str]) -> Result<bool> {
+    let (count, first) = (fresh.len(), fresh.first().copied().unwrap_or_default());
     let started = Instant::now();
-    let mut seeds = old.clone();
-    seeds.extend(first..first + count);
+    let seeds = [old, fresh].concat();
     let runs = run_all(program, &seeds)?;
     let repeated: Vec<u64> = seeds.iter().rev().take(REPEATED).copied().collect();
     let again = run_all(program, &repeated)?;
@@ -99,7 +114,7 @@ pub(crate) fn sim(program: &Path, count: u64, first: Option<u64>) -> Result<bool
     println!("reasons for refusals that no seed has reached: {}", unreached(&runs, "reasons"));
     let refused = sums(&runs, "orders_refused");
     let unseen: Vec<&str> = match runs.len() {
-        REFUSALS_SEEDS_MIN.. => REFUSALS.into_iter().filter(|it| !refused.contains_key(*it)).collect(),
+        REFUSALS_SEEDS_MIN.. => refusals.iter().copied().filter(|it| !refused.contains_key(*it)).collect(),
         _ => Vec::new(),
     };
     if !unseen.is_empty() {
@@ -116,7 +131,7 @@ pub(crate) fn sim(program: &Path, count: u64, first: Option<u64>) -> Result<bool
     Ok(failed.is_empty()
         && differ.is_empty()
         && unseen.is_empty()
-        && conclusive * 100 >= CONCLUSIVE_MIN * count as usize)
+        && conclusive * 100 >= CONCLUSIVE_MIN * count)
 }
 
 /// Runs one seed and shows its output.

@@ -13,6 +13,7 @@ mod redis;
 mod resp;
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::hash::Hasher;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -29,11 +30,13 @@ use turmoil::Sim;
 
 pub(crate) use self::orders::RESOLVED_WITHIN;
 use self::orders::SharedDesk;
+pub(crate) use self::orders::futures::FINISHED_WITHIN;
+use self::orders::futures::FuturesDesk;
 use self::pubsub::PubSubClients;
 use crate::clock::now_ns;
 use crate::judge::messages::MessageRecord;
 use crate::judge::orders::{self as judged, Record};
-use crate::judge::{Call, History, Operation, Outcome, Reply};
+use crate::judge::{Call, History, Operation, Outcome, Reply, futures};
 use crate::nodes::{Place, host};
 use crate::pace::Pace;
 use crate::plan::Plan;
@@ -78,6 +81,7 @@ pub(crate) struct Clients {
     shared: Arc<Shared>,
     news: PubSubClients,
     desk: Option<Arc<SharedDesk>>,
+    futures: Option<Arc<FuturesDesk>>,
     phase: watch::Sender<Phase>,
     /// Number of acknowledged operations when the faults ended.
     acknowledged_before: AtomicU64,
@@ -160,34 +164,30 @@ impl Clients {
             acknowledged: AtomicU64::new(0),
             shown_serial: AtomicU64::new(0),
             working: AtomicUsize::new(
-                (plan.clients + READERS) as usize + usize::from(plan.trading.is_some()),
+                (plan.clients + READERS) as usize
+                    + usize::from(plan.trading.is_some() || plan.futures.is_some()),
             ),
         });
         let (phase, phases) = watch::channel(Phase::Wait);
-        let client = |id| Client {
-            shared: shared.clone(),
-            id,
-            random: StdRng::seed_from_u64(random.random()),
-            at: id as usize,
-            count: 0,
-            tokens: BTreeMap::new(),
-        };
+        let client = |id| Client::new(shared.clone(), id, StdRng::seed_from_u64(random.random()));
         let all: Vec<Client> = (1..=plan.clients + READERS).map(client).collect();
         let (loaded, news) = (Arc::default(), PubSubClients::new(shared.clone()));
         let (people, chance) = (news.clone(), StdRng::seed_from_u64(random.random()));
         let desk = plan.trading.map(|trading| SharedDesk::new(trading, shared.clone()));
         // Traders have random numbers of their own, so that those of other clients stay as they were.
         let trade = trade(desk.clone(), phases.clone(), StdRng::seed_from_u64(plan.seed ^ TRADING_SEED));
+        let futures = plan.futures.map(|futures| FuturesDesk::new(futures, shared.clone()));
+        let trade_futures = trade_futures(shared.clone(), futures.clone(), phases.clone());
         // One host for all clients: each host costs time at every step, and no fault affects this one.
         sim.client("clients", async move {
             let work = all.into_iter().map(async |client| match client.id % 2 {
                 0 => client.work(phases.clone(), redis::Redis::new(Arc::clone(&loaded))).await,
                 _ => client.work(phases.clone(), lease::Leases::default()).await,
             });
-            tokio::join!(join_all(work), people.work(phases.clone(), chance), trade);
+            tokio::join!(join_all(work), people.work(phases.clone(), chance), trade, trade_futures);
             Ok(())
         });
-        Self { shared, news, desk, phase, acknowledged_before: AtomicU64::new(0) }
+        Self { shared, news, desk, futures, phase, acknowledged_before: AtomicU64::new(0) }
     }
 
     /// Sets the nodes that clients are configured with.
@@ -208,6 +208,7 @@ impl Clients {
 
     pub(crate) fn announce_power_cut(&self) {
         self.desk.iter().for_each(|desk| desk.power_cut.notify_one());
+        self.futures.iter().for_each(|desk| desk.power_cut.notify_one());
     }
 
     /// Lets a trader repeat the keys of the previous day. [`Clients::are_done`] is false until it has finished.
@@ -248,6 +249,11 @@ impl Clients {
         self.desk.as_ref().map(|desk| (desk.record(), desk.terms()))
     }
 
+    /// Returns the record of the futures account, in runs that have one.
+    pub(crate) fn futures(&self) -> Option<futures::Record> {
+        self.futures.as_ref().map(|desk| desk.record())
+    }
+
     /// Returns all calls and answers.
     pub(crate) fn history(&self) -> History {
         History { operations: self.shared.operations.lock().clone() }
@@ -265,14 +271,25 @@ async fn trade(desk: Option<Arc<SharedDesk>>, phases: watch::Receiver<Phase>, mu
     }
 }
 
+async fn trade_futures(shared: Arc<Shared>, desk: Option<Arc<FuturesDesk>>, phases: watch::Receiver<Phase>) {
+    if let Some(desk) = desk {
+        desk.work(phases, StdRng::seed_from_u64(shared.plan.seed ^ TRADING_SEED)).await;
+        shared.working.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
 /// Returns a digest of everything that was recorded: equal for equal runs.
-pub(crate) fn trace(history: &History, talk: &MessageRecord, orders: Option<&Record>) -> u64 {
+pub(crate) fn trace(recorded: &impl Debug) -> u64 {
     let mut hasher = std::hash::DefaultHasher::new();
-    hasher.write(format!("{history:?} {talk:?} {orders:?}").as_bytes());
+    hasher.write(format!("{recorded:?}").as_bytes());
     hasher.finish()
 }
 
 impl Client {
+    fn new(shared: Arc<Shared>, id: u32, random: StdRng) -> Self {
+        Self { shared, id, random, at: id as usize, count: 0, tokens: BTreeMap::new() }
+    }
+
     async fn work(mut self, mut phases: watch::Receiver<Phase>, mut protocol: impl Protocol + Calls) {
         loop {
             let phase = *phases.borrow_and_update();

@@ -4,8 +4,9 @@
 //! `domain`), `parts` (splits an operation into its effects). Then the checkers, each of which works alone: [`witness`]
 //! (replays operations in log order), `order` (whether that order is consistent), [`search`] (linearizability from
 //! times alone), [`leases`] and [`writes`] (named promises, without the model), [`messages`] (published and received
-//! messages), [`orders`] (trading). [`verdict`] collects and formats the violations.
+//! messages), [`orders`] (trading), [`futures`] (a futures account). [`verdict`] collects and formats the violations.
 
+pub mod futures;
 pub mod history;
 pub mod leases;
 pub mod messages;

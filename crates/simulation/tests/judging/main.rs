@@ -3,6 +3,7 @@
 
 mod build;
 mod desk;
+mod futures;
 mod orders;
 mod random;
 mod right;

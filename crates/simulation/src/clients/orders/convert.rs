@@ -37,7 +37,7 @@ pub(super) fn number(text: &str) -> Decimal {
     text.parse().unwrap_or_else(|_| panic!("{text:?} is not a number"))
 }
 
-fn of_enum(name: &str, prefix: &str) -> String {
+pub(super) fn of_enum(name: &str, prefix: &str) -> String {
     name.strip_prefix(prefix).filter(|name| *name != "UNSPECIFIED").unwrap_or_default().to_owned()
 }
 
@@ -165,10 +165,11 @@ fn fill_of_shown(trade: &Value) -> v1::Fill {
         time_ms: trade["time"].as_i64(),
         bust: false,
         quote_quantity: None,
+        realized_profit: None,
     }
 }
 
-fn text(value: &Value) -> String {
+pub(super) fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 

@@ -1,13 +1,15 @@
 //! Trading load. Traders have orders authorised by the log, send them to the exchange and report its answers; an
 //! operator changes switches; `final_reads` collects the final record.
 //!
-//! [`SharedDesk`] is shared by all of them and keeps the record that `judge/orders` checks.
+//! [`SharedDesk`] is shared by all of them and keeps the record that `judge/orders` checks. A run with a futures account has the
+//! load of [`futures`] instead.
 
 mod caller;
 mod configuration;
 mod convert;
 mod exchange;
 mod final_reads;
+pub(super) mod futures;
 mod incidents;
 mod mass_cancel;
 pub(super) mod old_keys;
@@ -29,7 +31,7 @@ use self::configuration::{DAILY_LOSS_MAX, EXIT_STRATEGY, GUARDED_STRATEGY};
 use self::operator::Operator;
 pub(crate) use self::settling::RESOLVED_WITHIN;
 use self::trader::Trader;
-use super::{Client, Phase, READERS, Shared};
+use super::{Phase, READERS, Shared};
 use crate::judge;
 use crate::judge::orders::Record;
 use crate::judge::orders::record::Listing;
@@ -133,12 +135,6 @@ impl SharedDesk {
 
     fn caller(&self, random: StdRng) -> Caller {
         Caller::new(self.shared.clone(), random)
-    }
-
-    /// Returns a client that takes leases.
-    fn client(&self, id: u32, random: StdRng) -> Client {
-        let (shared, at, tokens) = (self.shared.clone(), id as usize, Default::default());
-        Client { shared, id, random, at, count: 0, tokens }
     }
 }
 

@@ -129,7 +129,7 @@ impl Trader {
         let strategies = desk.plan.traders - 1;
         let strategy = at % strategies + 1;
         let caller = desk.caller(StdRng::seed_from_u64(random.random()));
-        let client = desk.client(id, StdRng::seed_from_u64(random.random()));
+        let client = Client::new(desk.shared.clone(), id, StdRng::seed_from_u64(random.random()));
         Self {
             name: format!("trader{}", at + 1),
             strategy: format!("s{strategy}"),

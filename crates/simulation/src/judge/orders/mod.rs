@@ -155,7 +155,7 @@ pub fn examine(record: &Record, history: &History, desk: &DeskConfiguration) -> 
 }
 
 impl OrderViolation {
-    fn new(rule: OrderRule, of: impl Into<String>, detail: impl Into<String>) -> Self {
+    pub(super) fn new(rule: OrderRule, of: impl Into<String>, detail: impl Into<String>) -> Self {
         Self { rule, of: of.into(), detail: detail.into() }
     }
 }

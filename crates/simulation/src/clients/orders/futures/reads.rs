@@ -1,0 +1,223 @@
+//! Reads of a futures account, from the log and from the exchange's ledger, in the terms of the checkers. Nobody reports to the
+//! cluster: it must find everything out by itself.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rust_decimal::Decimal;
+use serde_json::Value;
+use tokio::time::{Instant, sleep};
+use wire::v1;
+use wire::v1::account_service_client::AccountServiceClient;
+use wire::v1::order_service_client::OrderServiceClient;
+
+use super::FuturesDesk;
+use crate::clients::orders::caller::Caller;
+use crate::clients::orders::convert::{number, of_enum, text};
+use crate::clients::orders::exchange;
+use crate::gateway::IDENTITY;
+use crate::judge::futures::differences;
+use crate::judge::futures::record::{
+    Books, Comparison, Fills, Ledger, LoggedOrder, VenueOrder, VenueRequest, VenueTrade,
+};
+
+/// Time within which the log must agree with the exchange after the last fault: the longest pause between two questions about an
+/// order, the proof that it was never placed, and a comparison of the wallet.
+const AGREES_WITHIN: Duration = Duration::from_secs(120);
+
+/// Time within which a flatten must finish without faults.
+pub(super) const FLATTENED_WITHIN: Duration = Duration::from_secs(90);
+
+/// Time for two comparisons and the flatten between them.
+pub(crate) const FINISHED_WITHIN: Duration = AGREES_WITHIN.saturating_mul(2).saturating_add(FLATTENED_WITHIN);
+
+/// Interval between two comparisons of the log and the exchange.
+const PAUSE: Duration = Duration::from_secs(3);
+
+/// Waits until the log agrees with the exchange, or until the timeout, and records both. Returns whether they agree.
+pub(super) async fn compare(desk: &FuturesDesk, caller: &mut Caller) -> bool {
+    let deadline = Instant::now() + AGREES_WITHIN;
+
+    loop {
+        let comparison = Comparison { books: books(caller).await, ledger: ledger().await };
+        let agrees = differences(&comparison).is_empty();
+        if agrees || Instant::now() > deadline {
+            desk.record.lock().comparisons.push(comparison);
+            return agrees;
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+pub(super) fn is_of_forced_order(finding: &v1::Finding) -> bool {
+    ["liquidation", "adl"].contains(&finding.kind.as_str())
+}
+
+async fn books(caller: &mut Caller) -> Books {
+    let mut orders = Vec::new();
+    let mut request = v1::ListOrdersRequest { limit: 1000, ..v1::ListOrdersRequest::default() };
+    loop {
+        let list = async |channel| OrderServiceClient::new(channel).list(request.clone()).await;
+        let page = caller.call_until_answered(list).await;
+        orders.extend(page.orders.into_iter().map(logged_order));
+        if page.next_before == 0 {
+            break;
+        }
+        request.before = page.next_before;
+    }
+
+    let list =
+        async |channel| AccountServiceClient::new(channel).positions(v1::PositionsRequest::default()).await;
+    let rows = caller.call_until_answered(list).await.positions;
+    let of_strategies = rows.iter().filter(|row| row.strategy.is_some() && !number(&row.quantity).is_zero());
+    let name = |row: &v1::Position| {
+        (row.symbol.clone(), of_enum(row.position_side().as_str_name(), "POSITION_SIDE_"))
+    };
+    let positions = of_strategies.map(|row| (name(row), number(&row.quantity))).collect();
+
+    let list =
+        async |channel| AccountServiceClient::new(channel).balances(v1::BalancesRequest::default()).await;
+    let v1::BalancesResponse { balances, findings, .. } = caller.call_until_answered(list).await;
+    let wallet =
+        balances.iter().find(|balance| balance.asset == "USDT").map(|balance| number(&balance.expected));
+    let findings =
+        findings.iter().filter(|finding| !is_of_forced_order(finding)).map(|finding| format!("{finding:?}"));
+
+    Books { orders, positions, wallet: wallet.unwrap_or_default(), findings: findings.collect() }
+}
+
+fn logged_order(order: v1::Order) -> LoggedOrder {
+    let fill = |fill: &v1::Fill| {
+        let realized = fill.realized_profit.as_deref().unwrap_or_default();
+        (fill.trade_id.clone(), [fill.quantity.as_str(), fill.price.as_str(), realized].map(number))
+    };
+    let is_pending = |amendment: &v1::Amendment| {
+        matches!(amendment.state(), v1::AmendmentState::Pending | v1::AmendmentState::Unknown)
+    };
+    let price = order.price.as_deref().filter(|_| order.r#type() == v1::OrderType::Limit);
+
+    LoggedOrder {
+        id: order.order_id,
+        is_authorized: order.authorized_serial.is_some(),
+        is_forced: order.forced() != v1::ForcedCause::Unspecified,
+        has_triggered: order.triggered,
+        is_being_amended: order.amendment.as_ref().is_some_and(is_pending),
+        size: price.map(|price| (number(&order.quantity), number(price))),
+        status: of_enum(order.status().as_str_name(), "ORDER_STATUS_"),
+        fills: order.fills.iter().map(fill).collect(),
+        client_order_id: order.client_order_id,
+        symbol: order.symbol,
+        venue_order_id: order.venue_order_id,
+        flags: order.flags,
+    }
+}
+
+pub(super) async fn ledger() -> Ledger {
+    let whole = exchange::ledger().await;
+    let futures = &whole["futures"];
+    let account = &futures["accounts"][IDENTITY.account];
+
+    let mut positions = BTreeMap::new();
+    for (symbol, position) in account["positions"].as_object().into_iter().flatten() {
+        let sides = position["sides"].as_object().into_iter().flatten();
+        positions
+            .extend(sides.map(|(side, held)| ((symbol.clone(), side.clone()), decimal(&held["quantity"]))));
+    }
+    positions.retain(|_, quantity| !quantity.is_zero());
+
+    Ledger {
+        orders: venue_orders(futures),
+        trades: rows(&futures["trades"]).map(venue_trade).collect(),
+        positions,
+        wallet: decimal(&account["wallet"]),
+        funding_payments: rows(&futures["income"]).filter(|row| row["incomeType"] == "FUNDING_FEE").count(),
+        requests: rows(&whole["requests"]).filter_map(|request| venue_request(request, futures)).collect(),
+    }
+}
+
+/// Returns the orders of the account, each stop joined with its triggered order.
+fn venue_orders(futures: &Value) -> Vec<VenueOrder> {
+    let stops: Vec<&Value> = rows(&futures["algo_orders"]).collect();
+    let has_triggered = |stop: &Value, order: &Value| {
+        stop["symbol"] == order["symbol"] && text(&stop["actualOrderId"]) == text(&order["orderId"])
+    };
+
+    let order = |order: &Value| {
+        let client_order_id = text(&order["clientOrderId"]);
+        let is_stop = stops.iter().any(|stop| has_triggered(stop, order));
+        let closing_side = if order["side"] == "BUY" { "SHORT" } else { "LONG" };
+        VenueOrder {
+            symbol: text(&order["symbol"]),
+            venue_order_id: Some(text(&order["orderId"])),
+            is_stop,
+            is_forced: client_order_id.contains("autoclose"),
+            is_reducing: order["reduceOnly"] == true || order["positionSide"] == closing_side,
+            size: (order["type"] == "LIMIT" && !is_stop)
+                .then(|| (decimal(&order["origQty"]), decimal(&order["price"]))),
+            status: text(&order["status"]),
+            fills: fills_of(order, futures),
+            client_order_id,
+        }
+    };
+    let without_order = |stop: &&Value| VenueOrder {
+        client_order_id: text(&stop["clientAlgoId"]),
+        symbol: text(&stop["symbol"]),
+        is_stop: true,
+        status: text(&stop["algoStatus"]),
+        ..VenueOrder::default()
+    };
+
+    let untriggered = stops.iter().filter(|stop| stop["actualOrderId"] == "");
+    rows(&futures["orders"]).map(order).chain(untriggered.map(without_order)).collect()
+}
+
+fn fills_of(order: &Value, futures: &Value) -> Fills {
+    let trades = rows(&futures["trades"])
+        .filter(|trade| trade["orderId"] == order["orderId"] && trade["symbol"] == order["symbol"]);
+    trades
+        .map(|trade| {
+            (text(&trade["id"]), ["qty", "price", "realizedPnl"].map(|field| decimal(&trade[field])))
+        })
+        .collect()
+}
+
+fn venue_trade(trade: &Value) -> VenueTrade {
+    let quantity = decimal(&trade["qty"]);
+    VenueTrade {
+        position: (text(&trade["symbol"]), text(&trade["positionSide"])),
+        quantity: if trade["side"] == "BUY" { quantity } else { -quantity },
+    }
+}
+
+/// Returns a request for an order, a stop or an amendment. The last may name its order by the exchange's id.
+fn venue_request(request: &Value, futures: &Value) -> Option<VenueRequest> {
+    let amends_to = match request["door"].as_str()? {
+        "POST /fapi/v1/order" | "POST /fapi/v1/algoOrder" => None,
+        "PUT /fapi/v1/order" => Some(decimal(&request["quantity"])),
+        _ => return None,
+    };
+    let is_named = |order: &&Value| {
+        order["symbol"] == request["symbol"] && text(&order["orderId"]) == text(&request["order_id"])
+    };
+    let by_venue_id = || Some(text(&rows(&futures["orders"]).find(is_named)?["clientOrderId"]));
+
+    Some(VenueRequest {
+        client_order_id: request["client_order_id"]
+            .as_str()
+            .map(str::to_owned)
+            .or_else(by_venue_id)
+            .unwrap_or_default(),
+        amends_to,
+        address: text(&request["address"]),
+        arrived_ms: request["arrived_ms"].as_i64().unwrap_or_default(),
+    })
+}
+
+/// Returns the rows of a list that are of the account.
+fn rows(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten().filter(|row| row["account"] == IDENTITY.account)
+}
+
+fn decimal(value: &Value) -> Decimal {
+    number(&text(value))
+}
