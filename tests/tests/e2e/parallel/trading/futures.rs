@@ -45,7 +45,7 @@ fn dev_trades_both_sides_through_failover() {
         let stop = trader.place(STOP, "OPEN").await?;
         let resting = trader.place(RESTING, "OPEN").await?;
         let amended = trader.run(&format!("order amend {resting} --price 57100 {}", trader.lease())).await?;
-        ensure!(number(&amended["price"]) == 57_100.0, "{amended}");
+        ensure!(number(&amended["order"]["price"]) == 57_100.0, "{amended}");
         wait_positions(&trader, 0.02, -0.005).await?;
 
         // The stop triggers while no node leads.
