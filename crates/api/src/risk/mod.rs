@@ -10,7 +10,7 @@ use domain::orders::reason::Field;
 use domain::state::{RiskProblem, Stranded};
 use domain::trading::incident::IgnoredPrice;
 use domain::trading::limits::Limits;
-use domain::trading::{BlockCause, Configuration, Day, LimitKey, Owner, PositionKey, Total};
+use domain::trading::{BlockCause, Configuration, Day, LimitKey, Market, Owner, PositionKey, Total};
 use domain::{State, StrategyId, Symbol, level};
 use wire::v1;
 
@@ -298,6 +298,14 @@ fn describe(Stranded { position, missing, quantity, open_orders }: &Stranded) ->
 fn way_out(state: &State, Stranded { position, missing, quantity, open_orders }: &Stranded) -> String {
     let PositionKey { account, symbol, holder, .. } = position;
     let strategy = holder.strategy().map_or("", |strategy| strategy.as_str());
+
+    // A cancel would take its stops away, and an adjustment would only hide it.
+    let is_futures = position.position_side != PositionSide::Both
+        || state.trading().configuration.market_of(account) == Market::Linear;
+    if is_futures && !quantity.is_zero() {
+        return "keep it in the desk file until it is closed: a futures position stays open at the exchange, and needs its stops".into();
+    }
+
     if *open_orders == 0 {
         let by = Total::ZERO.minus(*quantity);
         return format!(

@@ -381,3 +381,19 @@ async fn differing_setting_names_its_command() {
     assert!(note.next.ends_with("tenure venue configure sim --account desk"), "{note:?}");
     assert_eq!(fixture.gateway_verdict().obstacles[0].code, "settings_differ");
 }
+
+#[tokio::test]
+async fn stranded_position_is_to_be_kept() {
+    let fixture = Fixture::hedged().await;
+    fixture.traded(fixture.entry("long", Long)).await;
+
+    let mut one_way = hedged();
+    for settings in one_way.accounts.iter_mut().filter_map(|account| account.futures.as_mut()) {
+        settings.position_mode = PositionMode::OneWay;
+    }
+    fixture.configure(one_way).await;
+
+    let [note] = &fixture.risk_notes()[..] else { panic!("{:?}", fixture.risk_notes()) };
+    assert_eq!(note.code, "position_stranded");
+    assert!(note.next.starts_with("keep it in the desk file"), "{note:?}");
+}
