@@ -64,7 +64,10 @@ impl Run {
     fn probe_failed_stop(&mut self, report: &Report) {
         let position = report.order.position;
         let is_other_stop = |order: &Order| order.request.position == position && order.request.is_stop();
-        if self.model.open_orders().any(is_other_stop) {
+
+        // A reducing stop without a position had nothing to protect.
+        let was_needless = report.order.is_reducing() && self.model.books.quantity(position) == 0;
+        if was_needless || self.model.open_orders().any(is_other_stop) {
             return;
         }
 
