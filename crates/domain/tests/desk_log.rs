@@ -91,6 +91,7 @@ scripts! { Script, "tests/desk_log",
     fees_in_third_asset
     finding_in_foreign_asset
     flatten_futures
+    flatten_half_open
     flatten_spot
     flatten_two_symbols
     found_covered_sale

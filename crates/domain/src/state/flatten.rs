@@ -15,7 +15,6 @@ use crate::orders::options::Options;
 use crate::orders::order::{Order, Sender, TermAndTime};
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::trading::account::{Account, AccountMode};
-use crate::trading::breaker::Breaker;
 use crate::trading::command::TradingAnswer;
 use crate::trading::flatten::{Flatten, Rest};
 use crate::trading::mass_cancel::{MassCancel, Stage};
@@ -177,8 +176,7 @@ impl State {
         };
 
         let request = self.request(present, Sender::Cluster, None, 0);
-        let mut reasons =
-            self.desk().close(&intent, &request, |breaker: &Breaker| breaker.stops_new(present.now));
+        let mut reasons = self.desk().close(&intent, &request);
         reasons.extend(self.awaits_cancels(mass_cancel, key).then_some(Reason::NotInState));
         reasons.extend(self.disagreement());
         reasons
@@ -198,8 +196,7 @@ impl State {
         }
 
         let request = self.request(present, Sender::Cluster, None, 0);
-        let mut reasons =
-            self.desk().close(intent, &request, |breaker: &Breaker| breaker.stops_authorized(present.now));
+        let mut reasons = self.desk().close(intent, &request);
 
         // The open sales already contain the order.
         reasons.extend(self.check_reduces(intent, Total::ZERO));

@@ -86,18 +86,16 @@ impl DeskView<'_> {
 
     /// Returns the reasons against an order that closes a position for a kill switch. An operator has asked for it, so no lease,
     /// switch, mode or limit holds it back. Only the state of the exchange does.
-    pub(crate) fn close(
-        &self,
-        intent: &Intent,
-        request: &CheckContext<'_>,
-        breaker_stops: impl Fn(&Breaker) -> bool,
-    ) -> Vec<Reason> {
+    pub(crate) fn close(&self, intent: &Intent, request: &CheckContext<'_>) -> Vec<Reason> {
         let Some(account) = self.trading.configuration.account(&intent.account) else {
             return vec![Reason::Unknown(Field::Account)];
         };
 
         let mut objections = Objections::against(Class::Exit);
         objections.add_faults(check_account_mode(Some(account), request));
+
+        // A half-open breaker does not ration them: after a change of leader its trial orders would hold the rest back for a minute.
+        let breaker_stops = |breaker: &Breaker| breaker.stops_authorized(request.now);
         self.check_venue(account, intent, request, breaker_stops, &mut objections);
 
         // A difference in a balance acts as a trading mode.
