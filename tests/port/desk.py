@@ -103,12 +103,16 @@ class Exchange:
 class Desk(Exchange):
     """Three nodes and an exchange. The strategies `grid` and `other` trade on the account `main`, each under the lease of its name."""
 
+    account = "main"
+    flags: tuple[str, ...] = ()
+
     def __init__(self, test, program=TENURE):
         self.directory = Path(tempfile.mkdtemp(prefix="tenure-port-"))
         test.addClassCleanup(shutil.rmtree, self.directory, ignore_errors=True)
         self.endpoints = [f"127.0.0.1:{BASE_PORT + 100 * node + 1}" for node in (1, 2, 3)]
         self.environment = {"PATH": os.environ["PATH"], "HOME": str(self.directory), "TENURE_ENDPOINTS": ",".join(self.endpoints)}
-        dev = subprocess.Popen([program, "dev", "--base-port", str(BASE_PORT), "--data", self.directory / "data"], stdout=subprocess.PIPE, text=True)
+        words = ["dev", "--base-port", str(BASE_PORT), "--data", self.directory / "data", *self.flags]
+        dev = subprocess.Popen([program, *words], stdout=subprocess.PIPE, text=True)
         test.addClassCleanup(dev.communicate)
         test.addClassCleanup(dev.terminate)
         assert any(line.startswith("ready") for line in dev.stdout), "tenure dev ended before it was ready"
@@ -171,7 +175,7 @@ class Holder:
     """A program under `lease exec` with an exchange port. Its standard error goes to the file `log`."""
 
     def __init__(self, test, desk, program, strategy="grid", flags="--ttl 60s", **environment):
-        words = f"lease exec {strategy} --exchange-port 0 --strategy {strategy} --account main {flags} --".split()
+        words = f"lease exec {strategy} --exchange-port 0 --strategy {strategy} --account {desk.account} {flags} --".split()
         with tempfile.NamedTemporaryFile(dir=desk.directory, suffix=".log", delete=False) as log:
             self.log = Path(log.name)
             options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log, "text": True, "cwd": desk.directory}
@@ -207,10 +211,11 @@ class DeskTest(unittest.TestCase):
     """Tests that share a desk."""
 
     maxDiff = None
+    desk_type = Desk
 
     @classmethod
     def setUpClass(cls):
-        cls.desk = Desk(cls)
+        cls.desk = cls.desk_type(cls)
 
     def setUp(self):
         self.desk.healthy()

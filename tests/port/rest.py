@@ -80,8 +80,8 @@ class Rest:
 class Socket:
     """A connection to the WebSocket API. Events that arrive before an answer are kept."""
 
-    def __init__(self, test, rest):
-        self.rest, self.connection, self.events = rest, rest.open("/ws-api/v3"), []
+    def __init__(self, test, rest, path="/ws-api/v3"):
+        self.rest, self.connection, self.events = rest, rest.open(path), []
         test.addCleanup(self.connection.close)
 
     def send(self, method, params=None, is_signed=True):

@@ -1,4 +1,5 @@
-//! `cargo xtask bots`: unmodified Freqtrade and NautilusTrader trade through the exchange port, in a network with only loopback.
+//! `cargo xtask bots`: unmodified Freqtrade and NautilusTrader trade through the exchange port, on Spot and on futures, in a network
+//! with only loopback.
 
 use std::path::Path;
 

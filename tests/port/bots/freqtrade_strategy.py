@@ -1,6 +1,7 @@
 """A strategy for Freqtrade that enters and exits when the test writes to the file `wanted.json`. Each entry gets a stop at the exchange."""
 
 import json
+from datetime import datetime
 from pathlib import Path
 
 from freqtrade.persistence import Trade
@@ -38,3 +39,24 @@ class OnCommand(IStrategy):
 
     def custom_exit(self, trade, **_):
         return trade.id <= wanted()["exits"]
+
+
+class OnCommandWithLeverage(OnCommand):
+    """The same on futures. It also writes its wallet to the file `wallet.json`, whenever the test has removed that."""
+
+    stoploss = -0.1
+    order_types = {**OnCommand.order_types, "stoploss": "market", "stoploss_price_type": "mark"}
+
+    def leverage(self, *_: object, **__: object) -> float:
+        return 5
+
+    def bot_loop_start(self, current_time: datetime, **_: object) -> None:
+        super().bot_loop_start(current_time)
+
+        # A liquidation ends the stop. Freqtrade looks for its cause only if the position is gone, and reads that twice an hour.
+        if any(not trade.has_open_sl_orders for trade in Trade.get_open_trades()):
+            self.wallets.update()
+
+        if not Path("wallet.json").exists():
+            self.wallets.update()
+            Path("wallet.json").write_text(json.dumps(self.wallets.get_total("USDT")))

@@ -32,6 +32,16 @@ fn standby_replaces_a_frozen_bot() {
     parallel("libraries", &["Standby"]);
 }
 
+#[test]
+fn futures_port_answers_and_refuses_requests() {
+    parallel("futures", &["Requests"]);
+}
+
+#[test]
+fn ccxt_trades_futures_through_faults() {
+    parallel("futures", &["Ccxt"]);
+}
+
 fn parallel(file: &str, classes: &[&str]) {
     suite::parallel(&format!("port_{file}"), run(file, classes));
 }

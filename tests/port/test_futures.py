@@ -1,0 +1,198 @@
+"""The port on a futures account: its routes, and a bot on unmodified ccxt."""
+
+import json
+import unittest
+from decimal import Decimal
+
+from desk import Port
+from futures import FuturesBot, FuturesScenario, Row
+from rest import TIMEOUT_S, Answer, Socket
+
+LONG = {"symbol": "BTCUSDT", "side": "BUY", "positionSide": "LONG"}
+MARKET = {**LONG, "type": "MARKET", "quantity": "0.002"}
+RESTING = {**LONG, "type": "LIMIT", "timeInForce": "GTX", "quantity": "0.002", "price": "57000"}
+STOP = {**LONG, "side": "SELL", "algoType": "CONDITIONAL", "type": "STOP_MARKET", "triggerPrice": "57000", "workingType": "MARK_PRICE"}
+
+
+class Ccxt(FuturesScenario):
+    def test_bot_trades_through_faults(self) -> None:
+        bot = FuturesBot(self, "futures_with_ccxt")
+        self.trade_through_faults(bot)
+        self.survive_liquidation(self.hand_over(bot, lambda: FuturesBot(self, "futures_with_ccxt")))
+
+
+class Requests(FuturesScenario):
+    @classmethod
+    def setUpClass(cls) -> None:
+        """Gives ETHUSDT to another strategy."""
+        super().setUpClass()
+        symbols = {"hedge": "BTCUSDT", "eth": "ETHUSDT"}
+        strategies = {name: {"accounts": ["hedge"], "lease": name, "symbols": [symbol]} for name, symbol in symbols.items()}
+        cls.desk.configure(lambda desk: desk["strategies"].update(strategies))
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.port = Port(self, self.desk, strategy="hedge")
+        self.stream = self.port.open(f"/private/ws?listenKey={self.ok('POST listenKey')['listenKey']}")
+        self.addCleanup(self.stream.close)
+
+    def tearDown(self) -> None:
+        for route in ("allOpenOrders", "algoOpenOrders"):
+            self.ok(f"DELETE {route}", symbol="BTCUSDT")
+
+    def send(self, request: str, params: Row | None = None, **more: object) -> Answer:
+        method, path = request.split()
+        return self.port.send(f"{method} {path if path[0] == '/' else '/fapi/v1/' + path}", params, **more)
+
+    def ok(self, request: str, params: Row | None = None, **more: object) -> Row:
+        answer = self.send(request, params, **more)
+        self.assertEqual(answer.status, 200, answer)
+        return answer.body
+
+    def event(self, *kinds: str) -> Row:
+        while (event := json.loads(self.stream.recv(TIMEOUT_S)))["e"] not in kinds:
+            pass
+        return event
+
+    def changes(self, count: int) -> list[str]:
+        """Returns the next events of orders and stops, each as its execution type, or `stop`, and its status."""
+        contents = [self.event("ORDER_TRADE_UPDATE", "ALGO_UPDATE")["o"] for _ in range(count)]
+        return [f"{content.get('x', 'stop')} {content['X']}" for content in contents]
+
+    def writes_at_exchange(self) -> dict[str, int]:
+        return {name: count for name, count in self.desk.control("usage")["requests"].items() if "/fapi/" in name and not name.startswith("GET")}
+
+    def test_only_the_desks_settings_pass(self) -> None:
+        self.assertEqual(self.ok("POST leverage", symbol="BTCUSDT", leverage=5)["leverage"], 5)
+        before = self.writes_at_exchange()
+        self.assert_refused(self.send("POST marginType", symbol="BTCUSDT", marginType="CROSSED"), -4046)
+        self.assert_refused(self.send("POST positionSide/dual", dualSidePosition="true"), -4059)
+        self.assert_refused(self.send("POST multiAssetsMargin", multiAssetsMargin="false"), -4171)
+
+        self.assert_refused(self.send("POST leverage", symbol="BTCUSDT", leverage=6), -1020, "is 5 in the desk file, not 6")
+        self.assert_refused(self.send("POST leverage", symbol="ETHUSDT", leverage=5), -1121)
+        self.assert_refused(self.send("POST marginType", symbol="BTCUSDT", marginType="ISOLATED"), -1020, "marginType")
+        self.assert_refused(self.send("POST positionSide/dual", dualSidePosition="false"), -1020, "dualSidePosition")
+        self.assert_refused(self.send("POST multiAssetsMargin", multiAssetsMargin="true"), -1020, "multiAssetsMargin")
+        self.assertEqual(self.writes_at_exchange(), before)
+
+    def test_unsupported_requests_are_never_forwarded(self) -> None:
+        self.ok("GET /fapi/v3/balance")
+        before = self.writes_at_exchange()
+        for request in ("POST countdownCancelAll", "POST positionMargin", "POST /sapi/v1/asset/transfer"):
+            self.assert_refused(self.send(request), -1020, request.split()[1])
+        self.assert_refused(self.send("POST /api/v3/order", RESTING), -1020, "only Binance USD-M futures")
+        self.assert_refused(self.send("POST order", RESTING, goodTillDate=1), -1020, "goodTillDate")
+        self.assert_refused(self.send("POST order", MARKET, type="STOP_MARKET", stopPrice=61000), -4120)
+        self.assert_refused(self.send("POST order", MARKET, positionSide="BOTH"), -4061)
+        self.assert_refused(self.send("POST order", MARKET, side="SELL", reduceOnly="true"), -1106)
+        self.assert_refused(self.send("POST order", RESTING, price="57000.01"), -4014)
+        self.assertEqual(self.ok("GET /sapi/v1/capital/config/getall"), [])
+        self.assertEqual(self.writes_at_exchange(), before)
+
+    def test_exchanges_refusal_keeps_its_code(self) -> None:
+        self.assert_refused(self.send("POST order", RESTING, price="60100"), -5022)
+        self.assert_refused(self.send("POST algoOrder", STOP, quantity="0.002", triggerPrice="61000"), -2021)
+
+    def test_stop_is_an_order_after_trigger(self) -> None:
+        self.ok("POST order", MARKET)
+        stop_id = self.ok("POST algoOrder", STOP, closePosition="true", clientAlgoId="my.stop")["algoId"]
+        self.assertEqual(self.changes(3), ["NEW NEW", "TRADE FILLED", "stop NEW"])
+        self.assertEqual(self.ok("POST algoOrder", STOP, closePosition="true", clientAlgoId="my.stop")["algoId"], stop_id)
+        self.assert_refused(self.send("POST algoOrder", STOP, quantity="0.001", clientAlgoId="my.stop"), -4116)
+
+        ids = {"symbol": "BTCUSDT", "orderId": stop_id}
+        self.assert_refused(self.send("GET order", ids), -2013)
+        self.assert_refused(self.send("DELETE order", ids), -2011)
+        self.ok("DELETE allOpenOrders", symbol="BTCUSDT")
+        self.assertEqual((self.ok("GET openOrders"), [stop["algoId"] for stop in self.ok("GET openAlgoOrders")]), ([], [stop_id]))
+
+        self.desk.control("settings", {"futures": {"fill_before_trigger_event": True}})
+        self.desk.on_account("futures/trigger", algo_id=self.desk.waiting_stops()[0]["algoId"])
+        self.assertEqual(self.changes(5), ["stop TRIGGERING", "stop TRIGGERED", "NEW NEW", "TRADE FILLED", "stop FINISHED"])
+        self.assertEqual(self.ok("GET algoOrder", clientAlgoId="my.stop")["actualOrderId"], str(stop_id))
+        order = self.ok("GET order", ids)
+        self.assertEqual([order[name] for name in ("type", "origType", "status")], ["MARKET", "STOP_MARKET", "FILLED"])
+
+        (trade,) = self.ok("GET userTrades", ids)
+        at_exchange = [it for it in self.desk.ledger("trades") if it["symbol"] == "BTCUSDT"][-1]
+        for name in ("id", "qty", "price", "commission", "realizedPnl"):
+            self.assertEqual(Decimal(trade[name]), Decimal(at_exchange[name]), name)
+
+    def test_failed_trigger_expires_the_stop(self) -> None:
+        self.ok("POST algoOrder", STOP, side="BUY", triggerPrice="61000", quantity="0.002")
+        self.desk.on_account("futures/trigger", algo_id=self.desk.waiting_stops()[0]["algoId"], fail=True)
+        self.assertEqual(self.changes(2), ["stop NEW", "stop EXPIRED"])
+
+    def test_liquidation_refuses_entries_at_once(self) -> None:
+        """An entry that waited would hold back the stop behind it."""
+        self.ok("POST order", MARKET)
+        self.desk.on_account("futures/liquidate", position_side="LONG", quantity="0.001")
+        self.assertEqual(self.changes(4), ["NEW NEW", "TRADE FILLED", "NEW NEW", "CALCULATED FILLED"])
+
+        self.assert_refused(self.send("POST order", MARKET), -1008, "tenure: MODE: only reducing orders")
+        self.ok("POST order", MARKET, side="SELL", quantity="0.001")
+        (finding,) = self.desk.run("reconcile findings")
+        self.desk.run(f"reconcile accept {finding['id']} --yes --reason test")
+
+    def test_amendment_keeps_the_ids(self) -> None:
+        order = self.ok("POST order", RESTING)
+        amendment = {"symbol": "BTCUSDT", "side": "BUY", "orderId": order["orderId"], "quantity": "0.003", "price": "57100"}
+        amended = self.ok("PUT order", amendment, modifyId=7)
+        names = ("orderId", "clientOrderId", "origQty", "price", "modifyId")
+        self.assertEqual([amended[name] for name in names], [order["orderId"], order["clientOrderId"], "0.003", "57100", 7])
+        self.assertEqual(self.changes(2), ["NEW NEW", "AMENDMENT NEW"])
+        self.assertEqual([Decimal(it["price"]) for it in self.desk.resting()], [57100])
+
+        self.assert_refused(self.send("PUT order", amendment), -5027)
+        self.assert_refused(self.send("PUT order", amendment, quantity="100"), -2010, "notional_max")
+        self.ok("DELETE order", symbol="BTCUSDT", origClientOrderId=order["clientOrderId"])
+        self.assert_refused(self.send("PUT order", amendment, price="57200"), -2013)
+
+    def test_batch_has_a_row_for_each(self) -> None:
+        first, refused, second = self.ok("POST batchOrders", batchOrders=json.dumps([RESTING, {**RESTING, "icebergQty": 1}, RESTING]))
+        self.assertEqual((first["status"], refused["code"], second["status"]), ("NEW", -1020, "NEW"))
+        self.assertLess(first["orderId"], second["orderId"])
+
+        amendment = {"symbol": "BTCUSDT", "side": "BUY", "orderId": first["orderId"], "quantity": "0.002", "price": "57100"}
+        self.assertEqual([row["price"] for row in self.ok("PUT batchOrders", batchOrders=json.dumps([amendment]))], ["57100"])
+        rows = self.ok("DELETE batchOrders", symbol="BTCUSDT", origClientOrderIdList=json.dumps([first["clientOrderId"], "unknown"]))
+        self.assertEqual((rows[0]["status"], rows[1]["code"]), ("CANCELED", -2011))
+
+    def test_bot_sees_only_its_own_symbols(self) -> None:
+        quote = {"side": "SELL", "type": "LIMIT", "timeInForce": "GTC", "quantity": "1", "price": "3000"}
+        self.desk.control("orders", {"product": "futures", "symbol": "ETHUSDT", **quote})
+        other = Port(self, self.desk, strategy="eth")
+        other.ok("POST /fapi/v1/order", MARKET, symbol="ETHUSDT", quantity="0.1")
+        self.desk.control("futures/funding", {"symbol": "ETHUSDT", "rate": "0.001"})
+
+        while (update := self.event("ACCOUNT_UPDATE")["a"])["m"] != "FUNDING_FEE":
+            self.assertNotIn("ETHUSDT", json.dumps(update))
+        for path in ("/fapi/v2/account", "/fapi/v3/positionRisk", "/fapi/v1/income"):
+            self.assertIn("ETHUSDT", json.dumps(other.ok(f"GET {path}")))
+            self.assertNotIn("ETHUSDT", json.dumps(self.ok(f"GET {path}")))
+        self.assertEqual(self.ok("GET allOrders", symbol="ETHUSDT"), [])
+
+    def test_owner_sees_an_order_by_hand(self) -> None:
+        by_hand = self.desk.on_account("orders", product="futures", **RESTING)
+        order = self.event("ORDER_TRADE_UPDATE")["o"]
+        self.assertEqual((order["c"], order["ps"], order["q"]), (f"external-{order['i']}", "LONG", "0.002"))
+
+        self.assert_refused(self.send("DELETE order", symbol="BTCUSDT", orderId=order["i"]), -2010)
+        self.ok("DELETE allOpenOrders", symbol="BTCUSDT")
+        self.desk.on_account("expire", product="futures", order_id=by_hand["orderId"])
+        self.assertEqual(self.changes(1), ["EXPIRED EXPIRED"])
+
+    def test_websocket_api_and_market_data_work(self) -> None:
+        socket = Socket(self, self.port, "/ws-fapi/v1")
+        self.assertEqual(socket.send("order.place", RESTING).body["status"], "NEW")
+        self.assert_refused(socket.send("userDataStream.subscribe.signature"), -1020)
+
+        (symbol,) = [it for it in self.port.raw("GET", "/fapi/v1/exchangeInfo").body["symbols"] if it["symbol"] == "BTCUSDT"]
+        self.assertEqual(("STOP_MARKET" in symbol["orderTypes"], "TRAILING_STOP_MARKET" in symbol["orderTypes"]), (True, False))
+        with self.port.open("/stream?streams=btcusdt@markPrice@1s") as marks:
+            self.assertEqual(json.loads(marks.recv(TIMEOUT_S))["data"]["e"], "markPriceUpdate")
+
+
+if __name__ == "__main__":
+    unittest.main()
