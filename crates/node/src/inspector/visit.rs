@@ -13,6 +13,9 @@ use super::Inspector;
 use crate::config::exchange;
 use crate::exchanges;
 
+/// The adapter of a venue, and that of one of its accounts.
+type VenueAndAccount = (Arc<dyn Venue>, Arc<dyn Exchange>);
+
 pub(super) struct Visit {
     pub venue: VenueId,
     pub endpoints: Endpoints,
@@ -54,11 +57,7 @@ impl Visit {
 
     /// Returns an account with the key that this node has in use. Its requests go to the venue that the node's file names for it,
     /// whatever the desk or the caller says.
-    pub(super) fn account(
-        &self,
-        inspector: &Inspector,
-        id: &AccountId,
-    ) -> Result<(Arc<dyn Venue>, Arc<dyn Exchange>), Status> {
+    pub(super) fn account(&self, inspector: &Inspector, id: &AccountId) -> Result<VenueAndAccount, Status> {
         let (node, venue) = (&inspector.node, &self.venue);
         let key = inspector.exchanges.key_in_use(venue, id).ok_or_else(|| {
             Reason::UnknownName.status(format!("the config file of {node} has no account {id} at {venue}"))

@@ -90,16 +90,16 @@ fn intervene(venue: &mut Venue, step: &Step, position_side: &str) {
 }
 
 fn number(text: &Value) -> Decimal {
-    text.as_str().unwrap().parse().unwrap()
+    text.as_str().expect("a text").parse().expect("a number")
 }
 
 fn judge(ledger: &Value) {
-    let rows = |name: &str| ledger[name].as_array().unwrap().iter();
+    let rows = |name: &str| ledger[name].as_array().expect("a list").iter();
     let account = &ledger["accounts"]["sim"];
     let income: Decimal = rows("income").map(|row| number(&row["income"])).sum();
     assert_eq!(number(&account["wallet"]), income + Decimal::from(1_000_000));
 
-    for (side, position) in account["positions"]["BTCUSDT"]["sides"].as_object().unwrap() {
+    for (side, position) in account["positions"]["BTCUSDT"]["sides"].as_object().expect("an object") {
         let signed = |trade: &Value| {
             if trade["buyer"] == true { number(&trade["qty"]) } else { -number(&trade["qty"]) }
         };
@@ -110,10 +110,10 @@ fn judge(ledger: &Value) {
     }
 
     for stop in rows("algo_orders") {
-        let id = stop["actualOrderId"].as_str().unwrap().parse::<u64>().ok();
+        let id = stop["actualOrderId"].as_str().expect("a text").parse::<u64>().ok();
         let order = rows("orders").find(|order| order["orderId"].as_u64() == id);
         let is_open = order.map(|order| order["status"] == "NEW" || order["status"] == "PARTIALLY_FILLED");
-        let expected = match stop["algoStatus"].as_str().unwrap() {
+        let expected = match stop["algoStatus"].as_str().expect("a text") {
             "TRIGGERED" => Some(true),
             "FINISHED" => Some(false),
             _ => None,

@@ -50,7 +50,7 @@ impl Trader {
             client.now_ms,
             Product::Futures,
             false,
-            &[started["listenKey"].as_str().unwrap()],
+            &[started["listenKey"].as_str().expect("a text")],
         );
 
         let mut trader = Trader(client);
@@ -64,7 +64,7 @@ impl Trader {
         act: fn(&mut Venue, &str) -> Result<Value, String>,
         body: Value,
     ) -> Value {
-        act(&mut self.venue, &body.to_string()).unwrap()
+        act(&mut self.venue, &body.to_string()).expect("the control request is valid")
     }
 
     pub(super) fn rule(&mut self, name: &str, value: impl Into<Value>) {
@@ -88,7 +88,7 @@ impl Trader {
     /// Places a limit order on BTCUSDT, and returns its id.
     pub(super) fn rest(&mut self, terms: &str) -> u64 {
         let placed = self.ok("POST", ORDER, &format!("symbol=BTCUSDT&type=LIMIT&timeInForce=GTC&{terms}"));
-        placed["orderId"].as_u64().unwrap()
+        placed["orderId"].as_u64().expect("an id")
     }
 
     /// Trades at 60,000 as the maker, and returns the order's id.
@@ -113,7 +113,7 @@ impl Trader {
 
     /// Returns one field of each row of a listing.
     pub(super) fn column(&mut self, path: &str, query: &str, field: &str) -> Value {
-        self.ok("GET", path, query).as_array().unwrap().iter().map(|row| row[field].clone()).collect()
+        self.ok("GET", path, query).as_array().expect("a list").iter().map(|row| row[field].clone()).collect()
     }
 
     /// Returns the account as the ledger has it.
@@ -127,10 +127,10 @@ impl Trader {
 
     /// Returns the events not yet read: an order's execution type, `algo` and a status, or the reason of an account event.
     pub(super) fn events(&mut self) -> Vec<String> {
-        let in_short = |event: Value| match event["e"].as_str().unwrap() {
-            "ORDER_TRADE_UPDATE" => event["o"]["x"].as_str().unwrap().to_owned(),
-            "ALGO_UPDATE" => format!("algo {}", event["o"]["X"].as_str().unwrap()),
-            "ACCOUNT_UPDATE" => event["a"]["m"].as_str().unwrap().to_owned(),
+        let in_short = |event: Value| match event["e"].as_str().expect("a text") {
+            "ORDER_TRADE_UPDATE" => event["o"]["x"].as_str().expect("a text").to_owned(),
+            "ALGO_UPDATE" => format!("algo {}", event["o"]["X"].as_str().expect("a text")),
+            "ACCOUNT_UPDATE" => event["a"]["m"].as_str().expect("a text").to_owned(),
             kind => kind.to_owned(),
         };
         std::iter::from_fn(|| self.heard()).map(in_short).collect()
