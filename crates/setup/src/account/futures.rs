@@ -109,6 +109,7 @@ mod tests {
         assert!(hedge.lines(Market::Spot).is_err() && Flags::default().lines(Market::Linear).is_err());
 
         let mut file = DeskFile::open(NAME.into(), None).unwrap();
+        file.add_symbols("usdm", "binance-usdm", &[]).unwrap();
         file.add_futures_account("grid", "usdm", &hedge.lines(Market::Linear).unwrap().unwrap()).unwrap();
         let account = file.account("grid").unwrap();
         assert_eq!(file.strategy("grid").unwrap().accounts, ["grid"]);

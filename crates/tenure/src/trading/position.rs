@@ -240,6 +240,8 @@ mod tests {
             position_side: v1::PositionSide::Long.into(),
             funding: Some("-3".into()),
             margin: Some(margin),
+            by_hand: "0".into(),
+            restored: "0".into(),
             ..spot
         };
         let of_strategy = v1::Position { strategy: Some("grid".into()), ..long.clone() };
