@@ -21,7 +21,7 @@ fn binance_clients_trade_at_simulated_exchange() {
     suite::parallel("exchange_clients", async {
         let (python_binance, ccxt, sdk) = tokio::try_join!(
             trade(&python, "python_binance", 29),
-            trade(&python, "ccxt", 30),
+            trade(&python, "ccxt", 39),
             trade(&python, "binance_sdk", 14),
         )?;
         figures::record("exchange_clients", &json!([python_binance, ccxt, sdk]))
