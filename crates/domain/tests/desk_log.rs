@@ -106,6 +106,7 @@ scripts! { Script, "tests/desk_log",
     futures_ended
     futures_failed_stop
     futures_findings
+    futures_funding_first
     futures_liquidation
     futures_mark_price
     futures_new_owner

@@ -57,11 +57,6 @@ impl PositionSums {
         Self { cost: quantity.times(price), fees: BTreeMap::new(), price, income: Total::ZERO }
     }
 
-    /// Returns the sums of a position that has neither a cost nor a price yet.
-    pub(crate) fn unvalued() -> Self {
-        Self::at(Decimal::ZERO, Total::ZERO)
-    }
-
     /// Sets the price if there is none yet. That changes no profit of the day.
     pub(crate) fn set_first_price(&mut self, price: Decimal) {
         if !self.price.is_positive() {

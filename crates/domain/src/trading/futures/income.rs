@@ -118,7 +118,11 @@ impl Trading {
         }
 
         let key = self.paying_position(account, symbol);
-        let sums = self.profits.sums.entry(key.clone()).or_insert_with(PositionSums::unvalued);
+
+        // The sums may begin here. Without the mark price, an adjustment would leave the position unvalued until its first fill.
+        let mark_price = self.market_price(account, symbol, income.venue_ms).unwrap_or_default();
+        let first_sums = PositionSums::at(mark_price, self.counters.position(&key));
+        let sums = self.profits.sums.entry(key.clone()).or_insert(first_sums);
         sums.income = sums.income.plus(income.amount);
 
         let day_keys = self.profits.add_to_day(&key, &income.asset, income.amount);
