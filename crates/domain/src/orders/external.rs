@@ -33,7 +33,7 @@ pub struct External {
 pub enum ForcedCause {
     /// The margin was used up.
     Liquidation,
-    /// Auto-deleveraging: the position took over the other side of somebody's liquidation.
+    /// Auto-deleveraging: the position took over the other side of another account's liquidation.
     Adl,
     /// The contract was delisted.
     Settlement,

@@ -1,4 +1,4 @@
-//! What futures do as time passes, and the settings with which their accounts start.
+//! Timed events of futures, and the settings with which their accounts start.
 //!
 //! Whenever the time advances, the exchange pays funding that is due, liquidates positions whose margin is used up, and repeats
 //! the state in the market streams.
