@@ -44,7 +44,7 @@ pub struct VenueSim {
     /// Also list BTCUSDT_991225, a futures contract with a delivery date.
     #[arg(long)]
     dated_contract: bool,
-    /// Futures settings of a new account: NAME[,hedge][,isolated][,leverage=N]. Can be repeated. The name hedge adds an account.
+    /// Futures settings of a new account: its name, then any of ,hedge ,isolated and ,leverage=N. Can be repeated. The name hedge adds an account.
     #[arg(long = "futures-account", value_name = "SETTINGS", value_parser = parse_futures_account)]
     futures_accounts: Vec<(String, FuturesAccount)>,
     /// Serve only the REST paths below /api, as Binance's test network does.
