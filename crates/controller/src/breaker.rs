@@ -159,6 +159,7 @@ impl CircuitBreaker {
         loop {
             if self.leads() {
                 self.decide("its time has passed", VenueFailures::due);
+                self.decide("the trial orders have left no result", VenueFailures::repeat_trials);
             }
             if !self.is_throttled() {
                 self.cancels.reset();

@@ -387,6 +387,10 @@ pub const BREAKER_RECOVERY_MS: u64 = 600_000;
 pub const TRIAL_ORDERS: u32 = 3;
 pub const TRIAL_MS_MAX: u64 = 60_000;
 
+/// Time after the last trial order at which a breaker that is still half-open allows new ones. An order is answered or has failed
+/// by then, so one of them was not sent, or was answered to another leader.
+pub const TRIAL_ANSWER_MS_MAX: u64 = 12_000;
+
 /// Maximum number of unresolved orders that the status of an account counts. More of them are the same problem.
 pub const UNRESOLVED_COUNT_MAX: usize = 1_000;
 

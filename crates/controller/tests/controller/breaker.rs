@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use domain::limits::{TRIAL_ANSWER_MS_MAX, TRIAL_ORDERS};
 use domain::orders::Status;
 use domain::orders::reason::Reason;
 use domain::trading::Phase;
@@ -48,6 +49,32 @@ async fn breaker_stops_orders_until_recovery() {
     for _ in 0..3 {
         let order = harness.buy().await;
         harness.until(order, &[Status::Open]).await;
+    }
+    harness.until_phase(Phase::Closed).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn failover_between_trial_orders_stops_trading_briefly() {
+    let mut harness = Harness::with_slow_heartbeat(json!({}), 1).await;
+    harness
+        .fault("POST", &json!({"answer": {"signal": "banned", "retry_after_s": 1, "executed": false}}))
+        .await;
+    harness.buy().await;
+    harness.until_phase(Phase::HalfOpen).await;
+    harness.reconciled().await;
+    harness.rest().await;
+
+    harness.kill_leader().await;
+    harness.reconciled().await;
+    for _ in 1..TRIAL_ORDERS {
+        harness.rest().await;
+    }
+    let submission = harness.submission();
+    assert_eq!(refused(&harness.propose(submission).await), [Reason::BreakerOpen]);
+
+    sleep(Duration::from_millis(TRIAL_ANSWER_MS_MAX + 1_000)).await;
+    for _ in 0..TRIAL_ORDERS {
+        harness.rest().await;
     }
     harness.until_phase(Phase::Closed).await;
 }

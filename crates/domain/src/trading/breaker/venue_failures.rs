@@ -10,7 +10,8 @@ use std::collections::VecDeque;
 use crate::LogTime;
 use crate::limits::{
     BREAKER_CALLS_MIN, BREAKER_FAILED_PERCENT, BREAKER_FAILURES_IN_A_ROW, BREAKER_PAUSE_MS,
-    BREAKER_PAUSE_MS_MAX, BREAKER_RECOVERY_MS, BREAKER_WINDOW_MS, TRIAL_MS_MAX, TRIAL_ORDERS,
+    BREAKER_PAUSE_MS_MAX, BREAKER_RECOVERY_MS, BREAKER_WINDOW_MS, TRIAL_ANSWER_MS_MAX, TRIAL_MS_MAX,
+    TRIAL_ORDERS,
 };
 use crate::trading::breaker::{Breaker, BreakerTransition, Phase};
 
@@ -39,6 +40,8 @@ pub struct VenueFailures {
     windows: [Window; 3],
     /// Orders answered since the breaker became half-open.
     answered: u32,
+    /// Time since which no trial order is left.
+    trials_spent_at: Option<LogTime>,
 }
 
 /// Recent calls of one kind.
@@ -106,7 +109,7 @@ impl VenueFailures {
         let current = breaker?;
         let has_ended = match current.phase {
             Phase::Throttled => now >= current.until,
-            // No orders came, or an answer was lost with the node that waited for it.
+            // No orders came.
             Phase::HalfOpen => now >= current.since.plus_ms(TRIAL_MS_MAX),
             _ => false,
         };
@@ -115,6 +118,21 @@ impl VenueFailures {
         }
 
         self.reset_for(transition_to(Phase::Closed, breaker))
+    }
+
+    /// Allows new trial orders if the last ones have left the breaker half-open. It would refuse every order otherwise.
+    pub fn repeat_trials(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
+        if !breaker.is_some_and(|breaker| breaker.phase == Phase::HalfOpen && breaker.trials == 0) {
+            self.trials_spent_at = None;
+            return None;
+        }
+
+        let spent_at = *self.trials_spent_at.get_or_insert(now);
+        if now < spent_at.plus_ms(TRIAL_ANSWER_MS_MAX) {
+            return None;
+        }
+
+        self.reset_for(transition_to(Phase::HalfOpen, breaker))
     }
 
     /// Opens the breaker without a pause, because probes fail. That explains earlier failures too, and replaces their pause.
@@ -404,6 +422,25 @@ mod tests {
         assert_eq!(bench.decide(VenueFailures::due), Phase::Closed);
         bench.fail(5);
         assert!(bench.pause() > 50_000, "the venue was not well for long enough");
+    }
+
+    #[test]
+    fn unanswered_trials_are_repeated() {
+        for answered in 0..TRIAL_ORDERS {
+            let mut bench = Bench::default();
+            bench.fail(5);
+            bench.pause();
+            bench.breaker.as_mut().unwrap().trials = 0;
+            for _ in 0..answered {
+                bench.see(Call::Order, VenueCallResult::Answered);
+            }
+
+            for (waited_ms, trials) in [(0, 0), (TRIAL_ANSWER_MS_MAX - 1, 0), (1, TRIAL_ORDERS)] {
+                bench.now_ms += waited_ms;
+                assert_eq!(bench.decide(VenueFailures::repeat_trials), Phase::HalfOpen);
+                assert_eq!(bench.breaker.as_ref().unwrap().trials, trials, "{answered} answered");
+            }
+        }
     }
 
     #[test]
