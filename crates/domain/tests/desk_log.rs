@@ -39,7 +39,6 @@ use std::fmt::Write as _;
 
 use domain::Audit;
 use domain::orders::PositionSide;
-use domain::orders::amendment::Size;
 use domain::orders::command::{
     Amend, Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit, SubmitOco,
 };
@@ -467,13 +466,23 @@ impl Script {
 
     fn amend(&self, args: &mut ArgumentConsumer<'_>) -> Result<Amend> {
         let order = self.order(args)?;
-        let size = Size { quantity: next(args)?.parse()?, price: next(args)?.parse()? };
+        let mut half =
+            || next(args).and_then(|text| Ok((text != "same").then(|| text.parse()).transpose()?));
+        let (quantity, price) = (half()?, half()?);
         let lease = args.take_key("lease").unwrap_or("desk");
         let token = match args.take_key("token") {
             Some(given) => token(number(given)?),
             None => self.lease(lease).map_or(token(0), |lease| lease.token),
         };
-        Ok(Amend { order, account: name("main"), size, lease: lease_name(lease), token, wall_ms: None })
+        Ok(Amend {
+            order,
+            account: name("main"),
+            quantity,
+            price,
+            lease: lease_name(lease),
+            token,
+            wall_ms: None,
+        })
     }
 
     fn report(&self, by: ReportSource, args: &mut ArgumentConsumer<'_>) -> Result<Report> {

@@ -5,11 +5,10 @@
 
 use std::time::Duration;
 
-use domain::orders::amendment::{AmendOutcome, Amendment, Size};
+use domain::orders::amendment::{AmendOutcome, Amendment};
 use domain::orders::command::{Amend, OrderAction, OrderAnswer};
 use domain::orders::id::OrderId;
 use domain::orders::order::TermAndTime;
-use domain::orders::reason::{Fault, Field, Reason as OrderReason};
 use domain::{Answer, Decimal, Serial, State};
 use tokio::time::timeout;
 use tonic::Status;
@@ -20,7 +19,6 @@ use crate::call::{header, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::limits::{AMEND_WAIT_DEFAULT, AMEND_WAIT_MAX};
 use crate::order::request::{self, OrderRef};
-use crate::order::view::View;
 use crate::order::{Found, Orders, action, order};
 use crate::refusal::{Reason, from_reasons};
 use crate::write_id::WriteId;
@@ -50,12 +48,12 @@ impl Orders {
 
         self.require_level(&[AMENDMENT]).await?;
         let Found { row, .. } = self.find_or_refuse(&name).await?;
-        let size = self.whole_size(row.id, quantity, price).await?;
 
         let amend = Amend {
             order: row.id,
             account: row.account().clone(),
-            size,
+            quantity,
+            price,
             lease: lease.clone(),
             token,
             wall_ms: None,
@@ -79,29 +77,9 @@ impl Orders {
         let amendment = order.amendment.clone().filter(|last| last.serial == serial.0);
         Ok(v1::AmendResponse {
             header: Some(header(&self.replica, &outcome)),
-            amendment: Some(amendment.unwrap_or_else(|| no_longer_known(serial, size))),
+            amendment: Some(amendment.unwrap_or_else(|| no_longer_known(serial, quantity, price))),
             order: Some(order),
         })
-    }
-
-    /// Completes a size with the order's present quantity or price.
-    async fn whole_size(
-        &self,
-        id: OrderId,
-        quantity: Option<Decimal>,
-        price: Option<Decimal>,
-    ) -> Result<Size, Status> {
-        if let Some((quantity, price)) = quantity.zip(price) {
-            return Ok(Size { quantity, price });
-        }
-
-        // A node that lags behind would undo the other half of the last amendment.
-        let (_, present) =
-            self.read(|view: View<'_>| view.state.orders().get(id).and_then(|order| order.size())).await?;
-        let no_limit_order =
-            || from_reasons(&[OrderReason::Invalid(Field::Order, Fault::NotAmendable)], None, false);
-        let present = present.ok_or_else(no_limit_order)?;
-        Ok(Size { quantity: quantity.unwrap_or(present.quantity), price: price.unwrap_or(present.price) })
     }
 
     async fn until_decided(&self, id: OrderId, serial: Serial) {
@@ -128,12 +106,12 @@ fn is_decided(state: &State, id: OrderId, serial: Serial) -> bool {
 }
 
 /// Returns an amendment that the order no longer has: a repeated call can come after the next one.
-fn no_longer_known(serial: Serial, Size { quantity, price }: Size) -> v1::Amendment {
+fn no_longer_known(serial: Serial, quantity: Option<Decimal>, price: Option<Decimal>) -> v1::Amendment {
     v1::Amendment {
         serial: serial.0,
         state: v1::AmendmentState::Unknown.into(),
-        quantity: quantity.to_string(),
-        price: price.to_string(),
+        quantity: quantity.map(|quantity| quantity.to_string()).unwrap_or_default(),
+        price: price.map(|price| price.to_string()).unwrap_or_default(),
         reason: Some("the order was amended again or archived since".into()),
         ..v1::Amendment::default()
     }

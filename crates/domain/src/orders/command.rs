@@ -9,7 +9,6 @@
 use crate::Audit;
 use crate::digest::Hasher;
 use crate::limits::{NAME_BYTES_MAX, ORDER_ANSWER_BYTES_MAX, REASON_BYTES, REPORT_ANSWER_BYTES_MAX};
-use crate::orders::amendment::Size;
 use crate::orders::id::{ClientOrderId, OrderId};
 use crate::orders::intent::{Intent, Side};
 use crate::orders::oco::Target;
@@ -107,7 +106,9 @@ pub struct Amend {
     pub order: OrderId,
     /// Account of the order, whose exchange's clock dates the request.
     pub account: AccountId,
-    pub size: Size,
+    /// New quantity, with what is filled, and new price. `None`: it stays as it is when the command is applied.
+    pub quantity: Option<Decimal>,
+    pub price: Option<Decimal>,
     /// Lease of the current holder, who may amend the orders of its predecessors.
     pub lease: LeaseName,
     pub token: Token,

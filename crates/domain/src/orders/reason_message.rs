@@ -137,7 +137,7 @@ impl fmt::Display for Fault {
                 "contradicts the account's position mode: in hedge mode give position_side LONG or SHORT and no reduce_only, because a SELL on LONG and a BUY on SHORT reduce; in one-way mode give no position_side",
             ),
             Self::NotWithClosePosition => f.write_str("is not allowed with close_position, which closes the whole position"),
-            Self::NotAmendable => f.write_str("cannot be amended: only a limit order of a futures account can; replace it instead"),
+            Self::NotAmendable => f.write_str("cannot be amended: only a limit order of a futures account can; while it is open, replace it instead"),
             Self::WouldNotReduce => f.write_str(
                 "is set, but the order would not reduce the position, counting all open orders on its side",
             ),

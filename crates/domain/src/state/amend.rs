@@ -15,7 +15,7 @@ use crate::{Answer, Position, Refusal};
 
 impl State {
     pub(super) fn amend_order(&mut self, at: Position, amend: Amend) -> Result<Answer, Refusal> {
-        let Amend { order: id, account, size, lease, token, wall_ms } = amend;
+        let Amend { order: id, account, quantity, price, lease, token, wall_ms } = amend;
         let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
         let Some(row) = self.orders.get(id).filter(|row| *row.account() == account) else {
             return Ok(refused(vec![Reason::Unknown(Field::Order)]));
@@ -27,6 +27,8 @@ impl State {
             Err(reason) => return Ok(refused(vec![reason])),
         };
 
+        let size =
+            Size { quantity: quantity.unwrap_or(before.quantity), price: price.unwrap_or(before.price) };
         let amended = intent.amended(size, lease, token);
         let valuation = match self.check_amendment(self.present(at), &order, &amended, before, wall_ms) {
             Ok(valuation) => valuation,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::orders::amendment::{AmendOutcome, Size};
+use domain::orders::amendment::AmendOutcome;
 use domain::orders::command::{Amend, Cancel, Close, OrderAction, OrderAnswer, Submit};
 use domain::orders::fill::Commission;
 use domain::orders::options::Options;
@@ -101,7 +101,8 @@ impl Cluster {
                 OrderAction::Amend(Amend {
                     order: self.log.ids[&amendment.order],
                     account: NAMES.account(Account::Main),
-                    size: Size { quantity: decimal(amendment.quantity), price: price(amendment.price) },
+                    quantity: Some(decimal(amendment.quantity)),
+                    price: Some(price(amendment.price)),
                     lease: NAMES.lease(lease),
                     token: token(lease, false, &model.leases),
                     wall_ms: None,

@@ -10,16 +10,17 @@ use crate::error::required_field;
 use crate::key::token_of;
 use crate::log::amend_outcome::Outcome;
 use crate::order::reason::PLAIN;
-use crate::order::{decimal_of, decimal_text, lease_name_of, order_of, parse_stored};
+use crate::order::{decimal_of, decimal_option_of, decimal_text, lease_name_of, order_of, parse_stored};
 use crate::{DecodeError, log};
 
 impl From<&Amend> for log::AmendOrder {
     fn from(amend: &Amend) -> Self {
-        let Amend { order, account, size, lease, token, wall_ms } = amend;
+        let Amend { order, account, quantity, price, lease, token, wall_ms } = amend;
         Self {
             order: order.0.0,
             account: account.to_string(),
-            size: Some(size.into()),
+            quantity: quantity.as_ref().map(decimal_text),
+            price: price.as_ref().map(decimal_text),
             lease: lease.to_string(),
             token: token.as_u64(),
             wall_ms: *wall_ms,
@@ -31,11 +32,12 @@ impl TryFrom<log::AmendOrder> for Amend {
     type Error = DecodeError;
 
     fn try_from(amend: log::AmendOrder) -> Result<Self, DecodeError> {
-        let log::AmendOrder { order, account, size, lease, token, wall_ms } = amend;
+        let log::AmendOrder { order, account, quantity, price, lease, token, wall_ms } = amend;
         Ok(Self {
             order: order_of(order),
             account: parse_stored("AmendOrder.account", &account)?,
-            size: order_size_of("AmendOrder.size", size)?,
+            quantity: decimal_option_of("AmendOrder.quantity", quantity)?,
+            price: decimal_option_of("AmendOrder.price", price)?,
             lease: lease_name_of("AmendOrder.lease", &lease)?,
             token: token_of("AmendOrder.token", token)?,
             wall_ms,

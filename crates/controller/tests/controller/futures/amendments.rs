@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use consensus::Change;
-use domain::orders::amendment::{AmendOutcome, Size};
+use domain::orders::amendment::AmendOutcome;
 use domain::orders::command::{Amend, OrderAction, OrderAnswer};
 use domain::orders::{OrderId, Status};
 use domain::{Action, Answer, LeaseName};
@@ -17,12 +17,12 @@ use crate::harness::{Harness, name};
 use crate::symbols::within;
 
 fn amendment(harness: &Harness, order: OrderId) -> Action {
-    let size = Size { quantity: name("3"), price: name("98.5") };
     let lease = LeaseName::new("desk").expect("a name");
     Action::Order(Box::new(OrderAction::Amend(Amend {
         order,
         account: name("main"),
-        size,
+        quantity: Some(name("3")),
+        price: Some(name("98.5")),
         lease,
         token: harness.token,
         wall_ms: None,

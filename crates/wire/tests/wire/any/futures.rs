@@ -100,8 +100,17 @@ fn outcome() -> impl Strategy<Value = AmendOutcome> {
 }
 
 pub(super) fn order_action() -> BoxedStrategy<OrderAction> {
-    let amend = (order_id(), name(), size(), lease_name(), token(), any::<Option<i64>>()).prop_map(
-        |(order, account, size, lease, token, wall_ms)| Amend { order, account, size, lease, token, wall_ms },
+    let halves = (option::of(decimal()), option::of(decimal()));
+    let amend = (order_id(), name(), halves, lease_name(), token(), any::<Option<i64>>()).prop_map(
+        |(order, account, (quantity, price), lease, token, wall_ms)| Amend {
+            order,
+            account,
+            quantity,
+            price,
+            lease,
+            token,
+            wall_ms,
+        },
     );
     let close = (subject(), position_key(), side(), decimal(), any::<(u32, Option<i64>)>()).prop_map(
         |(subject, position, side, quantity, (round, wall_ms))| Close {
