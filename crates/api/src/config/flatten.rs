@@ -77,8 +77,11 @@ fn closable(state: &State, key: &PositionKey, held: Total) -> (Total, &'static s
     // The open sales are canceled first.
     let sellable = state.flattenable(key).plus(state.exposures().own(key).sell).min(held);
     let rounded = Total::from(sellable.decimal().rounded_down_to(instrument.step));
-    let cause =
-        if sellable < held { "sales by hand have taken it" } else { "it is below the exchange's minimum" };
+    let cause = if sellable < held {
+        "sales by hand have taken it"
+    } else {
+        "it is below the exchange's minimum or step"
+    };
     (if is_too_small(state, key, instrument, rounded) { Total::ZERO } else { rounded }, cause)
 }
 

@@ -84,10 +84,15 @@ impl Config {
             return Err(status);
         }
         let stop = at_once.or(late).unwrap_or_else(|| self.replica.stop_trading());
-        self.replica.log_later(id.parse()?, Action::Trading(Box::new(set)), stop);
+        let (request, later, left_out) = match without_flatten(&set) {
+            // The client's id stays free for the flatten itself, at the next node.
+            Some(switch) => (None, switch, "; the flatten is not kept for later, so repeat it"),
+            None => (id.parse()?, set, ""),
+        };
+        self.replica.log_later(request, Action::Trading(Box::new(later)), stop);
         Err(Reason::OutcomeUnknown.status(format!(
             "no quorum: node {} alone sends and authorises no more orders; the log gets the kill switch when a majority answers, even \
-             if it was released elsewhere meanwhile, unless the node restarts before",
+             if it was released elsewhere meanwhile, unless the node restarts before{left_out}",
             self.replica.node()
         )))
     }
@@ -105,6 +110,13 @@ impl Config {
             .map(Tag::of)
             .ok_or_else(|| Reason::NoQuorum.status("this node does not belong to a cluster yet"))
     }
+}
+
+/// Returns the bare kill switch of a flatten; `None` for any other action. A flatten must never wait for a quorum: hours later it
+/// would close positions that were opened after the incident.
+fn without_flatten(action: &TradingAction) -> Option<TradingAction> {
+    let TradingAction::KillAndCancel { subject, flatten: true, audit, .. } = action else { return None };
+    Some(TradingAction::SetKillSwitch { subject: subject.clone(), engaged: true, audit: audit.clone() })
 }
 
 /// Whether a command is not in the log, or perhaps not, because there is no quorum.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
-use cli_common::output::Format;
+use cli_common::output::{Format, warn};
 use cli_common::requests::show_desk;
 use tenure_client::Client;
 use tenure_json::switch::{KillSwitch, MassCancel, SwitchedKillSwitch};
@@ -15,7 +15,7 @@ use wire::switch::Scope;
 use wire::v1;
 
 use super::flatten;
-use super::order::count_protective_stops;
+use super::order::{count_open_orders, count_protective_stops};
 use super::switch::switches;
 
 /// Pause between two questions about the progress, and between two lines about it.
@@ -28,27 +28,18 @@ const STALL_MAX: Duration = Duration::from_secs(60);
 /// Maximum number of orders that a message names. The JSON has more.
 const ORDERS_NAMED_MAX: usize = 20;
 
-/// Time for counting protective stops. The question must not keep an operator from stopping trading.
+/// Time for counting orders. The question must not keep an operator from stopping trading.
 const COUNT_WITHIN: Duration = Duration::from_secs(2);
 
 /// Returns a sentence about the protective stops that a mass cancel in a scope would cancel; an empty one if there are none.
 pub(super) async fn stops_at_stake(client: &Client, Scope(subject): &Scope) -> String {
-    let is_covered = |order: &v1::Order| match subject.scope() {
-        v1::Scope::Unspecified | v1::Scope::All => true,
-        v1::Scope::Venue => order.venue == subject.name,
-        v1::Scope::Account => order.account == subject.name,
-        v1::Scope::Strategy => order.strategy == subject.name,
-        v1::Scope::Trader => order.trader == subject.name,
-        v1::Scope::Symbol => order.symbol == subject.name,
-    };
-
     // The stops of a futures account stay in any case.
     let count = async {
         let accounts = show_desk(client).await?.configuration.unwrap_or_default().accounts;
         let is_futures =
             |name: &str| accounts.iter().any(|account| account.id == name && account.futures.is_some());
         count_protective_stops(client, Default::default(), |order| {
-            is_covered(order) && !is_futures(&order.account)
+            is_in_scope(subject, order) && !is_futures(&order.account)
         })
         .await
     };
@@ -62,8 +53,40 @@ pub(super) async fn stops_at_stake(client: &Client, Scope(subject): &Scope) -> S
     }
 }
 
-pub(super) async fn follow(client: &Client, mut switched: SwitchedKillSwitch, format: Format) -> Result<()> {
-    let scope = switched.scope.clone();
+/// Warns of the open orders in a scope that were placed by hand. No kill switch cancels them, so a flat account may not stay flat.
+async fn warn_of_orders_by_hand(client: &Client, Scope(subject): &Scope) {
+    let count = count_open_orders(client, Default::default(), |order| {
+        is_by_hand(order) && is_in_scope(subject, order)
+    });
+    if let Ok(Ok(count @ 1..)) = timeout(COUNT_WITHIN, count).await {
+        warn(format!(
+            "{count} orders that were placed by hand are still open, and can open a position; see `tenure order list`, and cancel them at the exchange"
+        ));
+    }
+}
+
+fn is_by_hand(order: &v1::Order) -> bool {
+    let has_flag = |name| order.flags.iter().any(|flag| flag == name);
+    has_flag("external") && !has_flag("restored")
+}
+
+fn is_in_scope(subject: &v1::Subject, order: &v1::Order) -> bool {
+    match subject.scope() {
+        v1::Scope::Unspecified | v1::Scope::All => true,
+        v1::Scope::Venue => order.venue == subject.name,
+        v1::Scope::Account => order.account == subject.name,
+        v1::Scope::Strategy => *order.owner.as_ref().unwrap_or(&order.strategy) == subject.name,
+        v1::Scope::Trader => order.trader == subject.name,
+        v1::Scope::Symbol => order.symbol == subject.name,
+    }
+}
+
+pub(super) async fn follow(
+    client: &Client,
+    scope: &Scope,
+    mut switched: SwitchedKillSwitch,
+    format: Format,
+) -> Result<()> {
     let Some(progress) = &mut switched.mass_cancel else {
         format.one(&switched, |_| format!("{scope}: engaged"))?;
         return Err(Failure::new(
@@ -74,11 +97,15 @@ pub(super) async fn follow(client: &Client, mut switched: SwitchedKillSwitch, fo
         )
         .into());
     };
-    let waited = wait(client, &scope, progress).await;
+    let waited = wait(client, &switched.scope, progress).await;
     let positions = progress.flatten.as_ref();
     let outcome = waited
         .and_then(|()| positions.map_or(Ok(()), flatten::all_closed))
         .and_then(|()| all_canceled(progress));
+
+    if positions.is_some() {
+        warn_of_orders_by_hand(client, scope).await;
+    }
 
     let mut lines = vec![format!("{scope}: engaged; {}", counts(progress))];
     lines.extend(positions.into_iter().flat_map(flatten::left_lines));
@@ -101,12 +128,9 @@ async fn wait(client: &Client, scope: &str, progress: &mut MassCancel) -> Result
             .find(|switch| switch.scope == scope)
             .and_then(|switch| switch.mass_cancel);
         let released = || {
-            Failure::new(
-                Exit::Conflict,
-                "REFUSED",
-                "the kill switch was released before all orders were closed",
-                "tenure audit list",
-            )
+            let unfinished = if progress.flatten.is_some() { "orders and positions" } else { "orders" };
+            let message = format!("the kill switch was released before all {unfinished} were closed");
+            Failure::new(Exit::Conflict, "REFUSED", message, "tenure audit list")
         };
         // A switch that was released and engaged again may no longer close positions.
         let now =

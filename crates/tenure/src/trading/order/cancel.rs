@@ -56,16 +56,26 @@ pub(in crate::trading) async fn count_protective_stops(
     request: v1::ListOrdersRequest,
     is_covered: impl Fn(&v1::Order) -> bool,
 ) -> Result<usize, Failure> {
+    count_open_orders(client, request, |order| {
+        // An OCO list is one stop.
+        let is_stop_leg = order.list_id.is_none_or(|stop| stop == order.order_id);
+        order.flags.iter().any(|flag| flag == "protective_stop") && is_stop_leg && is_covered(order)
+    })
+    .await
+}
+
+/// Counts the open orders without a pending cancel that a request lists and a predicate accepts.
+pub(in crate::trading) async fn count_open_orders(
+    client: &Client,
+    request: v1::ListOrdersRequest,
+    is_counted: impl Fn(&v1::Order) -> bool,
+) -> Result<usize, Failure> {
     let request = v1::ListOrdersRequest { statuses: CANCELABLE.map(i32::from).into(), ..request };
     let mut pages = Pages::new(client, request, None);
 
     let mut count = 0;
     while let Some(page) = pages.next().await? {
-        let stops = page.iter().filter(|order| order.flags.iter().any(|flag| flag == "protective_stop"));
-
-        // An OCO list is one stop.
-        let stops = stops.filter(|order| order.list_id.is_none_or(|stop| stop == order.order_id));
-        count += stops.filter(|order| is_covered(order)).count();
+        count += page.iter().filter(|order| is_counted(order)).count();
     }
     Ok(count)
 }

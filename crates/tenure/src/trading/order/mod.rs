@@ -29,7 +29,7 @@ mod table;
 mod tail;
 pub(super) mod words;
 
-pub(super) use cancel::count_protective_stops;
+pub(super) use cancel::{count_open_orders, count_protective_stops};
 
 pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
     let done = match order {

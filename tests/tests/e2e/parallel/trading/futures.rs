@@ -71,8 +71,23 @@ fn dev_trades_both_sides_through_failover() {
         let ledger: Value = trader.exchange.get("/ledger").await?;
         let wallet = number(&ledger["futures"]["accounts"]["hedge"]["wallet"]);
         let is_wallet = |balances: &Value| number(&balances[0]["expected"]) == wallet;
-        trader.wait_for("balance list --account hedge", is_wallet).await.map(drop)
+        trader.wait_for("balance list --account hedge", is_wallet).await?;
+
+        flatten_warns_of_order_by_hand(&trader).await
     });
+}
+
+async fn flatten_warns_of_order_by_hand(trader: &Trader) -> Result<()> {
+    let order = json!({
+        "product": "futures", "account": "hedge", "symbol": "BTCUSDT", "side": "BUY", "positionSide": "LONG",
+        "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.01", "price": "57000",
+    });
+    trader.control("/orders", &order).await?;
+    trader.wait_for("order list --account hedge --status open", |open| rows(open).count() == 1).await?;
+
+    let flattened = trader.attempt("kill-switch engage --scope strategy:hedge --flatten --yes").await?;
+    ensure!(flattened.stderr.contains("1 orders that were placed by hand"), "{flattened:?}");
+    Ok(())
 }
 
 #[test]

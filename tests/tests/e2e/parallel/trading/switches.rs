@@ -199,6 +199,9 @@ fn kill_switch_works_without_quorum() {
         ensure!([5, 7].contains(&engaged.code), "{engaged:?}");
         let message = engaged.error()?["message"].to_string();
         ensure!(message.contains("alone sends and authorises no more orders"), "{message}");
+
+        let flattened = cluster.cli_at(leader).run_json(&[&engage[..], &["--flatten"]].concat()).await?;
+        ensure!(flattened.stderr.contains("the flatten is not kept for later"), "{flattened:?}");
         for node in followers {
             cluster.thaw(node)?;
         }
