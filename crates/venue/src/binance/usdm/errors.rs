@@ -70,7 +70,7 @@ pub(super) fn signal(refusal: &Refusal, now_ms: Option<i64>) -> Signal {
         (_, -1015) => Signal::OrderCount(refusal.pause(ORDER_COUNT_PAUSE)),
         (429, _) | (_, -1003) => Signal::Throttled(refusal.pause(THROTTLED_PAUSE)),
         (_, -1002 | -1022 | -2008 | -2014 | -2015 | -2017) => Signal::Unauthorized,
-        (_, -1021) => Signal::ClockWrong,
+        (_, -1021 | -5028) => Signal::ClockWrong,
         // An exchange that refuses a request with a reason is working.
         (400..=499, code) if code != 0 && unknown_cause(refusal) != Some(UnknownCause::ServerError) => {
             Signal::Healthy
@@ -111,7 +111,7 @@ mod tests {
             (408, Some((-1007, "")), false, Signal::Failing),
             (400, None, false, Signal::Failing),
             (400, Some((-4116, "")), false, Signal::Healthy),
-            (400, Some((-5028, "")), true, Signal::Healthy),
+            (400, Some((-5028, "")), true, Signal::ClockWrong),
             (400, Some((-2021, "")), true, Signal::Healthy),
             (400, Some((-2022, "")), true, Signal::Healthy),
             (429, Some((-2022, "")), true, Signal::Throttled(THROTTLED_PAUSE)),

@@ -58,6 +58,17 @@ impl Session {
             }
 
             let [first_ms, last_ms] = [time_of(&rows[0])?, time_of(&rows[rows.len() - 1])?];
+
+            // A millisecond that fills the page would also fill the answer to that query.
+            if first_ms == last_ms && first_ms > from_ms {
+                let earlier =
+                    self.rows_between(path, filter, from_ms, Some(first_ms - 1)).await?.unwrap_or_default();
+                if !earlier.is_empty() {
+                    (rows, next_ms) = (earlier, Some(first_ms));
+                    continue;
+                }
+            }
+
             let earlier = self.rows_between(path, filter, from_ms, Some(first_ms)).await?.unwrap_or_default();
             if earlier.first().is_none_or(|row| *row == rows[0]) {
                 return Ok(Some(Page { rows, next_ms: Some(last_ms) }));

@@ -12,7 +12,7 @@ use super::history::UNFILLED_ORDER_MEMORY;
 use super::order::{ORDER, OrderMessage};
 use super::queries::{OPEN_STOPS, PATHS};
 use super::stop::{STOP, StopMessage, identify_stop};
-use crate::binance::absence::{self, Absence};
+use crate::binance::absence::{self, Absence, READ_LAG_MS};
 use crate::binance::message::{InvalidMessage, fill_reports};
 use crate::binance::refusal::is_refused_with;
 use crate::binance::row::Row;
@@ -134,8 +134,15 @@ impl Account {
         }
 
         let mut reports = stop.reports(&self.session.id).map_err(invalid)?;
+        let asked_ms = self.session.now_ms()?;
         let Some(order) = self.triggered_order(symbol, &stop).await? else {
-            return Ok(Resolution::Found(reports));
+            // A stop can outlast its order. It protects nothing any more, so it must not stay open without a word.
+            let is_order_gone = stop.has_triggered()
+                && stop.client_order_id().is_some()
+                && stop
+                    .updated_ms
+                    .is_some_and(|updated_ms| asked_ms.saturating_sub(updated_ms) > READ_LAG_MS);
+            return Ok(if is_order_gone { Resolution::BeyondMemory } else { Resolution::Found(reports) });
         };
 
         // Under another name its events have made it an external order. To report it under both would count its fills twice.

@@ -111,6 +111,21 @@ async fn page_of_newest_rows_skips_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn page_of_one_millisecond_skips_nothing() {
+    let (exchange, account) = Canned::start_with(Adapter::BinanceUsdm, "http://primary").await;
+    let crowded_ms = NOW_MS - 60_000;
+    exchange.answer(TRADES, 200, &(2..PAGE_ROWS + 2).map(|id| trade(id, crowded_ms, "1", false)).collect());
+    exchange.answer(
+        &format!("endTime={}", crowded_ms - 1),
+        200,
+        &json!([trade(1, crowded_ms - 1, "1", false)]),
+    );
+
+    let page = account.trades(&name("BTCUSDT"), &TradesFrom::Time(NOW_MS - DAY_MS)).await.unwrap().unwrap();
+    assert_eq!((page.trades[0].key.trade.as_str(), page.has_more), ("1", true));
+}
+
+#[tokio::test(start_paused = true)]
 async fn rebate_is_negative_in_both_conventions() {
     for (rate, written, logged) in
         [("0.0002", "2", "2"), ("0.0002", "-2", "2"), ("-0.0001", "-2", "-2"), ("-0.0001", "2", "-2")]

@@ -9,7 +9,7 @@ use tokio::time::{Duration, sleep};
 use venue::{OrderQuery, OrderRef, Outcome, Resolution};
 
 use super::fixture::{Fixture, ORDER, STOP, accepted, summary};
-use crate::canned::Canned;
+use crate::canned::{Canned, NOW_MS};
 use crate::fixture::{OPEN, name, named, placement_at, question};
 
 #[tokio::test(start_paused = true)]
@@ -144,6 +144,24 @@ async fn renamed_triggered_order_needs_an_operator() {
     exchange.answer(ORDER, 200, &order);
 
     assert_eq!(account.resolve(&question(&stop)).await, Ok(Resolution::BeyondMemory));
+}
+
+#[tokio::test(start_paused = true)]
+async fn triggered_order_that_stays_missing_needs_an_operator() {
+    let (exchange, account) = Canned::start_with(venue::Adapter::BinanceUsdm, "http://primary").await;
+    let mut stop = placement_at(1, 0);
+    stop.intent.order_type = OrderType::StopLoss;
+    exchange.answer(ORDER, 400, &json!({"code": -2013, "msg": "Order does not exist."}));
+
+    let lag_ms = account.read_lag().as_millis() as i64;
+    for (age_ms, needs_operator) in [(lag_ms, false), (lag_ms + 1, true)] {
+        let listed = json!({"symbol": "BTCUSDT", "algoId": 7, "clientAlgoId": stop.client_order_id.to_string(), "side": "BUY",
+            "positionSide": "BOTH", "orderType": "STOP_MARKET", "quantity": "1", "algoStatus": "FINISHED", "updateTime": NOW_MS - age_ms});
+        exchange.answer(STOP, 200, &listed);
+
+        let resolution = account.resolve(&question(&stop)).await.unwrap();
+        assert_eq!(resolution == Resolution::BeyondMemory, needs_operator, "{age_ms} ms after the trigger");
+    }
 }
 
 #[tokio::test(start_paused = true)]
