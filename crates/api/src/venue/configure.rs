@@ -68,9 +68,12 @@ impl Venues {
         let changed = Vec::from_iter(changed.filter_map(|change| change.difference.as_ref()));
         confirmed.retain(|difference| !changed.contains(&difference));
         if !confirmed.is_empty() {
-            let _ = self.audit("venue configure failed", &account.id, &confirmed, &reason).await;
+            let _ = self.audit("venue configure unconfirmed", &account.id, &confirmed, &reason).await;
         }
-        changes
+        changes.map_err(|error| {
+            let message = format!("{}; some settings may have changed, so run this again", error.message());
+            Reason::OutcomeUnknown.status(message)
+        })
     }
 
     /// Reads the account after a quorum round: a node that lags would set the values of an older desk.

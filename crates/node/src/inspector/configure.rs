@@ -41,13 +41,19 @@ pub(super) async fn run(
 
     let mut changes = Vec::new();
     let mut in_use = None;
+    let mut is_answering = true;
     for difference in actual.differences(&account.settings, &account.symbols) {
         let shown = to_wire(&difference);
-        let (result, message, next) = if confirmed.contains(&shown) {
+        let (result, message, next) = if !confirmed.contains(&shown) {
+            (SettingResult::Differs, String::new(), "")
+        } else if is_answering {
             send(&*exchange, &difference, &mut in_use).await
         } else {
-            (SettingResult::Differs, String::new(), "")
+            // Each further timeout would bring the caller nearer to its own, and lose the results so far.
+            (SettingResult::Refused, "not sent, because an earlier change got no answer".into(), RUN_AGAIN)
         };
+        is_answering &= result != SettingResult::Unknown;
+
         changes.push(v1::SettingChange {
             difference: Some(shown),
             result: result.into(),
