@@ -2,9 +2,10 @@
 
 import json
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 
-from desk import Port
+from desk import Port, eventually
 from futures import FuturesBot, FuturesScenario, Row
 from rest import TIMEOUT_S, Answer, Socket
 
@@ -148,6 +149,30 @@ class Requests(FuturesScenario):
         self.assert_refused(self.send("PUT order", amendment, quantity="100"), -2010, "notional_max")
         self.ok("DELETE order", symbol="BTCUSDT", origClientOrderId=order["clientOrderId"])
         self.assert_refused(self.send("PUT order", amendment, price="57200"), -2013)
+
+    def test_amendment_that_cancels_returns_the_order(self) -> None:
+        order = self.ok("POST order", RESTING)
+        crossing = {"symbol": "BTCUSDT", "side": "BUY", "orderId": order["orderId"], "quantity": "0.002", "price": "60100"}
+        self.assertEqual(self.ok("PUT order", crossing)["status"], "CANCELED")
+
+    def test_repeated_amendment_joins_the_pending_one(self) -> None:
+        order = self.ok("POST order", RESTING)
+        amendment = {"symbol": "BTCUSDT", "side": "BUY", "orderId": order["orderId"], "quantity": "0.003", "price": "57100"}
+        before = self.writes_at_exchange().get("PUT /fapi/v1/order", 0)
+        self.desk.control("faults", {"faults": [{"on": "event", "count": None, "do": "lose"}]})
+        self.desk.fault({"hang": {"ms": 1500, "executed": True}}, match={"method": "PUT", "path": "/fapi/v1/order"})
+
+        with ThreadPoolExecutor(1) as pool:
+            first = pool.submit(self.ok, "PUT order", amendment)
+            eventually(lambda: self.writes_at_exchange()["PUT /fapi/v1/order"] > before)
+            self.assertEqual((self.ok("PUT order", amendment)["price"], first.result()["price"]), ("57100", "57100"))
+        self.desk.end_faults()
+        self.assertEqual(self.writes_at_exchange()["PUT /fapi/v1/order"], before + 1)
+
+    def test_leverage_needs_no_answer_of_the_exchange(self) -> None:
+        self.desk.fault({"hang": {"ms": 3000, "executed": True}}, match={"method": "GET", "path": "/fapi/v1/symbolConfig"}, count=None)
+        self.addCleanup(self.desk.end_faults)
+        self.assertEqual(self.ok("POST leverage", symbol="BTCUSDT", leverage=5)["maxNotionalValue"], "INF")
 
     def test_batch_has_a_row_for_each(self) -> None:
         first, refused, second = self.ok("POST batchOrders", batchOrders=json.dumps([RESTING, {**RESTING, "icebergQty": 1}, RESTING]))

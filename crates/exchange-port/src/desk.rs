@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tenure_client::v1::{self, Instrument};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::cluster::{Deadline, configuration};
-use crate::limits::DESK_WAIT;
+use crate::limits::{DESK_INTERVAL, DESK_WAIT};
 use crate::{Port, Settings};
 
 #[derive(Default)]
@@ -49,6 +49,16 @@ impl Port {
             *self.desk.lock() = Arc::new(Desk::of(configuration, &self.settings, &self.exchange.venue));
         }
         self.last_desk()
+    }
+
+    /// Keeps the desk current while a bot listens to events, which show only the symbols that its strategy owns.
+    pub(crate) async fn follow_desk(self: Arc<Self>) {
+        loop {
+            sleep(DESK_INTERVAL).await;
+            if self.view.events.are_wanted() {
+                self.current_desk().await;
+            }
+        }
     }
 
     pub(crate) fn last_desk(&self) -> Arc<Desk> {

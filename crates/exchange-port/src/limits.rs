@@ -24,6 +24,9 @@ pub(crate) const BACKGROUND_PAUSE: Duration = Duration::from_secs(1);
 /// Time for which a read waits for the desk's present rules and settings. A failover takes about as long.
 pub(crate) const DESK_WAIT: Duration = Duration::from_secs(1);
 
+/// Interval at which the port of a futures account reads which symbols its strategy owns.
+pub(crate) const DESK_INTERVAL: Duration = Duration::from_secs(5);
+
 /// Time to read the desk and the open orders after a grant. A holder that cannot start must let its standby try.
 pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(30);
 

@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 
 use rust_decimal::Decimal;
-use tenure_client::v1::{self, ForcedCause, OrderStatus, PositionSide};
+use tenure_client::v1::{self, AmendmentState, ForcedCause, OrderStatus, PositionSide};
 
 use crate::name::{self, Name};
 use crate::terms::Terms;
@@ -27,6 +27,8 @@ pub(crate) struct Order {
     pub(crate) stage: Stage,
     /// Whether it was placed without the cluster, by hand or by the exchange.
     pub(crate) is_external: bool,
+    /// Whether it is external only because the cluster was restored from an earlier backup. The lease covers it.
+    pub(crate) is_restored: bool,
     /// The reason why the exchange itself has placed it, if it has.
     pub(crate) forced: ForcedCause,
     /// Whether it is a stop on futures that has placed its order.
@@ -92,9 +94,16 @@ pub(crate) struct Executed {
 }
 
 impl Order {
-    /// Converts an order of the cluster's API. Returns `None` for the abridged orders in the replies to writes.
+    /// Converts an order of the cluster's API. Returns `None` for the abridged orders in the replies to writes, and for an external
+    /// stop before its trigger: the log lacks its trigger price, so it would look like an order in the book.
     pub(crate) fn of(order: v1::Order) -> Option<Self> {
         if has_flag(&order, "fills_omitted") && order.fills.is_empty() {
+            return None;
+        }
+
+        let is_external = order.owner.is_some() && order.key.is_empty();
+        let is_restored = has_flag(&order, "restored");
+        if is_external && order.venue_stop_id.is_some() && order.venue_order_id.is_none() {
             return None;
         }
 
@@ -132,7 +141,6 @@ impl Order {
         let has_order = order.venue_order_id.is_some() || !fills.is_empty();
         let has_triggered = terms.has_trigger() && has_order && is_quantity_known;
 
-        let is_external = order.owner.is_some() && order.key.is_empty();
         let forced = order.forced();
         let key = if is_external { name::of_external(order.order_id, forced) } else { order.key };
 
@@ -144,6 +152,7 @@ impl Order {
             leg,
             stage,
             is_external,
+            is_restored,
             forced,
             has_triggered,
             amendment: order.amendment,
@@ -290,6 +299,12 @@ fn fills(order: &v1::Order, stage: Stage) -> Vec<Fill> {
     let mut fills: Vec<Fill> = valid.map(|fill| Fill::of(fill, order.updated_at_ms)).collect();
     fills.sort_by_key(|fill| fill.trade_id);
 
+    // The last fill tells the bot that the order is filled. While an amendment is pending, the log cannot know that yet.
+    let is_amending = order.amendment.as_ref().is_some_and(|last| !has_outcome(last));
+    if is_amending && !stage.is_closed() && Executed::of(&fills).quantity >= decimal(&order.quantity) {
+        fills.pop();
+    }
+
     // The bot's executed quantity is the sum of the fills. If a closed order has executed more, one made-up fill carries the rest.
     let unlisted = decimal(&order.filled_quantity) - Executed::of(&fills).quantity;
     if stage.is_closed() && unlisted > Decimal::ZERO {
@@ -309,6 +324,10 @@ fn fills(order: &v1::Order, stage: Stage) -> Vec<Fill> {
 /// fills than a reply lists.
 fn awaits_fills(order: &v1::Order) -> bool {
     has_flag(order, "fills_pending") && !has_flag(order, "resolved") && !has_flag(order, "fills_omitted")
+}
+
+pub(crate) fn has_outcome(amendment: &v1::Amendment) -> bool {
+    matches!(amendment.state(), AmendmentState::Applied | AmendmentState::NotApplied)
 }
 
 pub(crate) fn has_flag(order: &v1::Order, name: &str) -> bool {

@@ -207,6 +207,9 @@ impl Settings {
         tokio::spawn(port.clone().follow_orders(watch));
         tokio::spawn(port.clone().follow_balances());
         tokio::spawn(port.clone().follow_ban());
+        if dialect.shows_external_orders {
+            tokio::spawn(port.clone().follow_desk());
+        }
 
         let open_orders = port.view.list(None, |order| !order.stage.is_closed()).len();
         tracing::info!(%address, api = dialect.name, market_data = %endpoint, open_orders, "the exchange port listens");

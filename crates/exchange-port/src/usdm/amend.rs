@@ -19,7 +19,7 @@ use crate::cluster::Deadline;
 use crate::group::Group;
 use crate::json::{merged, present};
 use crate::limits::RECONCILIATION_PAUSE;
-use crate::order::{Order, decimal};
+use crate::order::{Order, decimal, has_outcome};
 use crate::params::Params;
 use crate::place::is_worth_waiting;
 use crate::refusal::Refusal;
@@ -30,6 +30,12 @@ use crate::terms::{amount, side};
 struct Size {
     quantity: Decimal,
     price: Decimal,
+}
+
+impl Size {
+    fn is_of(self, amendment: &v1::Amendment) -> bool {
+        decimal(&amendment.quantity) == self.quantity && decimal(&amendment.price) == self.price
+    }
 }
 
 /// Amends the order that the request names, and returns it once the exchange has confirmed that.
@@ -55,7 +61,11 @@ pub(super) async fn amend(port: &Arc<Port>, params: &Params, deadline: Deadline)
         return Err(Refusal::new(-5027, "No need to modify the order."));
     }
 
-    let serial_min = authorize(port, &order, size, deadline).await?;
+    // A bot that repeats an amendment with an unknown outcome waits for that one. A refusal would say that nothing happens.
+    let serial_min = match order.amendment.as_ref().filter(|last| !has_outcome(last) && size.is_of(last)) {
+        Some(pending) => pending.serial,
+        None => authorize(port, &order, size, deadline).await?,
+    };
     let amended = await_outcome(port, order.id, size, serial_min, deadline).await?;
     Ok(merged(json::order(&amended), present(json!({"modifyId": modify_id}))))
 }
@@ -87,7 +97,7 @@ async fn authorize(port: &Port, order: &Order, size: Size, deadline: Deadline) -
     }
 }
 
-/// Waits until the log has the outcome of an amendment to this size. Returns the order if it was applied.
+/// Waits until the log has the outcome of an amendment to this size. Returns the order if it was applied, or has closed instead.
 async fn await_outcome(
     port: &Arc<Port>,
     id: u64,
@@ -96,17 +106,20 @@ async fn await_outcome(
     deadline: Deadline,
 ) -> Result<Arc<Order>, Refusal> {
     let outcome = |group: &Group| {
-        let amendment = group.first().amendment.as_ref()?;
-        let has_size =
-            decimal(&amendment.quantity) == size.quantity && decimal(&amendment.price) == size.price;
-        if amendment.serial < serial_min || !has_size {
-            return None;
-        }
+        let order = group.first();
+        let amendment =
+            order.amendment.as_ref().filter(|last| last.serial >= serial_min && size.is_of(last))?;
 
+        // Binance cancels a post-only order whose new price would cross, and answers with the canceled order.
+        let closed = order.stage.is_closed().then(|| order.clone());
         match amendment.state() {
-            AmendmentState::Applied => Some(Ok(group.first().clone())),
-            AmendmentState::NotApplied => Some(Err(Refusal::of_exchange(amendment.reason()))),
-            AmendmentState::Unspecified | AmendmentState::Pending | AmendmentState::Unknown => None,
+            AmendmentState::Applied => Some(Ok(order.clone())),
+            AmendmentState::NotApplied => {
+                let refusal = Refusal::of_exchange(amendment.reason());
+                Some(closed.filter(|_| refusal.is_temporary()).ok_or(refusal))
+            }
+            AmendmentState::Unknown => closed.map(Ok),
+            AmendmentState::Unspecified | AmendmentState::Pending => None,
         }
     };
 
@@ -114,8 +127,4 @@ async fn await_outcome(
     group.as_ref().and_then(outcome).unwrap_or_else(|| {
         Err(Refusal::unknown(format_args!("the amendment of order {id} is not confirmed; query the order")))
     })
-}
-
-fn has_outcome(amendment: &v1::Amendment) -> bool {
-    matches!(amendment.state(), AmendmentState::Applied | AmendmentState::NotApplied)
 }

@@ -8,6 +8,7 @@ use super::json;
 use super::query::Family;
 use crate::Port;
 use crate::cluster::Deadline;
+use crate::order::Order;
 use crate::params::Params;
 use crate::refusal::Refusal;
 
@@ -24,6 +25,8 @@ pub(super) async fn cancel(
     let canceled = port.cancel_group(&[order.id], deadline).await?;
     Ok(match family {
         Family::Orders => json::order(canceled.first()),
+        // A success would tell the bot that nothing has traded.
+        Family::Stops if canceled.first().has_triggered => return Err(Refusal::not_open()),
         Family::Stops => {
             json!({"algoId": order.id, "clientAlgoId": order.client_id(), "code": "200", "msg": "success"})
         }
@@ -31,15 +34,15 @@ pub(super) async fn cancel(
 }
 
 /// Cancels the strategy's orders or stops in a symbol, also those that the exchange has not shown yet. Fails if one of them may still be
-/// open. External orders stay: no lease covers them.
+/// open. External orders stay, because no lease covers them, unless they are restored ones.
 pub(super) async fn cancel_all(
     port: &Arc<Port>,
     family: Family,
     params: &Params,
     deadline: Deadline,
 ) -> Result<Value, Refusal> {
-    let open =
-        port.view.open_ids(params.required("symbol")?, |order| family.is_open(order) && !order.is_external);
+    let is_covered = |order: &Order| family.is_open(order) && (!order.is_external || order.is_restored);
+    let open = port.view.open_ids(params.required("symbol")?, is_covered);
     port.cancel_groups(&open, deadline).await?;
     Ok(json!({"code": 200, "msg": "The operation of cancel all open order is done."}))
 }

@@ -182,6 +182,22 @@ mod tests {
     }
 
     #[test]
+    fn last_fill_waits_for_pending_amendment() {
+        let unknown = v1::Amendment { state: v1::AmendmentState::Unknown.into(), ..v1::Amendment::default() };
+        let amending = v1::Order { amendment: Some(unknown), ..order(OrderStatus::PartiallyFilled, &[1, 2]) };
+        let summary = summary(&[amending, order(OrderStatus::Filled, &[1, 2])]);
+        assert_eq!(summary, "NEW NEW, TRADE PARTIALLY_FILLED, TRADE FILLED");
+    }
+
+    #[test]
+    fn external_stop_is_no_open_order() {
+        let external =
+            |order| v1::Order { key: String::new(), owner: Some("grid".into()), stop_price: None, ..order };
+        assert!(Order::of(external(stop(OrderStatus::Open, &[]))).is_none());
+        assert_eq!(summary(&[external(triggered(OrderStatus::Open, &[]))]), "NEW NEW");
+    }
+
+    #[test]
     fn liquidation_shows_its_cause() {
         let forced = v1::Order {
             key: String::new(),

@@ -5,17 +5,22 @@
 use std::collections::HashMap;
 use std::fmt::Display;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tenure_client::v1::{MarginType, PositionMode};
+use tokio::time::timeout;
 
 use super::routes::SYMBOL_CONFIG;
 use crate::Port;
 use crate::cluster::Deadline;
 use crate::desk::Desk;
 use crate::json::parsed;
+use crate::limits::DESK_WAIT;
 use crate::params::Params;
 use crate::refusal::{Refusal, SAME_MARGIN_TYPE, SAME_POSITION_MODE, quoted};
 use crate::routes::Reply;
+
+/// Binance's word for a notional without a limit.
+const NO_LIMIT: &str = "INF";
 
 pub(super) async fn set_leverage(port: &Port, params: &Params, deadline: Deadline) -> Result<Reply, Refusal> {
     let symbol = params.required("symbol")?;
@@ -25,12 +30,16 @@ pub(super) async fn set_leverage(port: &Port, params: &Params, deadline: Deadlin
         return Err(differs(format_args!("leverage of {symbol}"), wanted, leverage));
     }
 
-    // Only the exchange knows the greatest position at this leverage.
+    let notional_max = notional_max(port, symbol, deadline).await.unwrap_or_else(|| NO_LIMIT.into());
+    Ok(json!({"symbol": symbol, "leverage": leverage, "maxNotionalValue": notional_max}).into())
+}
+
+/// Asks the exchange for the greatest position at the present leverage. Freqtrade sets the leverage between the cancel of a stop and
+/// the next one, so this must neither wait long nor fail the request.
+async fn notional_max(port: &Port, symbol: &str, deadline: Deadline) -> Option<Value> {
     let parameters = HashMap::from([("symbol".to_owned(), symbol.to_owned())]);
-    let answer = port.relay(SYMBOL_CONFIG, parameters, deadline).await?;
-    let Some(rows) = parsed(&answer) else { return Ok(Reply::Raw(answer)) };
-    Ok(json!({"symbol": symbol, "leverage": leverage, "maxNotionalValue": rows[0]["maxNotionalValue"]})
-        .into())
+    let answer = timeout(DESK_WAIT, port.relay(SYMBOL_CONFIG, parameters, deadline)).await.ok()?.ok()?;
+    parsed(&answer)?.get(0)?.get("maxNotionalValue").cloned()
 }
 
 pub(super) fn set_margin_type(desk: &Desk, params: &Params) -> Result<Reply, Refusal> {
