@@ -16,10 +16,12 @@ use domain::trading::{BlockCause, Subject, TradingBlock};
 use domain::{AccountId, VenueId};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify, watch};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use venue::{Exchange, Signal};
 
-use crate::limits::{LATE_ORDERS_MAX, LATE_ORDERS_PAUSE, ROUND_PAUSE};
+use crate::limits::{
+    LATE_ORDERS_MAX, LATE_ORDERS_PAUSE, OVERLOAD_ENDS_AFTER, OVERLOAD_REFUSALS_MIN, ROUND_PAUSE,
+};
 use crate::shared_exchange::SharedExchange;
 
 pub(crate) struct AccountHandle {
@@ -51,6 +53,7 @@ pub(crate) struct Faults {
     pub(crate) order_count: OrderCount,
     /// Number of consecutive orders that the exchange has rejected for their timestamps.
     late_orders: u32,
+    pub(crate) overload: Overload,
     /// Error of the last subscription to events.
     pub(crate) events: Option<String>,
     /// Error of the last comparison.
@@ -75,6 +78,29 @@ pub(crate) struct OrderCount {
     is_lowered: bool,
     /// Whether a fill has ended a pause, and the exchange has answered no order since.
     needs_probe: bool,
+}
+
+/// Requests that the exchange has refused as overloaded. It still takes exits and cancels, so their answers do not end the count.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Overload {
+    refusals: u32,
+    last_at: Option<Instant>,
+}
+
+impl Overload {
+    /// Describes an overload that lasts.
+    pub(crate) fn problem(self) -> Option<String> {
+        let refusals = self.recent_refusals();
+        (refusals >= OVERLOAD_REFUSALS_MIN).then(|| format!("it has refused {refusals} requests"))
+    }
+
+    fn count_refusal(&mut self) {
+        *self = Self { refusals: self.recent_refusals().saturating_add(1), last_at: Some(Instant::now()) };
+    }
+
+    fn recent_refusals(self) -> u32 {
+        if self.last_at.is_some_and(|at| at.elapsed() < OVERLOAD_ENDS_AFTER) { self.refusals } else { 0 }
+    }
 }
 
 /// Paces a loop that works for an account.
@@ -125,9 +151,9 @@ impl AccountHandle {
             Market::Linear => "futures",
         };
         let (in_desk, at_node) = (account.market(), self.adapter.market());
-        (in_desk != at_node).then(|| {
+        (account.venue == *self.venue() && in_desk != at_node).then(|| {
             format!(
-                "the desk file has a {} account, and the leader's config file a {} venue",
+                "the desk file has a {} account, and the node's config file a {} venue",
                 name(in_desk),
                 name(at_node)
             )
@@ -173,7 +199,8 @@ impl AccountHandle {
         self.taken_over_term.load(Ordering::Relaxed) == term
     }
 
-    /// Notes the fault of this account that an answer shows: a refused key, or too many orders. `cause` is the exchange's refusal.
+    /// Notes the fault of this account that an answer shows: a refused key, too many orders, or overload. `cause` is the
+    /// exchange's refusal.
     pub(crate) fn observe(&self, signal: Signal, cause: &str) {
         match signal {
             Signal::Unauthorized => {
@@ -183,6 +210,7 @@ impl AccountHandle {
                 self.faults.lock().order_count = OrderCount { is_reached: true, ..OrderCount::default() };
                 self.pause(BlockCause::OrderCount, pause);
             }
+            Signal::Overloaded => return self.faults.lock().overload.count_refusal(),
             _ => return,
         }
         self.wake();

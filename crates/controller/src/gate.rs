@@ -5,7 +5,7 @@
 
 use domain::orders::order::{Authorization, Order, TermAndTime};
 use domain::orders::reason::Reason;
-use venue::NotSentReason;
+use venue::{NotSentReason, SymbolRules};
 
 use crate::account::AccountHandle;
 use crate::controller::Controller;
@@ -22,6 +22,7 @@ impl Controller {
     ) -> Result<(), NotSentReason> {
         let present = self.check_sender(term, handle)?;
         refuse_for(&self.0.replica.local().reasons_against_sending(order, present))?;
+        check_contract(order, handle)?;
         check_window(order.authorization, handle.adapter.now_ms())
     }
 
@@ -84,6 +85,16 @@ impl Controller {
         }
         Ok(())
     }
+}
+
+/// Rejects an entry in a contract that the adapter does not support, such as a dated one. A position in it keeps its exits.
+fn check_contract(order: &Order, handle: &AccountHandle) -> Result<(), NotSentReason> {
+    let symbol = order.symbol();
+    let rules = handle.exchange().rules.borrow();
+    let Some(Some(SymbolRules { unsupported: Some(reason), .. })) = rules.get(symbol) else { return Ok(()) };
+
+    let is_exit = order.intent().is_some_and(|intent| intent.is_reducing(order.market));
+    if is_exit { Ok(()) } else { refuse(format!("{symbol} takes only reducing orders: {reason}")) }
 }
 
 /// Rejects an order that would arrive after its window, the time in which the exchange accepts it. `now_ms` is the exchange's time.

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use domain::trading::account::Account;
 use domain::trading::breaker::venue_failures::VenueFailures;
 use domain::{AccountId, AccountNumber, Symbol, VenueId};
 use parking_lot::Mutex;
@@ -67,7 +68,7 @@ impl Keys {
         let _ = self.offers.send(keys);
     }
 
-    /// Returns the gateway and watched accounts whose key does not work at this node, each with the reason.
+    /// Returns the gateway and watched accounts whose key does not work at this node, or is for another market, each with the reason.
     pub fn faults(&self) -> BTreeMap<AccountId, String> {
         let is_follower = !self.controller.leads();
         let state = self.controller.0.replica.local();
@@ -75,7 +76,7 @@ impl Keys {
         let mut faults = BTreeMap::new();
         for account in state.trading().configuration.accounts() {
             if account.is_followed()
-                && let Some(fault) = self.fault_of(&account.id, is_follower)
+                && let Some(fault) = self.fault_of(account, is_follower)
             {
                 faults.insert(account.id.clone(), fault);
             }
@@ -83,9 +84,13 @@ impl Keys {
         faults
     }
 
-    fn fault_of(&self, account: &AccountId, is_follower: bool) -> Option<String> {
-        let handle = self.controller.account(account);
-        match self.refused.lock().get(account) {
+    fn fault_of(&self, account: &Account, is_follower: bool) -> Option<String> {
+        let handle = self.controller.account(&account.id);
+        if let Some(conflict) = handle.as_ref().and_then(|handle| handle.market_conflict(account)) {
+            return Some(conflict);
+        }
+
+        match self.refused.lock().get(&account.id) {
             Some(fault) if fault.is_of_new_key => Some(format!("its new key is not used: {}", fault.cause)),
             // While this node leads, the reconciliation of the account shows whether the key in use works.
             Some(fault) if is_follower => Some(fault.cause.clone()),

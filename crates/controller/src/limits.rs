@@ -117,6 +117,10 @@ pub const HAND_OVER_DELAY: Duration = consensus::limits::SLOW_FOR;
 pub const LATE_ORDERS_MAX: u32 = 5;
 pub const LATE_ORDERS_PAUSE: Duration = Duration::from_secs(5);
 
+/// Number of orders that an overloaded exchange refuses before `tenure status` names it, and the time without one that ends the count.
+pub const OVERLOAD_REFUSALS_MIN: u32 = 5;
+pub const OVERLOAD_ENDS_AFTER: Duration = Duration::from_secs(30);
+
 /// Round trip to an exchange from which a leader looks for a much faster node. Below it the gain is not worth a hand-over.
 pub const SLOW_ROUND_TRIP: Duration = Duration::from_millis(200);
 

@@ -60,6 +60,9 @@ pub enum NoteKind {
     /// The countdown of a futures account was not renewed. The exchange cancels its orders when it runs out.
     /// * Next: `tenure venue check`
     CountdownFailed,
+    /// A futures exchange is overloaded, and refuses the entries of an account. Exits and cancels pass.
+    /// * Next: Wait for the exchange.
+    Overloaded,
     /// A kill switch with `--flatten` has not finished on an account.
     /// * Next: Remove the obstacle that it names. See docs/stopping.md#close-all-positions.
     FlattenWaits,
@@ -76,7 +79,7 @@ pub enum NoteKind {
 }
 
 impl NoteKind {
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::UnknownVenueKind,
         Self::LossLimit,
         Self::RestoredOrders,
@@ -86,6 +89,7 @@ impl NoteKind {
         Self::IncomeUnread,
         Self::SettingsUnread,
         Self::CountdownFailed,
+        Self::Overloaded,
         Self::FlattenWaits,
         Self::NotSent,
         Self::AssetsDiffer,
@@ -109,6 +113,7 @@ impl NoteKind {
             Self::IncomeUnread => "income_unread",
             Self::SettingsUnread => "settings_unread",
             Self::CountdownFailed => "countdown_failed",
+            Self::Overloaded => "exchange_overloaded",
             Self::FlattenWaits => "flatten_waiting",
             Self::NotSent => "orders_not_sent",
             Self::AssetsDiffer => "assets_differ",
@@ -184,6 +189,11 @@ impl Controller {
             (NoteKind::IncomeUnread, "may lack funding, because its income cannot be read", faults.income),
             (NoteKind::SettingsUnread, "has settings that cannot be read", faults.settings),
             (NoteKind::CountdownFailed, "has a countdown that was not renewed", faults.countdown),
+            (
+                NoteKind::Overloaded,
+                "gets no entries placed, because the exchange is overloaded",
+                faults.overload.problem(),
+            ),
         ];
         let mut notes = Vec::new();
         for (kind, consequence, error) in failures {

@@ -7,12 +7,14 @@
 //!
 //! `tenure status` names a node that has lost the exchange. A leader also opens the circuit breaker, and hands leadership to a node
 //! that the exchange has answered since. A leader whose round trips are slow hands over to a much faster node, or is named.
+//! One whose config file has the wrong market for the exchange hands over too.
 //! A loss at a follower must never stop the cluster's trading.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use consensus::limits::{HAND_OVER_COOLDOWN, SLOW_FACTOR, SLOW_INTERVAL};
+use domain::trading::account::AccountMode;
 use domain::trading::breaker::venue_failures::VenueFailures;
 use domain::{NodeId, VenueId};
 use futures_util::future::join_all;
@@ -133,10 +135,7 @@ impl Controller {
                 self.probe(exchange).await;
             }
 
-            if Instant::now() >= next_search
-                && exchange.reachability.needs_successor()
-                && self.sends_to(exchange)
-            {
+            if Instant::now() >= next_search && self.needs_successor(exchange) {
                 next_search = Instant::now() + HAND_OVER_DELAY;
 
                 // The search also runs during the cooldown: `tenure status` names a slow leader if it finds a faster node.
@@ -197,9 +196,10 @@ impl Controller {
         let is_answered = answer.is_ok();
         exchange.reachability.record(&exchange.venue, term, answer);
 
-        // The leader chooses a successor by this round trip. A node without a key could not trade, so it reports none.
+        // The leader chooses a successor by this round trip. A node that could not trade reports none.
         let has_key = self.accounts_at(exchange).iter().any(|handle| handle.adapter.has_key());
-        self.0.replica.set_exchange_reached(&exchange.venue, if has_key { round_trip } else { None });
+        let could_trade = has_key && !self.has_market_conflict(exchange);
+        self.0.replica.set_exchange_reached(&exchange.venue, round_trip.filter(|_| could_trade));
 
         if is_answered
             && let Some(term) = term
@@ -245,13 +245,33 @@ impl Controller {
         self.accounts_at(exchange).iter().any(|handle| self.sends_for(handle))
     }
 
+    /// Returns whether this node's config file has another market than the desk for a gateway account at this exchange.
+    fn has_market_conflict(&self, exchange: &SharedExchange) -> bool {
+        let handles = self.accounts_at(exchange);
+        let state = self.0.replica.local();
+        handles.iter().any(|handle| {
+            state.trading().configuration.account(&handle.account).is_some_and(|account| {
+                account.mode == AccountMode::Gateway && handle.market_conflict(account).is_some()
+            })
+        })
+    }
+
+    /// Returns whether this node leads, and another one might serve the exchange better.
+    fn needs_successor(&self, exchange: &SharedExchange) -> bool {
+        let is_badly_connected = exchange.reachability.is_lost_or_slow() && self.sends_to(exchange);
+        self.leads() && (is_badly_connected || self.has_market_conflict(exchange))
+    }
+
     /// Returns a node that reaches the exchange better than this leader, and the reason for the audit history.
     async fn find_successor(&self, exchange: &SharedExchange) -> Option<(NodeId, String)> {
-        if !self.leads() {
-            return None;
-        }
         let replica = &self.0.replica;
         let SharedExchange { venue, reachability, .. } = exchange;
+
+        if self.has_market_conflict(exchange) {
+            let since = Instant::now().checked_sub(HAND_OVER_DELAY)?;
+            let successor = replica.voter_reaching(venue, since, None).await?;
+            return Some((successor, format!("the leader's config file has the wrong kind for {venue}")));
+        }
 
         if let Some(outage) = reachability.loss() {
             let successor = replica.voter_reaching(venue, outage.since, None).await?;
@@ -296,7 +316,7 @@ impl Reachability {
     }
 
     /// Returns whether the exchange has been lost or slow for so long that a leader should look for a successor.
-    fn needs_successor(&self) -> bool {
+    fn is_lost_or_slow(&self) -> bool {
         self.loss().is_some_and(|outage| outage.since.elapsed() >= HAND_OVER_DELAY)
             || self.lasting_slowness().is_some()
     }

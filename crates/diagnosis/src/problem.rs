@@ -193,6 +193,7 @@ codes! {
         AssetsDiffer => "assets_differ",
         FlattenWaiting => "flatten_waiting",
         CountdownFailed => "countdown_failed",
+        ExchangeOverloaded => "exchange_overloaded",
         IncomeUnread => "income_unread",
         SettingsUnread => "settings_unread",
         ExitRefused => "exit_refused",

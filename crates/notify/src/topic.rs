@@ -119,6 +119,7 @@ fn rule(code: Option<Code>, name: &str) -> Option<(&str, Duration)> {
         | Code::OrdersNotSent
         | Code::SettingsDiffer
         | Code::FlattenWaiting
+        | Code::ExchangeOverloaded
         | Code::StandbysMissing
         | Code::LeaseInOtherDatabase
         | Code::LeaseOfWrongType

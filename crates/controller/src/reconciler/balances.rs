@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use domain::limits::BALANCE_ASSETS_MAX;
+use domain::orders::report::{Fact, Report};
 use domain::orders::table::Row;
 use domain::trading::balance::{BalanceEntry, Balances, Difference};
 use domain::trading::command::TradingAction;
@@ -78,6 +79,7 @@ impl Reconciler<'_> {
         &self,
         venue: &Venue,
         statement: Statement,
+        listed: &[Report],
         mismatches: &mut Mismatches,
     ) -> Result<Verdicts, ReadError> {
         let statement = Arc::new(statement);
@@ -88,7 +90,7 @@ impl Reconciler<'_> {
             return Ok(Verdicts::of_changes(&statement, previous.as_deref()));
         }
 
-        self.record_opening(&statement).await?;
+        self.record_opening(&statement, listed).await?;
 
         // The first comparison of a take-over must not wait for the wallet.
         if previous.is_some() && self.needs_wallet(venue, &statement, mismatches)? {
@@ -364,8 +366,9 @@ impl Reconciler<'_> {
         Ok((logged, flows))
     }
 
-    /// Logs the opening balances and positions of an account that has none. They are provisional if it has traded before.
-    async fn record_opening(&self, statement: &Statement) -> Result<(), ReadError> {
+    /// Logs the opening balances and positions of an account that has none. They are provisional if it has traded before,
+    /// or if a `listed` open order has fills: the opening contains those, and the log will book them again.
+    async fn record_opening(&self, statement: &Statement, listed: &[Report]) -> Result<(), ReadError> {
         let account = &self.handle.account;
         let is_provisional = {
             let state = self.state();
@@ -375,7 +378,10 @@ impl Reconciler<'_> {
 
             let ledger = state.trading().ledgers.0.get(account);
             let has_cursors = ledger.is_some_and(|ledger| !ledger.read_to.is_empty());
-            has_cursors || state.orders().symbols_in_use(account).next().is_some()
+            let has_fills = |order: &Report| matches!(order.fact, Fact::Status { cumulative, .. } if cumulative.is_positive());
+            has_cursors
+                || listed.iter().any(has_fills)
+                || state.orders().symbols_in_use(account).next().is_some()
         };
 
         // The positions come first: the log takes them only until it has the balances.

@@ -207,7 +207,7 @@ impl Reconciler<'_> {
         let margins = holdings.margins.take();
         let statement = Statement::new((asked_ms, asked_at), answered_ms, adapter.read_lag(), holdings);
 
-        let verdicts = self.compare_balances(venue, statement, mismatches).await?;
+        let verdicts = self.compare_balances(venue, statement, &listed, mismatches).await?;
         let differing = self.compare_orders(resting, listed, listed_from).await?;
         self.mark_symbols(occasion, venue, &differing, &verdicts);
 

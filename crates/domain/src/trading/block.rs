@@ -137,7 +137,7 @@ impl BlockCause {
             Self::OrderCount => "wait, or end the pause with `tenure breaker reset VENUE`",
             Self::Key => "store a key that may trade, and send SIGHUP to each node",
             Self::Futures => {
-                "a futures account needs position_mode in the desk file, and the kind binance-usdm there and in each node's config file; a spot account needs the kind binance-spot. If only the leader's file is wrong, run `tenure leader transfer`"
+                "a futures account needs position_mode in the desk file, and the kind binance-usdm there and in each node's config file; a spot account needs the kind binance-spot"
             }
             Self::Difference => "see `tenure reconcile findings`, then `tenure reconcile accept`",
             Self::TooLate => "raise the account's window_ms above the round trip; see `tenure venue check`",

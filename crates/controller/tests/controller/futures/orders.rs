@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use consensus::limits::HAND_OVER_COOLDOWN;
+use controller::limits::{HAND_OVER_DELAY, OVERLOAD_ENDS_AFTER};
+use controller::{Keys, NoteKind};
 use domain::orders::command::{OrderAction, OrderAnswer, Replace};
 use domain::orders::{PositionSide, Side, Status};
 use domain::trading::futures::settings::PositionMode;
 use domain::trading::{BlockCause, Phase};
-use domain::{Action, Answer};
+use domain::{Action, Answer, NodeId};
 use futures_util::StreamExt;
 use serde_json::json;
 use tokio::time::sleep;
@@ -100,6 +103,28 @@ async fn overload_holds_back_no_reducing_order() {
     harness.rest_futures(exit).await;
     harness.cancel(resting).await;
     harness.until(resting, &[Status::Canceled]).await;
+
+    assert!(harness.note_text(NoteKind::Overloaded).await.is_some_and(|text| text.contains("30 requests")));
+    sleep(OVERLOAD_ENDS_AFTER).await;
+    assert_eq!(harness.note_text(NoteKind::Overloaded).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn dated_contract_takes_only_reducing_orders() {
+    let mut options = futures_options(PositionMode::OneWay, 5);
+    for symbol in &mut options.futures.symbols {
+        symbol.delivery_ms = venue_sim::engine::Symbol::dated().delivery_ms;
+    }
+    let (cluster, desk) = (cluster_with_slow_heartbeat().await, futures_desk(PositionMode::OneWay, 5));
+    let mut harness = Harness::start(cluster, options, json!({}), Adapter::BinanceUsdm, desk).await;
+    harness.reconciled().await;
+    harness.buy_futures_by_hand(SYMBOL).await;
+    within(10, "the rules are read", async || harness.note_text(NoteKind::RulesDiffer).await.is_some()).await;
+
+    let entry = authorized(&harness.submit_futures(|_| ()).await);
+    harness.until(entry, &[Status::Denied]).await;
+    assert_eq!(harness.requests("POST /fapi/v1/order").await, 0);
+    harness.rest_futures(exit).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -164,9 +189,31 @@ async fn adapter_of_other_market_blocks_account() {
     assert_eq!(block.cause, BlockCause::Futures);
     assert_eq!(
         block.detail(),
-        "the desk file has a futures account, and the leader's config file a spot venue"
+        "the desk file has a futures account, and the node's config file a spot venue"
     );
     assert_eq!((harness.queries("account").await, harness.queries("exchangeInfo").await), (0, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_with_other_market_is_named_and_hands_over() {
+    let mut harness = Harness::one_way().await;
+    let wrong = 1 + harness.cluster.leader().await % 3;
+    harness.adapter = Adapter::BinanceSpot;
+    harness.cluster.kill(wrong).await;
+    harness.restart(wrong).await;
+    let keys = Keys::watch(harness.gateways[&wrong].controller.clone());
+    within(10, "the follower is named", async || keys.faults().values().any(|it| it.contains("spot venue")))
+        .await;
+
+    let leader = harness.cluster.leader().await;
+    harness.cluster.replica(leader).resign(NodeId(wrong), "a test").await;
+    assert_eq!(harness.cluster.leader().await, wrong);
+
+    // A node that was handed leadership keeps it for a while, so that two never pass it back and forth.
+    let patience = (HAND_OVER_COOLDOWN + HAND_OVER_DELAY * 2).as_secs();
+    within(patience, "it hands over", async || harness.cluster.leader().await != wrong).await;
+    harness.reconciled().await;
+    harness.trade(|_| ()).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -49,6 +49,31 @@ async fn earlier_position_opens_at_entry_price() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn earlier_fill_of_open_order_counts_once() {
+    let cluster = cluster_with_slow_heartbeat().await;
+    let mut desk = futures_desk(OneWay, 5);
+    (desk.accounts, desk.strategies) = Default::default();
+    let harness =
+        Harness::start(cluster, futures_options(OneWay, 5), json!({}), Adapter::BinanceUsdm, desk).await;
+
+    let order = json!({"product": "futures", "symbol": SYMBOL, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "2", "price": "98"});
+    let placed = harness.operate("POST", "/orders", order).await;
+    let fill =
+        json!({"product": "futures", "symbol": SYMBOL, "order_id": placed["orderId"], "quantity": "1"});
+    harness.operate("POST", "/fill", fill).await;
+    sleep(Duration::from_secs(15)).await;
+
+    harness.configure(|desk| *desk = futures_desk(OneWay, 5)).await;
+    harness.reconciled().await;
+    sleep(Duration::from_secs(120)).await;
+
+    let position =
+        harness.leading().await.local().trading().account_position(&name("main"), &name(SYMBOL), Both);
+    assert_eq!(position, name("1"));
+    assert_eq!((harness.symbol_findings().await, harness.findings().await), (vec![], [].into()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn lagging_positions_are_no_finding() {
     let harness =
         Harness::futures(OneWay, json!({"memory_lag_ms": 10_000, "database_lag_ms": 10_000}), 5).await;

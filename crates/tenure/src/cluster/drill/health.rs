@@ -73,7 +73,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         Code::AccountClosed | Code::OrdersUnresolved | Code::BreakerOpen | Code::OrdersNotSent | Code::ComparisonFailed => {
             Effect::Trading
         }
-        Code::LiquidationNear | Code::FlattenWaiting | Code::CountdownFailed | Code::IncomeUnread | Code::SettingsUnread => {
+        Code::LiquidationNear | Code::FlattenWaiting | Code::CountdownFailed | Code::ExchangeOverloaded | Code::IncomeUnread | Code::SettingsUnread => {
             Effect::Trading
         }
         _ => Effect::Cluster,
