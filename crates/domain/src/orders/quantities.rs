@@ -12,8 +12,7 @@ use crate::orders::status;
 impl Order {
     /// Returns the quantity that completes the order; `None` if it is unknown, or if only the venue can complete the order.
     ///
-    /// While an amendment is pending this is the greater of both sizes, so that limits hold and no sum of fills closes the order
-    /// too early.
+    /// While an amendment is pending this is the greater of both sizes, so that limits hold.
     pub fn quantity(&self, evidence: &Evidence) -> Option<Decimal> {
         if self.intent().is_some_and(Intent::has_open_size) {
             return None;

@@ -37,9 +37,11 @@ impl Order {
         }
     }
 
-    /// Returns whether the order cannot be filled any more. Only the exchange knows when a position is closed whole.
+    /// Returns whether the order cannot be filled any more. Only the exchange knows when a position is closed whole, and the terms
+    /// of an order during an amendment.
     pub(in crate::futures) fn is_closed(&self) -> bool {
-        self.has_final_status || !self.request.close_position && self.booked >= self.greatest_quantity()
+        let has_known_quantity = !self.request.close_position && self.amendment.is_none();
+        self.has_final_status || has_known_quantity && self.booked >= self.request.quantity
     }
 
     pub(in crate::futures) fn is_unsent(&self) -> bool {

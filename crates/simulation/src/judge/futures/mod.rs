@@ -39,7 +39,10 @@ pub fn figures(record: &Record) -> BTreeMap<&'static str, usize> {
         ("futures_entered", ledger.orders.len()),
         ("futures_fills", ledger.trades.len()),
         ("futures_triggered", in_log(|order| order.has_triggered)),
-        ("futures_failed_triggers", in_log(|order| order.has("trigger_failed"))),
+        (
+            "futures_failed_triggers",
+            ledger.orders.iter().filter(|order| order.is_stop && order.status == "REJECTED").count(),
+        ),
         ("futures_amendments", ledger.requests.iter().filter(|request| request.amends_to.is_some()).count()),
         ("futures_forced", in_log(|order| order.is_forced)),
         ("futures_income", ledger.funding_payments),
