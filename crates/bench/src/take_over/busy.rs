@@ -29,6 +29,7 @@ pub(super) const SPOT: Load = Load {
     is_futures: false,
     order_interval: Duration::from_millis(20),
     position_max: 20,
+    repeats: 0,
 };
 
 /// Three orders a second in each symbol: 900 a minute, of the 1,200 that Binance allows.
@@ -37,11 +38,15 @@ pub(super) const FUTURES: Load = Load {
     is_futures: true,
     order_interval: Duration::from_micros(66_667),
     position_max: 6,
+    repeats: 100,
 };
 
 /// Duration of a failure, and the time from its end to the next one.
 const FAILURE_TIME: Duration = Duration::from_secs(3);
 const RECOVERY_TIME: Duration = Duration::from_secs(3);
+
+/// Pause before a repeat: that of the exchange port.
+const REPEAT_PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) struct Load {
     name: &'static str,
@@ -49,6 +54,9 @@ pub(super) struct Load {
     order_interval: Duration,
     /// The bot reaches it within two seconds.
     position_max: u32,
+    /// Number of times that the bot repeats an order that is refused as unreconciled, as the manual advises. Without that, a slow
+    /// bot would measure the pause between its own orders.
+    repeats: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -105,7 +113,7 @@ async fn measure(settings: &Settings, load: &Load, failure: Failure) -> Result<M
     desk.control("/settings", exchange).await?;
 
     let (mut failures, mut refusals) = (Vec::new(), Vec::new());
-    let bot = trade(desk.orders().clone(), load.order_interval, desk.http_ports(), &mut refusals);
+    let bot = trade(desk.orders().clone(), load, desk.http_ports(), &mut refusals);
     let fail = async {
         sleep(RECOVERY_TIME).await;
         for _ in 0..settings.kills {
@@ -163,33 +171,43 @@ impl Failure {
 }
 
 /// Submits orders through all nodes in turn, without waiting for answers. Collects the refusals that are not those of the limit.
-async fn trade(
-    orders: Orders,
-    order_interval: Duration,
-    mut ports: Vec<u16>,
-    refusals: &mut Vec<String>,
-) -> Infallible {
-    let (mut ticks, mut in_flight) = (interval(order_interval), FuturesUnordered::new());
+async fn trade(orders: Orders, load: &Load, mut ports: Vec<u16>, refusals: &mut Vec<String>) -> Infallible {
+    let (mut ticks, mut in_flight) = (interval(load.order_interval), FuturesUnordered::new());
     loop {
         tokio::select! {
             _ = ticks.tick() => {
                 ports.rotate_left(1);
-                in_flight.push(buy_or_sell(orders.next(Kind::Filled), orders.marketable_price(false), ports.clone()));
+                in_flight.push(buy_or_sell(orders.next(Kind::Filled), orders.marketable_price(false), ports.clone(), load.repeats));
             }
             Some(result) = in_flight.next() => refusals.extend(result.err()),
         }
     }
 }
 
-async fn buy_or_sell(mut order: Value, sale_price: &str, ports: Vec<u16>) -> Result<(), String> {
-    match submit(&order, &ports).await {
+async fn buy_or_sell(
+    mut order: Value,
+    sale_price: &str,
+    ports: Vec<u16>,
+    repeats: u32,
+) -> Result<(), String> {
+    match submit_until_reconciled(&order, &ports, repeats).await {
         Err(refusal) if refusal.contains("position_max") => {
             order["key"] = json!(format!("{}-sale", order["key"].as_str().unwrap_or_default()));
             (order["side"], order["price"]) = (json!("SELL"), json!(sale_price));
-            submit(&order, &ports).await
+            submit_until_reconciled(&order, &ports, repeats).await
         }
         result => result,
     }
+}
+
+async fn submit_until_reconciled(order: &Value, ports: &[u16], repeats: u32) -> Result<(), String> {
+    for _ in 0..repeats {
+        match submit(order, ports).await {
+            Err(refusal) if refusal.contains("UNRECONCILED") => sleep(REPEAT_PAUSE).await,
+            result => return result,
+        }
+    }
+    submit(order, ports).await
 }
 
 /// As our clients do, it tries the next node if one is down or unavailable. The error is the last refusal.
