@@ -6,15 +6,17 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use serde_json::json;
+use tests::desk::{Desk, Setup, Size};
+use tests::node::Node;
 use tests::{grpc, suite};
 use tokio::time::sleep;
 use wire::v1;
 
-use crate::cpu::micros;
-use tests::desk::{Desk, Setup, Size};
+use crate::cpu::Threads;
+use crate::ratio::{Ratio, median};
 
 const SIZE: Size = Size { accounts: 1, symbols: 10, pairs: 10, round_trip_ms: 0 };
 
@@ -58,18 +60,17 @@ async fn compare(Settings { other, rounds, data }: Settings) -> Result<()> {
             costs[side].push(round(&desks[side]).await?);
         }
     }
-    println!(
-        "| CPU time of all nodes | this build | the other | ratio | middle half of the rounds |\n|---|---|---|---|---|"
-    );
+
+    println!("| CPU time of all nodes | this build | the other | ratio |\n|---|---|---|---|");
     for (kind, name) in ["lease write", "filled order"].into_iter().enumerate() {
         let [own, others] =
-            costs.each_ref().map(|it| it.iter().map(|round| round[kind]).sum::<f64>() / rounds as f64);
-        let mut ratios =
-            Vec::from_iter(costs[0].iter().zip(&costs[1]).map(|(own, others)| own[kind] / others[kind]));
-        ratios.sort_by(f64::total_cmp);
-        let (least, most) = (ratios[rounds / 4], ratios[rounds * 3 / 4]);
-        println!("| {name} | {own:.0} µs | {others:.0} µs | {:.3} | {least:.2} to {most:.2} |", own / others);
+            costs.each_ref().map(|rounds| Vec::from_iter(rounds.iter().map(|round| round[kind])));
+        let (own_micros, other_micros) = (median(&own), median(&others));
+        let ratio =
+            Ratio::of_turns(own.into_iter().zip(others)).context("the nodes have used no CPU time")?;
+        println!("| {name} | {own_micros:.0} µs | {other_micros:.0} µs | {ratio} |");
     }
+
     for desk in desks {
         desk.finish().await?;
     }
@@ -83,7 +84,7 @@ async fn round(desk: &Desk) -> Result<[f64; 2]> {
     let (mut leases, mut orders) = (grpc::leases(port)?, grpc::orders(port)?);
     let used = async || {
         sleep(SETTLE_TIME).await;
-        desk.nodes.iter().map(|node| micros(node.pid()?)).sum::<Result<f64>>()
+        Threads::read(&desk.nodes.iter().map(Node::pid).collect::<Result<Vec<_>>>()?)
     };
     let start = used().await?;
     for _ in 0..WRITES {
@@ -99,5 +100,5 @@ async fn round(desk: &Desk) -> Result<[f64; 2]> {
     let ordered = used().await?;
     ensure!(desk.orders_arrived().await? == arrived + ORDERS as usize, "not all orders reached the exchange");
     ensure!(desk.leader().await? == leader, "the leader has changed");
-    Ok([(renewed - start) / f64::from(WRITES), (ordered - renewed) / f64::from(ORDERS)])
+    Ok([renewed.since(&start).micros / f64::from(WRITES), ordered.since(&renewed).micros / f64::from(ORDERS)])
 }

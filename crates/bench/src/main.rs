@@ -5,20 +5,26 @@
 //! | [`compare`] | Tenure beside etcd, Redis and another build |
 //! | [`compare::elections`] | elections under full load beside a compiler |
 //! | [`take_over`] | failovers of a trading desk of real size |
+//! | [`order`] | the time that an order and its fill lose, beside a bot without Tenure |
 //! | [`cost`] | the CPU time of an order in two builds |
 //! | [`volume`] | memory, disk and cost after two million orders |
 //! | [`port`] | the exchange port beside gRPC |
 //! | [`clients`] | the Python client beside bare stubs, and all clients with a frozen node |
 //!
-//! They share [`machine`], [`cpu`] and [`page`].
+//! They share [`ratio`], [`latency`], [`machine`], [`cpu`] and [`page`], and the clients [`bot`] and [`rest`].
 
+mod bot;
 mod clients;
 mod compare;
 mod cost;
 mod cpu;
+mod latency;
 mod machine;
+mod order;
 mod page;
 mod port;
+mod ratio;
+mod rest;
 mod take_over;
 mod volume;
 
@@ -34,6 +40,7 @@ fn main() -> ExitCode {
         ["compare", ..] => compare::run(compare::Settings::parse_from(arguments)),
         ["elections", ..] => compare::elections::run(compare::elections::Settings::parse_from(arguments)),
         ["take-over", ..] => take_over::run(take_over::Settings::parse_from(arguments)),
+        ["order", ..] => order::run(order::Settings::parse_from(arguments)),
         ["cost", ..] => cost::run(cost::Settings::parse_from(arguments)),
         ["volume", ..] => volume::run(volume::Settings::parse_from(arguments)),
         ["port", ..] => port::run(port::Settings::parse_from(arguments)),

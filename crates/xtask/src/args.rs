@@ -277,9 +277,15 @@ pub(crate) enum Bench {
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Fail over a desk with hundreds of symbols, and print each figure with its goal (8 minutes)
+    /// Fail over a desk with hundreds of symbols, and print each figure with its goal (25 minutes)
     TakeOver {
         /// Scenarios, `--kills N`, `--trial` and `--page`
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
+    /// Time orders from the bot to the exchange, and fills back, beside a bot that sends directly or uses etcd (9 minutes)
+    Order {
+        /// `--seconds N`
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },

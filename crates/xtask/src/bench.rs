@@ -30,6 +30,12 @@ pub(crate) fn compare(arguments: &[String]) -> Result<bool> {
     succeeds(benchmark("compare")?.args(arguments).envs(servers))
 }
 
+/// Measures the time that an order loses. etcd and the libraries of the Python client are installed first.
+pub(crate) fn order(arguments: &[String]) -> Result<bool> {
+    let (servers, python) = (tools::compared()?, libraries::python(&target().join("tools"))?);
+    succeeds(benchmark("order")?.args(arguments).envs(servers).env("TENURE_PYTHON", python))
+}
+
 /// Runs a benchmark that needs no other server. It parses its own arguments.
 pub(crate) fn on_desk(name: &str, arguments: &[String]) -> Result<bool> {
     succeeds(benchmark(name)?.args(arguments))

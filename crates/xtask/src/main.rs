@@ -93,6 +93,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Bench(Bench::Compare { arguments }) => bench::compare(&arguments),
         Task::Bench(Bench::Elections { arguments }) => bench::on_desk("elections", &arguments),
         Task::Bench(Bench::TakeOver { arguments }) => bench::on_desk("take-over", &arguments),
+        Task::Bench(Bench::Order { arguments }) => bench::order(&arguments),
         Task::Bench(Bench::Cost { arguments }) => bench::on_desk("cost", &arguments),
         Task::Bench(Bench::Volume { arguments }) => bench::on_desk("volume", &arguments),
         Task::Bench(Bench::Port { arguments }) => bench::on_desk("port", &arguments),

@@ -53,7 +53,7 @@ pub(super) async fn nodes(
     for file in &mut files {
         let address = match &links {
             Some(links) => links.attach(file),
-            None => exchange.address(),
+            None => setup.exchange_address.map_or_else(|| exchange.address(), |relay| relay.to_string()),
         };
         file.settings += &format!("[venues.{}]\n{kind}url = \"http://{address}\"\n{keys}", setup.venue);
     }

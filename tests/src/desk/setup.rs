@@ -1,6 +1,7 @@
 //! The description of a desk that a test wants.
 
 use std::ffi::OsString;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use super::Size;
@@ -28,6 +29,8 @@ pub struct Setup {
     pub accounts: Vec<String>,
     /// Flags of `tenure venue-sim`.
     pub exchange_flags: Vec<String>,
+    /// Address of a relay through which the nodes reach the exchange, if they have no links.
+    pub exchange_address: Option<SocketAddr>,
     /// Size of a generated desk file, for [`Desk::orders`](super::Desk::orders).
     pub size: Option<Size>,
 
@@ -54,6 +57,7 @@ impl Setup {
             is_futures: false,
             accounts: vec![ACCOUNT.into()],
             exchange_flags: Vec::new(),
+            exchange_address: None,
             size: None,
             node_count: 3,
             program: suite::binary(),

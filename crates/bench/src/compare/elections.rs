@@ -12,6 +12,7 @@ use tests::{suite, wait};
 use tokio::task::LocalSet;
 use tokio::time::sleep;
 
+use super::load::Generator;
 use super::scenario::{Load, Operation, Setting};
 use super::system::Cluster;
 use super::tenure::Tenure;
@@ -58,7 +59,7 @@ async fn keep_loading(cluster: &Cluster, minutes: u32) -> Result<()> {
     let term = || wait::until(load::HANG, "a leader", || async { Ok(Some(cluster.leader().await?.1)) });
     let (first_term, mut failures) = (term().await?, 0);
     for minute in 1..=minutes {
-        let samples = load::measure(cluster, LOAD, MINUTE).await;
+        let samples = async { Generator::connect(cluster, LOAD).await?.slice(MINUTE).await }.await;
         failures += u32::from(samples.is_err());
         let outcome = samples.map_or_else(|error| format!("{error:#}"), |it| results::summary(&it));
         println!("minute {minute}, term {}: {outcome}", term().await?);

@@ -33,7 +33,7 @@ mod proto {
     tonic::include_proto!("etcdserverpb");
 }
 
-pub(super) struct Etcd {
+pub(crate) struct Etcd {
     nodes: Vec<Child>,
     program: PathBuf,
     directory: PathBuf,
@@ -42,7 +42,7 @@ pub(super) struct Etcd {
 
 impl Etcd {
     /// Starts a new cluster with one lease, and a key for each client.
-    pub(super) async fn start(program: &Path, directory: &Path, clients: usize) -> Result<Self> {
+    pub(crate) async fn start(program: &Path, directory: &Path, clients: usize) -> Result<Self> {
         let (program, directory) = (program.into(), directory.into());
         let mut etcd = Self { nodes: Vec::new(), program, directory, ports: Ports::claim()? };
         etcd.nodes = (0..NODES).map(|node| etcd.spawn(node)).collect::<Result<_>>()?;
@@ -60,7 +60,7 @@ impl Etcd {
     }
 
     /// Returns the node that names itself as leader, and its term.
-    pub(super) async fn leader(&self) -> Result<(usize, u64)> {
+    pub(crate) async fn leader(&self) -> Result<(usize, u64)> {
         for node in 0..NODES {
             let mut client = MaintenanceClient::new(grpc::channel(self.client_port(node))?);
             let status = client.status(StatusRequest {}).await?.into_inner();
@@ -77,7 +77,7 @@ impl Etcd {
         self.wait_ready().await
     }
 
-    pub(super) fn client_port(&self, node: usize) -> u16 {
+    pub(crate) fn client_port(&self, node: usize) -> u16 {
         self.ports.base + 100 * (node as u16 + 1) + 1
     }
 
@@ -116,22 +116,27 @@ impl Etcd {
     }
 }
 
-pub(super) struct EtcdClient {
+pub(crate) struct EtcdClient {
     kv: KvClient<Channel>,
     key: Bytes,
     value: Bytes,
 }
 
 impl EtcdClient {
-    pub(super) fn new(channel: Channel, client: usize) -> Self {
+    pub(crate) fn new(channel: Channel, client: usize) -> Self {
         Self { kv: KvClient::new(channel), key: key(client).into(), value: value().into() }
     }
 
+    pub(crate) async fn put(&mut self) -> Result<()> {
+        self.kv.put(PutRequest { key: self.key.clone(), value: self.value.clone() }).await?;
+        Ok(())
+    }
+
     pub(super) async fn call(&mut self, operation: Operation) -> Result<()> {
-        let Self { kv, key, value } = self;
         match operation {
-            Operation::Write => _ = kv.put(PutRequest { key: key.clone(), value: value.clone() }).await?,
+            Operation::Write => self.put().await?,
             Operation::Read => {
+                let Self { kv, key, value } = self;
                 let got =
                     kv.range(RangeRequest { key: key.clone(), serializable: false }).await?.into_inner();
                 let is_it = got.kvs.first().is_some_and(|pair| pair.value == *value);

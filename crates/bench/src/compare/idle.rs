@@ -16,25 +16,25 @@ pub(super) const SETTINGS: &str = "[log]\nsegment = '4MiB'\n";
 /// Time in which a new cluster ends the work of its start.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
 
-/// Factor by which the measurement is longer than that of a load: the kernel counts CPU time in steps of 10 ms.
-const LONGER: u32 = 4;
+/// Length of the measurement. The kernel counts the CPU time of a process in steps of 10 ms.
+const TIME: Duration = Duration::from_secs(20);
 
 const SECONDS_PER_DAY: f64 = 86_400.0;
 
-pub(super) async fn measure(cluster: &Cluster, time: Duration) -> Result<Samples> {
-    let (leader, pids, time) = (cluster.leader().await?, cluster.pids()?, time * LONGER);
+pub(super) async fn measure(cluster: &Cluster) -> Result<Samples> {
+    let (leader, pids) = (cluster.leader().await?, cluster.pids()?);
     let sum = |of: fn(u32) -> Result<f64>| pids.iter().copied().map(of).sum::<Result<f64>>();
     sleep(SETTLE_TIME).await;
     if let Cluster::Tenure(tenure) = cluster {
         tenure.wait_for_full_logs().await?;
     }
     let before = (sum(cpu::micros)?, sum(written_bytes)?);
-    sleep(time).await;
+    sleep(TIME).await;
     let (micros, bytes) = (sum(cpu::micros)? - before.0, sum(written_bytes)? - before.1);
     ensure!(cluster.leader().await? == leader, "there was an election");
-    let bytes_per_day = bytes / pids.len() as f64 / time.as_secs_f64() * SECONDS_PER_DAY;
+    let bytes_per_day = bytes / pids.len() as f64 / TIME.as_secs_f64() * SECONDS_PER_DAY;
     Ok(vec![
-        (Metric::IdleCpu, 100.0 * micros / time.as_micros() as f64),
+        (Metric::IdleCpu, 100.0 * micros / TIME.as_micros() as f64),
         (Metric::IdleDisk, bytes_per_day / 1e9),
     ])
 }

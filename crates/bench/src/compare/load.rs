@@ -8,17 +8,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tests::process;
-use tokio::task::JoinSet;
-use tokio::time::{sleep, sleep_until, timeout};
+use tokio::task::{JoinSet, spawn_local};
+use tokio::time::{sleep, timeout};
 
-use super::latency::Latencies;
 use super::results::Samples;
 use super::scenario::{Load, Metric, Operation, Setting};
 use super::system::{Client, Cluster};
-use crate::cpu;
-
-/// Time of load before a measurement.
-const WARM_UP: Duration = Duration::from_secs(1);
+use crate::cpu::Threads;
+use crate::latency::Latencies;
 
 /// Time without an answer after which a request counts as hung; it is not a latency.
 pub(super) const HANG: Duration = Duration::from_secs(20);
@@ -26,46 +23,82 @@ pub(super) const HANG: Duration = Duration::from_secs(20);
 /// Time for which a slow follower stands still, and then runs. It is far below any election timeout.
 const STALL: Duration = Duration::from_millis(20);
 
-/// Stalls after which the other follower is the slow one: a leader may prefer either.
-const STALLS_PER_TURN: usize = 25;
+/// The clients of one cluster. They stay connected between two slices.
+pub(super) struct Generator<'a> {
+    cluster: &'a Cluster,
+    load: Load,
+    clients: Vec<Client>,
+    /// Index of the leader, and its term.
+    leader: (usize, u64),
+    slices: usize,
+    /// Share of its latency for which a client keeps each answer back, to show what the benchmark detects.
+    pub(super) planted_delay: f64,
+}
 
-/// Runs the clients and measures them after the warm-up. Fails if a request fails or the leader changes.
-pub(super) async fn measure(cluster: &Cluster, load: Load, time: Duration) -> Result<Samples> {
-    let ((leader, term), pids) = (cluster.leader().await?, cluster.pids()?);
-    let clients = clients(cluster, load, leader).await?;
-    let (from, latencies) = (Instant::now() + WARM_UP, Rc::new(RefCell::new(Latencies::default())));
-    let mut tasks = JoinSet::new();
-    for client in clients {
-        tasks.spawn_local(work(client, load.operation, from, from + time, Rc::clone(&latencies)));
+impl<'a> Generator<'a> {
+    pub(super) async fn connect(cluster: &'a Cluster, load: Load) -> Result<Self> {
+        let leader = cluster.leader().await?;
+        let clients = clients(cluster, load, leader.0).await?;
+        Ok(Self { cluster, load, clients, leader, slices: 0, planted_delay: 0.0 })
     }
-    if load.setting == Setting::SlowFollower {
-        let followers = pids.iter().copied().filter(|pid| *pid != pids[leader]).collect();
-        tasks.spawn_local(slow_down(followers, from + time));
+
+    /// Sends requests for this long, and waits for their answers. Fails if a request fails or the leader has changed.
+    pub(super) async fn slice(&mut self, time: Duration) -> Result<Samples> {
+        let (nodes, own) = (self.cluster.pids()?, [std::process::id()]);
+        let leader = [nodes[self.leader.0]];
+        let threads = || anyhow::Ok([Threads::read(&nodes)?, Threads::read(&leader)?, Threads::read(&own)?]);
+
+        let before = threads()?;
+        let (latencies, took) = self.run(&nodes, time).await?;
+        let after = threads()?;
+        ensure!(self.cluster.leader().await? == self.leader, "there was an election");
+
+        let count = latencies.count() as f64;
+        let [all, of_leader, of_clients] = [0, 1, 2].map(|part| after[part].since(&before[part]));
+        Ok(vec![
+            (Metric::PerSecond, count / took.as_secs_f64()),
+            (Metric::Median, latencies.micros_at(0.5)),
+            (Metric::P99, latencies.micros_at(0.99)),
+            (Metric::Cpu, all.micros / count),
+            (Metric::LeaderCpu, of_leader.micros / count),
+            (Metric::ClientCpu, of_clients.micros / count),
+            (Metric::WakeUps, all.wake_ups / count),
+        ])
     }
-    let used = || {
-        let all = pids.iter().copied().map(cpu::micros).sum::<Result<f64>>()?;
-        anyhow::Ok([all, cpu::micros(pids[leader])?, cpu::micros(std::process::id())?])
-    };
-    sleep_until(from.into()).await;
-    let before = used()?;
-    sleep_until((from + time).into()).await;
-    let after = used()?;
-    while let Some(ended) = timeout(HANG, tasks.join_next()).await.context("a request got no answer")? {
-        ended??;
+
+    /// Returns the latencies, and the time until the last answer.
+    async fn run(&mut self, nodes: &[u32], time: Duration) -> Result<(Latencies, Duration)> {
+        let latencies = Rc::new(RefCell::new(Latencies::default()));
+        let began = Instant::now();
+        let mut tasks = JoinSet::new();
+        for client in self.clients.drain(..) {
+            tasks.spawn_local(work(
+                client,
+                self.load.operation,
+                began + time,
+                self.planted_delay,
+                latencies.clone(),
+            ));
+        }
+
+        // The followers alternate, because a leader may prefer either.
+        self.slices += 1;
+        let follower = nodes[(self.leader.0 + 1 + self.slices % 2) % nodes.len()];
+        let stalls = (self.load.setting == Setting::SlowFollower)
+            .then(|| spawn_local(slow_down(follower, began + time)));
+
+        while let Some(ended) =
+            timeout(time + HANG, tasks.join_next()).await.context("a request got no answer")?
+        {
+            self.clients.push(ended??);
+        }
+        let took = began.elapsed();
+
+        if let Some(stalls) = stalls {
+            stalls.await??;
+        }
+        Ok((latencies.take(), took))
     }
-    ensure!(cluster.leader().await? == (leader, term), "there was an election");
-    let latencies = latencies.borrow();
-    let count = latencies.count() as f64;
-    ensure!(count > 0.0, "no request was answered within {time:?}");
-    let [all, of_leader, of_clients] = [0, 1, 2].map(|part| (after[part] - before[part]) / count);
-    Ok(vec![
-        (Metric::PerSecond, count / time.as_secs_f64()),
-        (Metric::Median, latencies.micros_at(0.5)),
-        (Metric::P99, latencies.micros_at(0.99)),
-        (Metric::Cpu, all),
-        (Metric::LeaderCpu, of_leader),
-        (Metric::ClientCpu, of_clients),
-    ])
 }
 
 async fn clients(cluster: &Cluster, load: Load, leader: usize) -> Result<Vec<Client>> {
@@ -82,31 +115,36 @@ async fn clients(cluster: &Cluster, load: Load, leader: usize) -> Result<Vec<Cli
     Ok(channels.zip(0..load.clients).map(|(channel, client)| cluster.grpc_client(channel, client)).collect())
 }
 
-/// Runs one client and records the requests that are answered between `from` and `to`.
+/// Sends one request after the other, until an answer comes after `to`.
 async fn work(
     mut client: Client,
     operation: Operation,
-    from: Instant,
     to: Instant,
+    planted_delay: f64,
     latencies: Rc<RefCell<Latencies>>,
-) -> Result<()> {
+) -> Result<Client> {
     loop {
         let sent = Instant::now();
         client.call(operation).await?;
-        let answered = Instant::now();
-        if answered >= to {
-            return Ok(());
+
+        // No timer is fine enough for a part of a latency.
+        let delayed_to = Instant::now() + sent.elapsed().mul_f64(planted_delay);
+        while Instant::now() < delayed_to {
+            std::hint::spin_loop();
         }
-        if answered >= from {
-            latencies.borrow_mut().record(answered - sent);
+
+        let answered = Instant::now();
+        latencies.borrow_mut().record(answered - sent);
+        if answered >= to {
+            return Ok(client);
         }
     }
 }
 
-/// Stops one follower for half of the time, until `to`.
-async fn slow_down(followers: Vec<u32>, to: Instant) -> Result<()> {
-    for stall in (0..).take_while(|_| Instant::now() < to) {
-        let frozen = process::freeze(followers[stall / STALLS_PER_TURN % followers.len()])?;
+/// Stops a follower for half of the time, until `to`.
+async fn slow_down(follower: u32, to: Instant) -> Result<()> {
+    while Instant::now() < to {
+        let frozen = process::freeze(follower)?;
         sleep(STALL).await;
         drop(frozen);
         sleep(STALL).await;

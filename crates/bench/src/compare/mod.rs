@@ -1,16 +1,15 @@
 //! `cargo xtask bench compare`: Tenure beside etcd, Redis and another build of Tenure, with the same clients.
 //!
-//! Each measurement has a new cluster, and no other cluster runs beside it. The systems take turns, so that other work on the
-//! machine affects all alike. Only ratios are meaningful, and only if they differ little from round to round.
+//! Each round has new clusters. The systems take turns, so that other work on the machine affects all alike. Only ratios are
+//! meaningful, and only as far as their intervals are narrow.
 //!
 //! Modules in reading order: [`scenario`] (workloads), [`system`] with [`tenure`], [`etcd`] and [`redis`] (servers and
-//! their clients), [`load`], [`failover`] and [`idle`] (measurements), [`results`], [`report`] and [`plot`].
+//! their clients), [`turns`] with [`load`], [`failover`] and [`idle`] (measurements), [`results`], [`report`] and [`plot`].
 
 pub(crate) mod elections;
-mod etcd;
+pub(crate) mod etcd;
 mod failover;
 mod idle;
-mod latency;
 mod load;
 mod plot;
 mod raw;
@@ -20,16 +19,17 @@ mod results;
 mod scenario;
 mod system;
 mod tenure;
+mod turns;
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, value_parser};
 use tests::suite;
 use tokio::task::LocalSet;
 
-use self::results::{Results, Samples};
+use self::results::Results;
 use self::scenario::{Kind, Scenario};
 use self::system::{Cluster, Program, System};
 use crate::machine::Machine;
@@ -59,12 +59,15 @@ pub(crate) struct Settings {
     /// Profile of that build, for the report.
     #[arg(long, value_name = "TEXT", default_value = "another build", requires = "other")]
     other_build: String,
-    /// Number of rounds. Each measures every scenario once on every system.
+    /// Number of rounds. Each measures every scenario on new clusters of every system.
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u32).range(1..=1000))]
     rounds: u32,
-    /// Measured seconds of a load. The idle cluster is measured four times as long.
-    #[arg(long, default_value_t = 5, value_parser = value_parser!(u64).range(1..=3600))]
+    /// Seconds of a load on each system in a round, unless its ratios are narrow before.
+    #[arg(long, default_value_t = 15, value_parser = value_parser!(u64).range(1..=3600))]
     seconds: u64,
+    /// Delay Tenure's answers to a single client by this many percent, to see whether the benchmark detects that.
+    #[arg(long, value_name = "PERCENT", default_value_t = 0, conflicts_with = "page")]
+    plant_delay: u16,
     /// Number of kills in all rounds together. `freeze` and `order` make a fifth of them.
     #[arg(long, default_value_t = 100, value_parser = value_parser!(u32).range(1..=1000))]
     kills: u32,
@@ -89,21 +92,21 @@ async fn compare(settings: &Settings) -> Result<()> {
     let (mut results, mut failures) = (Results::default(), 0);
     for round in 0..settings.rounds {
         for scenario in &scenarios {
-            for program in programs.iter().filter(|it| scenario.runs_on(it.system)) {
-                let name = format!("round {}, {}, {}", round + 1, scenario.name, program.system.name());
-                let attempts = if matches!(scenario.kind, Kind::Load(_)) { ATTEMPTS_MAX } else { 1 };
-                for attempt in 1..=attempts {
-                    match settings.measure(scenario, program, round).await {
-                        Ok(samples) => {
-                            eprintln!("{name}: {}", results::summary(&samples));
-                            results.add(scenario, program.system, &samples);
-                            break;
-                        }
-                        Err(error) => eprintln!("{name}: {error:#}"),
+            let name = format!("round {}, {}", round + 1, scenario.name);
+            let measured = Vec::from_iter(programs.iter().filter(|it| scenario.runs_on(it.system)));
+            let attempts = if matches!(scenario.kind, Kind::Load(_)) { ATTEMPTS_MAX } else { 1 };
+
+            for attempt in 1..=attempts {
+                eprintln!("{name}");
+                match settings.measure(scenario, &measured, round).await {
+                    Ok(of_round) => {
+                        results.append(of_round);
+                        break;
                     }
-                    failures += usize::from(attempt == attempts);
-                    notes.push((if attempt == attempts { "failed" } else { "repeated" }, name.clone()));
+                    Err(error) => eprintln!("{name}: {error:#}"),
                 }
+                failures += usize::from(attempt == attempts);
+                notes.push((if attempt == attempts { "failed" } else { "repeated" }, name.clone()));
             }
         }
         programs.rotate_left(1);
@@ -135,25 +138,38 @@ fn notes(settings: &Settings, programs: &[Program]) -> Result<Vec<(&'static str,
 }
 
 impl Settings {
-    /// Makes one measurement in a directory of its own, which is kept if it fails.
-    async fn measure(&self, scenario: &Scenario, program: &Program, round: u32) -> Result<Samples> {
+    /// Measures one round of a scenario in a directory of its own, which is kept if it fails.
+    async fn measure(&self, scenario: &Scenario, programs: &[&Program], round: u32) -> Result<Results> {
         let data = tempfile::tempdir_in(&self.data)?;
-        let samples = self.measure_in(data.path(), scenario.kind, program, round).await;
-        samples.with_context(|| format!("data and logs are kept in {}", data.keep().display()))
+        let results = self.measure_in(data.path(), scenario, programs, round).await;
+        results.with_context(|| format!("data and logs are kept in {}", data.keep().display()))
     }
 
-    async fn measure_in(&self, data: &Path, kind: Kind, program: &Program, round: u32) -> Result<Samples> {
+    async fn measure_in(
+        &self,
+        data: &Path,
+        scenario: &Scenario,
+        programs: &[&Program],
+        round: u32,
+    ) -> Result<Results> {
         let share = |total: u32| (total + self.rounds - 1 - round) / self.rounds;
         let (kills, freezes) = (share(self.kills), share(self.kills.div_ceil(KILLS_PER_FREEZE)));
-        let time = Duration::from_secs(self.seconds);
-        let start = |clients| Cluster::start(program, data, clients, "");
-        match kind {
-            Kind::Load(load) => load::measure(&start(load.clients).await?, load, time).await,
-            Kind::Kill => failover::writes(start(1).await?, failover::Fault::Kill, kills).await,
-            Kind::Freeze => failover::writes(start(1).await?, failover::Fault::Freeze, freezes).await,
-            Kind::Order => failover::orders(&program.path, data, freezes).await,
-            Kind::Idle => idle::measure(&Cluster::start(program, data, 1, idle::SETTINGS).await?, time).await,
+
+        // Faults and idleness are measured with no other cluster beside them.
+        let mut results = Results::default();
+        for program in programs {
+            let own = &tempfile::tempdir_in(data)?.keep();
+            let start = |settings| Cluster::start(program, own, 1, settings);
+            let samples = match scenario.kind {
+                Kind::Load(load) => return turns::measure(self, (scenario, load), programs, own).await,
+                Kind::Kill => failover::writes(start("").await?, failover::Fault::Kill, kills).await?,
+                Kind::Freeze => failover::writes(start("").await?, failover::Fault::Freeze, freezes).await?,
+                Kind::Order => failover::orders(&program.path, own, freezes).await?,
+                Kind::Idle => idle::measure(&start(idle::SETTINGS).await?).await?,
+            };
+            results.add(scenario, program.system, &samples);
         }
+        Ok(results)
     }
 }
 

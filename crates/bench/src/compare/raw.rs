@@ -12,7 +12,7 @@ use rustix::fs::OFlags;
 use rustix::io::{ReadWriteFlags, pwritev2};
 
 use super::VALUE_BYTES;
-use super::latency::Latencies;
+use crate::latency::Latencies;
 
 /// Number of samples: enough that twenty are above the p99.
 const TIMES: usize = 2000;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::results::{Ratio, Results, Row, number};
+use super::results::{Results, Row, number};
 use super::scenario::{Metric, Scenario};
 use super::system::System;
 
@@ -10,7 +10,7 @@ use super::system::System;
 const REFERENCES: [System; 3] = [System::Other, System::Etcd, System::Redis];
 
 /// Metrics of every load.
-const LOADS: [Metric; 4] = [Metric::PerSecond, Metric::Median, Metric::P99, Metric::Cpu];
+const LOADS: [Metric; 5] = [Metric::PerSecond, Metric::Median, Metric::P99, Metric::Cpu, Metric::WakeUps];
 
 /// A row of a table.
 pub(super) struct Line<'a> {
@@ -60,13 +60,10 @@ fn table(title: &str, lines: &[Line<'_>]) -> String {
     for Line { label, row } in lines {
         let mut cells = vec![label.clone()];
         cells.extend(systems.iter().map(|it| row.value(*it).map(number).unwrap_or_default()));
-        cells.extend(references.iter().map(|it| row.ratio(*it).map(ranged).unwrap_or_default()));
+        cells.extend(
+            references.iter().map(|it| row.ratio(*it).map(|ratio| ratio.to_string()).unwrap_or_default()),
+        );
         text += &format!("| {} |\n", cells.join(" | "));
     }
     text + "\n"
-}
-
-fn ranged(Ratio { value, range: [least, greatest] }: Ratio) -> String {
-    let decimals = if value < 0.1 { 3 } else { 2 };
-    format!("**{value:.decimals$}** ({least:.decimals$} to {greatest:.decimals$})")
 }

@@ -1,32 +1,25 @@
-//! Figures of all rounds: their medians and their ratios.
+//! Figures of all measurements: their medians and their ratios.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::scenario::{Metric, Scenario};
 use super::system::System;
+use crate::ratio::{Ratio, median};
 
 /// Figures of one measurement. A failover has one for each kill.
 pub(super) type Samples = Vec<(Metric, f64)>;
 
-/// Samples of each round, by scenario, metric and system.
+/// Samples of each measurement, by scenario, metric and system.
 #[derive(Default)]
-pub(super) struct Results(BTreeMap<(String, Metric), BTreeMap<System, Rounds>>);
+pub(super) struct Results(BTreeMap<(String, Metric), BTreeMap<System, Turns>>);
 
-/// The values of each round.
-type Rounds = Vec<Vec<f64>>;
+/// The values of each turn: a slice of a load, or a round of another scenario.
+type Turns = Vec<Vec<f64>>;
 
 /// One metric of one scenario on all systems.
 pub(super) struct Row<'a> {
     metric: Metric,
-    rounds: &'a BTreeMap<System, Vec<Vec<f64>>>,
-}
-
-/// Tenure's figure divided by that of another system.
-#[derive(Debug, PartialEq)]
-pub(super) struct Ratio {
-    pub(super) value: f64,
-    /// Smallest and greatest ratio of a round.
-    pub(super) range: [f64; 2],
+    turns: &'a BTreeMap<System, Turns>,
 }
 
 impl Results {
@@ -37,28 +30,39 @@ impl Results {
         }
     }
 
+    pub(super) fn append(&mut self, later: Self) {
+        for (row, systems) in later.0 {
+            let row = self.0.entry(row).or_default();
+            for (system, turns) in systems {
+                row.entry(system).or_default().extend(turns);
+            }
+        }
+    }
+
     pub(super) fn row(&self, scenario: &Scenario, metric: Metric) -> Option<Row<'_>> {
-        Some(Row { metric, rounds: self.0.get(&(scenario.name.clone(), metric))? })
+        Some(Row { metric, turns: self.0.get(&(scenario.name.clone(), metric))? })
     }
 }
 
 impl Row<'_> {
     pub(super) fn systems(&self) -> BTreeSet<System> {
-        self.rounds.keys().copied().collect()
+        self.turns.keys().copied().collect()
     }
 
-    /// Returns the figure of all rounds together.
+    /// Returns the figure of all turns together.
     pub(super) fn value(&self, system: System) -> Option<f64> {
-        Some(combine(self.metric, &self.rounds.get(&system)?.concat()))
+        Some(combine(self.metric, &self.turns.get(&system)?.concat()))
     }
 
-    /// Returns `None` if the other system was not measured, or if its figure is 0.
+    /// Divides Tenure's figure by that of another system. `None` if that was not measured, or is 0.
     pub(super) fn ratio(&self, to: System) -> Option<Ratio> {
-        let value = self.value(System::Tenure)? / self.value(to).filter(|it| *it > 0.0)?;
-        let rounds = self.rounds[&System::Tenure].iter().zip(&self.rounds[&to]);
-        let ratios = rounds.map(|(own, other)| combine(self.metric, own) / combine(self.metric, other));
-        let range = [ratios.clone().fold(f64::INFINITY, f64::min), ratios.fold(0.0, f64::max)];
-        Some(Ratio { value, range })
+        let turns = self.turns.get(&System::Tenure)?.iter().zip(self.turns.get(&to)?);
+        Ratio::of_turns(turns.map(|(own, other)| (combine(self.metric, own), combine(self.metric, other))))
+    }
+
+    /// Returns whether the intervals of all ratios are within this share of them.
+    pub(super) fn is_within(&self, share: f64) -> bool {
+        self.turns.keys().filter_map(|system| self.ratio(*system)).all(|ratio| ratio.is_within(share))
     }
 }
 
@@ -84,30 +88,21 @@ fn by_metric(samples: &Samples) -> BTreeMap<Metric, Vec<f64>> {
 
 /// Returns the maximum for the worst failover, and otherwise the median.
 fn combine(metric: Metric, values: &[f64]) -> f64 {
-    let mut sorted = values.to_vec();
-    sorted.sort_by(f64::total_cmp);
-    let last = sorted.len() - 1;
-    if metric == Metric::FailoverWorst {
-        sorted[last]
-    } else {
-        sorted[last / 2].midpoint(sorted[last.div_ceil(2)])
-    }
+    if metric == Metric::FailoverWorst { values.iter().copied().fold(0.0, f64::max) } else { median(values) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn rounds(tenure: [f64; 3], etcd: [f64; 3]) -> BTreeMap<System, Vec<Vec<f64>>> {
-        let each = |values: [f64; 3]| values.map(|value| vec![value]).to_vec();
-        BTreeMap::from([(System::Tenure, each(tenure)), (System::Etcd, each(etcd))])
-    }
-
     #[test]
-    fn ratio_compares_medians() {
-        let rounds = rounds([200.0, 270.0, 900.0], [100.0, 90.0, 900.0]);
-        let row = Row { metric: Metric::PerSecond, rounds: &rounds };
-        assert_eq!(row.ratio(System::Etcd), Some(Ratio { value: 2.7, range: [1.0, 3.0] }));
+    fn ratio_divides_figures_of_one_turn() {
+        let each = |values: [f64; 3]| values.map(|value| vec![value]).to_vec();
+        let turns =
+            [(System::Tenure, each([200.0, 270.0, 900.0])), (System::Etcd, each([100.0, 90.0, 900.0]))];
+        let row = Row { metric: Metric::PerSecond, turns: &turns.into() };
+
+        assert_eq!(row.ratio(System::Etcd).unwrap().to_string(), "**2.00** (1.00 to 3.00, wide)");
         assert_eq!(row.ratio(System::Other), None);
     }
 

@@ -2,7 +2,6 @@
 //!
 //! The two interfaces take turns, and the one that begins alternates, so that other work on the machine affects both alike.
 
-mod bot;
 mod stream;
 
 use std::path::PathBuf;
@@ -12,13 +11,14 @@ use anyhow::{Context, Result, ensure};
 use clap::{Parser, value_parser};
 use futures_util::future::try_join_all;
 use serde_json::json;
+use tests::desk::{Desk, Setup, Size};
 use tests::{grpc, process, suite};
 use tokio::net::TcpListener;
 use wire::v1::{self, OrderStatus};
 
+use crate::bot::Bot;
 use crate::machine::Machine;
-use bot::{Bot, Connection};
-use tests::desk::{Desk, Setup, Size};
+use crate::rest::Connection;
 
 const SIZE: Size = Size { accounts: 1, symbols: 8, pairs: 8, round_trip_ms: 0 };
 
@@ -82,7 +82,7 @@ fn median(values: &mut [f64]) -> f64 {
 async fn times(desk: &Desk, bot: &Bot) -> Result<bool> {
     let (mut by_port, mut by_grpc) = (Vec::new(), Vec::new());
     for round in 0..2 * ROUNDS {
-        let (mut connection, mut times) = (bot.connect().await?, Vec::new());
+        let (mut connection, mut times) = (bot.login.connect().await?, Vec::new());
         let (_, symbol) = desk.orders().next_pair();
         if matches!(round % 4, 0 | 3) {
             for _ in 0..ROUND_ORDERS {
@@ -112,12 +112,7 @@ fn median_ms(times: &[Duration]) -> f64 {
     median(&mut Vec::from_iter(times.iter().map(|time| time.as_secs_f64() * 1e3)))
 }
 
-async fn place(
-    connection: &mut Connection<'_>,
-    symbol: &str,
-    time_in_force: &str,
-    status: &str,
-) -> Result<()> {
+async fn place(connection: &mut Connection, symbol: &str, time_in_force: &str, status: &str) -> Result<()> {
     let terms = format!(
         "symbol={symbol}&side=BUY&type=LIMIT&timeInForce={time_in_force}&quantity={QUANTITY}&price={PRICE}"
     );
@@ -151,7 +146,7 @@ async fn over_grpc(desk: &Desk, token: u64, symbol: &str) -> Result<Vec<Duration
 async fn memory(desk: &Desk, bot: &Bot, orders: u64) -> Result<bool> {
     let (each, mut resident) = (orders / 5 / SIZE.symbols as u64, Vec::new());
     let send = async |(_, symbol): (String, String)| {
-        let mut connection = bot.connect().await?;
+        let mut connection = bot.login.connect().await?;
         for _ in 0..each {
             place(&mut connection, &symbol, "IOC", "EXPIRED").await?;
         }

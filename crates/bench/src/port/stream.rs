@@ -9,8 +9,8 @@ use tokio::time::interval;
 use tokio_tungstenite::accept_async;
 use tokio_tungstenite::tungstenite::Message;
 
-use super::bot::Bot;
 use super::report;
+use crate::bot::Bot;
 
 const INTERVAL: Duration = Duration::from_millis(1);
 const MESSAGES: u32 = 30_000;

@@ -1,43 +1,32 @@
-//! `lease exec` with an exchange port, and a client of that port which costs as little as one of gRPC.
+//! `lease exec` with an exchange port.
 
 use std::net::SocketAddr;
 use std::process::Stdio;
-use std::time::SystemTime;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use futures_util::StreamExt;
-use hmac::{Hmac, KeyInit, Mac};
-use serde_json::Value;
-use sha2::Sha256;
+use tests::desk::{Desk, TIMEOUT};
 use tests::{grpc, suite};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 use tokio_tungstenite::{WebSocketStream, client_async};
 use wire::v1;
 
-use tests::desk::{Desk, TIMEOUT};
-use tests::wall_time::wall_ms;
+use crate::rest::Login;
 
-pub(super) struct Bot {
+pub(crate) struct Bot {
     /// The process of `lease exec`, which has the port.
-    pub(super) pid: u32,
-    pub(super) token: u64,
-    address: String,
-    api_key: String,
-    secret: String,
+    pub(crate) pid: u32,
+    pub(crate) token: u64,
+    pub(crate) login: Login,
     _process: Child,
-}
-
-pub(super) struct Connection<'a> {
-    bot: &'a Bot,
-    stream: BufReader<TcpStream>,
 }
 
 impl Bot {
     /// Takes over the lease of the desk. The port gets its market data from `market`.
-    pub(super) async fn start(desk: &Desk, market: SocketAddr) -> Result<Self> {
+    pub(crate) async fn start(desk: &Desk, market: SocketAddr) -> Result<Self> {
         let release = v1::ReleaseRequest {
             name: "bench".into(),
             holder: "bench".into(),
@@ -71,28 +60,23 @@ impl Bot {
         Ok(Self {
             pid: process.id().context("it runs")?,
             token: token.parse()?,
-            address,
-            api_key,
-            secret,
+            login: Login { address, api_key, secret },
             _process: process,
         })
     }
 
-    pub(super) async fn connect(&self) -> Result<Connection<'_>> {
-        let stream = TcpStream::connect(&self.address).await?;
-        stream.set_nodelay(true)?;
-        Ok(Connection { bot: self, stream: BufReader::new(stream) })
-    }
-
-    pub(super) async fn open(&self, path: &str) -> Result<WebSocketStream<TcpStream>> {
-        Ok(client_async(format!("ws://{}{path}", self.address), TcpStream::connect(&self.address).await?)
-            .await?
-            .0)
+    pub(crate) async fn open(&self, path: &str) -> Result<WebSocketStream<TcpStream>> {
+        Ok(client_async(
+            format!("ws://{}{path}", self.login.address),
+            TcpStream::connect(&self.login.address).await?,
+        )
+        .await?
+        .0)
     }
 
     /// Subscribes to the user data stream. Returns the wait for so many order events.
-    pub(super) async fn count_events(&self, count: u64) -> Result<impl Future<Output = Result<()>>> {
-        let key = self.connect().await?.send("POST", "userDataStream", "").await?;
+    pub(crate) async fn count_events(&self, count: u64) -> Result<impl Future<Output = Result<()>>> {
+        let key = self.login.connect().await?.send("POST", "userDataStream", "").await?;
         let mut events = self.open(&format!("/ws/{}", key["listenKey"].as_str().unwrap_or_default())).await?;
         Ok(async move {
             let mut seen = 0;
@@ -105,28 +89,5 @@ impl Bot {
             }
             Ok(())
         })
-    }
-}
-
-impl Connection<'_> {
-    /// Sends a signed request, and returns its result.
-    pub(super) async fn send(&mut self, method: &str, path: &str, parameters: &str) -> Result<Value> {
-        let Bot { api_key, secret, .. } = self.bot;
-        let query = format!("{parameters}&timestamp={}", wall_ms(SystemTime::now()));
-        let signature =
-            Hmac::<Sha256>::new_from_slice(secret.as_bytes())?.chain_update(&query).finalize().into_bytes();
-        let signature = String::from_iter(signature.iter().map(|byte| format!("{byte:02x}")));
-        let request = format!(
-            "{method} /api/v3/{path}?{query}&signature={signature} HTTP/1.1\r\nx-mbx-apikey: {api_key}\r\n\r\n"
-        );
-        self.stream.write_all(request.as_bytes()).await?;
-        let mut head = String::new();
-        while self.stream.read_line(&mut head).await? > "\r\n".len() {}
-        let length =
-            head.lines().find_map(|line| line.strip_prefix("content-length: ")).context("no answer")?;
-        let mut body = vec![0; length.parse()?];
-        self.stream.read_exact(&mut body).await?;
-        ensure!(head.starts_with("HTTP/1.1 200"), "{method} {path}: {}", String::from_utf8_lossy(&body));
-        Ok(serde_json::from_slice(&body)?)
     }
 }

@@ -1,0 +1,126 @@
+//! The servers of all routes, and their bots. They stay up for the whole run.
+
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+use tests::desk::orders::{Orders, asset};
+use tests::desk::{Desk, Setup, Size};
+use tests::grpc;
+use wire::v1;
+
+use super::Settings;
+use super::route::{GRPC, GrpcBot, PYTHON, PythonBot, Route, Sender};
+use super::tap::Tap;
+use crate::bot::Bot;
+use crate::compare::etcd::{Etcd, EtcdClient};
+use crate::rest::Login;
+
+/// One symbol for the timed orders, and one for the load.
+const SIZE: Size = Size { accounts: 1, symbols: 2, pairs: 2, round_trip_ms: 0 };
+pub(super) const TIMED_SYMBOL: &str = "A0003USDT";
+pub(super) const LOAD_SYMBOL: &str = "A0004USDT";
+
+/// The exchange has one more account than the desk, for the bots that send by themselves.
+const WITH_DIRECT_ACCOUNT: Size = Size { accounts: SIZE.accounts + 1, ..SIZE };
+
+/// Amount of each base asset with which an account begins. The fees of buys are taken from it.
+const HOLDINGS: &str = "10000";
+
+const RATE_LIMITS: [&str; 4] =
+    ["weight_per_minute", "requests_per_5_minutes", "orders_per_10_seconds", "orders_per_day"];
+
+pub(super) struct Stage {
+    pub(super) tap: Tap,
+    desk: Desk,
+    /// The gRPC port of Tenure's leader, and the token of the gRPC bots.
+    leader_port: u16,
+    token: u64,
+    port: Bot,
+    etcd: Etcd,
+    direct: Login,
+}
+
+impl Stage {
+    /// Starts all servers in `data`. Also returns the Python bot, of which there is only one.
+    pub(super) async fn start(settings: &Settings, data: &Path) -> Result<(Self, Sender)> {
+        let tap = Tap::start(TIMED_SYMBOL)?;
+        let desk = start_desk(&tap, data).await?;
+        let leader = desk.leader().await?;
+
+        let mut endpoints = desk.endpoints();
+        endpoints.swap(0, leader);
+        let python = PythonBot::start(&settings.python, &endpoints, &Orders::accounts(SIZE)[0])?;
+
+        let stage = Self {
+            leader_port: desk.nodes[leader].file.first_port,
+            token: desk.acquire(GRPC).await?,
+            port: Bot::start(&desk, desk.exchange.address().parse()?).await?,
+            etcd: Etcd::start(&settings.etcd, data, 0).await?,
+            direct: direct_login(&desk, &tap).await?,
+            tap,
+            desk,
+        };
+        Ok((stage, Sender::Python(Box::new(python))))
+    }
+
+    /// Connects a new bot to the leader of a route. The Python route gets one of gRPC, for its load.
+    pub(super) async fn sender(&self, route: Route, awaits_fills: bool) -> Result<Sender> {
+        Ok(match route {
+            Route::Direct => Sender::Rest(self.direct.connect().await?),
+            Route::Port => Sender::Rest(self.port.login.connect().await?),
+            Route::Etcd => {
+                let channel = grpc::channel(self.etcd.client_port(self.etcd.leader().await?.0))?;
+                Sender::Etcd(Box::new(EtcdClient::new(channel, 0)), self.direct.connect().await?)
+            }
+            Route::Grpc | Route::Python => {
+                let mut client = grpc::orders(self.leader_port)?;
+                let own = v1::WatchOrdersRequest { strategy: GRPC.into(), ..Default::default() };
+                let changes = if awaits_fills { Some(client.watch(own).await?.into_inner()) } else { None };
+                Sender::Grpc(Box::new(GrpcBot {
+                    client,
+                    orders: self.desk.orders().clone(),
+                    token: self.token,
+                    changes,
+                }))
+            }
+        })
+    }
+}
+
+/// Starts a desk whose nodes reach the exchange through the tap, with a strategy for each of its routes.
+async fn start_desk(tap: &Tap, data: &Path) -> Result<Desk> {
+    let mut setup =
+        Setup { data: Some(data.into()), exchange_address: Some(tap.address), ..Setup::generated(SIZE) };
+    setup.exchange_flags = Setup::generated(WITH_DIRECT_ACCOUNT).exchange_flags;
+
+    let mut desk_file = setup.desk_file.take().context("a generated desk has a file")?;
+    for name in [GRPC, PYTHON] {
+        desk_file += &format!("[strategies.{name}]\naccounts = {:?}\nlease = '{name}'\n", setup.accounts);
+    }
+
+    let mut desk = Desk::start(setup).await?;
+    for limit in RATE_LIMITS {
+        desk.control("/settings", json!({limit: 1_000_000_000})).await?;
+    }
+    for account in Orders::accounts(WITH_DIRECT_ACCOUNT) {
+        for asset in (0..SIZE.symbols).map(asset) {
+            desk.control("/deposit", json!({"account": account, "asset": asset, "amount": HOLDINGS})).await?;
+        }
+    }
+    tap.lead_to(desk.exchange.address());
+
+    desk.apply(&desk_file).await?;
+    desk.wait_open().await?;
+    Ok(desk)
+}
+
+async fn direct_login(desk: &Desk, tap: &Tap) -> Result<Login> {
+    let identity: Value = desk.exchange.control().get("/identity").await?;
+    let account = identity["accounts"]
+        .as_array()
+        .and_then(|accounts| accounts.last())
+        .context("the exchange has no account")?;
+    let part = |name: &str| account[name].as_str().map(str::to_owned).context("the account has no key");
+    Ok(Login { address: tap.address.to_string(), api_key: part("api_key")?, secret: part("secret")? })
+}
