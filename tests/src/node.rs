@@ -70,7 +70,11 @@ impl NodeFile {
     }
 
     pub fn peer(&self) -> String {
-        format!("127.0.0.1:{}", self.first_port + 1)
+        format!("127.0.0.1:{}", self.peer_port())
+    }
+
+    pub fn peer_port(&self) -> u16 {
+        self.first_port + 1
     }
 
     pub fn redis_port(&self) -> u16 {

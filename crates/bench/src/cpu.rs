@@ -4,18 +4,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 
-/// The scheduler's counts for each thread of some processes. Unlike [`micros`] they are exact enough for a tenth of a second, but lack
-/// the threads that have ended.
-pub(crate) struct Threads(BTreeMap<PathBuf, Usage>);
-
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Usage {
-    pub(crate) micros: f64,
-    /// Times that a thread was put on a core.
-    pub(crate) wake_ups: f64,
-}
+/// The CPU time of each thread of some processes, as the scheduler counts it. Unlike [`micros`] it is exact enough for a tenth of a
+/// second, but lacks the threads that have ended.
+pub(crate) struct Threads(BTreeMap<PathBuf, Duration>);
 
 impl Threads {
     pub(crate) fn read(pids: &[u32]) -> Result<Self> {
@@ -24,31 +17,29 @@ impl Threads {
             for thread in std::fs::read_dir(format!("/proc/{pid}/task"))? {
                 // A thread can end after it was listed.
                 let path = thread?.path().join("schedstat");
-                let Ok(text) = std::fs::read_to_string(&path) else { continue };
-
-                let counts = text.split_whitespace().map(str::parse).collect::<Result<Vec<f64>, _>>()?;
-                let [nanos, _, wake_ups] = counts[..] else { bail!("cannot read {}", path.display()) };
-                threads.insert(path, Usage { micros: nanos / 1e3, wake_ups });
+                if let Ok(schedstat) = std::fs::read_to_string(&path) {
+                    threads.insert(path, run_time(&schedstat)?);
+                }
             }
         }
         Ok(Self(threads))
     }
 
     /// Returns the sum of all threads since an earlier reading.
-    pub(crate) fn since(&self, earlier: &Self) -> Usage {
-        let mut sum = Usage::default();
-        for (thread, now) in &self.0 {
-            let before = earlier.0.get(thread).copied().unwrap_or_default();
-            sum.micros += now.micros - before.micros;
-            sum.wake_ups += now.wake_ups - before.wake_ups;
-        }
-        sum
+    pub(crate) fn micros_since(&self, earlier: &Self) -> f64 {
+        let since = |(thread, now): (_, &Duration)| {
+            now.saturating_sub(earlier.0.get(thread).copied().unwrap_or_default())
+        };
+        self.0.iter().map(since).sum::<Duration>().as_secs_f64() * 1e6
     }
 }
 
 /// Returns the CPU time of a process's main thread.
 pub(crate) fn of_main_thread(pid: u32) -> Result<Duration> {
-    let schedstat = std::fs::read_to_string(format!("/proc/{pid}/schedstat"))?;
+    run_time(&std::fs::read_to_string(format!("/proc/{pid}/schedstat"))?)
+}
+
+fn run_time(schedstat: &str) -> Result<Duration> {
     Ok(Duration::from_nanos(schedstat.split(' ').next().unwrap_or_default().parse()?))
 }
 

@@ -6,12 +6,12 @@
 //! | [`compare::elections`] | elections under full load beside a compiler |
 //! | [`take_over`] | failovers of a trading desk of real size |
 //! | [`order`] | the time that an order and its fill lose, beside a bot without Tenure |
-//! | [`cost`] | the CPU time of an order in two builds |
+//! | [`cost`] | the CPU time and the system calls of an order in two builds |
 //! | [`volume`] | memory, disk and cost after two million orders |
 //! | [`port`] | the exchange port beside gRPC |
 //! | [`clients`] | the Python client beside bare stubs, and all clients with a frozen node |
 //!
-//! They share [`ratio`], [`latency`], [`machine`], [`cpu`] and [`page`], and the clients [`bot`] and [`rest`].
+//! They share [`ratio`], [`latency`], [`machine`], [`cpu`], [`scratch`] and [`page`], and the clients [`bot`] and [`rest`].
 
 mod bot;
 mod clients;
@@ -25,6 +25,7 @@ mod page;
 mod port;
 mod ratio;
 mod rest;
+mod scratch;
 mod take_over;
 mod volume;
 
@@ -32,6 +33,11 @@ use std::process::ExitCode;
 
 use anyhow::anyhow;
 use clap::Parser;
+use mimalloc::MiMalloc;
+
+/// The allocator of the nodes. The clients share the cores with them, and must take as little as they can.
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -47,6 +53,8 @@ fn main() -> ExitCode {
         ["clients", ..] => clients::run(clients::Settings::parse_from(arguments)),
         // `clients` starts this program again, as the driver of the Rust client.
         ["rust", ..] => tests::drivers::rust::main(),
+        // `compare` does so for its server that only answers.
+        ["floor", port] => compare::floor::serve(port),
         _ => Err(anyhow!("unknown benchmark; `cargo xtask bench --help` lists them")),
     };
     match done {

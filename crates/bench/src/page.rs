@@ -60,7 +60,7 @@ mod tests {
     #[test]
     fn page_has_every_section() {
         let page = std::fs::read_to_string(path()).unwrap();
-        for section in ["summary", "loads", "take-over"] {
+        for section in ["summary", "loads", "order", "take-over"] {
             replace(&page, section, "").unwrap();
         }
     }

@@ -18,6 +18,7 @@ use super::system::Cluster;
 use super::tenure::Tenure;
 use super::{load, results};
 use crate::machine::Machine;
+use crate::scratch;
 
 const LOAD: Load =
     Load { operation: Operation::Write, clients: 256, connections: 12, setting: Setting::Spread };
@@ -43,16 +44,14 @@ pub(crate) struct Settings {
 pub(crate) async fn run(settings: Settings) -> Result<()> {
     std::fs::create_dir_all(&settings.data)?;
     println!("{}", Machine::describe(&settings.data)?);
-    let data = tempfile::tempdir_in(settings.data.canonicalize()?)?;
-    let work = async {
-        let cluster = Cluster::Tenure(Tenure::start(&suite::binary(), data.path(), LOAD.clients, "").await?);
+    let measure = async |data: &Path| {
+        let cluster = Cluster::Tenure(Tenure::start(&suite::binary(), data, LOAD.clients, "").await?);
         tokio::select! {
             done = keep_loading(&cluster, settings.minutes) => done,
-            failed = keep_compiling(data.path()) => failed,
+            failed = keep_compiling(data) => failed,
         }
     };
-    let done = LocalSet::new().run_until(suite::unless_stopped(work)).await;
-    done.with_context(|| format!("data and logs are kept in {}", data.keep().display()))
+    LocalSet::new().run_until(suite::unless_stopped(scratch::within(&settings.data, measure))).await
 }
 
 async fn keep_loading(cluster: &Cluster, minutes: u32) -> Result<()> {

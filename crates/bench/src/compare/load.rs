@@ -45,8 +45,7 @@ impl<'a> Generator<'a> {
     /// Sends requests for this long, and waits for their answers. Fails if a request fails or the leader has changed.
     pub(super) async fn slice(&mut self, time: Duration) -> Result<Samples> {
         let (nodes, own) = (self.cluster.pids()?, [std::process::id()]);
-        let leader = [nodes[self.leader.0]];
-        let threads = || anyhow::Ok([Threads::read(&nodes)?, Threads::read(&leader)?, Threads::read(&own)?]);
+        let threads = || anyhow::Ok([Threads::read(&nodes)?, Threads::read(&own)?]);
 
         let before = threads()?;
         let (latencies, took) = self.run(&nodes, time).await?;
@@ -54,15 +53,13 @@ impl<'a> Generator<'a> {
         ensure!(self.cluster.leader().await? == self.leader, "there was an election");
 
         let count = latencies.count() as f64;
-        let [all, of_leader, of_clients] = [0, 1, 2].map(|part| after[part].since(&before[part]));
+        let [of_nodes, of_clients] = [0, 1].map(|part| after[part].micros_since(&before[part]));
         Ok(vec![
             (Metric::PerSecond, count / took.as_secs_f64()),
             (Metric::Median, latencies.micros_at(0.5)),
             (Metric::P99, latencies.micros_at(0.99)),
-            (Metric::Cpu, all.micros / count),
-            (Metric::LeaderCpu, of_leader.micros / count),
-            (Metric::ClientCpu, of_clients.micros / count),
-            (Metric::WakeUps, all.wake_ups / count),
+            (Metric::Cpu, of_nodes / count),
+            (Metric::ClientShare, 100.0 * of_clients / (of_nodes + of_clients)),
         ])
     }
 

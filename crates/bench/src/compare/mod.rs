@@ -3,12 +3,13 @@
 //! Each round has new clusters. The systems take turns, so that other work on the machine affects all alike. Only ratios are
 //! meaningful, and only as far as their intervals are narrow.
 //!
-//! Modules in reading order: [`scenario`] (workloads), [`system`] with [`tenure`], [`etcd`] and [`redis`] (servers and
-//! their clients), [`turns`] with [`load`], [`failover`] and [`idle`] (measurements), [`results`], [`report`] and [`plot`].
+//! Modules in reading order: [`scenario`] (workloads), [`system`] with [`tenure`], [`etcd`], [`redis`] and [`floor`] (servers
+//! and their clients), [`turns`] with [`load`], [`failover`] and [`idle`] (measurements), [`results`], [`report`] and [`plot`].
 
 pub(crate) mod elections;
 pub(crate) mod etcd;
 mod failover;
+pub(crate) mod floor;
 mod idle;
 mod load;
 mod plot;
@@ -24,7 +25,7 @@ mod turns;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::{Parser, value_parser};
 use tests::suite;
 use tokio::task::LocalSet;
@@ -33,7 +34,7 @@ use self::results::Results;
 use self::scenario::{Kind, Scenario};
 use self::system::{Cluster, Program, System};
 use crate::machine::Machine;
-use crate::page;
+use crate::{page, scratch};
 
 /// Size of a value in etcd and in Redis, and of a lease's holder.
 const VALUE_BYTES: usize = 64;
@@ -140,9 +141,7 @@ fn notes(settings: &Settings, programs: &[Program]) -> Result<Vec<(&'static str,
 impl Settings {
     /// Measures one round of a scenario in a directory of its own, which is kept if it fails.
     async fn measure(&self, scenario: &Scenario, programs: &[&Program], round: u32) -> Result<Results> {
-        let data = tempfile::tempdir_in(&self.data)?;
-        let results = self.measure_in(data.path(), scenario, programs, round).await;
-        results.with_context(|| format!("data and logs are kept in {}", data.keep().display()))
+        scratch::within(&self.data, async |data| self.measure_in(data, scenario, programs, round).await).await
     }
 
     async fn measure_in(

@@ -17,8 +17,8 @@ use crate::latency::Latencies;
 /// Number of samples: enough that twenty are above the p99.
 const TIMES: usize = 2000;
 
-/// Size of the log's write for one small entry.
-const SECTOR: usize = 512;
+/// Size of the log's write for one small entry, on most drives.
+const BLOCK: usize = 4096;
 
 /// Measures both costs, and returns them as a sentence.
 pub(super) fn costs(directory: &Path) -> Result<String> {
@@ -26,12 +26,12 @@ pub(super) fn costs(directory: &Path) -> Result<String> {
     Ok(format!("a sync takes {}, a TCP round trip {}", sync(directory.path())?, tcp_round_trip()?))
 }
 
-/// Measures writes as the log makes them: one sector after another in a file that was zeroed before, past the page
+/// Measures writes as the log makes them: one block after another in a file that was zeroed before, past the page
 /// cache, each durable on return.
 fn sync(directory: &Path) -> Result<String> {
     let path = directory.join("raw");
     let zeroed = File::create(&path)?;
-    zeroed.write_all_at(&vec![0; TIMES * SECTOR], 0)?;
+    zeroed.write_all_at(&vec![0; TIMES * BLOCK], 0)?;
     zeroed.sync_all()?;
     let flags = OFlags::DIRECT.bits().try_into()?;
     let file = OpenOptions::new()
@@ -39,13 +39,13 @@ fn sync(directory: &Path) -> Result<String> {
         .custom_flags(flags)
         .open(&path)
         .context("cannot open the file for direct I/O")?;
-    let room = [1; 2 * SECTOR];
-    let sector = &room[room.as_ptr().align_offset(SECTOR)..][..SECTOR];
+    let room = [1; 2 * BLOCK];
+    let block = &room[room.as_ptr().align_offset(BLOCK)..][..BLOCK];
     let mut latencies = Latencies::default();
     for time in 0..TIMES {
         let started = Instant::now();
-        let written = pwritev2(&file, &[IoSlice::new(sector)], (time * SECTOR) as u64, ReadWriteFlags::DSYNC);
-        ensure!(written.context("the durable write failed")? == SECTOR, "a sector was only partly written");
+        let written = pwritev2(&file, &[IoSlice::new(block)], (time * BLOCK) as u64, ReadWriteFlags::DSYNC);
+        ensure!(written.context("the durable write failed")? == BLOCK, "a block was only partly written");
         latencies.record(started.elapsed());
     }
     Ok(cost(&latencies))

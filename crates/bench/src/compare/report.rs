@@ -10,7 +10,7 @@ use super::system::System;
 const REFERENCES: [System; 3] = [System::Other, System::Etcd, System::Redis];
 
 /// Metrics of every load.
-const LOADS: [Metric; 5] = [Metric::PerSecond, Metric::Median, Metric::P99, Metric::Cpu, Metric::WakeUps];
+const LOADS: [Metric; 5] = [Metric::PerSecond, Metric::Median, Metric::P99, Metric::Cpu, Metric::ClientShare];
 
 /// A row of a table.
 pub(super) struct Line<'a> {

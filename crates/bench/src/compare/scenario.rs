@@ -59,11 +59,10 @@ pub(super) enum Metric {
     PerSecond,
     Median,
     P99,
-    /// CPU time of one operation on all nodes, and its parts.
+    /// CPU time of one operation on all nodes.
     Cpu,
-    LeaderCpu,
-    ClientCpu,
-    WakeUps,
+    /// The clients' part of the CPU time of clients and nodes together.
+    ClientShare,
     Failover,
     FailoverWorst,
     Order,
@@ -158,6 +157,7 @@ impl Scenario {
             System::Tenure | System::Other => true,
             System::Etcd | System::EtcdCurrent => !is_redis && !matches!(self.kind, Kind::Order),
             System::Redis => is_redis,
+            System::Floor => matches!(self.kind, Kind::Load(Load { setting: Setting::Leader, .. })),
         }
     }
 }
@@ -170,9 +170,7 @@ impl Metric {
             Self::Median => "median latency, µs",
             Self::P99 => "99th percentile, µs",
             Self::Cpu => "CPU time of all nodes, µs",
-            Self::LeaderCpu => "of the leader, µs",
-            Self::ClientCpu => "of the clients, µs",
-            Self::WakeUps => "wake-ups of all nodes",
+            Self::ClientShare => "the clients' share of all CPU time, %",
             Self::Failover => "next write, median, ms",
             Self::FailoverWorst => "next write, worst, ms",
             Self::Order => "next order at the exchange, median, ms",

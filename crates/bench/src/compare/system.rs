@@ -9,6 +9,7 @@ use tonic::transport::Channel;
 
 use super::Settings;
 use super::etcd::{Etcd, EtcdClient};
+use super::floor::Floor;
 use super::redis::{Redis, RedisClient};
 use super::scenario::Operation;
 use super::tenure::{LeaseClient, Tenure};
@@ -25,6 +26,8 @@ pub(super) enum System {
     EtcdCurrent,
     /// The server beside the program in TENURE_REDIS_CLI.
     Redis,
+    /// A gRPC server that only answers.
+    Floor,
 }
 
 pub(super) struct Program {
@@ -39,6 +42,7 @@ pub(super) enum Cluster {
     Tenure(Tenure),
     Etcd(Etcd),
     Redis(Redis),
+    Floor(Floor),
 }
 
 /// Client with a key or a lease of its own.
@@ -50,23 +54,29 @@ pub(super) enum Client {
 
 /// Returns the programs to measure. Fails if one that `--systems` names is unknown, or if one does not run.
 pub(super) fn programs(settings: &Settings, build: String) -> Result<Vec<Program>> {
-    let from = |variable| (std::env::var_os(variable).map(PathBuf::from), variable, None);
+    let from = |variable| (std::env::var_os(variable).map(PathBuf::from), variable);
     let mut programs = Vec::new();
     for &system in System::value_variants() {
-        let (path, source, build) = match system {
-            System::Tenure => (Some(suite::binary()), suite::BINARY, Some(build.clone())),
-            System::Other => (settings.other.clone(), "--other", Some(settings.other_build.clone())),
+        let (path, source) = match system {
+            System::Tenure => (Some(suite::binary()), suite::BINARY),
+            System::Other => (settings.other.clone(), "--other"),
             System::Etcd => from("TENURE_ETCD"),
             System::EtcdCurrent => from("TENURE_ETCD_CURRENT"),
             System::Redis => from("TENURE_REDIS_CLI"),
+            System::Floor => (Some(std::env::current_exe()?), "the benchmark"),
         };
         let is_named = settings.systems.contains(&system);
         ensure!(path.is_some() || !is_named, "{} has no program; set {source} to its path", system.name());
-        if let Some(path) = path.filter(|_| is_named || settings.systems.is_empty()) {
-            let version = page::version(&path).with_context(|| format!("cannot run {path:?} of {source}"))?;
-            let build = build.map_or_else(|| version.clone(), |build| format!("{version}, {build}"));
-            programs.push(Program { system, path, build });
-        }
+        let Some(path) = path.filter(|_| is_named || settings.systems.is_empty()) else { continue };
+
+        let version = || page::version(&path).with_context(|| format!("cannot run {path:?} of {source}"));
+        let build = match system {
+            System::Tenure => format!("{}, {build}", version()?),
+            System::Other => format!("{}, {}", version()?, settings.other_build),
+            System::Etcd | System::EtcdCurrent | System::Redis => version()?,
+            System::Floor => "one gRPC server that only answers".into(),
+        };
+        programs.push(Program { system, path, build });
     }
     Ok(programs)
 }
@@ -79,6 +89,7 @@ impl System {
             Self::Etcd => "etcd",
             Self::EtcdCurrent => "current etcd",
             Self::Redis => "Redis",
+            Self::Floor => "floor",
         }
     }
 }
@@ -98,6 +109,7 @@ impl Cluster {
             }
             System::Etcd | System::EtcdCurrent => Self::Etcd(Etcd::start(path, data, clients).await?),
             System::Redis => Self::Redis(Redis::start(path, data).await?),
+            System::Floor => Self::Floor(Floor::start(path).await?),
         })
     }
 
@@ -106,6 +118,7 @@ impl Cluster {
             Self::Tenure(tenure) => tenure.pids(),
             Self::Etcd(etcd) => etcd.pids(),
             Self::Redis(redis) => Ok(vec![redis.pid]),
+            Self::Floor(floor) => Ok(vec![floor.pid()?]),
         }
     }
 
@@ -114,7 +127,7 @@ impl Cluster {
         match self {
             Self::Tenure(tenure) => tenure.leader().await,
             Self::Etcd(etcd) => etcd.leader().await,
-            Self::Redis(_) => Ok((0, 0)),
+            Self::Redis(_) | Self::Floor(_) => Ok((0, 0)),
         }
     }
 
@@ -123,7 +136,7 @@ impl Cluster {
         match self {
             Self::Tenure(tenure) => tenure.restart(node).await,
             Self::Etcd(etcd) => etcd.restart(node).await,
-            Self::Redis(_) => bail!("a single Redis has no failover"),
+            Self::Redis(_) | Self::Floor(_) => bail!("a single server has no failover"),
         }
     }
 
@@ -132,6 +145,7 @@ impl Cluster {
         match self {
             Self::Tenure(tenure) => grpc::channel(tenure.nodes[node].file.first_port),
             Self::Etcd(etcd) => grpc::channel(etcd.client_port(node)),
+            Self::Floor(floor) => floor.connect(),
             Self::Redis(_) => bail!("Redis has no gRPC"),
         }
     }
@@ -139,6 +153,7 @@ impl Cluster {
     pub(super) fn grpc_client(&self, channel: Channel, client: usize) -> Client {
         match self {
             Self::Tenure(tenure) => Client::Lease(tenure.client(channel, client)),
+            Self::Floor(_) => Client::Lease(Floor::client(channel, client)),
             _ => Client::Etcd(EtcdClient::new(channel, client)),
         }
     }
@@ -147,7 +162,7 @@ impl Cluster {
         let port = match self {
             Self::Tenure(tenure) => tenure.nodes[node].file.redis_port(),
             Self::Redis(redis) => redis.port(),
-            Self::Etcd(_) => bail!("etcd has no Redis protocol"),
+            Self::Etcd(_) | Self::Floor(_) => bail!("this system has no Redis protocol"),
         };
         RedisClient::open(port, client).await.map(Client::Redis)
     }

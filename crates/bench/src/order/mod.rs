@@ -25,6 +25,7 @@ use self::stage::{LOAD_SYMBOL, Stage, TIMED_SYMBOL};
 use crate::latency::Latencies;
 use crate::machine::Machine;
 use crate::ratio::{NARROW, Ratio, median};
+use crate::{page, scratch};
 
 /// Timed orders of a slice. The first ones make the connections, and do not count.
 const SLICE_ORDERS: usize = 100;
@@ -55,6 +56,9 @@ pub(crate) struct Settings {
     /// Seconds alone, and as many beside the load, unless the ratios of the medians are narrow before.
     #[arg(long, default_value_t = 240, value_parser = value_parser!(u64).range(1..=3600))]
     seconds: u64,
+    /// Write the figures into docs/benchmarks.md.
+    #[arg(long)]
+    page: bool,
     /// The program of etcd.
     #[arg(long, env = "TENURE_ETCD")]
     etcd: PathBuf,
@@ -71,21 +75,22 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
     std::fs::create_dir_all(&settings.data)?;
     println!("{}", Machine::describe(&settings.data)?);
 
-    let data = tempfile::tempdir_in(&settings.data)?;
-    let done = suite::unless_stopped(measure(&settings, data.path())).await;
-    done.with_context(|| format!("data and logs are kept in {}", data.keep().display()))
+    suite::unless_stopped(scratch::within(&settings.data, async |data| measure(&settings, data).await)).await
 }
 
 async fn measure(settings: &Settings, data: &Path) -> Result<()> {
     let (stage, mut python) = Stage::start(settings, data).await?;
+    let mut tables = String::new();
     for (title, load_bots) in
         [("alone".into(), 0), (format!("beside {LOAD_PER_SECOND} orders a second"), LOAD_BOTS)]
     {
         let deadline = Instant::now() + Duration::from_secs(settings.seconds);
         let turns = take_turns(&stage, &mut python, load_bots, deadline).await?;
-        println!("\n{}", table(&title, &turns));
+        tables += &format!("\n{}", table(&title, &turns));
     }
-    Ok(())
+
+    println!("{tables}");
+    if settings.page { page::write("order", &tables) } else { Ok(()) }
 }
 
 /// Lets the routes take turns until the medians on the way to the exchange are narrow, or until the deadline.

@@ -1,0 +1,108 @@
+//! The operations whose cost is measured. One client sends a round of them to the leader, one at a time.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use tests::desk::{Desk, Size};
+use tests::grpc;
+use tests::node::Node;
+use tokio::time::sleep;
+use wire::v1;
+
+pub(super) const SIZE: Size = Size { accounts: 1, symbols: 10, pairs: 10, round_trip_ms: 0 };
+
+/// Operations of one round. Rounds are short, because the speed of a shared machine changes within seconds.
+const LEASE_CALLS: usize = 300;
+const ORDERS: usize = 100;
+
+/// Time in which the last reports and log lines of a round are written.
+const SETTLE_TIME: Duration = Duration::from_millis(50);
+
+const LEASE: &str = "bench";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Operation {
+    Write,
+    Read,
+    FilledOrder,
+}
+
+/// One round, with the facts that must still hold after it.
+pub(super) struct Round<'a> {
+    operation: Operation,
+    desk: &'a Desk,
+    leader: usize,
+    orders_arrived: usize,
+}
+
+impl Operation {
+    pub(super) const ALL: [Self; 3] = [Self::Write, Self::Read, Self::FilledOrder];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Write => "lease write",
+            Self::Read => "lease read",
+            Self::FilledOrder => "filled order",
+        }
+    }
+
+    /// Returns their number in a round.
+    pub(super) fn count(self) -> f64 {
+        if self == Self::FilledOrder { ORDERS as f64 } else { LEASE_CALLS as f64 }
+    }
+
+    /// Makes the requests of a round that must not be measured.
+    pub(super) async fn prepare(self, desk: &Desk) -> Result<Round<'_>> {
+        Ok(Round {
+            operation: self,
+            desk,
+            leader: desk.leader().await?,
+            orders_arrived: desk.orders_arrived().await?,
+        })
+    }
+}
+
+impl Round<'_> {
+    pub(super) async fn run(&self) -> Result<()> {
+        let port = self.desk.nodes[self.leader].file.first_port;
+        match self.operation {
+            Operation::Write => {
+                let mut leases = grpc::leases(port)?;
+                for _ in 0..LEASE_CALLS {
+                    leases.renew(grpc::renew(LEASE, LEASE, self.desk.token)).await?;
+                }
+            }
+            Operation::Read => {
+                let mut leases = grpc::leases(port)?;
+                for _ in 0..LEASE_CALLS {
+                    leases.get(v1::GetRequest { name: LEASE.into() }).await?;
+                }
+            }
+            Operation::FilledOrder => {
+                let mut orders = grpc::orders(port)?;
+                for number in 0..ORDERS {
+                    // Each symbol is bought and sold in turn, so that no balance runs out.
+                    let order = Some(self.desk.orders().next_filled((number / SIZE.pairs).is_multiple_of(2)));
+                    orders.submit(v1::SubmitRequest { order, request_id: grpc::request_id() }).await?;
+                }
+            }
+        }
+
+        sleep(SETTLE_TIME).await;
+        Ok(())
+    }
+
+    pub(super) async fn check(self) -> Result<()> {
+        let sent = if self.operation == Operation::FilledOrder { ORDERS } else { 0 };
+        ensure!(
+            self.desk.orders_arrived().await? == self.orders_arrived + sent,
+            "not all orders reached the exchange"
+        );
+        ensure!(self.desk.leader().await? == self.leader, "the leader has changed");
+        Ok(())
+    }
+}
+
+pub(super) fn pids(desk: &Desk) -> Result<Vec<u32>> {
+    desk.nodes.iter().map(Node::pid).collect()
+}
