@@ -5,9 +5,9 @@
 
 use std::process::Stdio;
 
+use ::tests::desk::Desk;
+use ::tests::node::Node;
 use anyhow::{Context, Result, ensure};
-use tests::desk::Desk;
-use tests::node::Node;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 
@@ -94,11 +94,13 @@ fn kernel_events(desk: &Desk) -> Vec<Event> {
 
 /// Returns a breakpoint on each of [`ALLOCATING`] that the node's program has.
 fn allocator_events(node: &Node) -> Result<Vec<Event>> {
-    // The program is the first mapping of its process.
+    let program = node.file.binary.canonicalize()?;
     let maps = std::fs::read_to_string(format!("/proc/{}/maps", node.pid()?))?;
-    let base = u64::from_str_radix(maps.split('-').next().unwrap_or_default(), 16)?;
+    let first = maps.lines().find(|mapping| mapping.ends_with(&*program.to_string_lossy()));
+    let (base, _) = first.and_then(|mapping| mapping.split_once('-')).context("the program is not mapped")?;
+    let base = u64::from_str_radix(base, 16)?;
 
-    let symbols = std::process::Command::new("nm").arg(&node.file.binary).output();
+    let symbols = std::process::Command::new("nm").arg(&program).output();
     let symbols = String::from_utf8(symbols.context("nm (Debian: binutils) cannot be run")?.stdout)?;
 
     let mut events = Vec::new();
@@ -110,11 +112,7 @@ fn allocator_events(node: &Node) -> Result<Vec<Event>> {
             events.push(Event { name: format!("mem:{address:#x}:x:u"), filter: None });
         }
     }
-    ensure!(
-        !events.is_empty(),
-        "{} has no symbols; use a program that is not stripped",
-        node.file.binary.display()
-    );
+    ensure!(!events.is_empty(), "{} has no symbols; use a program that is not stripped", program.display());
     Ok(events)
 }
 
