@@ -20,6 +20,14 @@ macro_rules! methods {
                     $(Self::$method => $path,)+
                 }
             }
+
+            /// Returns the method with this path, or `None` for the health service, reflection and unknown paths.
+            pub fn from_path(path: &str) -> Option<Self> {
+                match path {
+                    $($path => Some(Self::$method),)+
+                    _ => None,
+                }
+            }
         }
     };
 }
@@ -27,11 +35,6 @@ macro_rules! methods {
 include!(concat!(env!("OUT_DIR"), "/methods.rs"));
 
 impl Method {
-    /// Returns the method with this path, or `None` for the health service, reflection and unknown paths.
-    pub fn from_path(path: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|method| method.path() == path)
-    }
-
     /// Returns service and method as people write them: `LeaseService/Renew`.
     pub fn name(self) -> &'static str {
         self.path().trim_start_matches("/tenure.v1.")
