@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use consensus::Reading;
 use consensus::archive::{ArchiveError, HistoryExtent};
+use consensus::{Reading, Watch};
 use domain::Serial;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -78,28 +78,46 @@ impl Watcher {
                 }
             }
 
-            loop {
-                if self.orders.replica.is_draining() {
-                    return self
-                        .end(Reason::Draining.status("this node is draining; watch at another node"))
-                        .await;
-                }
-                // Make a quorum round only if something has changed on this node.
-                if self.has_changes() {
-                    break;
-                }
-                tokio::select! {
-                    () = self.tx.closed() => return Err(StreamClosed),
-                    () = watch.changed() => {}
-                    () = sleep(WATCH_SILENCE_MAX) => break,
-                    () = self.progress.until_due() => break,
-                }
+            let has_changes = self.wait_for_changes(&mut watch).await?;
+            reading = self.read_again(&reading, has_changes).await?;
+        }
+    }
+
+    /// Waits until an order has changed on this node. Returns false after a long silence, or when progress is due.
+    async fn wait_for_changes(&mut self, watch: &mut Watch) -> Result<bool, StreamClosed> {
+        loop {
+            if self.orders.replica.is_draining() {
+                return self
+                    .end(Reason::Draining.status("this node is draining; watch at another node"))
+                    .await;
             }
-            reading = match self.orders.replica.read().await {
-                Ok(reading) => reading,
-                // Report the error: otherwise the watcher would believe that nothing has changed.
-                Err(error) => return self.end(from_read(error)).await,
-            };
+            if self.has_changes() {
+                return Ok(true);
+            }
+
+            tokio::select! {
+                () = self.tx.closed() => return Err(StreamClosed),
+                () = watch.changed() => {}
+                () = sleep(WATCH_SILENCE_MAX) => return Ok(false),
+                () = self.progress.until_due() => return Ok(false),
+            }
+        }
+    }
+
+    /// Returns the read for the next messages. A change that this node has applied is committed, and goes out at once. Only a quorum
+    /// round can show that there is no change.
+    async fn read_again(&self, last: &Reading, has_changes: bool) -> Result<Reading, StreamClosed> {
+        if has_changes
+            && !self.progress.is_due()
+            && let Some(reading) = last.advanced()
+        {
+            return Ok(reading);
+        }
+
+        match self.orders.replica.read().await {
+            Ok(reading) => Ok(reading),
+            // Report the error: otherwise the watcher would believe that nothing has changed.
+            Err(error) => self.end(from_read(error)).await,
         }
     }
 

@@ -155,3 +155,21 @@ async fn idle_lease_is_repeated_on_request() {
     leases.release(Request::new(release)).await.unwrap();
     assert_eq!(token(next(&mut plain).await), None);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changes_need_no_quorum_round() {
+    const CHANGES: u64 = 20;
+    let fixture = Fixture::new().await;
+    let mut stream = fixture.watch(v1::WatchOrdersRequest::default()).await.unwrap();
+    let rounds_before = fixture.replica.metrics().read_rounds.get();
+
+    for number in 0..CHANGES {
+        let authorized = fixture.authorize(fixture.order(&format!("k{number}"))).await.unwrap();
+        let (written, told) = (authorized.header.unwrap(), next(&mut stream).await.unwrap().header.unwrap());
+        assert!(told.serial >= written.serial && told.term == written.term, "{told:?} after {written:?}");
+    }
+
+    // The node makes some rounds for itself.
+    let rounds = fixture.replica.metrics().read_rounds.get() - rounds_before;
+    assert!(rounds < CHANGES / 2, "{rounds} rounds");
+}

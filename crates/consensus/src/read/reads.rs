@@ -27,7 +27,7 @@ use crate::environment::BoxFuture;
 use crate::limits::{INDEX_PAUSE, LEADER_WAIT, READ_ROUNDS_MAX, READS_WAITING_MAX, RETRY_PAUSE};
 use crate::peer::ConnectionPurpose;
 use crate::read::rounds::Rounds;
-use crate::shared::{Leadership, Shared};
+use crate::shared::{Applied, Leadership, Shared};
 
 /// Result of a quorum round: at some moment after the read was requested, `leader` led in `term`, and every entry up to
 /// `index` was committed.
@@ -58,6 +58,14 @@ impl Reading {
     pub(crate) fn new(shared: Arc<Shared>, round: ReadProof) -> Self {
         let ReadProof { leader, term, index, clock, wall_zero } = round;
         Self { shared, leader, term, index, clock, wall_zero }
+    }
+
+    /// Moves the read on to all that this node has applied since, without a new quorum round. That is committed, but may not be the
+    /// newest, so it serves only to stream changes in their order. Returns `None` in a later term, or if the node is out of service.
+    pub fn advanced(&self) -> Option<Self> {
+        let Applied { term, index } = *self.shared.applied.borrow();
+        let is_valid = term == self.term && !self.shared.out_of_service();
+        is_valid.then(|| Self { shared: self.shared.clone(), index, ..*self })
     }
 
     /// Returns the locked state. Hold it briefly: nothing is applied while it is locked.
