@@ -110,13 +110,19 @@ pub const REPLICATION_ENTRIES_MAX: u64 = 512;
 /// Bytes of those entries, so that a heartbeat never waits long behind one message.
 pub const REPLICATION_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Longest time until a follower hears of a commit, if nothing else is sent to it and nobody waits for the commit
-/// there.
+/// Time for which a commit waits for the next entries to a follower, unless a client there waits for it.
 pub const COMMIT_NEWS_DELAY: Duration = Duration::from_millis(1);
 
 /// Pause between two messages with entries, or two quorum rounds, to a follower that a majority did not need last time. It is the
 /// longest delay of a request if the faster follower stalls.
 pub const SPARE_FOLLOWER_PAUSE: Duration = Duration::from_millis(2);
+
+/// Both of these last until this long after the last message while nobody needs the next one. A longer pause would save little more,
+/// and leave more acknowledged writes on only a majority of the nodes.
+pub const LONG_FOLLOWER_PAUSE: Duration = Duration::from_millis(10);
+
+/// Time after which a commit or a quorum round is late, and ends that long pause. The timers of the runtime are no finer.
+pub const MAJORITY_LATE_AFTER: Duration = Duration::from_millis(1);
 
 /// Bytes of log read at once to be applied.
 pub const APPLY_BYTES_MAX: usize = 4 * 1024 * 1024;

@@ -93,6 +93,8 @@ pub(crate) struct Shared {
     pub(crate) state: RwLock<State>,
     pub(crate) membership: RwLock<StoredMembership>,
     pub(crate) applied: watch::Sender<Applied>,
+    /// Has a clone for each [`Watch`](crate::Watch).
+    pub(crate) watches: Arc<()>,
     /// Events of applied entries, if there are listeners.
     pub(crate) journal: Journal,
     /// Whether a snapshot is replacing the state. Nothing is applied meanwhile, and that may take long.
@@ -176,6 +178,7 @@ impl Shared {
             state: RwLock::default(),
             membership: RwLock::default(),
             applied: watch::Sender::default(),
+            watches: Arc::default(),
             journal: Journal::default(),
             installing: AtomicBool::default(),
             known: AtomicU64::new(0),
@@ -233,6 +236,11 @@ impl Shared {
     pub(crate) fn has_majority_with(&self, others: impl Fn(u64) -> bool) -> bool {
         let membership = self.membership.read();
         is_majority(membership.membership().get_joint_config(), |voter| voter == self.node.0 || others(voter))
+    }
+
+    /// Returns whether no client follows the changes on this node, by a watch or a subscription.
+    pub(crate) fn is_unwatched(&self) -> bool {
+        Arc::strong_count(&self.watches) == 1 && self.state.read().interest().is_none()
     }
 
     /// Publishes the users of a state to the edges, if they have changed.

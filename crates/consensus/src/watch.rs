@@ -3,6 +3,8 @@
 //! `api` and `redis` wait here for new state while a client follows orders or leases or waits for an element of a list. `api` and
 //! the controller wait for a change of leader. Several changes may become one signal, and none is missed.
 
+use std::sync::Arc;
+
 use tokio::sync::watch;
 
 use crate::shared::{Applied, Leadership, Shared, Withdrawal};
@@ -11,11 +13,17 @@ use crate::shared::{Applied, Leadership, Shared, Withdrawal};
 pub struct Watch {
     applied: watch::Receiver<Applied>,
     role: RoleWatch,
+    /// While there is a watch, the leader tells this node of commits sooner.
+    _counted: Arc<()>,
 }
 
 impl Watch {
     pub(crate) fn new(shared: &Shared) -> Self {
-        Self { applied: shared.applied.subscribe(), role: RoleWatch::new(shared) }
+        Self {
+            applied: shared.applied.subscribe(),
+            role: RoleWatch::new(shared),
+            _counted: shared.watches.clone(),
+        }
     }
 
     /// Waits until an entry was applied, or the role of this node changed, since the last call.

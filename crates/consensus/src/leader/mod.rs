@@ -5,6 +5,7 @@ pub(crate) mod clock;
 pub(crate) mod disk_space;
 pub(crate) mod heartbeats;
 pub(crate) mod leadership;
+pub(crate) mod long_pause;
 pub(crate) mod state;
 pub(crate) mod ticks;
 pub(crate) mod wall_clock;

@@ -8,6 +8,7 @@ use tokio::sync::watch;
 
 use crate::environment::Environment;
 use crate::leader::clock::LogClock;
+use crate::leader::long_pause::LongPauses;
 use crate::types::LogId;
 use crate::write::authorized::OrderSink;
 use crate::write::order_hold::OrderHold;
@@ -21,6 +22,7 @@ pub(crate) struct LeaderState {
     pub(crate) awaited: watch::Sender<u64>,
     /// The last entry that each follower has acknowledged. It decides only how soon the follower gets the next.
     pub(crate) acknowledged: Mutex<BTreeMap<u64, LogId>>,
+    pub(crate) long_pauses: LongPauses,
     /// The voters and learners that are up, as this node sees it while it leads.
     pub(crate) voters_up: watch::Sender<Option<BTreeSet<NodeId>>>,
     /// Milliseconds by which the wall clocks of other members are ahead of this node's; empty unless it leads.
@@ -37,6 +39,7 @@ impl LeaderState {
             order_hold: OrderHold::default(),
             awaited: watch::Sender::default(),
             acknowledged: Mutex::default(),
+            long_pauses: LongPauses::default(),
             voters_up: watch::Sender::default(),
             clocks: watch::Sender::default(),
             transfer_refused: watch::Sender::default(),

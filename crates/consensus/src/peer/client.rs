@@ -21,6 +21,7 @@ use openraft::raft::{
     AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
+use parking_lot::Mutex;
 use store::Wal;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -30,7 +31,8 @@ use wire::peer;
 
 use super::channels::{ConnectionPurpose, PeerClient};
 use super::convert;
-use super::pacing::paced;
+use super::pacing::{Follower, paced};
+use crate::leader::state::LeaderState;
 use crate::limits::{REOPEN_PAUSE, SNAPSHOT_INSTALL_TIMEOUT};
 use crate::shared::Shared;
 use crate::types::{Contact, LogId, TypeConfig, Vote};
@@ -96,11 +98,11 @@ impl Connection {
     }
 
     /// Records that the peer has the log up to `id`, and whether a majority had that much before it.
-    fn record_acknowledgement(&self, id: LogId, is_spare: &AtomicBool) {
+    fn record_acknowledgement(&self, id: LogId, follower: &Mutex<Follower>) {
         let mut acknowledged = self.shared.as_leader.acknowledged.lock();
         if acknowledged.insert(self.target, id) != Some(id) {
             let has_it = |node: u64| node != self.target && acknowledged.get(&node) >= Some(&id);
-            is_spare.store(self.shared.has_majority_with(has_it), Ordering::Relaxed);
+            follower.lock().is_spare = self.shared.has_majority_with(has_it);
         }
     }
 
@@ -164,8 +166,9 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 let asks = follows_on_purged(&wal, request);
                 std::future::ready(!(std::mem::replace(&mut asked, asks) && asks))
             });
-            let is_spare: Arc<AtomicBool> = Arc::default();
-            let requests = paced(requests, self.shared.as_leader.awaited.subscribe(), is_spare.clone());
+            let follower: Arc<Mutex<Follower>> = Arc::default();
+            let LeaderState { long_pauses, awaited, .. } = &self.shared.as_leader;
+            let requests = paced(requests, follower.clone(), long_pauses.subscribe(), awaited.subscribe());
             let mut client = self.client(self.purpose)?;
             // A long-lived stream has no deadline of its own: keepalive breaks it when the peer is frozen. Only its
             // opening has a time limit.
@@ -181,9 +184,12 @@ impl NetStreamAppend<TypeConfig> for Connection {
                     }
                 };
             let decode = move |response: Result<peer::AppendResponse, Status>| {
-                let appended = response.and_then(convert::appended_from_wire).map_err(rpc_error)?;
+                let response = response.map_err(rpc_error)?;
+                follower.lock().is_unwatched = response.unwatched;
+
+                let appended = convert::appended_from_wire(response).map_err(rpc_error)?;
                 if let Ok(Some(id)) = appended {
-                    self.record_acknowledgement(id, &is_spare);
+                    self.record_acknowledgement(id, &follower);
                 }
                 Ok(appended)
             };
@@ -238,6 +244,8 @@ impl NetTransferLeader<TypeConfig> for Connection {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
+        self.shared.as_leader.long_pauses.end();
+
         let told = self.tell_transfer(&request, option).await;
         if told.is_err() && *request.to_node_id() == self.target {
             self.shared.as_leader.transfer_refused.send_replace(Some(NodeId(self.target)));

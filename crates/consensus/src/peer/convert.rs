@@ -69,14 +69,17 @@ pub(super) fn append_from_wire(
     })
 }
 
-pub(super) fn appended_to_wire(result: StreamAppendResult<TypeConfig>) -> peer::AppendResponse {
+pub(super) fn appended_to_wire(
+    result: StreamAppendResult<TypeConfig>,
+    unwatched: bool,
+) -> peer::AppendResponse {
     use peer::append_response::Result as Appended;
     let result = match result {
         Ok(matching) => Appended::Matching(peer::Matching { id: matching.as_ref().map(id_to_wire) }),
         Err(StreamAppendError::Conflict(id)) => Appended::Conflict(id_to_wire(&id)),
         Err(StreamAppendError::HigherVote(vote)) => Appended::HigherVote(vote_to_wire(&vote)),
     };
-    peer::AppendResponse { result: Some(result) }
+    peer::AppendResponse { result: Some(result), unwatched }
 }
 
 pub(super) fn appended_from_wire(

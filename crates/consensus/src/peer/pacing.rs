@@ -6,66 +6,110 @@
 //! * A message without entries only carries the commit index. It waits up to 1 ms for the next entries, and is dropped when they
 //!   come.
 //!
-//! Nothing is delayed while a client at a follower waits: for a read, or for the result of its command. Each stream of entries is
-//! paced.
+//! A [long pause](crate::leader::long_pause) follows either if the follower is *unwatched*: no client there would notice it. Nothing is
+//! delayed while a client at a follower waits: for a read, or for the result of its command.
 
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
+use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::sleep;
 use wire::peer::AppendRequest;
 
+use crate::leader::long_pause::LongPause;
 use crate::limits::{COMMIT_NEWS_DELAY, SPARE_FOLLOWER_PAUSE};
 
-struct Outgoing<S> {
-    requests: Pin<Box<S>>,
+/// The facts of a follower's last answer that decide its pace.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Follower {
+    pub(super) is_spare: bool,
+    pub(super) is_unwatched: bool,
+}
+
+struct Pace {
+    follower: Arc<Mutex<Follower>>,
+    long_pause: LongPause,
     /// The highest index that a client at a follower waits for.
     awaited: watch::Receiver<u64>,
-    is_spare: Arc<AtomicBool>,
     /// The commit index that was sent last.
     sent: u64,
+    /// Whether the entries sent so far end before that index.
+    lags: bool,
 }
 
 /// Returns the requests without those that only carry a commit index which the next request carries as well. openraft
 /// counts answers by log id, so the answer to the next request also covers the dropped ones.
 pub(super) fn paced(
     requests: impl Stream<Item = AppendRequest> + Send + 'static,
+    follower: Arc<Mutex<Follower>>,
+    long_pause: LongPause,
     awaited: watch::Receiver<u64>,
-    is_spare: Arc<AtomicBool>,
 ) -> impl Stream<Item = AppendRequest> + Send + 'static {
-    let outgoing = Outgoing { requests: Box::pin(requests.fuse()), awaited, is_spare, sent: 0 };
-    stream::unfold(outgoing, |mut outgoing| async move {
-        let request = outgoing.take().await?;
-        outgoing.sent = commit(&request);
-        Some((request, outgoing))
+    let pace = Pace { follower, long_pause, awaited, sent: 0, lags: false };
+    stream::unfold((pace, Box::pin(requests.fuse())), |(mut pace, mut requests)| async move {
+        let request = pace.take(requests.as_mut()).await?;
+        pace.note_sent(&request);
+        Some((request, (pace, requests)))
     })
 }
 
-impl<S: Stream<Item = AppendRequest>> Outgoing<S> {
-    async fn take(&mut self) -> Option<AppendRequest> {
-        let sent = self.sent;
-        if self.is_spare.load(Ordering::Relaxed) {
-            // openraft reads the log when the next request is taken.
-            let _ = timeout(SPARE_FOLLOWER_PAUSE, self.awaited.wait_for(|index| *index > sent)).await;
+impl Pace {
+    async fn take(
+        &mut self,
+        mut requests: Pin<&mut impl Stream<Item = AppendRequest>>,
+    ) -> Option<AppendRequest> {
+        // openraft reads the log when the next request is taken.
+        let is_spare = self.follower.lock().is_spare;
+        if is_spare {
+            self.pause(SPARE_FOLLOWER_PAUSE).await;
         }
-        let mut request = self.requests.next().await?;
-        let deadline = Instant::now() + COMMIT_NEWS_DELAY;
+
+        let mut request = requests.next().await?;
+        let mut delay = pin!(self.pause(COMMIT_NEWS_DELAY));
         while request.entries.is_empty() {
             tokio::select! {
                 biased;
-                next = self.requests.next() => match next {
+                next = requests.next() => match next {
                     Some(next) => request = next,
                     None => break,
                 },
-                Ok(_) = self.awaited.wait_for(|index| *index > sent) => break,
-                () = sleep_until(deadline) => break,
+                () = &mut delay => break,
             }
         }
         Some(request)
     }
+
+    /// Waits for `short`, and then for the long pause if nobody would notice it. Ends when a client at a follower waits.
+    async fn pause(&mut self, short: Duration) {
+        let whole = async {
+            sleep(short).await;
+
+            // Only now has the follower answered the last message.
+            let is_unwatched = self.follower.lock().is_unwatched;
+            if is_unwatched && !self.lags {
+                self.long_pause.wait().await;
+            }
+        };
+
+        tokio::select! {
+            biased;
+            Ok(_) = self.awaited.wait_for(|index| *index > self.sent) => {}
+            () = whole => {}
+        }
+    }
+
+    fn note_sent(&mut self, request: &AppendRequest) {
+        self.long_pause.restart();
+        self.sent = commit(request);
+        self.lags = last_index(request) < self.sent;
+    }
+}
+
+fn last_index(request: &AppendRequest) -> u64 {
+    request.previous.as_ref().map_or(0, |id| id.index) + request.entries.len() as u64
 }
 
 fn commit(request: &AppendRequest) -> u64 {
@@ -74,39 +118,60 @@ fn commit(request: &AppendRequest) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use futures_util::FutureExt;
     use tokio::sync::mpsc;
+    use tokio::time::{Instant, timeout};
     use tokio_stream::wrappers::UnboundedReceiverStream;
     use wire::peer::{LogEntry, LogId};
 
     use super::*;
+    use crate::leader::long_pause::LongPauses;
+    use crate::limits::{LONG_FOLLOWER_PAUSE, MAJORITY_LATE_AFTER};
+
+    const UNWATCHED_SPARE: Follower = Follower { is_spare: true, is_unwatched: true };
 
     /// The requests from openraft, the index that a read waits for, and the stream that goes to the follower.
     struct Bench {
         requests: mpsc::UnboundedSender<AppendRequest>,
         awaited: watch::Sender<u64>,
-        is_spare: Arc<AtomicBool>,
+        long_pauses: LongPauses,
         out: Pin<Box<dyn Stream<Item = AppendRequest>>>,
     }
 
     impl Bench {
         fn new() -> Self {
-            let (requests, received) = mpsc::unbounded_channel();
-            let awaited = watch::Sender::default();
-            let is_spare: Arc<AtomicBool> = Arc::default();
-            let out = paced(UnboundedReceiverStream::new(received), awaited.subscribe(), is_spare.clone());
-            Self { requests, awaited, is_spare, out: Box::pin(out) }
+            Self::of(Follower::default())
         }
 
+        fn of(follower: Follower) -> Self {
+            let (requests, received) = mpsc::unbounded_channel();
+            let (awaited, long_pauses) = (watch::Sender::default(), LongPauses::default());
+            let follower = Arc::new(Mutex::new(follower));
+            let out = paced(
+                UnboundedReceiverStream::new(received),
+                follower,
+                long_pauses.subscribe(),
+                awaited.subscribe(),
+            );
+            Self { requests, awaited, long_pauses, out: Box::pin(out) }
+        }
+
+        /// Sends entries that follow on entry 1.
         fn send(&self, committed: u64, entries: usize) {
             let request = AppendRequest {
+                previous: Some(LogId { index: 1, ..LogId::default() }),
                 committed: Some(LogId { index: committed, ..LogId::default() }),
                 entries: vec![LogEntry::default(); entries],
                 ..AppendRequest::default()
             };
             self.requests.send(request).unwrap();
+        }
+
+        /// Returns the time until the next request goes out.
+        async fn delay(&mut self) -> Duration {
+            let begun = Instant::now();
+            self.out.next().await.unwrap();
+            begun.elapsed()
         }
 
         /// Returns the commit index and the number of entries of the request that goes out now, without any time
@@ -132,11 +197,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn commit_notice_goes_out_after_delay() {
-        let mut bench = Bench::new();
-        bench.send(2, 0);
-        let begun = Instant::now();
-        let request = bench.out.next().await.unwrap();
-        assert_eq!((commit(&request), begun.elapsed()), (2, COMMIT_NEWS_DELAY));
+        for (is_unwatched, delay) in [(false, COMMIT_NEWS_DELAY), (true, LONG_FOLLOWER_PAUSE)] {
+            let mut bench = Bench::of(Follower { is_spare: false, is_unwatched });
+            bench.send(2, 0);
+            assert_eq!(bench.delay().await, delay);
+        }
     }
 
     #[tokio::test(start_paused = true)]
@@ -164,15 +229,41 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn spare_follower_pauses_unless_awaited() {
-        let mut bench = Bench::new();
-        bench.is_spare.store(true, Ordering::Relaxed);
-        bench.send(1, 1);
-        let begun = Instant::now();
-        bench.out.next().await.unwrap();
-        assert_eq!(begun.elapsed(), SPARE_FOLLOWER_PAUSE);
-        bench.send(2, 1);
-        assert_eq!(bench.now(), None);
-        bench.awaited.send_replace(2);
-        assert_eq!(bench.now(), Some((2, 1)));
+        for (is_unwatched, pause) in [(false, SPARE_FOLLOWER_PAUSE), (true, LONG_FOLLOWER_PAUSE)] {
+            let mut bench = Bench::of(Follower { is_spare: true, is_unwatched });
+            bench.send(1, 1);
+            assert_eq!(bench.delay().await, pause);
+
+            bench.send(2, 1);
+            assert_eq!(bench.now(), None);
+            bench.awaited.send_replace(2);
+            assert_eq!(bench.now(), Some((2, 1)));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn late_majority_ends_one_long_pause() {
+        let mut bench = Bench::of(UNWATCHED_SPARE);
+        for (took, pause) in [
+            (MAJORITY_LATE_AFTER, LONG_FOLLOWER_PAUSE - MAJORITY_LATE_AFTER),
+            (2 * MAJORITY_LATE_AFTER, SPARE_FOLLOWER_PAUSE),
+            (Duration::ZERO, LONG_FOLLOWER_PAUSE),
+        ] {
+            bench.long_pauses.end_if_late(sleep(took)).await;
+            bench.send(1, 1);
+            assert_eq!(bench.delay().await, pause, "after a commit of {took:?}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn lagging_follower_gets_short_pauses() {
+        let mut bench = Bench::of(UNWATCHED_SPARE);
+        bench.send(3, 1);
+        bench.delay().await;
+
+        bench.send(3, 2);
+        assert_eq!(bench.delay().await, SPARE_FOLLOWER_PAUSE);
+        bench.send(3, 2);
+        assert_eq!(bench.delay().await, LONG_FOLLOWER_PAUSE, "it has caught up");
     }
 }

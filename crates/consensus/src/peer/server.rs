@@ -70,8 +70,9 @@ impl PeerService for Peer {
         let requests = appends(self.shared.clone(), remote(&request), request.into_inner());
         let requests = Box::pin(requests.take_until(self.shared.stopped()));
         let responses = self.raft.stream_append(requests);
-        Ok(Response::new(Box::pin(responses.map(|result| match result {
-            Ok(appended) => Ok(convert::appended_to_wire(appended)),
+        let shared = self.shared.clone();
+        Ok(Response::new(Box::pin(responses.map(move |result| match result {
+            Ok(appended) => Ok(convert::appended_to_wire(appended, shared.is_unwatched())),
             Err(fatal) => Err(Status::unavailable(fatal.to_string())),
         }))))
     }
@@ -186,6 +187,7 @@ impl PeerService for Peer {
             async move {
                 let (batch, verdict, _traced) = submitted?;
                 let verdict = verdict.await.unwrap_or(Verdict::Unknown);
+                shared.as_leader.long_pauses.end();
                 if let Verdict::Outcomes(outcomes) = &verdict {
                     let shown = outcomes.iter().filter(|outcome| outcome.answer.is_shown());
                     shown
@@ -222,6 +224,7 @@ impl PeerService for Peer {
             return Ok(Response::new(peer::ReadIndexResponse::default()));
         };
         self.shared.as_leader.await_there(round.index);
+        self.shared.as_leader.long_pauses.end();
         Ok(Response::new(peer::ReadIndexResponse {
             leads: true,
             index: round.index,

@@ -5,7 +5,8 @@
 //! no later leader when the round began: it would need a vote of that majority, and no vote leaves a node before the
 //! node's own log has it. Of three voters, the leader and one other are enough. A round without a majority never ends
 //! by itself: the caller gives it up after an election timeout, and tries again for up to 3 s. Rounds are numbered, and
-//! an answer to one also answers all before it. A voter whose answer was not needed is asked again only after 2 ms.
+//! an answer to one also answers all before it. A voter whose answer was not needed is asked again only after 2 ms and a
+//! [long pause](crate::leader::long_pause).
 //!
 //! openraft's own acknowledgements are no such proof: openraft dates one by the last request in flight that ends at the
 //! same entry. So an old answer that was delayed in the network may prove leadership at a moment when no voter was asked.
@@ -111,7 +112,8 @@ impl Rounds {
         };
 
         // The wait cannot fail: the sender is in `self`.
-        let _ = self.confirmed.subscribe().wait_for(is_proven).await;
+        let proven = async { drop(self.confirmed.subscribe().wait_for(is_proven).await) };
+        self.shared.as_leader.long_pauses.end_if_late(proven).await;
     }
 
     /// Passes the round to the voter's asker, which is started if there is none yet.
@@ -183,10 +185,12 @@ impl Asker {
 
         let mut unanswered = 0;
         let mut paused_until = None;
+        let mut long_pause = self.shared.as_leader.long_pauses.subscribe();
         loop {
             let next_round = async {
                 if let Some(end) = paused_until {
                     sleep_until(end).await;
+                    long_pause.wait().await;
                 }
                 newest.changed().await
             };
@@ -201,6 +205,7 @@ impl Asker {
                     let route = Some(self.shared.route(self.voter.0));
                     requests.send(ConfirmRequest { route, term, round: number }).await.map_err(|_| ended())?;
                     unanswered += 1;
+                    long_pause.restart();
                 }
                 response = responses.message() => {
                     // A voter whose answer the majority did not need is asked less often.

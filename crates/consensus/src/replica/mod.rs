@@ -124,8 +124,10 @@ impl Replica {
         }
         let round = self.reads.round(false).await?;
         let index = if planted::is_active(Bug::ReadBeforeApplied) { 0 } else { round.index };
-        let applied = timeout(OUTCOME_WAIT, self.shared.wait_applied(index)).await;
-        applied.map_err(|_| ReadError::NoQuorum)?;
+        if self.shared.applied.borrow().index < index {
+            let applied = timeout(OUTCOME_WAIT, self.shared.wait_applied(index)).await;
+            applied.map_err(|_| ReadError::NoQuorum)?;
+        }
         // An entry applied during the wait may have shown that this node's state is wrong.
         if self.shared.out_of_service() {
             return Err(ReadError::OutOfService);

@@ -11,8 +11,8 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use domain::{
-    Action, Answer, Command, Digest, Event, FeatureLevel, HistoryRecord, Image, LogTime, NodeId, Outcome,
-    Position, SealedHistory, Stamp, State, StateSnapshot,
+    Action, Activity, Answer, Command, Digest, Event, FeatureLevel, HistoryRecord, Image, LogTime, NodeId,
+    Outcome, Position, SealedHistory, Stamp, State, StateSnapshot,
 };
 use futures_util::{Stream, TryStreamExt};
 use openraft::alias::SnapshotOf;
@@ -128,6 +128,7 @@ impl Machine {
                 self.shared.state.write().apply(at, Command::harmless(Action::Members { voters, learners }));
                 self.membership = StoredMembership::new(Some(log_id), membership);
                 *self.shared.membership.write() = self.membership.clone();
+                self.shared.as_leader.long_pauses.end();
                 Vec::new()
             }
         };
@@ -182,6 +183,9 @@ impl Machine {
         self.shared.samples.timer.lock().observe(&state, serial_before, *id.leader_id);
         drop(state);
         for (trace, activity) in activities {
+            if activity.iter().any(|it| matches!(it, Activity::Audit(_))) {
+                self.shared.as_leader.long_pauses.end();
+            }
             activity::report(&self.shared, trace, &activity);
         }
         self.shared.next_end.send_if_modified(|seen| std::mem::replace(seen, next_end) != next_end);

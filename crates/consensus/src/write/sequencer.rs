@@ -223,7 +223,7 @@ impl SequencerTask {
         self.outcomes_in_flight += outcomes;
         let shared = self.shared.clone();
         self.in_flight.push(Box::pin(async move {
-            match completed.await {
+            match shared.as_leader.long_pauses.end_if_late(completed).await {
                 Ok(Ok(written)) => {
                     for mut span in spans.drain(..) {
                         span.set("tenure.term", term);

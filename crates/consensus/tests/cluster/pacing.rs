@@ -1,16 +1,39 @@
-//! A busy leader serves its spare follower less often. Times are simulated.
+//! A busy leader serves its spare follower less often, and a follower without clients later. Times are simulated.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use consensus::limits::SPARE_FOLLOWER_PAUSE;
-use testing::cluster::Cluster;
+use consensus::limits::{COMMIT_NEWS_DELAY, LONG_FOLLOWER_PAUSE, SPARE_FOLLOWER_PAUSE};
+use domain::{Action, Serial};
+use testing::cluster::{Cluster, audit, key};
 use tokio::time::{Instant, sleep};
 
 const REQUESTS: u32 = 50;
 
 /// Time between two requests. A follower without a pause would get each by itself.
 const GAP: Duration = Duration::from_millis(1);
+
+/// Longest time until a spare follower has applied an entry, without a long pause.
+const SHORT_PAUSES: Duration = SPARE_FOLLOWER_PAUSE.saturating_add(COMMIT_NEWS_DELAY);
+
+/// Returns the time until a node has applied `serial`. It polls, because a watch would shorten that time.
+async fn time_to_apply(cluster: &Cluster, node: u64, serial: Serial) -> Duration {
+    let begun = Instant::now();
+    while cluster.replica(node).local().serial() < serial {
+        sleep(GAP).await;
+    }
+    begun.elapsed().saturating_sub(GAP)
+}
+
+/// Proposes the action many times at `entry`. Returns the longest time from its outcome until `follower` had applied it.
+async fn longest_lag(cluster: &Cluster, entry: u64, follower: u64, action: Action) -> Duration {
+    let mut longest = Duration::ZERO;
+    for _ in 0..REQUESTS {
+        let outcome = cluster.propose(entry, action.clone()).await;
+        longest = longest.max(time_to_apply(cluster, follower, outcome.made.serial).await);
+    }
+    longest
+}
 
 #[tokio::test(start_paused = true)]
 async fn spare_follower_syncs_less_and_catches_up() {
@@ -26,7 +49,7 @@ async fn spare_follower_syncs_less_and_catches_up() {
     cluster.agree().await;
     let mut counts = [0, 1].map(|at| syncs(followers[at]) - before[at]);
     counts.sort();
-    assert!(counts[0] < u64::from(REQUESTS) * 3 / 4 && counts[1] >= u64::from(REQUESTS) - 1, "{counts:?}");
+    assert!(counts[0] < u64::from(REQUESTS) / 4 && counts[1] >= u64::from(REQUESTS) - 1, "{counts:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -48,5 +71,28 @@ async fn stalled_follower_delays_requests_once() {
         assert!(waited <= 2 * SPARE_FOLLOWER_PAUSE, "waited {waited:?}");
         cluster.heal();
         cluster.agree().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_follower_without_clients_lags_long() {
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    let write = || Action::Increment { key: key("n"), by: 1 };
+
+    for follower in [1 + leader % 3, 1 + (leader + 1) % 3] {
+        let unwatched = longest_lag(&cluster, leader, follower, write()).await;
+        assert!(unwatched > SHORT_PAUSES && unwatched <= 2 * LONG_FOLLOWER_PAUSE, "{unwatched:?}");
+
+        let forwarded = longest_lag(&cluster, follower, follower, write()).await;
+        let audited = longest_lag(&cluster, leader, follower, Action::Audit(Box::new(audit()))).await;
+
+        // Every watch of a client begins with a read.
+        let _watch = cluster.replica(follower).watch();
+        cluster.replica(follower).read().await.expect("a quorum");
+        let watched = longest_lag(&cluster, leader, follower, write()).await;
+
+        let lags = [forwarded, audited, watched];
+        assert!(lags.iter().all(|lag| *lag <= SHORT_PAUSES), "{lags:?}");
     }
 }
