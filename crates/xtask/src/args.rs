@@ -285,13 +285,13 @@ pub(crate) enum Bench {
     },
     /// Time orders from the bot to the exchange, and fills back, beside a bot that sends directly or uses etcd (9 minutes)
     Order {
-        /// `--seconds N`
+        /// `--seconds N` and `--page`
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Compare the CPU time of lease writes and orders with that of another build (2 minutes)
+    /// Compare the CPU time of lease writes, reads and orders with that of another build (2 minutes)
     Cost {
-        /// The other program, and `--rounds N`
+        /// The other program, `--rounds N` and `--counts`
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
