@@ -200,7 +200,9 @@ mod tests {
         for (is_unwatched, delay) in [(false, COMMIT_NEWS_DELAY), (true, LONG_FOLLOWER_PAUSE)] {
             let mut bench = Bench::of(Follower { is_spare: false, is_unwatched });
             bench.send(2, 0);
-            assert_eq!(bench.delay().await, delay);
+            let begun = Instant::now();
+            let request = bench.out.next().await.unwrap();
+            assert_eq!((commit(&request), begun.elapsed()), (2, delay));
         }
     }
 
