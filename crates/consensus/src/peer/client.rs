@@ -21,9 +21,8 @@ use openraft::raft::{
     AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use parking_lot::Mutex;
 use store::Wal;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
@@ -97,13 +96,13 @@ impl Connection {
         self.shared.route(self.target)
     }
 
-    /// Records that the peer has the log up to `id`, and whether a majority had that much before it.
-    fn record_acknowledgement(&self, id: LogId, follower: &Mutex<Follower>) {
+    /// Records that the peer has the log up to `id`. Returns whether a majority had that much before it; `None` if that is no news.
+    fn record_acknowledgement(&self, id: LogId) -> Option<bool> {
         let mut acknowledged = self.shared.as_leader.acknowledged.lock();
-        if acknowledged.insert(self.target, id) != Some(id) {
-            let has_it = |node: u64| node != self.target && acknowledged.get(&node) >= Some(&id);
-            follower.lock().is_spare = self.shared.has_majority_with(has_it);
-        }
+        let is_news = acknowledged.insert(self.target, id) != Some(id);
+
+        let has_it = |node: u64| node != self.target && acknowledged.get(&node) >= Some(&id);
+        is_news.then(|| self.shared.has_majority_with(has_it))
     }
 
     /// Sends one heartbeat. The stream is kept only after a success, so that no answer is taken for that of a later heartbeat.
@@ -166,9 +165,10 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 let asks = follows_on_purged(&wal, request);
                 std::future::ready(!(std::mem::replace(&mut asked, asks) && asks))
             });
-            let follower: Arc<Mutex<Follower>> = Arc::default();
+            let follower = watch::Sender::new(Follower::default());
             let LeaderState { long_pauses, awaited, .. } = &self.shared.as_leader;
-            let requests = paced(requests, follower.clone(), long_pauses.subscribe(), awaited.subscribe());
+            let requests =
+                paced(requests, follower.subscribe(), long_pauses.subscribe(), awaited.subscribe());
             let mut client = self.client(self.purpose)?;
             // A long-lived stream has no deadline of its own: keepalive breaks it when the peer is frozen. Only its
             // opening has a time limit.
@@ -185,12 +185,12 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 };
             let decode = move |response: Result<peer::AppendResponse, Status>| {
                 let response = response.map_err(rpc_error)?;
-                follower.lock().is_unwatched = response.unwatched;
-
+                let is_unwatched = response.unwatched;
                 let appended = convert::appended_from_wire(response).map_err(rpc_error)?;
-                if let Ok(Some(id)) = appended {
-                    self.record_acknowledgement(id, &follower);
-                }
+
+                let acknowledged = appended.as_ref().ok().copied().flatten();
+                let is_spare = acknowledged.and_then(|id| self.record_acknowledgement(id));
+                follower.send_if_modified(|follower| follower.update(is_spare, is_unwatched));
                 Ok(appended)
             };
             // A peer that stops ends its side cleanly. openraft would open the next stream at once, again and again; an

@@ -2,7 +2,7 @@
 //!
 //! * A follower whose last acknowledgement came after those of a majority is *spare*. After each message to it, the stream pauses
 //!   for 2 ms, and the next message has all entries of that time. If the faster follower stalls, the spare one overtakes it, and
-//!   their roles change.
+//!   their roles change. That ends its pause: the other one pauses now, and a majority must always be served.
 //! * A message without entries only carries the commit index. It waits up to 1 ms for the next entries, and is dropped when they
 //!   come.
 //!
@@ -10,11 +10,9 @@
 //! delayed while a client at a follower waits: for a read, or for the result of its command.
 
 use std::pin::{Pin, pin};
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
-use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use wire::peer::AppendRequest;
@@ -23,14 +21,14 @@ use crate::leader::long_pause::LongPause;
 use crate::limits::{COMMIT_NEWS_DELAY, SPARE_FOLLOWER_PAUSE};
 
 /// The facts of a follower's last answer that decide its pace.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Follower {
     pub(super) is_spare: bool,
     pub(super) is_unwatched: bool,
 }
 
 struct Pace {
-    follower: Arc<Mutex<Follower>>,
+    follower: watch::Receiver<Follower>,
     long_pause: LongPause,
     /// The highest index that a client at a follower waits for.
     awaited: watch::Receiver<u64>,
@@ -44,7 +42,7 @@ struct Pace {
 /// counts answers by log id, so the answer to the next request also covers the dropped ones.
 pub(super) fn paced(
     requests: impl Stream<Item = AppendRequest> + Send + 'static,
-    follower: Arc<Mutex<Follower>>,
+    follower: watch::Receiver<Follower>,
     long_pause: LongPause,
     awaited: watch::Receiver<u64>,
 ) -> impl Stream<Item = AppendRequest> + Send + 'static {
@@ -56,16 +54,21 @@ pub(super) fn paced(
     })
 }
 
+impl Follower {
+    /// Takes the facts of an answer; one that acknowledges nothing new leaves open whether it is spare. Returns whether they have changed.
+    pub(super) fn update(&mut self, is_spare: Option<bool>, is_unwatched: bool) -> bool {
+        let new = Self { is_spare: is_spare.unwrap_or(self.is_spare), is_unwatched };
+        std::mem::replace(self, new) != new
+    }
+}
+
 impl Pace {
     async fn take(
         &mut self,
         mut requests: Pin<&mut impl Stream<Item = AppendRequest>>,
     ) -> Option<AppendRequest> {
         // openraft reads the log when the next request is taken.
-        let is_spare = self.follower.lock().is_spare;
-        if is_spare {
-            self.pause(SPARE_FOLLOWER_PAUSE).await;
-        }
+        self.pause_while_spare().await;
 
         let mut request = requests.next().await?;
         let mut delay = pin!(self.pause(COMMIT_NEWS_DELAY));
@@ -82,13 +85,23 @@ impl Pace {
         Some(request)
     }
 
+    /// The pause begins before the follower has answered the last message, and that answer can show that it is spare no more.
+    async fn pause_while_spare(&mut self) {
+        let mut follower = self.follower.clone();
+        tokio::select! {
+            biased;
+            _ = follower.wait_for(|follower| !follower.is_spare) => {}
+            () = self.pause(SPARE_FOLLOWER_PAUSE) => {}
+        }
+    }
+
     /// Waits for `short`, and then for the long pause if nobody would notice it. Ends when a client at a follower waits.
     async fn pause(&mut self, short: Duration) {
         let whole = async {
             sleep(short).await;
 
             // Only now has the follower answered the last message.
-            let is_unwatched = self.follower.lock().is_unwatched;
+            let is_unwatched = self.follower.borrow().is_unwatched;
             if is_unwatched && !self.lags {
                 self.long_pause.wait().await;
             }
@@ -130,9 +143,10 @@ mod tests {
 
     const UNWATCHED_SPARE: Follower = Follower { is_spare: true, is_unwatched: true };
 
-    /// The requests from openraft, the index that a read waits for, and the stream that goes to the follower.
+    /// The requests from openraft, the last answer, the index that a read waits for, and the stream that goes to the follower.
     struct Bench {
         requests: mpsc::UnboundedSender<AppendRequest>,
+        follower: watch::Sender<Follower>,
         awaited: watch::Sender<u64>,
         long_pauses: LongPauses,
         out: Pin<Box<dyn Stream<Item = AppendRequest>>>,
@@ -146,14 +160,14 @@ mod tests {
         fn of(follower: Follower) -> Self {
             let (requests, received) = mpsc::unbounded_channel();
             let (awaited, long_pauses) = (watch::Sender::default(), LongPauses::default());
-            let follower = Arc::new(Mutex::new(follower));
+            let follower = watch::Sender::new(follower);
             let out = paced(
                 UnboundedReceiverStream::new(received),
-                follower,
+                follower.subscribe(),
                 long_pauses.subscribe(),
                 awaited.subscribe(),
             );
-            Self { requests, awaited, long_pauses, out: Box::pin(out) }
+            Self { requests, follower, awaited, long_pauses, out: Box::pin(out) }
         }
 
         /// Sends entries that follow on entry 1.
@@ -241,6 +255,16 @@ mod tests {
             bench.awaited.send_replace(2);
             assert_eq!(bench.now(), Some((2, 1)));
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pause_ends_when_follower_overtakes() {
+        let mut bench = Bench::of(UNWATCHED_SPARE);
+        bench.send(1, 1);
+        assert_eq!(bench.now(), None);
+
+        bench.follower.send_modify(|follower| follower.is_spare = false);
+        assert_eq!(bench.now(), Some((1, 1)));
     }
 
     #[tokio::test(start_paused = true)]

@@ -74,6 +74,36 @@ async fn stalled_follower_delays_requests_once() {
     }
 }
 
+/// The followers change their roles whenever the faster one is late. Those that a majority needs must never pause together.
+#[tokio::test(start_paused = true)]
+async fn no_write_waits_while_all_followers_answer() {
+    for voters in [3, 5] {
+        let cluster = Cluster::founded(voters).await;
+        let leader = cluster.leader().await;
+        let followers = Vec::from_iter((1..=voters).filter(|node| *node != leader));
+
+        // Without a gap a write would wait for the simulated disk.
+        for gap in [GAP, SPARE_FOLLOWER_PAUSE, LONG_FOLLOWER_PAUSE] {
+            for late in followers.repeat(2) {
+                cluster.hold(late, leader);
+                cluster.increment(leader, "n").await;
+                cluster.release(late, leader);
+
+                for write in 0..5 {
+                    sleep(gap).await;
+                    let begun = Instant::now();
+                    cluster.increment(leader, "n").await;
+                    let waited = begun.elapsed();
+                    assert!(
+                        waited.is_zero(),
+                        "{voters} voters, {gap:?} apart: write {write} waited {waited:?}"
+                    );
+                }
+            }
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn only_follower_without_clients_lags_long() {
     let cluster = Cluster::founded(3).await;
