@@ -6,7 +6,7 @@ use std::process::Stdio;
 use anyhow::{Context, Result, bail};
 use futures_util::StreamExt;
 use tests::desk::{Desk, TIMEOUT};
-use tests::{grpc, suite};
+use tests::grpc;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
@@ -42,7 +42,7 @@ impl Bot {
             "lease exec bench --exchange-port 0 --strategy bench --account {account} --exchange-url http://{market}"
         );
         let program = "echo $TENURE_FENCING_TOKEN ${TENURE_EXCHANGE_URL#http://} $BINANCE_API_KEY $BINANCE_API_SECRET; exec cat";
-        let mut command = Command::new(suite::binary());
+        let mut command = Command::new(&desk.nodes[0].file.binary);
         command
             .env("TENURE_ENDPOINTS", endpoints.join(","))
             .args(flags.split(' '))

@@ -16,6 +16,7 @@ use tests::{cluster, suite, wait};
 use tokio::time::{Instant, sleep_until};
 
 use crate::machine::Machine;
+use crate::scratch;
 
 const ORDER_TIME: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/clients/scenarios/order_time.py");
 
@@ -50,7 +51,7 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 }
 
 async fn measure(settings: &Settings) -> Result<()> {
-    std::fs::create_dir_all(&settings.data)?;
+    scratch::prepare(&settings.data)?;
     let Machine { processor, cores, file_system, .. } = Machine::describe(&settings.data)?;
     println!("{processor}, {cores} cores, {file_system}\n");
 

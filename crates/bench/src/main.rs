@@ -11,7 +11,7 @@
 //! | [`port`] | the exchange port beside gRPC |
 //! | [`clients`] | the Python client beside bare stubs, and all clients with a frozen node |
 //!
-//! They share [`ratio`], [`latency`], [`machine`], [`cpu`], [`scratch`] and [`page`], and the clients [`bot`] and [`rest`].
+//! They share [`ratio`], [`latency`], [`machine`], [`cpu`], [`program`], [`scratch`] and [`page`], and the clients [`bot`] and [`rest`].
 
 mod bot;
 mod clients;
@@ -23,6 +23,7 @@ mod machine;
 mod order;
 mod page;
 mod port;
+mod program;
 mod ratio;
 mod rest;
 mod scratch;

@@ -1,7 +1,6 @@
 //! Writes figures into `docs/benchmarks.md`. A benchmark replaces only the text between its two markers.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use ::tests::suite;
 use anyhow::{Context, Result, ensure};
@@ -17,14 +16,6 @@ pub(crate) fn build(is_for_page: bool) -> Result<String> {
         "--page must name the build in TENURE_BIN; set {BUILD} to its profile"
     );
     Ok(build.unwrap_or_else(|| suite::binary().display().to_string()))
-}
-
-/// Returns the version that a program prints.
-pub(crate) fn version(program: &Path) -> Result<String> {
-    let output = String::from_utf8(Command::new(program).arg("--version").output()?.stdout)?;
-    let version =
-        output.split_whitespace().find(|word| word.starts_with(|first: char| first.is_ascii_digit()));
-    Ok(version.context("it prints no version")?.into())
 }
 
 /// Returns the path of the page.

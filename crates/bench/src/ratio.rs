@@ -6,6 +6,8 @@
 
 use std::fmt;
 
+use ::tests::rng::Rng;
+
 /// Probability that the interval contains the true median.
 const CONFIDENCE: f64 = 0.95;
 
@@ -15,9 +17,8 @@ pub(crate) const NARROW: f64 = 0.025;
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Ratio {
     value: f64,
-    /// With fewer than six turns it is their whole range, which has less than the full confidence.
-    interval: [f64; 2],
-    is_confident: bool,
+    /// `None` with fewer than six turns: not even their whole range has the confidence.
+    interval: Option<[f64; 2]>,
 }
 
 impl Ratio {
@@ -28,28 +29,33 @@ impl Ratio {
         quotients.sort_by(f64::total_cmp);
         let last = quotients.len().checked_sub(1)?;
 
-        let outside = outside_each_end(quotients.len());
-        let skipped = outside.unwrap_or(0);
-        Some(Self {
-            value: median(&quotients),
-            interval: [quotients[skipped], quotients[last - skipped]],
-            is_confident: outside.is_some(),
-        })
+        let interval =
+            outside_each_end(quotients.len()).map(|outside| [quotients[outside], quotients[last - outside]]);
+        Some(Self { value: median(&quotients), interval })
     }
 
     /// Returns whether both ends of the interval are within this share of the ratio.
     pub(crate) fn is_within(self, share: f64) -> bool {
-        self.is_confident && self.interval.iter().all(|end| (end - self.value).abs() <= self.value * share)
+        self.interval
+            .is_some_and(|ends| ends.iter().all(|end| (end - self.value).abs() <= self.value * share))
     }
 }
 
 impl fmt::Display for Ratio {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { value, interval: [low, high], .. } = self;
+        let Self { value, interval } = self;
         let decimals = if *value < 0.1 { 3 } else { 2 };
+        let Some([low, high]) = interval else { return write!(f, "{value:.decimals$} (too few turns)") };
+
         let remark = if self.is_within(NARROW) { "" } else { ", wide" };
         write!(f, "**{value:.decimals$}** ({low:.decimals$} to {high:.decimals$}{remark})")
     }
+}
+
+/// Draws the order of the systems in the next turn. Work that one leaves behind falls on its successor, and work that a timer starts
+/// would meet a regular order in the same place again and again.
+pub(crate) fn shuffle<T>(systems: &mut [T]) {
+    Rng::new(Rng::any_seed()).shuffle(systems);
 }
 
 /// Returns the median of at least one value.
@@ -79,8 +85,6 @@ fn outside_each_end(count: usize) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use ::tests::rng::Rng;
-
     use super::*;
 
     #[test]
@@ -90,8 +94,8 @@ mod tests {
     }
 
     #[test]
-    fn few_turns_are_never_narrow() {
-        assert_eq!(Ratio::of_turns([(2.0, 1.0); 5]).unwrap().to_string(), "**2.00** (2.00 to 2.00, wide)");
+    fn few_turns_have_no_interval() {
+        assert_eq!(Ratio::of_turns([(2.0, 1.0); 5]).unwrap().to_string(), "2.00 (too few turns)");
         assert_eq!(Ratio::of_turns([(2.0, 1.0); 6]).unwrap().to_string(), "**2.00** (2.00 to 2.00)");
         assert_eq!(Ratio::of_turns([(2.0, 0.0)]), None);
     }
@@ -109,7 +113,7 @@ mod tests {
                 (1.1 * machine * noise(), machine * noise())
             };
 
-            let [low, high] = Ratio::of_turns((0..100).map(|_| turn())).unwrap().interval;
+            let [low, high] = Ratio::of_turns((0..100).map(|_| turn())).unwrap().interval.unwrap();
             assert!(low > 1.05, "seed {seed}: a difference of 10 % must show");
             hits += u32::from((low..=high).contains(&1.1));
         }

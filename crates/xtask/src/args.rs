@@ -285,7 +285,7 @@ pub(crate) enum Bench {
     },
     /// Time orders from the bot to the exchange, and fills back, beside a bot that sends directly or uses etcd (9 minutes)
     Order {
-        /// `--seconds N` and `--page`
+        /// `--seconds N`, `--routes`, `--other` and `--page`
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },

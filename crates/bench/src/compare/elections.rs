@@ -42,7 +42,7 @@ pub(crate) struct Settings {
 
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(settings: Settings) -> Result<()> {
-    std::fs::create_dir_all(&settings.data)?;
+    scratch::prepare(&settings.data)?;
     println!("{}", Machine::describe(&settings.data)?);
     let measure = async |data: &Path| {
         let cluster = Cluster::Tenure(Tenure::start(&suite::binary(), data, LOAD.clients, "").await?);

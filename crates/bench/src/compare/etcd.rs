@@ -1,14 +1,13 @@
 //! etcd as a system under test: three nodes with default settings, and its gRPC client.
 
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
 use tests::ports::Ports;
 use tests::{grpc, wait};
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 use tokio::time::timeout;
 use tonic::transport::Channel;
 
@@ -17,6 +16,7 @@ use self::proto::lease_client::LeaseClient;
 use self::proto::maintenance_client::MaintenanceClient;
 use self::proto::{LeaseGrantRequest, PutRequest, RangeRequest, StatusRequest};
 use super::scenario::Operation;
+use super::system::spawn_server;
 use super::{key, value};
 
 const NODES: usize = 3;
@@ -93,8 +93,6 @@ impl Etcd {
         .await
     }
 
-    /// Starts a node that ends with this process, even if this process is killed. The kernel watches the thread that
-    /// started it, which is our first one.
     fn spawn(&self, node: usize) -> Result<Child> {
         let client = format!("http://127.0.0.1:{}", self.client_port(node));
         let peer = |node| format!("http://127.0.0.1:{}", self.client_port(node) + 1);
@@ -102,17 +100,17 @@ impl Etcd {
         let name = format!("etcd{node}");
         let data = self.directory.join(&name);
         let log = std::fs::File::options().create(true).append(true).open(data.with_extension("log"))?;
-        let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL", "--"]).arg(&self.program);
-        command.args(["--name", &name, "--data-dir"]).arg(data);
-        command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
-        command.args(["--listen-peer-urls", &peer(node), "--initial-advertise-peer-urls", &peer(node)]);
-        command.args(["--initial-cluster", &cluster.join(","), "--initial-cluster-state", "new"]);
-        command.args(["--logger", "zap", "--log-level", "error"]);
-        // etcd also reads settings from the environment.
-        command.env_clear();
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).kill_on_drop(true);
-        command.spawn().context("setpriv (Debian: util-linux) cannot be run")
+
+        spawn_server(&self.program, |command| {
+            command.args(["--name", &name, "--data-dir"]).arg(data);
+            command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+            command.args(["--listen-peer-urls", &peer(node), "--initial-advertise-peer-urls", &peer(node)]);
+            command.args(["--initial-cluster", &cluster.join(","), "--initial-cluster-state", "new"]);
+            command.args(["--logger", "zap", "--log-level", "error"]).stderr(log);
+
+            // etcd also reads settings from the environment.
+            command.env_clear();
+        })
     }
 }
 

@@ -8,18 +8,19 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
+use tests::desk::orders::Kind;
+use tests::desk::{Desk, Setup, Size};
 use tests::{grpc, http, process, wait};
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::{sleep, sleep_until, timeout};
 use tonic::transport::Channel;
 
 use super::load::HANG;
-use super::results::Samples;
-use super::scenario::{Metric, Operation, ROUND_TRIP_MS};
-use super::system::{Client, Cluster};
+use super::results::Results;
+use super::scenario::{Metric, Operation, ROUND_TRIP_MS, Scenario};
+use super::system::{Client, Cluster, Program, System};
 use super::tenure::LeaseClient;
-use tests::desk::orders::Kind;
-use tests::desk::{Desk, Setup, Size};
+use crate::ratio::shuffle;
 
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -42,54 +43,107 @@ pub(super) enum Fault {
     Freeze,
 }
 
-/// Makes the leader fail `count` times, and returns the time to each next write.
-pub(super) async fn writes(mut cluster: Cluster, fault: Fault, count: u32) -> Result<Samples> {
-    let mut samples = Samples::new();
-    for number in 0..count {
-        sleep(SETTLE_TIME).await;
-        let (leader, _) = cluster.leader().await?;
-        let followers = [cluster.connect((leader + 1) % 3)?, cluster.connect((leader + 2) % 3)?];
-        let client = |channel| cluster.grpc_client(channel, 0);
-        let (_, took_ms) = fail_over(cluster.pids()?[leader], fault, number, followers, client).await?;
-        samples.extend([(Metric::Failover, took_ms), (Metric::FailoverWorst, took_ms)]);
-        cluster.restart(leader).await?;
-    }
-    Ok(samples)
+/// One desk, with the time of each kill and the milliseconds from it to the next write.
+struct KilledDesk {
+    system: System,
+    desk: Desk,
+    failovers: Vec<(SystemTime, f64)>,
 }
 
-/// Kills the leader of a desk `count` times, and returns the times to each next write and order.
-pub(super) async fn orders(program: &Path, data: &Path, count: u32) -> Result<Samples> {
-    let setup = Setup { program: program.into(), data: Some(data.into()), ..Setup::generated(DESK) };
-    let mut desk = Desk::start(setup).await?;
-    desk.rest(RESTING_ORDERS).await?;
-    let (mut failovers, token) = (Vec::new(), desk.token);
-    for number in 0..count {
-        sleep(DESK_SETTLE_TIME).await;
+/// Makes the leader of each system fail in each of `turns`, and measures the time to the next write.
+pub(super) async fn writes(
+    (scenario, fault): (&Scenario, Fault),
+    programs: &[&Program],
+    data: &Path,
+    turns: u32,
+) -> Result<Results> {
+    let mut clusters = Cluster::start_all(programs, data, 1, "").await?;
+    let mut results = Results::default();
+    for turn in 0..turns {
+        shuffle(&mut clusters);
+        for (system, cluster) in &mut clusters {
+            sleep(SETTLE_TIME).await;
+            let (leader, _) = cluster.leader().await?;
+            let followers = [cluster.connect((leader + 1) % 3)?, cluster.connect((leader + 2) % 3)?];
+            let client = |channel| cluster.grpc_client(channel, 0);
+
+            let (_, took_ms) = fail_over(cluster.pids()?[leader], fault, turn, followers, client).await?;
+            results.add(
+                scenario,
+                *system,
+                &vec![(Metric::Failover, took_ms), (Metric::FailoverWorst, took_ms)],
+            );
+            cluster.restart(leader).await?;
+        }
+    }
+    Ok(results)
+}
+
+/// Kills the leader of each build's desk in each of `turns`, and measures the times to the next write and order.
+pub(super) async fn orders(
+    scenario: &Scenario,
+    programs: &[&Program],
+    data: &Path,
+    turns: u32,
+) -> Result<Results> {
+    let mut desks = Vec::new();
+    for program in programs {
+        desks.push(KilledDesk::start(program, data).await?);
+    }
+
+    for turn in 0..turns {
+        shuffle(&mut desks);
+        for desk in &mut desks {
+            sleep(DESK_SETTLE_TIME).await;
+            desk.kill_leader(turn).await?;
+        }
+    }
+
+    let mut results = Results::default();
+    for KilledDesk { system, desk, failovers } in desks {
+        let audit = desk.finish().await?;
+        for (killed, write_ms) in failovers {
+            let order_ms = millis(audit.next_accepted(killed)?);
+            let samples = vec![
+                (Metric::Failover, write_ms),
+                (Metric::Order, order_ms),
+                (Metric::OrderDelay, order_ms - write_ms),
+            ];
+            results.add(scenario, system, &samples);
+        }
+    }
+    Ok(results)
+}
+
+impl KilledDesk {
+    async fn start(program: &Program, data: &Path) -> Result<Self> {
+        let setup =
+            Setup { program: program.path.clone(), data: Some(data.into()), ..Setup::generated(DESK) };
+        let desk = Desk::start(setup).await?;
+        desk.rest(RESTING_ORDERS).await?;
+        Ok(Self { system: program.system, desk, failovers: Vec::new() })
+    }
+
+    /// Kills the leader, waits until the desk trades again, and starts the node anew.
+    async fn kill_leader(&mut self, turn: u32) -> Result<()> {
+        let Self { desk, failovers, .. } = self;
         let leader = desk.nodes.remove(desk.leader().await?);
         let [first, second] = [0, 1].map(|node| grpc::channel(desk.nodes[node].file.first_port));
         let client =
-            |channel| Client::Lease(LeaseClient::new(channel, "bench".into(), "bench".into(), token));
-        failovers.push(fail_over(leader.pid()?, Fault::Kill, number, [first?, second?], client).await?);
-        timeout(HANG, next_order(&desk)).await.context("the desk takes no order")??;
+            |channel| Client::Lease(LeaseClient::new(channel, "bench".into(), "bench".into(), desk.token));
+
+        failovers.push(fail_over(leader.pid()?, Fault::Kill, turn, [first?, second?], client).await?);
+        timeout(HANG, next_order(desk)).await.context("the desk takes no order")??;
         desk.nodes.push(leader.end().await?.0.start().await?);
+        Ok(())
     }
-    let (audit, mut samples) = (desk.finish().await?, Samples::new());
-    for (killed, write_ms) in failovers {
-        let order_ms = millis(audit.next_accepted(killed)?);
-        samples.extend([
-            (Metric::Failover, write_ms),
-            (Metric::Order, order_ms),
-            (Metric::OrderDelay, order_ms - write_ms),
-        ]);
-    }
-    Ok(samples)
 }
 
 /// Makes a leader fail. Returns the time of the failure, and the milliseconds from it to the first acknowledged write.
 async fn fail_over(
     leader: u32,
     fault: Fault,
-    number: u32,
+    turn: u32,
     followers: [Channel; 2],
     client: impl Fn(Channel) -> Client,
 ) -> Result<(SystemTime, f64)> {
@@ -98,7 +152,7 @@ async fn fail_over(
         wait::until(HANG, "a write before the failure", write).await?;
     }
     // Successive failures fall on all phases of a heartbeat of up to 100 ms.
-    sleep(Duration::from_millis(u64::from(number) * 37 % 100)).await;
+    sleep(Duration::from_millis(u64::from(turn) * 37 % 100)).await;
     let (failed_at, failed) = (SystemTime::now(), Instant::now());
     match fault {
         Fault::Kill => process::signal(leader, Signal::KILL)?,
@@ -111,7 +165,7 @@ async fn fail_over(
             }
         }
     }
-    let (mut attempts, mut due, mut turn) = (JoinSet::<Result<()>>::new(), failed, 0);
+    let (mut attempts, mut due, mut follower) = (JoinSet::<Result<()>>::new(), failed, 0);
     loop {
         tokio::select! {
             biased;
@@ -121,8 +175,8 @@ async fn fail_over(
             () = sleep_until(due.into()) => {
                 ensure!(failed.elapsed() < HANG, "no write was acknowledged within {HANG:?}");
                 due = Instant::now() + ATTEMPT_INTERVAL.max(failed.elapsed() / ATTEMPT_INTERVAL_DIVISOR);
-                turn = 1 - turn;
-                let mut client = client(followers[turn].clone());
+                follower = 1 - follower;
+                let mut client = client(followers[follower].clone());
                 attempts.spawn_local(async move { client.call(Operation::Write).await });
             }
         }

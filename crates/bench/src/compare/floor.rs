@@ -5,20 +5,20 @@
 
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use futures_util::stream::BoxStream;
 use tests::ports::Ports;
 use tests::{grpc, wait};
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 use tonic::transport::{Channel, Server};
 use tonic::{Request, Response, Status};
 use wire::v1;
 use wire::v1::lease_service_server::{LeaseService, LeaseServiceServer};
 
 use super::scenario::Operation;
+use super::system::spawn_server;
 use super::tenure::LeaseClient;
 use super::{key, value};
 
@@ -33,11 +33,8 @@ impl Floor {
     /// Starts a server that ends with this process.
     pub(super) async fn start(program: &Path) -> Result<Self> {
         let ports = Ports::claim()?;
-        let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL", "--"]).arg(program).args(["floor", &port(&ports).to_string()]);
-        command.stdin(Stdio::null()).kill_on_drop(true);
-        let floor =
-            Self { server: command.spawn().context("setpriv (Debian: util-linux) cannot be run")?, ports };
+        let server = spawn_server(program, |command| _ = command.args(["floor", &port(&ports).to_string()]))?;
+        let floor = Self { server, ports };
 
         let answers = || async { Self::client(floor.connect()?, 0).call(Operation::Read).await.map(Some) };
         wait::until(READY_WITHIN, "an answer of the floor", answers).await?;

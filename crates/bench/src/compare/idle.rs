@@ -1,42 +1,80 @@
-//! CPU time and disk writes of a cluster that holds one lease and gets no request.
+//! CPU time and disk writes of clusters that hold one lease and get no request. All are watched in the same seconds.
 
-use std::time::Duration;
+use std::path::Path;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use tokio::time::sleep;
 
-use super::results::Samples;
-use super::scenario::Metric;
-use super::system::Cluster;
-use crate::{cpu, machine};
+use super::results::{Results, Samples};
+use super::scenario::{Metric, Scenario};
+use super::system::{Cluster, Program};
+use crate::cpu::Threads;
+use crate::machine;
 
 /// The smallest log segments. An idle node needs minutes to prepare those of the default size.
-pub(super) const SETTINGS: &str = "[log]\nsegment = '4MiB'\n";
+const SETTINGS: &str = "[log]\nsegment = '4MiB'\n";
 
 /// Time in which a new cluster ends the work of its start.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
 
-/// Length of the measurement. The kernel counts the CPU time of a process in steps of 10 ms.
-const TIME: Duration = Duration::from_secs(20);
+/// Number and length of the turns of a round.
+const TURNS: usize = 10;
+const TURN: Duration = Duration::from_secs(2);
 
 const SECONDS_PER_DAY: f64 = 86_400.0;
 
-pub(super) async fn measure(cluster: &Cluster) -> Result<Samples> {
-    let (leader, pids) = (cluster.leader().await?, cluster.pids()?);
-    let sum = |of: fn(u32) -> Result<f64>| pids.iter().copied().map(of).sum::<Result<f64>>();
+/// The resources that a cluster has used up to one moment.
+struct Usage {
+    at: Instant,
+    threads: Threads,
+    /// Mean of the nodes.
+    written_bytes: f64,
+}
+
+pub(super) async fn measure(scenario: &Scenario, programs: &[&Program], data: &Path) -> Result<Results> {
+    let clusters = Cluster::start_all(programs, data, 1, SETTINGS).await?;
     sleep(SETTLE_TIME).await;
-    if let Cluster::Tenure(tenure) = cluster {
-        tenure.wait_for_full_logs().await?;
+
+    let mut leaders = Vec::new();
+    for (_, cluster) in &clusters {
+        if let Cluster::Tenure(tenure) = cluster {
+            tenure.wait_for_full_logs().await?;
+        }
+        leaders.push(cluster.leader().await?);
     }
-    let before = (sum(cpu::micros)?, sum(written_bytes)?);
-    sleep(TIME).await;
-    let (micros, bytes) = (sum(cpu::micros)? - before.0, sum(written_bytes)? - before.1);
-    ensure!(cluster.leader().await? == leader, "there was an election");
-    let bytes_per_day = bytes / pids.len() as f64 / TIME.as_secs_f64() * SECONDS_PER_DAY;
-    Ok(vec![
-        (Metric::IdleCpu, 100.0 * micros / TIME.as_micros() as f64),
-        (Metric::IdleDisk, bytes_per_day / 1e9),
-    ])
+
+    let usages = || clusters.iter().map(|(_, cluster)| Usage::read(cluster)).collect::<Result<Vec<_>>>();
+    let mut results = Results::default();
+    for _ in 0..TURNS {
+        let before = usages()?;
+        sleep(TURN).await;
+
+        for (((system, _), before), after) in clusters.iter().zip(before).zip(usages()?) {
+            results.add(scenario, *system, &after.since(&before));
+        }
+    }
+
+    for ((_, cluster), leader) in clusters.iter().zip(leaders) {
+        ensure!(cluster.leader().await? == leader, "there was an election");
+    }
+    Ok(results)
+}
+
+impl Usage {
+    fn read(cluster: &Cluster) -> Result<Self> {
+        let pids = cluster.pids()?;
+        let written_bytes = pids.iter().copied().map(written_bytes).sum::<Result<f64>>()? / pids.len() as f64;
+        Ok(Self { at: Instant::now(), threads: Threads::read(&pids)?, written_bytes })
+    }
+
+    fn since(&self, before: &Self) -> Samples {
+        let time = self.at - before.at;
+        let cores = self.threads.micros_since(&before.threads) / time.as_micros() as f64;
+        let bytes_per_day =
+            (self.written_bytes - before.written_bytes) / time.as_secs_f64() * SECONDS_PER_DAY;
+        vec![(Metric::IdleCpu, 100.0 * cores), (Metric::IdleDisk, bytes_per_day / 1e9)]
+    }
 }
 
 /// Returns the bytes that a process has caused to be sent to a disk.

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tests::process;
-use tokio::task::{JoinSet, spawn_local};
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::results::Samples;
-use super::scenario::{Load, Metric, Operation, Setting};
+use super::scenario::{Load, Metric, Setting};
 use super::system::{Client, Cluster};
 use crate::cpu::Threads;
 use crate::latency::Latencies;
@@ -22,6 +22,11 @@ pub(super) const HANG: Duration = Duration::from_secs(20);
 
 /// Time for which a slow follower stands still, and then runs. It is far below any election timeout.
 const STALL: Duration = Duration::from_millis(20);
+
+/// Answers that a slice needs at least: in all, for its 99th percentile, and for each client, so that their common start and end
+/// weigh little, and the same in a slow system as in a fast one.
+const ANSWERS_MIN: u64 = 100;
+const ANSWERS_PER_CLIENT_MIN: u64 = 12;
 
 /// The clients of one cluster. They stay connected between two slices.
 pub(super) struct Generator<'a> {
@@ -35,6 +40,15 @@ pub(super) struct Generator<'a> {
     pub(super) planted_delay: f64,
 }
 
+/// The state that the clients of one slice share.
+struct Slice {
+    load: Load,
+    /// Its earliest end.
+    to: Instant,
+    planted_delay: f64,
+    latencies: RefCell<Latencies>,
+}
+
 impl<'a> Generator<'a> {
     pub(super) async fn connect(cluster: &'a Cluster, load: Load) -> Result<Self> {
         let leader = cluster.leader().await?;
@@ -42,7 +56,7 @@ impl<'a> Generator<'a> {
         Ok(Self { cluster, load, clients, leader, slices: 0, planted_delay: 0.0 })
     }
 
-    /// Sends requests for this long, and waits for their answers. Fails if a request fails or the leader has changed.
+    /// Sends requests for at least this long, and waits for their answers. Fails if a request fails or the leader has changed.
     pub(super) async fn slice(&mut self, time: Duration) -> Result<Samples> {
         let (nodes, own) = (self.cluster.pids()?, [std::process::id()]);
         let threads = || anyhow::Ok([Threads::read(&nodes)?, Threads::read(&own)?]);
@@ -52,7 +66,8 @@ impl<'a> Generator<'a> {
         let after = threads()?;
         ensure!(self.cluster.leader().await? == self.leader, "there was an election");
 
-        let count = latencies.count() as f64;
+        // The first answer of each client has no latency.
+        let count = latencies.count() as f64 + self.load.clients as f64;
         let [of_nodes, of_clients] = [0, 1].map(|part| after[part].micros_since(&before[part]));
         Ok(vec![
             (Metric::PerSecond, count / took.as_secs_f64()),
@@ -65,24 +80,21 @@ impl<'a> Generator<'a> {
 
     /// Returns the latencies, and the time until the last answer.
     async fn run(&mut self, nodes: &[u32], time: Duration) -> Result<(Latencies, Duration)> {
-        let latencies = Rc::new(RefCell::new(Latencies::default()));
-        let began = Instant::now();
+        let (began, load, planted_delay) = (Instant::now(), self.load, self.planted_delay);
+        let slice = Rc::new(Slice { load, to: began + time, planted_delay, latencies: RefCell::default() });
+
         let mut tasks = JoinSet::new();
         for client in self.clients.drain(..) {
-            tasks.spawn_local(work(
-                client,
-                self.load.operation,
-                began + time,
-                self.planted_delay,
-                latencies.clone(),
-            ));
+            tasks.spawn_local(slice.clone().work(client));
         }
 
         // The followers alternate, because a leader may prefer either.
         self.slices += 1;
         let follower = nodes[(self.leader.0 + 1 + self.slices % 2) % nodes.len()];
-        let stalls = (self.load.setting == Setting::SlowFollower)
-            .then(|| spawn_local(slow_down(follower, began + time)));
+        let mut stalls = JoinSet::new();
+        if load.setting == Setting::SlowFollower {
+            stalls.spawn_local(slice.clone().slow_down(follower));
+        }
 
         while let Some(ended) =
             timeout(time + HANG, tasks.join_next()).await.context("a request got no answer")?
@@ -91,10 +103,10 @@ impl<'a> Generator<'a> {
         }
         let took = began.elapsed();
 
-        if let Some(stalls) = stalls {
-            stalls.await??;
+        if let Some(ended) = stalls.join_next().await {
+            ended??;
         }
-        Ok((latencies.take(), took))
+        Ok((slice.latencies.take(), took))
     }
 }
 
@@ -112,39 +124,44 @@ async fn clients(cluster: &Cluster, load: Load, leader: usize) -> Result<Vec<Cli
     Ok(channels.zip(0..load.clients).map(|(channel, client)| cluster.grpc_client(channel, client)).collect())
 }
 
-/// Sends one request after the other, until an answer comes after `to`.
-async fn work(
-    mut client: Client,
-    operation: Operation,
-    to: Instant,
-    planted_delay: f64,
-    latencies: Rc<RefCell<Latencies>>,
-) -> Result<Client> {
-    loop {
+impl Slice {
+    fn is_over(&self) -> bool {
+        let wanted = ANSWERS_MIN.max(ANSWERS_PER_CLIENT_MIN * self.load.clients as u64);
+        self.latencies.borrow().count() >= wanted && Instant::now() >= self.to
+    }
+
+    /// Sends one request after the other until the slice is over.
+    async fn work(self: Rc<Self>, mut client: Client) -> Result<Client> {
+        // The first request meets a cluster that has rested, and all other clients at once.
+        self.call(&mut client).await?;
+
+        while !self.is_over() {
+            let latency = self.call(&mut client).await?;
+            self.latencies.borrow_mut().record(latency);
+        }
+        Ok(client)
+    }
+
+    async fn call(&self, client: &mut Client) -> Result<Duration> {
         let sent = Instant::now();
-        client.call(operation).await?;
+        client.call(self.load.operation).await?;
 
         // No timer is fine enough for a part of a latency.
-        let delayed_to = Instant::now() + sent.elapsed().mul_f64(planted_delay);
-        while Instant::now() < delayed_to {
+        let latency = sent.elapsed().mul_f64(1.0 + self.planted_delay);
+        while sent.elapsed() < latency {
             std::hint::spin_loop();
         }
+        Ok(latency)
+    }
 
-        let answered = Instant::now();
-        latencies.borrow_mut().record(answered - sent);
-        if answered >= to {
-            return Ok(client);
+    /// Stops a follower for half of the time, until the slice is over.
+    async fn slow_down(self: Rc<Self>, follower: u32) -> Result<()> {
+        while !self.is_over() {
+            let frozen = process::freeze(follower)?;
+            sleep(STALL).await;
+            drop(frozen);
+            sleep(STALL).await;
         }
+        Ok(())
     }
-}
-
-/// Stops a follower for half of the time, until `to`.
-async fn slow_down(follower: u32, to: Instant) -> Result<()> {
-    while Instant::now() < to {
-        let frozen = process::freeze(follower)?;
-        sleep(STALL).await;
-        drop(frozen);
-        sleep(STALL).await;
-    }
-    Ok(())
 }

@@ -30,9 +30,10 @@ use clap::{Parser, value_parser};
 use tests::suite;
 use tokio::task::LocalSet;
 
+use self::failover::Fault;
 use self::results::Results;
 use self::scenario::{Kind, Scenario};
-use self::system::{Cluster, Program, System};
+use self::system::{Program, System};
 use crate::machine::Machine;
 use crate::{page, scratch};
 
@@ -89,6 +90,9 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 async fn compare(settings: &Settings) -> Result<()> {
     let scenarios = scenario::select(&settings.scenarios)?;
     let mut programs = system::programs(settings, page::build(settings.page)?)?;
+    let is_possible = scenarios.iter().any(|scenario| programs.iter().any(|it| scenario.runs_on(it.system)));
+    ensure!(is_possible, "none of these scenarios runs on these systems; name more of either");
+
     let mut notes = notes(settings, &programs)?;
     let (mut results, mut failures) = (Results::default(), 0);
     for round in 0..settings.rounds {
@@ -126,14 +130,17 @@ async fn compare(settings: &Settings) -> Result<()> {
 
 /// Returns the facts that the figures depend on, as the rows of a table.
 fn notes(settings: &Settings, programs: &[Program]) -> Result<Vec<(&'static str, String)>> {
-    let Settings { rounds, seconds, kills, data, .. } = settings;
-    std::fs::create_dir_all(data)?;
+    let Settings { rounds, seconds, kills, plant_delay, data, .. } = settings;
+    scratch::prepare(data)?;
     let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
     let date = now.split('T').next().unwrap_or_default();
     let mut notes = vec![
         ("run", format!("{date}: `--rounds {rounds} --seconds {seconds} --kills {kills}`")),
         ("machine", format!("{}; {}", Machine::describe(data)?, raw::costs(data)?)),
     ];
+    if *plant_delay > 0 {
+        notes.push(("planted delay", format!("{plant_delay} % for Tenure, only in the loads of one client")));
+    }
     notes.extend(programs.iter().map(|program| (program.system.name(), program.build.clone())));
     Ok(notes)
 }
@@ -154,21 +161,13 @@ impl Settings {
         let share = |total: u32| (total + self.rounds - 1 - round) / self.rounds;
         let (kills, freezes) = (share(self.kills), share(self.kills.div_ceil(KILLS_PER_FREEZE)));
 
-        // Faults and idleness are measured with no other cluster beside them.
-        let mut results = Results::default();
-        for program in programs {
-            let own = &tempfile::tempdir_in(data)?.keep();
-            let start = |settings| Cluster::start(program, own, 1, settings);
-            let samples = match scenario.kind {
-                Kind::Load(load) => return turns::measure(self, (scenario, load), programs, own).await,
-                Kind::Kill => failover::writes(start("").await?, failover::Fault::Kill, kills).await?,
-                Kind::Freeze => failover::writes(start("").await?, failover::Fault::Freeze, freezes).await?,
-                Kind::Order => failover::orders(&program.path, own, freezes).await?,
-                Kind::Idle => idle::measure(&start(idle::SETTINGS).await?).await?,
-            };
-            results.add(scenario, program.system, &samples);
+        match scenario.kind {
+            Kind::Load(load) => turns::measure(self, (scenario, load), programs, data).await,
+            Kind::Kill => failover::writes((scenario, Fault::Kill), programs, data, kills).await,
+            Kind::Freeze => failover::writes((scenario, Fault::Freeze), programs, data, freezes).await,
+            Kind::Order => failover::orders(scenario, programs, data, freezes).await,
+            Kind::Idle => idle::measure(scenario, programs, data).await,
         }
-        Ok(results)
     }
 }
 

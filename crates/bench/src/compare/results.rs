@@ -6,27 +6,24 @@ use super::scenario::{Metric, Scenario};
 use super::system::System;
 use crate::ratio::{Ratio, median};
 
-/// Figures of one measurement. A failover has one for each kill.
+/// Figures of one turn of one system.
 pub(super) type Samples = Vec<(Metric, f64)>;
 
-/// Samples of each measurement, by scenario, metric and system.
+/// The value of each turn, by scenario, metric and system.
 #[derive(Default)]
-pub(super) struct Results(BTreeMap<(String, Metric), BTreeMap<System, Turns>>);
-
-/// The values of each turn: a slice of a load, or a round of another scenario.
-type Turns = Vec<Vec<f64>>;
+pub(super) struct Results(BTreeMap<(String, Metric), BTreeMap<System, Vec<f64>>>);
 
 /// One metric of one scenario on all systems.
 pub(super) struct Row<'a> {
     metric: Metric,
-    turns: &'a BTreeMap<System, Turns>,
+    turns: &'a BTreeMap<System, Vec<f64>>,
 }
 
 impl Results {
     pub(super) fn add(&mut self, scenario: &Scenario, system: System, samples: &Samples) {
-        for (metric, values) in by_metric(samples) {
-            let row = self.0.entry((scenario.name.clone(), metric)).or_default();
-            row.entry(system).or_default().push(values);
+        for (metric, value) in samples {
+            let row = self.0.entry((scenario.name.clone(), *metric)).or_default();
+            row.entry(system).or_default().push(*value);
         }
     }
 
@@ -49,15 +46,21 @@ impl Row<'_> {
         self.turns.keys().copied().collect()
     }
 
-    /// Returns the figure of all turns together.
+    /// Returns the figure of all turns together: the maximum for the worst failover, and otherwise the median.
     pub(super) fn value(&self, system: System) -> Option<f64> {
-        Some(combine(self.metric, &self.turns.get(&system)?.concat()))
+        let turns = self.turns.get(&system)?;
+        Some(if self.is_extreme() { turns.iter().copied().fold(0.0, f64::max) } else { median(turns) })
     }
 
     /// Divides Tenure's figure by that of another system. `None` if that was not measured, or is 0.
     pub(super) fn ratio(&self, to: System) -> Option<Ratio> {
         let turns = self.turns.get(&System::Tenure)?.iter().zip(self.turns.get(&to)?);
-        Ratio::of_turns(turns.map(|(own, other)| (combine(self.metric, own), combine(self.metric, other))))
+        Ratio::of_turns(turns.map(|(own, other)| (*own, *other))).filter(|_| !self.is_extreme())
+    }
+
+    /// Returns whether the figure is that of a single turn. No interval is known for a ratio of two such.
+    fn is_extreme(&self) -> bool {
+        self.metric == Metric::FailoverWorst
     }
 
     /// Returns whether the intervals of all ratios are within this share of them.
@@ -66,12 +69,10 @@ impl Row<'_> {
     }
 }
 
-/// Returns the figures of one measurement in a line.
+/// Returns the figures of one turn in a line.
 pub(super) fn summary(samples: &Samples) -> String {
-    let figure = |(metric, values): (Metric, Vec<f64>)| {
-        format!("{}: {}", metric.label(), number(combine(metric, &values)))
-    };
-    Vec::from_iter(by_metric(samples).into_iter().map(figure)).join("; ")
+    let figures = samples.iter().map(|(metric, value)| format!("{}: {}", metric.label(), number(*value)));
+    Vec::from_iter(figures).join("; ")
 }
 
 /// Formats a figure with at least three digits.
@@ -80,35 +81,28 @@ pub(super) fn number(value: f64) -> String {
     format!("{value:.decimals$}")
 }
 
-fn by_metric(samples: &Samples) -> BTreeMap<Metric, Vec<f64>> {
-    let mut values = BTreeMap::<_, Vec<_>>::new();
-    samples.iter().for_each(|(metric, value)| values.entry(*metric).or_default().push(*value));
-    values
-}
-
-/// Returns the maximum for the worst failover, and otherwise the median.
-fn combine(metric: Metric, values: &[f64]) -> f64 {
-    if metric == Metric::FailoverWorst { values.iter().copied().fold(0.0, f64::max) } else { median(values) }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn turns() -> BTreeMap<System, Vec<f64>> {
+        [(System::Tenure, vec![200.0, 270.0, 900.0]), (System::Etcd, vec![100.0, 90.0, 900.0])].into()
+    }
+
     #[test]
     fn ratio_divides_figures_of_one_turn() {
-        let each = |values: [f64; 3]| values.map(|value| vec![value]).to_vec();
-        let turns =
-            [(System::Tenure, each([200.0, 270.0, 900.0])), (System::Etcd, each([100.0, 90.0, 900.0]))];
-        let row = Row { metric: Metric::PerSecond, turns: &turns.into() };
+        let row = Row { metric: Metric::Failover, turns: &turns() };
 
-        assert_eq!(row.ratio(System::Etcd).unwrap().to_string(), "**2.00** (1.00 to 3.00, wide)");
+        assert_eq!(row.value(System::Tenure), Some(270.0));
+        assert_eq!(row.ratio(System::Etcd).unwrap().to_string(), "2.00 (too few turns)");
         assert_eq!(row.ratio(System::Other), None);
     }
 
     #[test]
-    fn worst_failover_is_the_maximum() {
-        assert_eq!(combine(Metric::FailoverWorst, &[1.0, 9.0, 2.0, 4.0]), 9.0);
-        assert_eq!(combine(Metric::Failover, &[1.0, 9.0, 2.0, 4.0]), 3.0);
+    fn worst_failover_is_the_maximum_and_has_no_ratio() {
+        let row = Row { metric: Metric::FailoverWorst, turns: &turns() };
+
+        assert_eq!(row.value(System::Tenure), Some(900.0));
+        assert_eq!(row.ratio(System::Etcd), None);
     }
 }

@@ -72,10 +72,14 @@ pub(super) enum Metric {
     IdleDisk,
 }
 
-/// Returns the scenarios that have one of these parts in their name; all for no parts.
+/// Returns the scenarios with one of these names, or with one of these parts in their name; all for no parts.
 pub(super) fn select(parts: &[String]) -> Result<Vec<Scenario>> {
     let mut scenarios = all();
-    let is_in = |part: &String, it: &Scenario| format!("-{}-", it.name).contains(&format!("-{part}-"));
+    let is_name = |part: &String| all().iter().any(|it| it.name == *part);
+    let is_in = |part: &String, it: &Scenario| {
+        if is_name(part) { it.name == *part } else { format!("-{}-", it.name).contains(&format!("-{part}-")) }
+    };
+
     for part in parts {
         let is_known = scenarios.iter().any(|it| is_in(part, it));
         ensure!(is_known, "unknown scenario {part:?}; use one of these, or a part of one: {}", names());
@@ -192,6 +196,7 @@ mod tests {
     #[test]
     fn parts_of_names_select_groups() {
         assert_eq!(selected("read-1").unwrap(), ["read-1-1", "read-1-1-slow"]);
+        assert_eq!(selected("read-1-1").unwrap(), ["read-1-1"]);
         assert_eq!(selected("spread").unwrap(), ["write-64-64-spread", "read-64-64-spread"]);
         assert!(selected("write-6").is_err());
     }

@@ -1,10 +1,12 @@
 //! The measured systems behind one interface: their programs, clusters and clients.
 
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
 use tests::{grpc, suite};
+use tokio::process::{Child, Command};
 use tonic::transport::Channel;
 
 use super::Settings;
@@ -13,7 +15,7 @@ use super::floor::Floor;
 use super::redis::{Redis, RedisClient};
 use super::scenario::Operation;
 use super::tenure::{LeaseClient, Tenure};
-use crate::page;
+use crate::program;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(super) enum System {
@@ -65,20 +67,33 @@ pub(super) fn programs(settings: &Settings, build: String) -> Result<Vec<Program
             System::Redis => from("TENURE_REDIS_CLI"),
             System::Floor => (Some(std::env::current_exe()?), "the benchmark"),
         };
-        let is_named = settings.systems.contains(&system);
+        let is_named =
+            settings.systems.contains(&system) || system == System::Other && settings.other.is_some();
         ensure!(path.is_some() || !is_named, "{} has no program; set {source} to its path", system.name());
         let Some(path) = path.filter(|_| is_named || settings.systems.is_empty()) else { continue };
 
-        let version = || page::version(&path).with_context(|| format!("cannot run {path:?} of {source}"));
+        let version = |name| program::version(&path, name, source);
         let build = match system {
-            System::Tenure => format!("{}, {build}", version()?),
-            System::Other => format!("{}, {}", version()?, settings.other_build),
-            System::Etcd | System::EtcdCurrent | System::Redis => version()?,
+            System::Tenure => format!("{}, {build}", version("Tenure")?),
+            System::Other => format!("{}, {}", version("Tenure")?, settings.other_build),
+            System::Etcd | System::EtcdCurrent => version("etcd")?,
+            System::Redis => version("Redis")?,
             System::Floor => "one gRPC server that only answers".into(),
         };
         programs.push(Program { system, path, build });
     }
     Ok(programs)
+}
+
+/// Starts a server that ends with this process, even if this process is killed. The kernel watches the thread that started it, which
+/// is our first one.
+pub(super) fn spawn_server(program: &Path, prepare: impl FnOnce(&mut Command)) -> Result<Child> {
+    let mut command = Command::new("setpriv");
+    command.args(["--pdeathsig", "KILL", "--"]).arg(program);
+    command.stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true);
+
+    prepare(&mut command);
+    command.spawn().context("setpriv (Debian: util-linux) cannot be run")
 }
 
 impl System {
@@ -95,13 +110,22 @@ impl System {
 }
 
 impl Cluster {
-    /// Starts a cluster with a key or a lease for each of `clients`. `settings` are for Tenure only.
-    pub(super) async fn start(
-        program: &Program,
+    /// Starts a cluster of each program, with a key or a lease for each of `clients`. `settings` are for Tenure only.
+    pub(super) async fn start_all(
+        programs: &[&Program],
         data: &Path,
         clients: usize,
         settings: &str,
-    ) -> Result<Self> {
+    ) -> Result<Vec<(System, Self)>> {
+        let mut clusters = Vec::new();
+        for program in programs {
+            let directory = tempfile::tempdir_in(data)?.keep();
+            clusters.push((program.system, Self::start(program, &directory, clients, settings).await?));
+        }
+        Ok(clusters)
+    }
+
+    async fn start(program: &Program, data: &Path, clients: usize, settings: &str) -> Result<Self> {
         let Program { system, path, .. } = program;
         Ok(match system {
             System::Tenure | System::Other => {

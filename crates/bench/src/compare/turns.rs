@@ -10,20 +10,19 @@ use super::load::Generator;
 use super::results::Results;
 use super::scenario::{Load, Metric, Scenario};
 use super::system::{Cluster, Program, System};
-use crate::ratio::NARROW;
+use crate::ratio::{NARROW, shuffle};
 
 /// Time of load before the first slice.
 const WARM_UP: Duration = Duration::from_secs(1);
 
-/// Length of a slice. With many clients it is longer, so that each still gets several answers.
-const SLICE: Duration = Duration::from_millis(200);
-const SLICE_PER_CLIENT: Duration = Duration::from_millis(1);
+/// Shortest slice. The speed of a shared machine changes so fast that slices of 200 ms need four times as long for the same interval.
+const SLICE: Duration = Duration::from_millis(40);
 
 /// Number of turns before the intervals are first judged. A few similar ones could be luck.
-const TURNS_MIN: usize = 12;
+const TURNS_MIN: usize = 50;
 
-/// Figures whose ratios must be narrow. The 99th percentile would take ten times as long.
-const AWAITED: [Metric; 3] = [Metric::PerSecond, Metric::Median, Metric::Cpu];
+/// Figures whose ratios must be narrow.
+const AWAITED: [Metric; 4] = [Metric::PerSecond, Metric::Median, Metric::P99, Metric::Cpu];
 
 /// Measures one round, on new clusters in `data`.
 pub(super) async fn measure(
@@ -32,15 +31,10 @@ pub(super) async fn measure(
     programs: &[&Program],
     data: &Path,
 ) -> Result<Results> {
-    let mut clusters = Vec::new();
-    for (number, program) in programs.iter().enumerate() {
-        let directory = data.join(number.to_string());
-        std::fs::create_dir(&directory)?;
-        clusters.push(Cluster::start(program, &directory, load.clients, "").await?);
-    }
+    let clusters = Cluster::start_all(programs, data, load.clients, "").await?;
 
     let mut generators = Vec::new();
-    for (Program { system, .. }, cluster) in programs.iter().zip(&clusters) {
+    for (system, cluster) in &clusters {
         let mut generator = Generator::connect(cluster, load).await?;
         if *system == System::Tenure && load.clients == 1 {
             generator.planted_delay = f64::from(settings.plant_delay) / 100.0;
@@ -51,20 +45,14 @@ pub(super) async fn measure(
 
     // All rounds together narrow an interval by the root of their number.
     let width = NARROW * f64::from(settings.rounds).sqrt();
-    let slice = SLICE + SLICE_PER_CLIENT * load.clients as u32;
     let deadline = Instant::now() + Duration::from_secs(settings.seconds) * programs.len() as u32;
 
     let mut results = Results::default();
     for turn in 1.. {
+        shuffle(&mut generators);
         for (system, generator) in &mut generators {
-            results.add(scenario, *system, &generator.slice(slice).await?);
+            results.add(scenario, *system, &generator.slice(SLICE).await?);
         }
-
-        // The work that a slice leaves behind falls on the next one, so each system must come after each other.
-        if turn % 2 == 0 && generators.len() > 2 {
-            generators.reverse();
-        }
-        generators.rotate_left(1);
 
         let is_narrow = |metric| results.row(scenario, metric).is_none_or(|row| row.is_within(width));
         if turn >= TURNS_MIN && AWAITED.into_iter().all(is_narrow) || Instant::now() >= deadline {

@@ -22,6 +22,9 @@ const ALLOCATING: [&str; 3] = ["mi_malloc_aligned", "mi_zalloc_aligned", "mi_rea
 /// Rounds of which each count is the median.
 const ROUNDS: usize = 3;
 
+/// Length of such a round, as a multiple of the shortest. The connection and the idle time at its end count with it.
+const LENGTH: usize = 5;
+
 /// An event of `perf`, with a condition on its fields.
 struct Event {
     name: String,
@@ -59,7 +62,7 @@ async fn count(
     operation: Operation,
     events: impl Fn(&Node) -> Result<Vec<Event>>,
 ) -> Result<Vec<f64>> {
-    let round = operation.prepare(desk).await?;
+    let round = operation.prepare(desk, LENGTH).await?;
     let mut counters = Vec::new();
     for node in &desk.nodes {
         counters.push(Counter::start(node.pid()?, &events(node)?).await?);
@@ -70,7 +73,7 @@ async fn count(
     for counter in counters {
         let counts = counter.stop().await?;
         sums.resize(counts.len(), 0.0);
-        sums.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count / operation.count());
+        sums.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count / round.count as f64);
     }
     round.check().await?;
     Ok(sums)

@@ -1,12 +1,12 @@
 //! `cargo xtask bench cost OTHER`: the cost of a lease write, a read and a filled order, in this build and in another.
 //!
-//! Each program runs a desk of its own, with logs and metrics as by default. The desks take turns with a round of [`work`], and the
-//! one that begins alternates, so that other work on the machine affects both alike. The [`counts`] need no turns.
+//! Each program runs a desk of its own, with logs and metrics as by default. The desks take turns with a short round of [`work`], so
+//! that other work on the machine affects both alike. The [`counts`] need no turns.
 
 mod counts;
 mod work;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use clap::Parser;
@@ -16,10 +16,8 @@ use tests::suite;
 
 use self::work::{Operation, SIZE, pids};
 use crate::cpu::Threads;
-use crate::ratio::{Ratio, median};
-
-/// Microseconds of CPU time for each of [`Operation::ALL`].
-type Costs = [f64; Operation::ALL.len()];
+use crate::ratio::{Ratio, median, shuffle};
+use crate::{program, scratch};
 
 /// Compare the CPU time of lease writes, reads and orders with that of another build.
 #[derive(Debug, Parser)]
@@ -27,7 +25,8 @@ type Costs = [f64; Operation::ALL.len()];
 pub(crate) struct Settings {
     /// The other program, built in the same profile.
     other: PathBuf,
-    #[arg(long, default_value_t = 60, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..=1000))]
+    /// Number of rounds of each operation.
+    #[arg(long, default_value_t = 300, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..=1000))]
     rounds: usize,
     /// Also count system calls, wake-ups, syncs, peer messages and allocations. Needs perf, nm and root.
     #[arg(long)]
@@ -39,28 +38,29 @@ pub(crate) struct Settings {
 
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(settings: Settings) -> Result<()> {
-    suite::unless_stopped(compare(settings)).await
+    program::version(&suite::binary(), "Tenure", suite::BINARY)?;
+    program::version(&settings.other, "Tenure", "the first argument")?;
+    scratch::prepare(&settings.data)?;
+
+    suite::unless_stopped(scratch::within(&settings.data, async |data| compare(&settings, data).await)).await
 }
 
-async fn compare(Settings { other, rounds, counts, data }: Settings) -> Result<()> {
-    std::fs::create_dir_all(&data)?;
-    let setup = || Setup { data: Some(data.clone()), ..Setup::generated(SIZE) };
-    let desks = [Desk::start(setup()).await?, Desk::start(Setup { program: other, ..setup() }).await?];
+async fn compare(Settings { other, rounds, counts, .. }: &Settings, data: &Path) -> Result<()> {
+    let setup = || Setup { data: Some(data.into()), ..Setup::generated(SIZE) };
+    let desks =
+        [Desk::start(setup()).await?, Desk::start(Setup { program: other.clone(), ..setup() }).await?];
     for desk in &desks {
         let unlimited = json!({"orders_per_10_seconds": u32::MAX, "weight_per_minute": 1_000_000});
         desk.control("/settings", unlimited).await?;
-        round(desk).await?;
     }
 
-    let mut costs = [Vec::new(), Vec::new()];
-    for number in 0..rounds {
-        for side in [number % 2, 1 - number % 2] {
-            costs[side].push(round(&desks[side]).await?);
-        }
+    println!("| CPU time of all nodes | this build | the other | ratio |\n|---|---|---|---|");
+    for operation in Operation::ALL {
+        println!("{}", row(operation, &desks, *rounds).await?);
     }
-    println!("{}", table(&costs)?);
+    println!();
 
-    if counts {
+    if *counts {
         for (title, desk) in ["this build", "the other"].into_iter().zip(&desks) {
             println!("{}", counts::table(title, desk).await?);
         }
@@ -72,29 +72,29 @@ async fn compare(Settings { other, rounds, counts, data }: Settings) -> Result<(
     Ok(())
 }
 
-async fn round(desk: &Desk) -> Result<Costs> {
-    let mut costs = Costs::default();
-    for (cost, operation) in costs.iter_mut().zip(Operation::ALL) {
-        let round = operation.prepare(desk).await?;
-        let before = Threads::read(&pids(desk)?)?;
-        round.run().await?;
-
-        *cost = Threads::read(&pids(desk)?)?.micros_since(&before) / operation.count();
-        round.check().await?;
+/// Lets the desks take turns with one operation, and returns its row of the table.
+async fn row(operation: Operation, desks: &[Desk; 2], rounds: usize) -> Result<String> {
+    let (mut costs, mut sides) = ([Vec::new(), Vec::new()], [0, 1]);
+    for _ in 0..rounds {
+        shuffle(&mut sides);
+        for side in sides {
+            costs[side].push(micros_of(operation, &desks[side]).await?);
+        }
     }
-    Ok(costs)
+
+    let [own, others] = costs;
+    let (own_micros, other_micros) = (median(&own), median(&others));
+    let ratio = Ratio::of_turns(own.into_iter().zip(others)).context("the nodes have used no CPU time")?;
+    Ok(format!("| {} | {own_micros:.0} µs | {other_micros:.0} µs | {ratio} |", operation.name()))
 }
 
-fn table(costs: &[Vec<Costs>; 2]) -> Result<String> {
-    let mut text =
-        String::from("| CPU time of all nodes | this build | the other | ratio |\n|---|---|---|---|\n");
-    for (column, operation) in Operation::ALL.into_iter().enumerate() {
-        let [own, others] =
-            costs.each_ref().map(|rounds| Vec::from_iter(rounds.iter().map(|round| round[column])));
-        let (own_micros, other_micros) = (median(&own), median(&others));
-        let ratio =
-            Ratio::of_turns(own.into_iter().zip(others)).context("the nodes have used no CPU time")?;
-        text += &format!("| {} | {own_micros:.0} µs | {other_micros:.0} µs | {ratio} |\n", operation.name());
-    }
-    Ok(text)
+/// Runs a round, and returns the CPU time of all nodes for one operation.
+async fn micros_of(operation: Operation, desk: &Desk) -> Result<f64> {
+    let round = operation.prepare(desk, 1).await?;
+    let before = Threads::read(&pids(desk)?)?;
+    round.run().await?;
+
+    let micros = Threads::read(&pids(desk)?)?.micros_since(&before) / round.count as f64;
+    round.check().await?;
+    Ok(micros)
 }

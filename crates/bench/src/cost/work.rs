@@ -3,20 +3,20 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use tests::desk::{Desk, Size};
-use tests::grpc;
+use tests::desk::{Desk, Size, TIMEOUT};
 use tests::node::Node;
+use tests::{grpc, wait};
 use tokio::time::sleep;
 use wire::v1;
 
 pub(super) const SIZE: Size = Size { accounts: 1, symbols: 10, pairs: 10, round_trip_ms: 0 };
 
-/// Operations of one round. Rounds are short, because the speed of a shared machine changes within seconds.
-const LEASE_CALLS: usize = 300;
-const ORDERS: usize = 100;
+/// Operations of the shortest round. The speed of a shared machine changes within a second.
+const LEASE_CALLS: usize = 60;
+const ORDERS: usize = 2 * SIZE.pairs;
 
-/// Time in which the last reports and log lines of a round are written.
-const SETTLE_TIME: Duration = Duration::from_millis(50);
+/// Time in which the last reports of a round are written, and a follower that has paused gets them.
+const SETTLE_TIME: Duration = Duration::from_millis(20);
 
 const LEASE: &str = "bench";
 
@@ -30,6 +30,8 @@ pub(super) enum Operation {
 /// One round, with the facts that must still hold after it.
 pub(super) struct Round<'a> {
     operation: Operation,
+    /// Number of operations.
+    pub(super) count: usize,
     desk: &'a Desk,
     leader: usize,
     orders_arrived: usize,
@@ -46,15 +48,11 @@ impl Operation {
         }
     }
 
-    /// Returns their number in a round.
-    pub(super) fn count(self) -> f64 {
-        if self == Self::FilledOrder { ORDERS as f64 } else { LEASE_CALLS as f64 }
-    }
-
-    /// Makes the requests of a round that must not be measured.
-    pub(super) async fn prepare(self, desk: &Desk) -> Result<Round<'_>> {
+    /// Makes the requests that must not be measured, for a round of `length` times the shortest.
+    pub(super) async fn prepare(self, desk: &Desk, length: usize) -> Result<Round<'_>> {
         Ok(Round {
             operation: self,
+            count: length * if self == Self::FilledOrder { ORDERS } else { LEASE_CALLS },
             desk,
             leader: desk.leader().await?,
             orders_arrived: desk.orders_arrived().await?,
@@ -68,19 +66,19 @@ impl Round<'_> {
         match self.operation {
             Operation::Write => {
                 let mut leases = grpc::leases(port)?;
-                for _ in 0..LEASE_CALLS {
+                for _ in 0..self.count {
                     leases.renew(grpc::renew(LEASE, LEASE, self.desk.token)).await?;
                 }
             }
             Operation::Read => {
                 let mut leases = grpc::leases(port)?;
-                for _ in 0..LEASE_CALLS {
+                for _ in 0..self.count {
                     leases.get(v1::GetRequest { name: LEASE.into() }).await?;
                 }
             }
             Operation::FilledOrder => {
                 let mut orders = grpc::orders(port)?;
-                for number in 0..ORDERS {
+                for number in 0..self.count {
                     // Each symbol is bought and sold in turn, so that no balance runs out.
                     let order = Some(self.desk.orders().next_filled((number / SIZE.pairs).is_multiple_of(2)));
                     orders.submit(v1::SubmitRequest { order, request_id: grpc::request_id() }).await?;
@@ -93,11 +91,11 @@ impl Round<'_> {
     }
 
     pub(super) async fn check(self) -> Result<()> {
-        let sent = if self.operation == Operation::FilledOrder { ORDERS } else { 0 };
-        ensure!(
-            self.desk.orders_arrived().await? == self.orders_arrived + sent,
-            "not all orders reached the exchange"
-        );
+        let sent = if self.operation == Operation::FilledOrder { self.count } else { 0 };
+        let has_all =
+            || async { Ok((self.desk.orders_arrived().await? == self.orders_arrived + sent).then_some(())) };
+        wait::until(TIMEOUT, "all orders at the exchange", has_all).await?;
+
         ensure!(self.desk.leader().await? == self.leader, "the leader has changed");
         Ok(())
     }

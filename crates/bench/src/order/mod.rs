@@ -1,8 +1,9 @@
 //! `cargo xtask bench order`: how much later an order reaches the exchange, and its fill the bot, than without Tenure.
 //!
 //! Each [`route`] to one simulated exchange takes its turn with a slice of timed orders, one at a time. The [`tap`] before the exchange
-//! has their times there, by the same clock as the bots.
+//! has their times there, by the same clock as the bots. The [`report`] divides them.
 
+mod report;
 mod route;
 mod stage;
 mod tap;
@@ -13,23 +14,27 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
-use clap::{Parser, value_parser};
+use anyhow::{Context, Result, ensure};
+use clap::{Parser, ValueEnum, value_parser};
 use futures_util::future::{pending, try_join_all};
 use tests::desk::TIMEOUT;
 use tests::suite;
 use tokio::time::{interval_at, sleep, timeout};
 
+use self::report::{Build, Times, Turns};
 use self::route::{Route, Sender, Trade};
 use self::stage::{LOAD_SYMBOL, Stage, TIMED_SYMBOL};
-use crate::latency::Latencies;
+use crate::compare::etcd::Etcd;
 use crate::machine::Machine;
-use crate::ratio::{NARROW, Ratio, median};
-use crate::{page, scratch};
+use crate::ratio::shuffle;
+use crate::{page, program, scratch};
 
 /// Timed orders of a slice. The first ones make the connections, and do not count.
-const SLICE_ORDERS: usize = 100;
+const SLICE_ORDERS: usize = 20;
 const WARM_UP_ORDERS: usize = 4;
+
+/// Slices of each route in a turn. Short ones follow the speed of the machine, and together they have a 99th percentile.
+const SLICES_PER_TURN: usize = 5;
 
 /// Pause after each timed order, in which the last work for it ends.
 const ORDER_PAUSE: Duration = Duration::from_millis(2);
@@ -41,13 +46,8 @@ const LOAD_BOTS: u32 = 4;
 /// Number of turns before the intervals are first judged.
 const TURNS_MIN: usize = 12;
 
-/// The figures of a slice, in microseconds.
-const FIGURES: [&str; 4] =
-    ["bot to exchange, median", "bot to exchange, p99", "fill to bot, median", "fill to bot, p99"];
-type Figures = [f64; FIGURES.len()];
-
-/// The figures of each turn.
-type Turns = BTreeMap<Route, Vec<Figures>>;
+/// The servers of each build, with its Python bot.
+type Stages = BTreeMap<Build, (Stage, Sender)>;
 
 /// Time orders from the bot to the exchange, and fills back, through Tenure and without it.
 #[derive(Debug, Parser)]
@@ -56,8 +56,14 @@ pub(crate) struct Settings {
     /// Seconds alone, and as many beside the load, unless the ratios of the medians are narrow before.
     #[arg(long, default_value_t = 240, value_parser = value_parser!(u64).range(1..=3600))]
     seconds: u64,
+    /// Routes to measure. Default: all.
+    #[arg(long, value_delimiter = ',')]
+    routes: Vec<Route>,
+    /// Another build of Tenure to compare with.
+    #[arg(long, value_name = "PROGRAM")]
+    other: Option<PathBuf>,
     /// Write the figures into docs/benchmarks.md.
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["routes", "other"])]
     page: bool,
     /// The program of etcd.
     #[arg(long, env = "TENURE_ETCD")]
@@ -72,74 +78,110 @@ pub(crate) struct Settings {
 
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(settings: Settings) -> Result<()> {
-    std::fs::create_dir_all(&settings.data)?;
+    settings.check()?;
+    scratch::prepare(&settings.data)?;
     println!("{}", Machine::describe(&settings.data)?);
 
     suite::unless_stopped(scratch::within(&settings.data, async |data| measure(&settings, data).await)).await
 }
 
 async fn measure(settings: &Settings, data: &Path) -> Result<()> {
-    let (stage, mut python) = Stage::start(settings, data).await?;
+    let mut stages = Stages::new();
+    let etcd = Etcd::start(&settings.etcd, data, 0).await?;
+    stages.insert(Build::This, Stage::start(suite::binary(), Some(etcd), &settings.python, data).await?);
+    if let Some(other) = settings.other.clone() {
+        stages.insert(Build::Other, Stage::start(other, None, &settings.python, data).await?);
+    }
+
     let mut tables = String::new();
     for (title, load_bots) in
         [("alone".into(), 0), (format!("beside {LOAD_PER_SECOND} orders a second"), LOAD_BOTS)]
     {
-        let deadline = Instant::now() + Duration::from_secs(settings.seconds);
-        let turns = take_turns(&stage, &mut python, load_bots, deadline).await?;
-        tables += &format!("\n{}", table(&title, &turns));
+        let turns = take_turns(settings, &mut stages, load_bots).await?;
+        tables += &turns.tables(&title);
     }
 
     println!("{tables}");
     if settings.page { page::write("order", &tables) } else { Ok(()) }
 }
 
-/// Lets the routes take turns until the medians on the way to the exchange are narrow, or until the deadline.
-async fn take_turns(stage: &Stage, python: &mut Sender, load_bots: u32, deadline: Instant) -> Result<Turns> {
-    let (mut turns, mut routes) = (Turns::new(), Route::ALL);
+/// Lets the routes take turns until the medians on the way to the exchange are narrow, or until the time is over.
+async fn take_turns(settings: &Settings, stages: &mut Stages, load_bots: u32) -> Result<Turns> {
+    let deadline = Instant::now() + Duration::from_secs(settings.seconds);
+    let mut turns = Turns::default();
     for turn in 1.. {
-        for route in routes {
-            let sender =
-                if route == Route::Python { &mut *python } else { &mut stage.sender(route, true).await? };
-            let slice = async {
-                tokio::select! {
-                    figures = timed_orders(stage, sender) => figures,
-                    Err(error) = load(stage, route, load_bots) => Err(error),
-                }
-            };
-
-            let figures = timeout(TIMEOUT, slice).await.context("an order hangs").flatten();
-            turns.entry(route).or_default().push(figures.context(route.name())?);
+        let mut lanes = Vec::from_iter(settings.lanes().into_iter().map(|lane| (lane, Times::default())));
+        for _ in 0..SLICES_PER_TURN {
+            shuffle(&mut lanes);
+            for ((build, route), times) in &mut lanes {
+                let (stage, python) = stages.get_mut(build).context("the build has no stage")?;
+                slice(stage, python, *route, load_bots, times).await.context(route.name())?;
+            }
         }
-        routes.rotate_left(1);
+        lanes.into_iter().for_each(|(lane, times)| turns.add(lane, times.figures()));
 
-        let is_narrow = |route| ratio(&turns, route, 0).is_some_and(|ratio| ratio.is_within(NARROW));
-        let are_narrow = [Route::Grpc, Route::Python, Route::Port].into_iter().all(is_narrow);
-        if turn >= TURNS_MIN && are_narrow || Instant::now() >= deadline {
+        if turn >= TURNS_MIN && turns.are_narrow() || Instant::now() >= deadline {
             break;
         }
     }
     Ok(turns)
 }
 
-async fn timed_orders(stage: &Stage, sender: &mut Sender) -> Result<Figures> {
-    let (mut to_exchange, mut to_bot) = (Latencies::default(), Latencies::default());
+impl Settings {
+    fn check(&self) -> Result<()> {
+        program::version(&suite::binary(), "Tenure", suite::BINARY)?;
+        program::version(&self.etcd, "etcd", "--etcd")?;
+        program::version(self.python.as_ref(), "Python", "--python")?;
+
+        let Some(other) = &self.other else { return Ok(()) };
+        program::version(other, "Tenure", "--other")?;
+        let is_used = self.lanes().iter().any(|(build, _)| *build == Build::Other);
+        ensure!(is_used, "--other has no part in the baselines; add grpc, python or port to --routes");
+        Ok(())
+    }
+
+    /// Returns the routes of each build. The baselines are the same for both.
+    fn lanes(&self) -> Vec<(Build, Route)> {
+        let mut routes = Route::value_variants().to_vec();
+        routes.retain(|route| self.routes.is_empty() || self.routes.contains(route));
+
+        let own = routes.iter().map(|route| (Build::This, *route));
+        let compared = routes.iter().filter(|route| self.other.is_some() && !route.is_baseline());
+        own.chain(compared.map(|route| (Build::Other, *route))).collect()
+    }
+}
+
+/// Times orders on one route, beside the load of `load_bots`.
+async fn slice(
+    stage: &Stage,
+    python: &mut Sender,
+    route: Route,
+    load_bots: u32,
+    times: &mut Times,
+) -> Result<()> {
+    let sender = if route == Route::Python { python } else { &mut stage.sender(route, true).await? };
+    let beside_load = async {
+        tokio::select! {
+            timed = timed_orders(stage, sender, times) => timed,
+            Err(error) = load(stage, route, load_bots) => Err(error),
+        }
+    };
+    timeout(TIMEOUT, beside_load).await.context("an order hangs")?
+}
+
+async fn timed_orders(stage: &Stage, sender: &mut Sender, times: &mut Times) -> Result<()> {
     for number in 0..WARM_UP_ORDERS + SLICE_ORDERS {
         // Buys and sales alternate, so that no balance runs out.
         let call = sender.trade(Trade { symbol: TIMED_SYMBOL, buys: number.is_multiple_of(2) }).await?;
         let passage = stage.tap.passage()?;
 
         if number >= WARM_UP_ORDERS {
-            to_exchange.record(passage.arrived.duration_since(call.began)?);
-            to_bot.record(call.learnt_fill.duration_since(passage.filled)?);
+            times.to_exchange.record(passage.arrived.duration_since(call.began)?);
+            times.to_bot.record(call.learnt_fill.duration_since(passage.filled)?);
         }
         sleep(ORDER_PAUSE).await;
     }
-    Ok([
-        to_exchange.micros_at(0.5),
-        to_exchange.micros_at(0.99),
-        to_bot.micros_at(0.5),
-        to_bot.micros_at(0.99),
-    ])
+    Ok(())
 }
 
 /// Sends the load on the same route, evenly spaced. Returns only if an order fails.
@@ -158,32 +200,4 @@ async fn load(stage: &Stage, route: Route, bots: u32) -> Result<Infallible> {
 
     try_join_all((0..bots).map(bot)).await?;
     pending().await
-}
-
-/// Divides a figure of a route by that of the baseline with etcd.
-fn ratio(turns: &Turns, route: Route, figure: usize) -> Option<Ratio> {
-    Ratio::of_turns(
-        turns[&route].iter().zip(&turns[&Route::Etcd]).map(|(own, etcd)| (own[figure], etcd[figure])),
-    )
-}
-
-/// Returns the medians of all turns. The way to the exchange also has its ratios: on the way back etcd adds nothing.
-fn table(title: &str, turns: &Turns) -> String {
-    let count = turns[&Route::Etcd].len();
-    let mut text =
-        format!("| {title}, {count} turns; µs | {} | median ÷ etcd | p99 ÷ etcd |\n", FIGURES.join(" | "));
-    text += &format!("|{}\n", "---|".repeat(FIGURES.len() + 3));
-
-    for (route, slices) in turns {
-        let mut cells = vec![route.name().to_owned()];
-        for figure in 0..FIGURES.len() {
-            cells.push(format!("{:.0}", median(&Vec::from_iter(slices.iter().map(|slice| slice[figure])))));
-        }
-        for figure in [0, 1] {
-            let ratio = ratio(turns, *route, figure).filter(|_| *route > Route::Etcd);
-            cells.push(ratio.map(|ratio| ratio.to_string()).unwrap_or_default());
-        }
-        text += &format!("| {} |\n", cells.join(" | "));
-    }
-    text
 }

@@ -5,6 +5,7 @@ use std::process::Stdio;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
+use clap::ValueEnum;
 use tests::desk::orders::Orders;
 use tests::{drivers, grpc};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
@@ -26,14 +27,17 @@ pub(super) const PYTHON: &str = "python";
 
 const QUANTITY: &str = "0.1";
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(super) enum Route {
     /// The bot sends the order itself, and records nothing.
     Direct,
     /// The bot writes its intent to etcd, and then sends the order itself.
     Etcd,
+    /// The bot submits the order by gRPC.
     Grpc,
+    /// The bot submits it with the Python client.
     Python,
+    /// The bot sends it to the exchange port.
     Port,
 }
 
@@ -74,7 +78,10 @@ pub(super) struct Call {
 }
 
 impl Route {
-    pub(super) const ALL: [Self; 5] = [Self::Direct, Self::Etcd, Self::Grpc, Self::Python, Self::Port];
+    /// Returns whether Tenure has no part in it.
+    pub(super) fn is_baseline(self) -> bool {
+        matches!(self, Self::Direct | Self::Etcd)
+    }
 
     pub(super) fn name(self) -> &'static str {
         match self {
@@ -157,9 +164,11 @@ impl PythonBot {
     /// Returns the times that the program itself has taken, so the pipes do not count.
     async fn trade(&mut self, trade: Trade<'_>) -> Result<Call> {
         let (side, price) = trade.terms();
-        self.requests.write_all(format!("{side} {} {QUANTITY} {price}\n", trade.symbol).as_bytes()).await?;
+        let request = format!("{side} {} {QUANTITY} {price}\n", trade.symbol);
 
-        let line = self.times.next_line().await?.context("the Python bot has ended")?;
+        let ended = "the Python bot has ended; see its error above";
+        self.requests.write_all(request.as_bytes()).await.context(ended)?;
+        let line = self.times.next_line().await?.context(ended)?;
         let nanos: [u64; 2] = serde_json::from_str(&line)?;
         let [began, learnt_fill] = nanos.map(|nanos| UNIX_EPOCH + Duration::from_nanos(nanos));
         Ok(Call { began, learnt_fill })

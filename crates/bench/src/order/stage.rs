@@ -1,6 +1,7 @@
-//! The servers of all routes, and their bots. They stay up for the whole run.
+//! The servers of all routes for one build, and their bots. They stay up for the whole run.
 
-use std::path::Path;
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
@@ -9,7 +10,6 @@ use tests::desk::{Desk, Setup, Size};
 use tests::grpc;
 use wire::v1;
 
-use super::Settings;
 use super::route::{GRPC, GrpcBot, PYTHON, PythonBot, Route, Sender};
 use super::tap::Tap;
 use crate::bot::Bot;
@@ -37,27 +37,33 @@ pub(super) struct Stage {
     leader_port: u16,
     token: u64,
     port: Bot,
-    etcd: Etcd,
+    /// Only one build has the baselines.
+    etcd: Option<Etcd>,
     direct: Login,
 }
 
 impl Stage {
     /// Starts all servers in `data`. Also returns the Python bot, of which there is only one.
-    pub(super) async fn start(settings: &Settings, data: &Path) -> Result<(Self, Sender)> {
+    pub(super) async fn start(
+        program: PathBuf,
+        etcd: Option<Etcd>,
+        python: &OsStr,
+        data: &Path,
+    ) -> Result<(Self, Sender)> {
         let tap = Tap::start(TIMED_SYMBOL)?;
-        let desk = start_desk(&tap, data).await?;
+        let desk = start_desk(program, &tap, data).await?;
         let leader = desk.leader().await?;
 
         let mut endpoints = desk.endpoints();
         endpoints.swap(0, leader);
-        let python = PythonBot::start(&settings.python, &endpoints, &Orders::accounts(SIZE)[0])?;
+        let python = PythonBot::start(python, &endpoints, &Orders::accounts(SIZE)[0])?;
 
         let stage = Self {
             leader_port: desk.nodes[leader].file.first_port,
             token: desk.acquire(GRPC).await?,
             port: Bot::start(&desk, desk.exchange.address().parse()?).await?,
-            etcd: Etcd::start(&settings.etcd, data, 0).await?,
             direct: direct_login(&desk, &tap).await?,
+            etcd,
             tap,
             desk,
         };
@@ -70,7 +76,8 @@ impl Stage {
             Route::Direct => Sender::Rest(self.direct.connect().await?),
             Route::Port => Sender::Rest(self.port.login.connect().await?),
             Route::Etcd => {
-                let channel = grpc::channel(self.etcd.client_port(self.etcd.leader().await?.0))?;
+                let etcd = self.etcd.as_ref().context("etcd was not started")?;
+                let channel = grpc::channel(etcd.client_port(etcd.leader().await?.0))?;
                 Sender::Etcd(Box::new(EtcdClient::new(channel, 0)), self.direct.connect().await?)
             }
             Route::Grpc | Route::Python => {
@@ -89,9 +96,13 @@ impl Stage {
 }
 
 /// Starts a desk whose nodes reach the exchange through the tap, with a strategy for each of its routes.
-async fn start_desk(tap: &Tap, data: &Path) -> Result<Desk> {
-    let mut setup =
-        Setup { data: Some(data.into()), exchange_address: Some(tap.address), ..Setup::generated(SIZE) };
+async fn start_desk(program: PathBuf, tap: &Tap, data: &Path) -> Result<Desk> {
+    let mut setup = Setup {
+        program,
+        data: Some(data.into()),
+        exchange_address: Some(tap.address),
+        ..Setup::generated(SIZE)
+    };
     setup.exchange_flags = Setup::generated(WITH_DIRECT_ACCOUNT).exchange_flags;
 
     let mut desk_file = setup.desk_file.take().context("a generated desk has a file")?;

@@ -19,6 +19,7 @@ use wire::v1::{self, OrderStatus};
 use crate::bot::Bot;
 use crate::machine::Machine;
 use crate::rest::Connection;
+use crate::scratch;
 
 const SIZE: Size = Size { accounts: 1, symbols: 8, pairs: 8, round_trip_ms: 0 };
 
@@ -51,7 +52,7 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 }
 
 async fn measure(Settings { orders, data }: Settings) -> Result<()> {
-    std::fs::create_dir_all(&data)?;
+    scratch::prepare(&data)?;
     let Machine { processor, cores, file_system, .. } = Machine::describe(&data)?;
     println!("{processor}, {cores} cores, {file_system}\n\n| | figure | goal | met |\n|---|---|---|---|");
     let desk = Desk::start(Setup { data: Some(data.clone()), ..Setup::generated(SIZE) }).await?;

@@ -17,7 +17,7 @@ use tests::desk::{Setup, Size};
 use tests::suite;
 
 use crate::machine::Machine;
-use crate::page;
+use crate::{page, program, scratch};
 use figure::Figure;
 
 /// Scenarios of one stage run at the same time. One of each pair mostly waits.
@@ -76,9 +76,9 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 }
 
 async fn run_stages(settings: Settings) -> Result<()> {
-    std::fs::create_dir_all(&settings.data)?;
+    scratch::prepare(&settings.data)?;
     let (machine, build) = (Machine::describe(&settings.data)?, page::build(settings.page)?);
-    let version = page::version(&suite::binary())?;
+    let version = program::version(&suite::binary(), "Tenure", suite::BINARY)?;
     let run = format!("Tenure: {version}, {build}. Machine: {machine}.");
     println!("{run}\n\n{}", figure::HEAD);
 

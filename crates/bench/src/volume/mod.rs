@@ -21,6 +21,7 @@ use wire::v1::{self, access_service_client::AccessServiceClient};
 
 use crate::cpu;
 use crate::machine::Machine;
+use crate::scratch;
 use follower::Costs;
 use load::Load;
 use report::{Disk, Stage};
@@ -51,7 +52,7 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 }
 
 async fn measure(Settings { orders, data }: Settings) -> Result<()> {
-    std::fs::create_dir_all(&data)?;
+    scratch::prepare(&data)?;
     let Machine { processor, cores, file_system, .. } = Machine::describe(&data)?;
     println!("{processor}, {cores} cores, {file_system}\n");
     let mut desk = start(&data).await?;
