@@ -125,8 +125,15 @@ impl Replica {
         let round = self.reads.round(false).await?;
         let index = if planted::is_active(Bug::ReadBeforeApplied) { 0 } else { round.index };
         if self.shared.applied.borrow().index < index {
-            let applied = timeout(OUTCOME_WAIT, self.shared.wait_applied(index)).await;
-            applied.map_err(|_| ReadError::NoQuorum)?;
+            let mut withdrawal = self.shared.withdrawal.subscribe();
+            tokio::select! {
+                biased;
+                applied = timeout(OUTCOME_WAIT, self.shared.wait_applied(index)) => {
+                    applied.map_err(|_| ReadError::NoQuorum)?;
+                }
+                // A node that was removed gets no more entries.
+                _ = withdrawal.wait_for(|seen| seen.fault.is_some()) => {}
+            }
         }
         // An entry applied during the wait may have shown that this node's state is wrong.
         if self.shared.out_of_service() {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consensus::{AdminError, Change};
+use consensus::{AdminError, Change, ReadError};
 use domain::NodeId;
 use testing::cluster::{Cluster, audit, member};
 use tokio::time::{sleep, timeout};
@@ -29,6 +29,17 @@ async fn moved_member_is_reached_again() {
     cluster.replica(leader).change(moved, audit()).await.expect("it answers there");
     cluster.increment(leader, "n").await;
     cluster.agree().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn read_at_removed_node_names_the_reason() {
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    let removed = 1 + leader % 3;
+    cluster.replica(leader).change(Change::Remove(NodeId(removed)), audit()).await.expect("removed");
+    cluster.increment(leader, "n").await;
+
+    assert_eq!(cluster.replica(removed).read().await.err(), Some(ReadError::OutOfService));
 }
 
 async fn until_forgotten(cluster: &Cluster, id: u64) {
