@@ -22,7 +22,8 @@ pub(super) enum Build {
     Other,
 }
 
-type Lane = (Build, Route);
+/// A route of one build.
+pub(super) type Lane = (Build, Route);
 
 /// The times of one route's orders in one turn.
 #[derive(Default)]

@@ -1,6 +1,6 @@
 //! The servers of all routes for one build, and their bots. They stay up for the whole run.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -33,8 +33,10 @@ const RATE_LIMITS: [&str; 4] =
 pub(super) struct Stage {
     pub(super) tap: Tap,
     desk: Desk,
-    /// The gRPC port of Tenure's leader, and the token of the gRPC bots.
-    leader_port: u16,
+    /// Index of Tenure's leader.
+    leader: usize,
+    python: OsString,
+    /// Token of the gRPC bots.
     token: u64,
     port: Bot,
     /// Only one build has the baselines.
@@ -43,35 +45,31 @@ pub(super) struct Stage {
 }
 
 impl Stage {
-    /// Starts all servers in `data`. Also returns the Python bot, of which there is only one.
+    /// Starts all servers in `data`.
     pub(super) async fn start(
         program: PathBuf,
         etcd: Option<Etcd>,
         python: &OsStr,
         data: &Path,
-    ) -> Result<(Self, Sender)> {
+    ) -> Result<Self> {
         let tap = Tap::start(TIMED_SYMBOL)?;
         let desk = start_desk(program, &tap, data).await?;
         let leader = desk.leader().await?;
 
-        let mut endpoints = desk.endpoints();
-        endpoints.swap(0, leader);
-        let python = PythonBot::start(python, &endpoints, &Orders::accounts(SIZE)[0])?;
-
-        let stage = Self {
-            leader_port: desk.nodes[leader].file.first_port,
+        Ok(Self {
+            leader,
+            python: python.into(),
             token: desk.acquire(GRPC).await?,
             port: Bot::start(&desk, desk.exchange.address().parse()?).await?,
             direct: direct_login(&desk, &tap).await?,
             etcd,
             tap,
             desk,
-        };
-        Ok((stage, Sender::Python(Box::new(python))))
+        })
     }
 
-    /// Connects a new bot to the leader of a route. The Python route gets one of gRPC, for its load.
-    pub(super) async fn sender(&self, route: Route, awaits_fills: bool) -> Result<Sender> {
+    /// Connects a new bot to the leader of a route. Only a timed one waits for its fills. The load of the Python route is sent by gRPC.
+    pub(super) async fn sender(&self, route: Route, is_timed: bool) -> Result<Sender> {
         Ok(match route {
             Route::Direct => Sender::Rest(self.direct.connect().await?),
             Route::Port => Sender::Rest(self.port.login.connect().await?),
@@ -80,10 +78,19 @@ impl Stage {
                 let channel = grpc::channel(etcd.client_port(etcd.leader().await?.0))?;
                 Sender::Etcd(Box::new(EtcdClient::new(channel, 0)), self.direct.connect().await?)
             }
+            Route::Python if is_timed => {
+                let mut endpoints = self.desk.endpoints();
+                endpoints.swap(0, self.leader);
+                Sender::Python(Box::new(PythonBot::start(
+                    &self.python,
+                    &endpoints,
+                    &Orders::accounts(SIZE)[0],
+                )?))
+            }
             Route::Grpc | Route::Python => {
-                let mut client = grpc::orders(self.leader_port)?;
+                let mut client = grpc::orders(self.desk.nodes[self.leader].file.first_port)?;
                 let own = v1::WatchOrdersRequest { strategy: GRPC.into(), ..Default::default() };
-                let changes = if awaits_fills { Some(client.watch(own).await?.into_inner()) } else { None };
+                let changes = if is_timed { Some(client.watch(own).await?.into_inner()) } else { None };
                 Sender::Grpc(Box::new(GrpcBot {
                     client,
                     orders: self.desk.orders().clone(),

@@ -82,7 +82,7 @@ async fn no_write_waits_while_all_followers_answer() {
         let leader = cluster.leader().await;
         let followers = Vec::from_iter((1..=voters).filter(|node| *node != leader));
 
-        // Without a gap a write would wait for the simulated disk.
+        // In paused time a write directly after another takes 1 ms, even without followers.
         for gap in [GAP, SPARE_FOLLOWER_PAUSE, LONG_FOLLOWER_PAUSE] {
             for late in followers.repeat(2) {
                 cluster.hold(late, leader);
