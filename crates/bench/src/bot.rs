@@ -45,6 +45,7 @@ impl Bot {
         let mut command = Command::new(&desk.nodes[0].file.binary);
         command
             .env("TENURE_ENDPOINTS", endpoints.join(","))
+            .env("TENURE_LOG", "error")
             .args(flags.split(' '))
             .args(["--", "sh", "-c", program]);
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;

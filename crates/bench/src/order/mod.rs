@@ -31,15 +31,19 @@ use crate::{page, program, scratch};
 /// the speed of a shared machine changes within a turn.
 const TURN_ORDERS: usize = 100;
 
-/// Number of turns before the intervals are first judged.
-const TURNS_MIN: usize = 12;
+/// Turns of a round alone, and as many beside the load. Two desks of one build can differ by 5 % for as long as they run, so each round
+/// has new ones.
+const ROUND_TURNS: usize = 2;
+
+/// Number of rounds before the intervals are first judged.
+const ROUNDS_MIN: usize = 6;
 
 /// Time orders from the bot to the exchange, and fills back, through Tenure and without it.
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo xtask bench order")]
 pub(crate) struct Settings {
-    /// Seconds alone, and as many beside the load, unless the ratios of the medians are narrow before.
-    #[arg(long, default_value_t = 240, value_parser = value_parser!(u64).range(1..=3600))]
+    /// Seconds after which no round begins. The run ends earlier if the ratios of the medians are narrow.
+    #[arg(long, default_value_t = 480, value_parser = value_parser!(u64).range(1..=3600))]
     seconds: u64,
     /// Routes to measure. Default: all.
     #[arg(long, value_delimiter = ',')]
@@ -67,10 +71,29 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
     scratch::prepare(&settings.data)?;
     println!("{}", Machine::describe(&settings.data)?);
 
-    suite::unless_stopped(scratch::within(&settings.data, async |data| measure(&settings, data).await)).await
+    suite::unless_stopped(measure(&settings)).await
 }
 
-async fn measure(settings: &Settings, data: &Path) -> Result<()> {
+/// Runs rounds until the medians on the way to the exchange are narrow, or until the time is over.
+async fn measure(settings: &Settings) -> Result<()> {
+    let deadline = Instant::now() + Duration::from_secs(settings.seconds);
+    let (mut alone, mut loaded) = (Turns::default(), Turns::default());
+    for rounds in 1.. {
+        scratch::within(&settings.data, async |data| round(settings, data, &mut alone, &mut loaded).await)
+            .await?;
+
+        if rounds >= ROUNDS_MIN && alone.are_narrow() && loaded.are_narrow() || Instant::now() >= deadline {
+            break;
+        }
+    }
+
+    let tables = alone.tables("alone") + &loaded.tables(&format!("beside {LOAD_PER_SECOND} orders a second"));
+    println!("{tables}");
+    if settings.page { page::write("order", &tables) } else { Ok(()) }
+}
+
+/// Starts new servers, and adds their turns alone and beside the load.
+async fn round(settings: &Settings, data: &Path, alone: &mut Turns, loaded: &mut Turns) -> Result<()> {
     let mut stages = BTreeMap::new();
     let etcd = Etcd::start(&settings.etcd, data, 0).await?;
     stages.insert(Build::This, Stage::start(suite::binary(), Some(etcd), &settings.python, data).await?);
@@ -82,23 +105,16 @@ async fn measure(settings: &Settings, data: &Path) -> Result<()> {
     for (build, route) in settings.lanes() {
         lanes.push(((build, route), Bots::connect(&stages[&build], route).await?));
     }
-    let mut tables = take_turns(settings, &mut lanes).await?.tables("alone");
+    take_turns(&mut lanes, alone).await?;
 
     for (_, bots) in &mut lanes {
         bots.add_load().await?;
     }
-    tables +=
-        &take_turns(settings, &mut lanes).await?.tables(&format!("beside {LOAD_PER_SECOND} orders a second"));
-
-    println!("{tables}");
-    if settings.page { page::write("order", &tables) } else { Ok(()) }
+    take_turns(&mut lanes, loaded).await
 }
 
-/// Lets the routes take turns until the medians on the way to the exchange are narrow, or until the time is over.
-async fn take_turns(settings: &Settings, lanes: &mut [(Lane, Bots<'_>)]) -> Result<Turns> {
-    let deadline = Instant::now() + Duration::from_secs(settings.seconds);
-    let mut turns = Turns::default();
-    for turn in 1.. {
+async fn take_turns(lanes: &mut [(Lane, Bots<'_>)], turns: &mut Turns) -> Result<()> {
+    for _ in 0..ROUND_TURNS {
         let mut times = BTreeMap::<Lane, Times>::new();
         for _ in 0..TURN_ORDERS / SLICE_ORDERS {
             shuffle(lanes);
@@ -107,12 +123,8 @@ async fn take_turns(settings: &Settings, lanes: &mut [(Lane, Bots<'_>)]) -> Resu
             }
         }
         times.into_iter().for_each(|(lane, times)| turns.add(lane, times.figures()));
-
-        if turn >= TURNS_MIN && turns.are_narrow() || Instant::now() >= deadline {
-            break;
-        }
     }
-    Ok(turns)
+    Ok(())
 }
 
 impl Settings {
