@@ -76,8 +76,11 @@ pub const STREAMING_CALLS_PER_CONNECTION_MAX: usize = 1024;
 /// Maximum number of messages that a watcher has not received yet. It needs few, because each shows the newest state.
 pub const WATCH_BUFFER: usize = 16;
 
-/// Time without an applied entry after which a watch makes a quorum round. A node that is cut off or removed learns of no change.
+/// Time without an applied entry after which a watch of a lease makes a quorum round. A node that is cut off or removed learns of no change.
 pub const WATCH_SILENCE_MAX: Duration = Duration::from_secs(3);
+
+/// Interval between two quorum rounds of a watch of orders, with or without changes. Only a round reports a step of the leader's wall clock.
+pub const ORDER_WATCH_ROUND_INTERVAL: Duration = WATCH_SILENCE_MAX;
 
 /// Interval of the messages of a watch with `progress`. Clients are promised 15 s, and the quorum round before a message takes time.
 pub const WATCH_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);

@@ -49,9 +49,6 @@ pub const CONFIRMS_UNANSWERED_MAX: usize = 2;
 /// Reads waiting for a quorum round.
 pub const READS_WAITING_MAX: usize = 16_384;
 
-/// Log time for which a read can be moved on without a new quorum round. Only a round tells of a step of the leader's wall clock.
-pub const READ_ADVANCE_MS_MAX: u64 = 3_000;
-
 /// How long a request that was certainly not executed waits for a leader: about two slow elections. A node that has reached no leader
 /// for this time refuses new requests at once.
 pub const LEADER_WAIT: Duration = Duration::from_secs(3);

@@ -10,14 +10,14 @@ use consensus::archive::{ArchiveError, HistoryExtent};
 use consensus::{Reading, Watch};
 use domain::Serial;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use wire::v1;
 
 use super::Orders;
 use crate::call::read_state;
-use crate::limits::{WATCH_BUFFER, WATCH_FILLS_UNPACED, WATCH_PAUSE_PER_FILL, WATCH_SILENCE_MAX};
+use crate::limits::{ORDER_WATCH_ROUND_INTERVAL, WATCH_BUFFER, WATCH_FILLS_UNPACED, WATCH_PAUSE_PER_FILL};
 use crate::order::page::{Selection, changes};
 use crate::progress::Progress;
 use crate::refusal::{Reason, from_archive, from_read};
@@ -32,6 +32,8 @@ struct Watcher {
     after: Serial,
     /// Changes do not restart this timer: the rights of the caller may hide them.
     progress: Progress,
+    /// Time of the next quorum round.
+    round_due_at: Instant,
     tx: mpsc::Sender<Message>,
 }
 
@@ -57,7 +59,8 @@ impl Orders {
         };
         let (tx, rx) = mpsc::channel(WATCH_BUFFER);
         let progress = Progress::new(request.progress);
-        let mut watcher = Watcher { orders: self.clone(), selection, after, progress, tx };
+        let round_due_at = Instant::now() + ORDER_WATCH_ROUND_INTERVAL;
+        let mut watcher = Watcher { orders: self.clone(), selection, after, progress, round_due_at, tx };
         tokio::spawn(async move {
             // The task always ends with `Err`, and the stream ends with it.
             let Err(StreamClosed) = watcher.tell_all(reading).await;
@@ -83,7 +86,7 @@ impl Watcher {
         }
     }
 
-    /// Waits until an order has changed on this node. Returns false after a long silence, or when progress is due.
+    /// Waits until an order has changed on this node. Returns false when a quorum round or progress is due.
     async fn wait_for_changes(&mut self, watch: &mut Watch) -> Result<bool, StreamClosed> {
         loop {
             if self.orders.replica.is_draining() {
@@ -98,22 +101,24 @@ impl Watcher {
             tokio::select! {
                 () = self.tx.closed() => return Err(StreamClosed),
                 () = watch.changed() => {}
-                () = sleep(WATCH_SILENCE_MAX) => return Ok(false),
+                () = sleep_until(self.round_due_at) => return Ok(false),
                 () = self.progress.until_due() => return Ok(false),
             }
         }
     }
 
-    /// Returns the read for the next messages. A change that this node has applied is committed, and goes out at once. Only a quorum
-    /// round can show that there is no change.
-    async fn read_again(&self, last: &Reading, has_changes: bool) -> Result<Reading, StreamClosed> {
+    /// Returns the read for the next messages. A change that this node has applied is committed, and needs no quorum round of
+    /// its own. Only a round can show that there is no change.
+    async fn read_again(&mut self, last: &Reading, has_changes: bool) -> Result<Reading, StreamClosed> {
+        let is_round_due = self.progress.is_due() || Instant::now() >= self.round_due_at;
         if has_changes
-            && !self.progress.is_due()
+            && !is_round_due
             && let Some(reading) = last.advanced()
         {
             return Ok(reading);
         }
 
+        self.round_due_at = Instant::now() + ORDER_WATCH_ROUND_INTERVAL;
         match self.orders.replica.read().await {
             Ok(reading) => Ok(reading),
             // Report the error: otherwise the watcher would believe that nothing has changed.

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
-use api::limits::WATCH_PROGRESS_INTERVAL;
-use tokio::time::{Instant, timeout};
+use api::limits::{ORDER_WATCH_ROUND_INTERVAL, WATCH_PROGRESS_INTERVAL};
+use tokio::time::{Instant, interval, timeout};
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Status};
@@ -172,4 +172,30 @@ async fn changes_need_no_quorum_round() {
     // The node makes some rounds for itself.
     let rounds = fixture.replica.metrics().read_rounds.get() - rounds_before;
     assert!(rounds < CHANGES / 2, "{rounds} rounds");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn busy_watch_renews_its_read() {
+    // Far more than the reads that the node makes for itself.
+    const WATCHES: u64 = 200;
+    let fixture = Fixture::new().await;
+    let mut streams = Vec::new();
+    for _ in 0..WATCHES {
+        streams.push(fixture.watch(v1::WatchOrdersRequest::default()).await.unwrap());
+    }
+
+    let reads = || fixture.replica.metrics().reads.get();
+    let (before, mut changes) = (reads(), interval(ORDER_WATCH_ROUND_INTERVAL / 10));
+    for number in 0..30 {
+        changes.tick().await;
+        fixture.authorize(fixture.order(&format!("k{number}"))).await.unwrap();
+        for stream in &mut streams {
+            next(stream).await.unwrap();
+        }
+
+        if reads() - before >= WATCHES {
+            return;
+        }
+    }
+    panic!("only {} reads in three intervals", reads() - before);
 }

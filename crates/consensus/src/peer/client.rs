@@ -96,7 +96,8 @@ impl Connection {
         self.shared.route(self.target)
     }
 
-    /// Records that the peer has the log up to `id`. Returns whether a majority had that much before it; `None` if that is no news.
+    /// Records that the peer has the log up to `id`. Returns whether a majority had that much before it; `None` if `id` was
+    /// already acknowledged.
     fn record_acknowledgement(&self, id: LogId) -> Option<bool> {
         let mut acknowledged = self.shared.as_leader.acknowledged.lock();
         let is_news = acknowledged.insert(self.target, id) != Some(id);

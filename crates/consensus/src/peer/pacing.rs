@@ -55,7 +55,7 @@ pub(super) fn paced(
 }
 
 impl Follower {
-    /// Takes the facts of an answer; one that acknowledges nothing new leaves open whether it is spare. Returns whether they have changed.
+    /// Updates both flags; `None` keeps `is_spare`. Returns whether either has changed.
     pub(super) fn update(&mut self, is_spare: Option<bool>, is_unwatched: bool) -> bool {
         let new = Self { is_spare: is_spare.unwrap_or(self.is_spare), is_unwatched };
         std::mem::replace(self, new) != new
@@ -85,7 +85,7 @@ impl Pace {
         Some(request)
     }
 
-    /// The pause begins before the follower has answered the last message, and that answer can show that it is spare no more.
+    /// The pause begins before the follower has answered the last message, and that answer can show that it is no longer spare.
     async fn pause_while_spare(&mut self) {
         let mut follower = self.follower.clone();
         tokio::select! {

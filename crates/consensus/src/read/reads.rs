@@ -24,9 +24,7 @@ use wire::peer;
 
 use crate::ReadError;
 use crate::environment::BoxFuture;
-use crate::limits::{
-    INDEX_PAUSE, LEADER_WAIT, READ_ADVANCE_MS_MAX, READ_ROUNDS_MAX, READS_WAITING_MAX, RETRY_PAUSE,
-};
+use crate::limits::{INDEX_PAUSE, LEADER_WAIT, READ_ROUNDS_MAX, READS_WAITING_MAX, RETRY_PAUSE};
 use crate::peer::ConnectionPurpose;
 use crate::read::rounds::Rounds;
 use crate::shared::{Applied, Leadership, Shared};
@@ -63,12 +61,10 @@ impl Reading {
     }
 
     /// Moves the read on to all that this node has applied since, without a new quorum round. That is committed, but may not be the
-    /// newest, so it serves only to stream changes in their order. Returns `None` in a later term, after [`READ_ADVANCE_MS_MAX`], or
-    /// if the node is out of service.
+    /// newest, so it serves only to stream changes in their order. Returns `None` in a later term, or if the node is out of service.
     pub fn advanced(&self) -> Option<Self> {
         let Applied { term, index } = *self.shared.applied.borrow();
-        let is_recent = self.state().now() <= self.clock.plus_ms(READ_ADVANCE_MS_MAX);
-        let is_valid = term == self.term && is_recent && !self.shared.out_of_service();
+        let is_valid = term == self.term && !self.shared.out_of_service();
         is_valid.then(|| Self { shared: self.shared.clone(), index, ..*self })
     }
 

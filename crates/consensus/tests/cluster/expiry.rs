@@ -3,7 +3,6 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use consensus::limits::READ_ADVANCE_MS_MAX;
 use domain::{Action, Expiry, SetCondition};
 use testing::cluster::{Cluster, key};
 use tokio::time::sleep;
@@ -69,20 +68,4 @@ async fn idle_lease_costs_one_sync_a_tick() {
         let (syncs, ticks) = (syncs - syncs_before, applied - applied_before);
         assert!(ticks >= 24 && syncs <= ticks + 2, "{syncs} syncs for {ticks} ticks");
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn advanced_read_does_not_keep_its_wall_clock() {
-    let cluster = Cluster::founded(3).await;
-    let leader = cluster.leader().await;
-    let reading = cluster.replica(leader).read().await.expect("a quorum");
-
-    sleep(Duration::from_millis(READ_ADVANCE_MS_MAX)).await;
-    cluster.increment(leader, "n").await;
-    let advanced = reading.advanced().expect("it is as old as it may be");
-    assert!(advanced.index > reading.index);
-
-    sleep(Duration::from_millis(1)).await;
-    cluster.increment(leader, "n").await;
-    assert!(advanced.advanced().is_none());
 }

@@ -32,7 +32,7 @@ async fn moved_member_is_reached_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn read_at_removed_node_names_the_reason() {
+async fn removal_ends_waiting_read() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
     let removed = 1 + leader % 3;

@@ -76,7 +76,7 @@ async fn stalled_follower_delays_requests_once() {
 
 /// The followers change their roles whenever the faster one is late. Those that a majority needs must never pause together.
 #[tokio::test(start_paused = true)]
-async fn no_write_waits_while_all_followers_answer() {
+async fn role_change_delays_no_write() {
     for voters in [3, 5] {
         let cluster = Cluster::founded(voters).await;
         let leader = cluster.leader().await;
