@@ -2,7 +2,7 @@
 //!
 //! All clients run on one thread, which leaves the other cores to the nodes. The clients wait for the nodes only.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
@@ -43,8 +43,9 @@ pub(super) struct Generator<'a> {
 /// The state that the clients of one slice share.
 struct Slice {
     load: Load,
-    /// Its earliest end.
-    to: Instant,
+    earliest_end: Instant,
+    /// Whether a slow follower has yet to finish a period.
+    is_stalling: Cell<bool>,
     planted_delay: f64,
     latencies: RefCell<Latencies>,
 }
@@ -81,7 +82,13 @@ impl<'a> Generator<'a> {
     /// Returns the latencies, and the time until the last answer.
     async fn run(&mut self, nodes: &[u32], time: Duration) -> Result<(Latencies, Duration)> {
         let (began, load, planted_delay) = (Instant::now(), self.load, self.planted_delay);
-        let slice = Rc::new(Slice { load, to: began + time, planted_delay, latencies: RefCell::default() });
+        let slice = Rc::new(Slice {
+            load,
+            earliest_end: began + time,
+            is_stalling: Cell::new(load.setting == Setting::SlowFollower),
+            planted_delay,
+            latencies: RefCell::default(),
+        });
 
         let mut tasks = JoinSet::new();
         for client in self.clients.drain(..) {
@@ -92,7 +99,7 @@ impl<'a> Generator<'a> {
         self.slices += 1;
         let follower = nodes[(self.leader.0 + 1 + self.slices % 2) % nodes.len()];
         let mut stalls = JoinSet::new();
-        if load.setting == Setting::SlowFollower {
+        if slice.is_stalling.get() {
             stalls.spawn_local(slice.clone().slow_down(follower));
         }
 
@@ -125,9 +132,9 @@ async fn clients(cluster: &Cluster, load: Load, leader: usize) -> Result<Vec<Cli
 }
 
 impl Slice {
-    fn is_over(&self) -> bool {
+    fn has_enough(&self) -> bool {
         let wanted = ANSWERS_MIN.max(ANSWERS_PER_CLIENT_MIN * self.load.clients as u64);
-        self.latencies.borrow().count() >= wanted && Instant::now() >= self.to
+        self.latencies.borrow().count() >= wanted && Instant::now() >= self.earliest_end
     }
 
     /// Sends one request after the other until the slice is over.
@@ -135,7 +142,7 @@ impl Slice {
         // The first request meets a cluster that has rested, and all other clients at once.
         self.call(&mut client).await?;
 
-        while !self.is_over() {
+        while self.is_stalling.get() || !self.has_enough() {
             let latency = self.call(&mut client).await?;
             self.latencies.borrow_mut().record(latency);
         }
@@ -154,14 +161,15 @@ impl Slice {
         Ok(latency)
     }
 
-    /// Stops a follower for half of the time, until the slice is over.
+    /// Stops a follower for the second half of each period. The slice has whole periods.
     async fn slow_down(self: Rc<Self>, follower: u32) -> Result<()> {
-        while !self.is_over() {
-            let frozen = process::freeze(follower)?;
+        while !self.has_enough() {
             sleep(STALL).await;
-            drop(frozen);
+            let _frozen = process::freeze(follower).inspect_err(|_| self.is_stalling.set(false))?;
             sleep(STALL).await;
         }
+
+        self.is_stalling.set(false);
         Ok(())
     }
 }

@@ -91,7 +91,10 @@ async fn compare(settings: &Settings) -> Result<()> {
     let scenarios = scenario::select(&settings.scenarios)?;
     let mut programs = system::programs(settings, page::build(settings.page)?)?;
     let is_possible = scenarios.iter().any(|scenario| programs.iter().any(|it| scenario.runs_on(it.system)));
-    ensure!(is_possible, "none of these scenarios runs on these systems; name more of either");
+    ensure!(
+        is_possible,
+        "none of these scenarios runs on these systems; add a scenario, or a system to --systems"
+    );
 
     let mut notes = notes(settings, &programs)?;
     let (mut results, mut failures) = (Results::default(), 0);

@@ -46,21 +46,22 @@ impl Row<'_> {
         self.turns.keys().copied().collect()
     }
 
-    /// Returns the figure of all turns together: the maximum for the worst failover, and otherwise the median.
+    /// Returns the figure of all turns together.
     pub(super) fn value(&self, system: System) -> Option<f64> {
         let turns = self.turns.get(&system)?;
-        Some(if self.is_extreme() { turns.iter().copied().fold(0.0, f64::max) } else { median(turns) })
+        Some(match self.metric {
+            Metric::FailoverWorst => turns.iter().copied().fold(0.0, f64::max),
+            // A system can write less often than once in a turn.
+            Metric::IdleDisk => turns.iter().sum::<f64>() / turns.len() as f64,
+            _ => median(turns),
+        })
     }
 
-    /// Divides Tenure's figure by that of another system. `None` if that was not measured, or is 0.
+    /// Divides Tenure's figure by that of another system. `None` if that was not measured, or if the figure is not a median.
     pub(super) fn ratio(&self, to: System) -> Option<Ratio> {
+        let is_median = !matches!(self.metric, Metric::FailoverWorst | Metric::IdleDisk);
         let turns = self.turns.get(&System::Tenure)?.iter().zip(self.turns.get(&to)?);
-        Ratio::of_turns(turns.map(|(own, other)| (*own, *other))).filter(|_| !self.is_extreme())
-    }
-
-    /// Returns whether the figure is that of a single turn. No interval is known for a ratio of two such.
-    fn is_extreme(&self) -> bool {
-        self.metric == Metric::FailoverWorst
+        Ratio::of_turns(turns.map(|(own, other)| (*own, *other))).filter(|_| is_median)
     }
 
     /// Returns whether the intervals of all ratios are within this share of them.
@@ -99,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn worst_failover_is_the_maximum_and_has_no_ratio() {
+    fn worst_failover_has_no_ratio() {
         let row = Row { metric: Metric::FailoverWorst, turns: &turns() };
 
         assert_eq!(row.value(System::Tenure), Some(900.0));

@@ -83,6 +83,10 @@ impl Round<'_> {
                     let order = Some(self.desk.orders().next_filled((number / SIZE.pairs).is_multiple_of(2)));
                     orders.submit(v1::SubmitRequest { order, request_id: grpc::request_id() }).await?;
                 }
+
+                let expected = self.orders_arrived + self.count;
+                let has_all = || async { Ok((self.desk.orders_arrived().await? == expected).then_some(())) };
+                wait::until(TIMEOUT, "all orders at the exchange", has_all).await?;
             }
         }
 
@@ -91,11 +95,6 @@ impl Round<'_> {
     }
 
     pub(super) async fn check(self) -> Result<()> {
-        let sent = if self.operation == Operation::FilledOrder { self.count } else { 0 };
-        let has_all =
-            || async { Ok((self.desk.orders_arrived().await? == self.orders_arrived + sent).then_some(())) };
-        wait::until(TIMEOUT, "all orders at the exchange", has_all).await?;
-
         ensure!(self.desk.leader().await? == self.leader, "the leader has changed");
         Ok(())
     }

@@ -53,15 +53,15 @@ impl<'a> Bots<'a> {
 
     /// Adds the times of one slice to `times`.
     pub(super) async fn slice(&mut self, times: &mut Times) -> Result<()> {
-        let (lasts, over) = watch::channel(());
+        let (running, stopped) = watch::channel(());
         let timed = async {
-            let _lasts = lasts;
+            let _running = running;
             self.timed.time_orders(self.stage, times).await
         };
 
         let (began, spacing) = (Instant::now(), Duration::from_secs(1) / LOAD_PER_SECOND);
         let load = (0..).zip(&mut self.load).map(|(number, bot): (u32, _)| {
-            bot.trade_evenly(began + spacing * number, spacing * LOAD_BOTS, over.clone())
+            bot.trade_evenly(began + spacing * number, spacing * LOAD_BOTS, stopped.clone())
         });
 
         let both = async { try_join!(timed, try_join_all(load)) };
@@ -95,18 +95,18 @@ impl Trader {
         Ok(())
     }
 
-    /// Trades until the sender of `over` is dropped. The last order gets its answer, which keeps the connection usable.
+    /// Trades until the sender of `stopped` is dropped. The last order gets its answer, which keeps the connection usable.
     async fn trade_evenly(
         &mut self,
         first: Instant,
         period: Duration,
-        mut over: watch::Receiver<()>,
+        mut stopped: watch::Receiver<()>,
     ) -> Result<()> {
         let mut ticks = interval_at(first, period);
         loop {
             tokio::select! {
                 biased;
-                _ = over.changed() => return Ok(()),
+                _ = stopped.changed() => return Ok(()),
                 _ = ticks.tick() => self.trade().await?,
             };
         }

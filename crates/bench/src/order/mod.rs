@@ -29,20 +29,16 @@ use crate::{page, program, scratch};
 
 /// Timed orders of each route in a turn: enough for a 99th percentile. Their slices are mixed with those of the other routes, because
 /// the speed of a shared machine changes within a turn.
-const TURN_ORDERS: usize = 100;
+const TURN_ORDERS: usize = 200;
 
-/// Turns of a round alone, and as many beside the load. Two desks of one build can differ by 5 % for as long as they run, so each round
-/// has new ones.
-const ROUND_TURNS: usize = 2;
-
-/// Number of rounds before the intervals are first judged.
-const ROUNDS_MIN: usize = 6;
+/// Number of turns before the intervals are first judged.
+const TURNS_MIN: usize = 12;
 
 /// Time orders from the bot to the exchange, and fills back, through Tenure and without it.
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo xtask bench order")]
 pub(crate) struct Settings {
-    /// Seconds after which no round begins. The run ends earlier if the ratios of the medians are narrow.
+    /// Seconds after which no turn begins. The run ends earlier if the ratios of the medians are narrow.
     #[arg(long, default_value_t = 480, value_parser = value_parser!(u64).range(1..=3600))]
     seconds: u64,
     /// Routes to measure. Default: all.
@@ -74,15 +70,15 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
     suite::unless_stopped(measure(&settings)).await
 }
 
-/// Runs rounds until the medians on the way to the exchange are narrow, or until the time is over.
+/// Runs turns until the medians on the way to the exchange are narrow, or until the time is over.
 async fn measure(settings: &Settings) -> Result<()> {
     let deadline = Instant::now() + Duration::from_secs(settings.seconds);
     let (mut alone, mut loaded) = (Turns::default(), Turns::default());
-    for rounds in 1.. {
-        scratch::within(&settings.data, async |data| round(settings, data, &mut alone, &mut loaded).await)
+    for count in 1.. {
+        scratch::within(&settings.data, async |data| turn(settings, data, &mut alone, &mut loaded).await)
             .await?;
 
-        if rounds >= ROUNDS_MIN && alone.are_narrow() && loaded.are_narrow() || Instant::now() >= deadline {
+        if count >= TURNS_MIN && alone.are_narrow() && loaded.are_narrow() || Instant::now() >= deadline {
             break;
         }
     }
@@ -92,8 +88,9 @@ async fn measure(settings: &Settings) -> Result<()> {
     if settings.page { page::write("order", &tables) } else { Ok(()) }
 }
 
-/// Starts new servers, and adds their turns alone and beside the load.
-async fn round(settings: &Settings, data: &Path, alone: &mut Turns, loaded: &mut Turns) -> Result<()> {
+/// Adds one turn alone and one beside the load. It has new servers, because two desks of one build can differ by 5 % for as long as
+/// they run.
+async fn turn(settings: &Settings, data: &Path, alone: &mut Turns, loaded: &mut Turns) -> Result<()> {
     let mut stages = BTreeMap::new();
     let etcd = Etcd::start(&settings.etcd, data, 0).await?;
     stages.insert(Build::This, Stage::start(suite::binary(), Some(etcd), &settings.python, data).await?);
@@ -105,25 +102,24 @@ async fn round(settings: &Settings, data: &Path, alone: &mut Turns, loaded: &mut
     for (build, route) in settings.lanes() {
         lanes.push(((build, route), Bots::connect(&stages[&build], route).await?));
     }
-    take_turns(&mut lanes, alone).await?;
+    time_lanes(&mut lanes, alone).await?;
 
     for (_, bots) in &mut lanes {
         bots.add_load().await?;
     }
-    take_turns(&mut lanes, loaded).await
+    time_lanes(&mut lanes, loaded).await
 }
 
-async fn take_turns(lanes: &mut [(Lane, Bots<'_>)], turns: &mut Turns) -> Result<()> {
-    for _ in 0..ROUND_TURNS {
-        let mut times = BTreeMap::<Lane, Times>::new();
-        for _ in 0..TURN_ORDERS / SLICE_ORDERS {
-            shuffle(lanes);
-            for (lane, bots) in &mut *lanes {
-                bots.slice(times.entry(*lane).or_default()).await?;
-            }
+async fn time_lanes(lanes: &mut [(Lane, Bots<'_>)], turns: &mut Turns) -> Result<()> {
+    let mut times = BTreeMap::<Lane, Times>::new();
+    for _ in 0..TURN_ORDERS / SLICE_ORDERS {
+        shuffle(lanes);
+        for (lane, bots) in &mut *lanes {
+            bots.slice(times.entry(*lane).or_default()).await?;
         }
-        times.into_iter().for_each(|(lane, times)| turns.add(lane, times.figures()));
     }
+
+    times.into_iter().for_each(|(lane, times)| turns.add(lane, times.figures()));
     Ok(())
 }
 
@@ -136,7 +132,7 @@ impl Settings {
         let Some(other) = &self.other else { return Ok(()) };
         program::version(other, "Tenure", "--other")?;
         let is_used = self.lanes().iter().any(|(build, _)| *build == Build::Other);
-        ensure!(is_used, "--other has no part in the baselines; add grpc, python or port to --routes");
+        ensure!(is_used, "--other needs a route through Tenure; add grpc, python or port to --routes");
         Ok(())
     }
 

@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn route_is_divided_by_etcd_and_by_the_other_build() {
+    fn route_has_both_ratios() {
         let mut turns = Turns::default();
         for _ in 0..6 {
             turns.add(WITH_ETCD, [200.0, 400.0, 1.0, 1.0]);

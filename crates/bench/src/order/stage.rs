@@ -1,4 +1,4 @@
-//! The servers of all routes for one build, and their bots. They stay up for one round.
+//! The servers of all routes for one build, and their bots. They stay up for one turn.
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};

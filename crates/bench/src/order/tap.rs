@@ -4,6 +4,7 @@
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::spawn;
 use std::time::SystemTime;
@@ -21,6 +22,7 @@ pub(super) struct Tap {
 struct Shared {
     symbol: String,
     exchange: OnceLock<String>,
+    is_closed: AtomicBool,
     arrived: Mutex<Option<SystemTime>>,
     filled: Mutex<Option<SystemTime>>,
 }
@@ -33,19 +35,22 @@ pub(super) struct Passage {
 }
 
 impl Tap {
-    /// Starts a relay for the rest of this process. It closes each connection until it knows the exchange.
+    /// Starts a relay. It closes each connection until it knows the exchange.
     pub(super) fn start(symbol: &str) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let shared = Arc::new(Shared {
             symbol: symbol.into(),
             exchange: OnceLock::new(),
+            is_closed: AtomicBool::new(false),
             arrived: Mutex::default(),
             filled: Mutex::default(),
         });
         let tap = Self { address: listener.local_addr()?, shared: shared.clone() };
 
         spawn(move || {
-            for client in listener.incoming().flatten() {
+            for client in
+                listener.incoming().flatten().take_while(|_| !shared.is_closed.load(Ordering::SeqCst))
+            {
                 // The client sees a failure as a closed connection.
                 let _ = relay(client, &shared);
             }
@@ -63,6 +68,14 @@ impl Tap {
         let arrived = take(&self.shared.arrived).context("no order has arrived at the exchange")?;
         let filled = take(&self.shared.filled).context("the exchange has not filled the order")?;
         Ok(Passage { arrived, filled })
+    }
+}
+
+impl Drop for Tap {
+    fn drop(&mut self) {
+        // Only a connection wakes the thread of the listener.
+        self.shared.is_closed.store(true, Ordering::SeqCst);
+        let _ = TcpStream::connect(self.address);
     }
 }
 
