@@ -54,16 +54,16 @@ async fn compare(Settings { other, rounds, counts, .. }: &Settings, data: &Path)
         desk.control("/settings", unlimited).await?;
     }
 
-    println!("| CPU time of all nodes | this build | the other | ratio |\n|---|---|---|---|");
-    for operation in Operation::ALL {
-        println!("{}", row(operation, &desks, *rounds).await?);
-    }
-    println!();
-
+    // After thousands of orders, work in the background would add to the counts.
     if *counts {
         for (title, desk) in ["this build", "the other"].into_iter().zip(&desks) {
             println!("{}", counts::table(title, desk).await?);
         }
+    }
+
+    println!("| CPU time of all nodes | this build | the other | ratio |\n|---|---|---|---|");
+    for operation in Operation::ALL {
+        println!("{}", row(operation, &desks, *rounds).await?);
     }
 
     for desk in desks {
