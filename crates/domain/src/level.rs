@@ -22,11 +22,12 @@ use std::fmt;
 pub struct FeatureLevel(pub u32);
 
 /// First version of the program that can read each level.
-const FIRST_VERSIONS: [(FeatureLevel, &str); 4] = [
+const FIRST_VERSIONS: [(FeatureLevel, &str); 5] = [
     (FeatureLevel(3), "0.1.0"),
     (FeatureLevel(4), "0.2.0"),
     (FeatureLevel(5), "0.3.0"),
     (FeatureLevel(6), "0.4.0"),
+    (FeatureLevel(7), "0.5.0"),
 ];
 
 impl FeatureLevel {
@@ -34,7 +35,7 @@ impl FeatureLevel {
     pub const UNRECORDED: Self = Self(3);
 
     /// Newest level that this build can read.
-    pub const NEWEST: Self = Self(6);
+    pub const NEWEST: Self = Self(7);
 
     /// Returns the oldest version that can read this level, or `None` for a level that this build does not know: the data itself
     /// names its version then.
@@ -154,6 +155,9 @@ pub const TRANSACTIONS_RESERVE_ROOM: FeatureLevel = FeatureLevel(6);
 
 /// From this level on, an account can trade futures, an order can be amended, and a kill switch can close positions.
 pub const FUTURES: FeatureLevel = FeatureLevel(6);
+
+/// From this level on, the rules of `docs/protection.md` hold: the cluster's own controls never make a position worse.
+pub const PROTECTION: FeatureLevel = FeatureLevel(7);
 
 impl Default for FeatureLevel {
     fn default() -> Self {
