@@ -397,6 +397,8 @@ fn draft() -> Draft {
         limits: Limits::default(),
         symbol_limits: Default::default(),
         keep_stops: false,
+        protect_positions: false,
+        stop_required: false,
         standbys_min: 0,
     };
     let symbols = [(name("BTCUSDT"), instrument)].into();

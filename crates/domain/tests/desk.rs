@@ -274,6 +274,8 @@ pub(crate) fn strategy(id: &str, account: &str, lease: &str) -> Strategy {
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
         keep_stops: false,
+        protect_positions: false,
+        stop_required: false,
         standbys_min: 0,
     }
 }

@@ -373,6 +373,9 @@ impl Script {
         it.cancel_after_lease_loss_ms =
             args.take_key("cancel_after_lease_loss_ms").map(number).transpose()?;
         it.keep_stops = args.take_key("keep_stops").map(str::parse).transpose()?.unwrap_or_default();
+        it.protect_positions =
+            args.take_key("protect_positions").map(str::parse).transpose()?.unwrap_or_default();
+        it.stop_required = args.take_key("stop_required").map(str::parse).transpose()?.unwrap_or_default();
         Ok(())
     }
 

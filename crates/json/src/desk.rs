@@ -149,6 +149,10 @@ struct Strategy {
     cancel_after_lease_loss_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     keep_stops: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    protect_positions: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    stop_required: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     standbys_min: Option<u32>,
     #[serde(default, skip_serializing_if = "Limits::are_none")]
@@ -348,6 +352,8 @@ impl Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            protect_positions,
+            stop_required,
             standbys_min,
             limits,
             symbol_limits: by_symbol,
@@ -360,6 +366,8 @@ impl Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            protect_positions,
+            stop_required,
             standbys_min: standbys_min.unwrap_or(0),
             limits,
             symbol_limits,
@@ -374,6 +382,8 @@ impl Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            protect_positions,
+            stop_required,
             standbys_min,
             limits,
             symbol_limits,
@@ -389,6 +399,8 @@ impl Strategy {
                 symbols,
                 cancel_after_lease_loss_ms,
                 keep_stops,
+                protect_positions,
+                stop_required,
                 standbys_min,
                 limits,
                 symbol_limits,

@@ -199,6 +199,8 @@ fn strategy_record(file: &DeskFile, strategy: Strategy) -> strategy::Strategy {
         symbols: [].into(),
         cancel_after_lease_loss_ms: mandate.cancel_after_ms.map(i64::cast_unsigned),
         keep_stops: mandate.keep_stops,
+        protect_positions: false,
+        stop_required: false,
         standbys_min: 0,
         limits,
         symbol_limits,

@@ -218,7 +218,8 @@ fn strategy(name: &str, account: &str) -> String {
          accounts = [\"{account}\"]\n\
          lease = \"{name}\"\n\
          cancel_after_lease_loss_ms = 60000  # after a minute without a holder of the lease, its orders are canceled\n\
-         keep_stops = true                   # except the stops that protect its positions\n"
+         keep_stops = true                   # except the stops that protect its positions\n\
+         protect_positions = true            # no switch, mode or breaker costs a position its stop\n"
     )
 }
 

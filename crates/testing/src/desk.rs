@@ -60,6 +60,8 @@ pub fn draft(lease: &str) -> Draft {
         limits: Limits::default(),
         symbol_limits: Default::default(),
         keep_stops: false,
+        protect_positions: false,
+        stop_required: false,
         standbys_min: 0,
     };
     Draft {

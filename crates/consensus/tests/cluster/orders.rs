@@ -72,6 +72,8 @@ pub fn draft(day_offset_minutes: i32) -> Draft {
             limits: Limits::default(),
             symbol_limits: BTreeMap::new(),
             keep_stops: false,
+            protect_positions: false,
+            stop_required: false,
             standbys_min: 0,
         }],
         day_offset_minutes,

@@ -492,6 +492,8 @@ pub(crate) fn draft(symbols: usize) -> Draft {
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
         keep_stops: false,
+        protect_positions: false,
+        stop_required: false,
         standbys_min: 0,
     };
     let listed = Symbol::many(symbols.max(2)).into_iter().take(symbols);

@@ -207,6 +207,8 @@ impl Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            protect_positions,
+            stop_required,
             standbys_min,
             limits: _,
             symbol_limits: _,
@@ -219,6 +221,8 @@ impl Strategy {
             ("symbols", symbols),
             ("cancel_after_lease_loss_ms", or_none(*cancel_after_lease_loss_ms)),
             ("keep_stops", or_none(keep_stops.then_some(true))),
+            ("protect_positions", or_none(protect_positions.then_some(true))),
+            ("stop_required", or_none(stop_required.then_some(true))),
             ("standbys_min", or_none((*standbys_min > 0).then_some(standbys_min))),
         ]
     }

@@ -23,6 +23,10 @@ pub struct Strategy {
     pub cancel_after_lease_loss_ms: Option<u64>,
     /// Whether those cancels leave protective stops.
     pub keep_stops: bool,
+    /// Whether its stops and exits get the privileges of `docs/protection.md` on gateway accounts.
+    pub protect_positions: bool,
+    /// Whether a position that stays without a stop is a problem in `tenure status`.
+    pub stop_required: bool,
     /// Number of processes that must wait for the lease. Fewer are a problem in `tenure status`.
     pub standbys_min: u32,
     pub limits: Limits,
@@ -42,6 +46,8 @@ impl Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            protect_positions,
+            stop_required,
             standbys_min,
             limits,
             symbol_limits,
@@ -66,6 +72,12 @@ impl Strategy {
         }
         if *standbys_min > 0 {
             hasher.bytes(b"standbys").u64((*standbys_min).into());
+        }
+        if *protect_positions {
+            hasher.bytes(b"protect positions");
+        }
+        if *stop_required {
+            hasher.bytes(b"stop required");
         }
     }
 }

@@ -246,6 +246,8 @@ mod tests {
             "on_difference",
             "cancel_after_lease_loss_ms",
             "keep_stops",
+            "protect_positions",
+            "stop_required",
             "close_on_unknown",
             "position_mode",
             "leverage",

@@ -243,6 +243,8 @@ pub(crate) fn draft() -> Draft {
             limits: limits(),
             symbol_limits: symbol_limits(),
             keep_stops: false,
+            protect_positions: false,
+            stop_required: false,
             standbys_min: 0,
         }],
         day_offset_minutes: -60,

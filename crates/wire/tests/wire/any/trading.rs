@@ -137,18 +137,20 @@ fn account() -> BoxedStrategy<Account> {
 fn trader() -> BoxedStrategy<Trader> {
     let on = (btree_set(name(), 0..3), btree_set(name(), 0..3));
     let all_limits = (limits(), btree_map(name(), limits(), 0..2));
-    (name(), lease_name(), on, all_limits, any::<(Option<u64>, bool, u32)>())
+    (name(), lease_name(), on, all_limits, any::<(Option<u64>, bool, bool, bool, u32)>())
         .prop_map(
             |(
                 id,
                 lease,
                 (accounts, symbols),
                 (limits, symbol_limits),
-                (cancel_after_lease_loss_ms, keep_stops, standbys_min),
+                (cancel_after_lease_loss_ms, keep_stops, protect_positions, stop_required, standbys_min),
             )| {
                 Trader {
                     cancel_after_lease_loss_ms,
                     keep_stops,
+                    protect_positions,
+                    stop_required,
                     standbys_min,
                     id,
                     accounts,
@@ -206,6 +208,8 @@ fn configuration() -> BoxedStrategy<Configuration> {
                 accounts: ids.clone(),
                 cancel_after_lease_loss_ms: None,
                 keep_stops: false,
+                protect_positions: false,
+                stop_required: false,
                 standbys_min: 0,
                 symbols: if trader.symbols.is_empty() { BTreeSet::new() } else { symbols.clone() },
                 limits: mended(trader.limits),
