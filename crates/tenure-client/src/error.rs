@@ -8,6 +8,7 @@ use tonic::{Code, ConnectError, Status};
 
 /// A failed call. The variant decides what the caller does next; [`Error::reason`] has the details.
 #[derive(Clone, Debug, thiserror::Error)]
+#[allow(clippy::exhaustive_enums, reason = "closed: released programs match it without a wildcard")]
 pub enum Error {
     /// The request was certainly not executed: no node was reachable, there is no quorum, or the nodes do not serve now. A retry
     /// is safe.

@@ -15,6 +15,11 @@
 //! | follow changes | [`Client::watch_orders`], [`Client::watch_lease`] |
 //! | call any other method of [`v1`] | [`Client::call`], [`Client::call_repeatable`], [`Client::call_any`], [`Client::call_until`] |
 //! | decide what to do after a failure | [`Error`] |
+//!
+//! Build the messages of [`v1`] with `..Default::default()`, because any release can add fields to them.
+
+// A new public type must be able to grow without breaking a program: see "Public types" in CONTRIBUTING.md.
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
 
 mod boot_time;
 mod client;
@@ -34,7 +39,7 @@ pub use error::{Error, is_unreachable};
 pub use lease::{Acquisition, LeaseGuard, LeaseLost, LeaseOptions};
 pub use limits::{CALL_TIMEOUT, TTL_MIN};
 pub use requests::order_key;
-pub use tenure_proto::level::ORDER_OPTIONS_LEVEL;
+pub use tenure_proto::level::{ORDER_OPTIONS_LEVEL, PROTECTION_LEVEL};
 pub use tenure_proto::{Reason, v1};
 pub use tonic;
 pub use watch::{LeaseWatch, OrderWatch};

@@ -1,4 +1,4 @@
-//! The parts of requests that need feature level 6, and their refusal below it.
+//! The parts of requests that need a feature level, and their refusal below it.
 //!
 //! A node of 0.3.0 skips fields that it does not know, and would place another order. So clients and nodes both refuse them, in the
 //! same words, until the cluster has this level: from then on it has no such node.
@@ -18,6 +18,9 @@ pub const AMENDMENT: &str = "amendment";
 
 /// Feature level from which a cluster takes futures accounts, and closes positions for a kill switch.
 pub const FUTURES_LEVEL: u32 = 6;
+
+/// Feature level from which a strategy can have `protect_positions` and `stop_required`.
+pub const PROTECTION_LEVEL: u32 = 7;
 
 /// Returns the names of the set fields that need [`ORDER_OPTIONS_LEVEL`].
 pub fn newer_fields(order: &v1::NewOrder) -> Vec<&'static str> {

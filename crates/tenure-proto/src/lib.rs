@@ -3,6 +3,9 @@
 //! The server and its clients share this crate. It does no I/O, and builds without protoc. `tenure-client` adds failover, request
 //! ids, a lease guard and watches that resume.
 
+// A new public type must be able to grow without breaking a program: see "Public types" in CONTRIBUTING.md.
+#![warn(clippy::exhaustive_enums, clippy::exhaustive_structs)]
+
 mod codec;
 pub mod level;
 pub mod reason;
@@ -10,7 +13,15 @@ pub mod reason;
 pub use reason::{Reason, reason_of};
 
 /// Messages, client stubs and service traits, generated from `proto/tenure/v1`.
-#[allow(clippy::all, unreachable_pub, unused_qualifications)]
+///
+/// Any release can add fields and enum values. Build a message with `..Default::default()`, and match with `..` and `_`.
+#[allow(
+    clippy::all,
+    clippy::exhaustive_enums,
+    clippy::exhaustive_structs,
+    unreachable_pub,
+    unused_qualifications
+)]
 pub mod v1 {
     tonic::include_proto!("tenure.v1");
 }

@@ -19,6 +19,7 @@ macro_rules! reasons {
     ($(#[doc = $meaning:literal] $(#[doc = $next:literal])+ $reason:ident = $name:literal, $code:ident;)+) => {
         /// The reason of a refusal, sent in its `google.rpc.ErrorInfo`.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[allow(clippy::exhaustive_enums, reason = "closed: released programs match it without a wildcard")]
         pub enum Reason {
             $(#[doc = $meaning] $(#[doc = $next])+ $reason,)+
         }

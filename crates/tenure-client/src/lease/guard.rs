@@ -32,6 +32,7 @@ pub struct LeaseGuard {
 
 /// The reason why a lease is lost. The holder must stop; it can then acquire the lease again, under a new token.
 #[derive(Clone, Debug, thiserror::Error)]
+#[allow(clippy::exhaustive_enums, reason = "closed: released programs match it without a wildcard")]
 pub enum LeaseLost {
     /// The validity has passed: the cluster was unreachable, or this process was suspended.
     #[error("no renewal succeeded in time")]

@@ -25,6 +25,7 @@ use crate::{BootTime, Client, Error, LeaseWatch, request_id, v1};
 
 /// The answer to [`Client::try_acquire`].
 #[derive(Debug)]
+#[allow(clippy::exhaustive_enums, reason = "closed: released programs match it without a wildcard")]
 pub enum Acquisition {
     /// The lease is granted, and the guard renews it.
     Granted(LeaseGuard),
