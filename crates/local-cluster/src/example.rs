@@ -3,7 +3,7 @@
 use anyhow::Result;
 use cli_common::audit::audit_reason;
 use cli_common::requests::show_desk;
-use tenure_client::{Client, request_id};
+use tenure_client::{Client, PROTECTION_LEVEL, request_id};
 use tenure_json::desk::Desk;
 use wire::v1;
 
@@ -54,7 +54,14 @@ fn with_futures(mut desk: v1::Configuration) -> Option<v1::Configuration> {
     Some(desk)
 }
 
-async fn apply(client: &Client, desk: v1::Configuration, revision: String) -> Result<()> {
+async fn apply(client: &Client, mut desk: v1::Configuration, revision: String) -> Result<()> {
+    // The data of an earlier release keeps its feature level, which refuses the key.
+    if !client.has_level(PROTECTION_LEVEL).await? {
+        for strategy in &mut desk.strategies {
+            strategy.protect_positions = false;
+        }
+    }
+
     let request = v1::ApplyRequest {
         configuration: Some(desk),
         dry_run: false,

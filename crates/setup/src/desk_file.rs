@@ -26,6 +26,10 @@ const EMPTY_TABLES: &str = "[venues]\n[accounts]\n[strategies]\n";
 /// The strategy for orders by hand and for drills.
 pub(crate) const MANUAL: &str = "manual";
 
+/// The line of a new strategy that needs feature level 7.
+const PROTECTION: &str =
+    "protect_positions = true            # no switch, mode or breaker costs a position its stop\n";
+
 /// The first limits of a symbol, as multiples of the exchange's smallest notional. That scales them to any quote asset.
 const LIMIT_FACTORS: [(&str, &str, &str); 3] = [
     ("notional_max", "20", "in one order"),
@@ -163,6 +167,20 @@ impl DeskFile {
         self.append(&format!("\n{}{standby}", strategy(name, account)))
     }
 
+    /// Turns `protect_positions` of the strategy that was just added into a comment, for a cluster that would refuse the key. Returns
+    /// the note for the operator.
+    pub(crate) fn postpone_protection(&mut self) -> Result<String> {
+        let mut text = self.text.clone();
+        text.insert_str(text.rfind(PROTECTION).expect("a new strategy has the line"), "# ");
+        self.replace(text)?;
+        Ok(format!(
+            "protect_positions is off for the new strategy, because it needs feature level {}; after `tenure upgrade finish`, \
+             uncomment it in {}, and apply that",
+            domain::level::PROTECTION,
+            self.path
+        ))
+    }
+
     /// Follows a change of the cluster's desk that this file has too. A file that was outdated before stays so.
     pub(crate) fn follow(&mut self, before: &str, after: &str) {
         self.text = self.text.replacen(&format!("{TRACKS}{before}"), &format!("{TRACKS}{after}"), 1);
@@ -219,7 +237,7 @@ fn strategy(name: &str, account: &str) -> String {
          lease = \"{name}\"\n\
          cancel_after_lease_loss_ms = 60000  # after a minute without a holder of the lease, its orders are canceled\n\
          keep_stops = true                   # except the stops that protect its positions\n\
-         protect_positions = true            # no switch, mode or breaker costs a position its stop\n"
+         {PROTECTION}"
     )
 }
 

@@ -76,7 +76,7 @@ pub(crate) fn run(bot: &Bot, format: Format) -> Result<()> {
         let strategy = Strategy::check(&folder, &client, bot).await?;
         let login = Login::check(&folder, &client, bot).await?;
 
-        let mut changes = Vec::from_iter(strategy.apply().await?);
+        let mut changes = strategy.apply().await?;
         changes.extend(login.create(&directory).await?);
         Ok(changes)
     })?;

@@ -19,6 +19,8 @@ pub(super) struct Strategy<'a> {
     bot: &'a Bot,
     /// The extended file and the change of the desk; `None` if the cluster has the strategy.
     change: Option<(DeskFile, v1::ApplyRequest)>,
+    /// The note that the strategy is not protected yet.
+    postponed: Option<String>,
 }
 
 impl<'a> Strategy<'a> {
@@ -49,12 +51,17 @@ impl<'a> Strategy<'a> {
             check_beside(strategy, bot)?;
         }
         if desk.strategies.iter().any(|strategy| strategy.id == bot.name) {
-            return Ok(Self { folder, client, bot, change: None });
+            return Ok(Self { folder, client, bot, change: None, postponed: None });
         }
 
+        let mut postponed = None;
         if file.strategy(&bot.name).is_none() {
             file.add_bot(&bot.name, &bot.account)?;
+            if !client.has_level(domain::level::PROTECTION.0).await.map_err(Failure::from)? {
+                postponed = Some(file.postpone_protection()?);
+            }
         }
+
         check_owner(&desk, &file, bot)?;
         desk.strategies.extend(file.strategy(&bot.name).cloned());
         let request = v1::ApplyRequest {
@@ -66,12 +73,12 @@ impl<'a> Strategy<'a> {
         };
         let tried = client.call_any(async |node| Client::config(node).apply(request.clone()).await).await;
         tried.map_err(Failure::from)?;
-        Ok(Self { folder, client, bot, change: Some((file, request)) })
+        Ok(Self { folder, client, bot, change: Some((file, request)), postponed })
     }
 
-    /// Makes the change, and returns its description.
-    pub(super) async fn apply(self) -> Result<Option<String>> {
-        let Some((mut file, request)) = self.change else { return Ok(None) };
+    /// Makes the change, and returns the notes about it.
+    pub(super) async fn apply(self) -> Result<Vec<String>> {
+        let Some((mut file, request)) = self.change else { return Ok(Vec::new()) };
 
         // The file comes first: without the strategy, applying it would remove the bot.
         self.folder.write(desk_file::NAME, file.text())?;
@@ -82,7 +89,10 @@ impl<'a> Strategy<'a> {
 
         file.follow(request.expected(), &revision);
         self.folder.write(desk_file::NAME, file.text())?;
-        Ok(Some(format!("the desk has the new strategy {}", self.bot.name)))
+
+        let mut notes = vec![format!("the desk has the new strategy {}", self.bot.name)];
+        notes.extend(self.postponed);
+        Ok(notes)
     }
 }
 
