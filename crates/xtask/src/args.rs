@@ -110,8 +110,11 @@ pub(crate) enum Task {
         #[arg(default_value_t = 50, value_parser = value_parser!(u64).range(1..=GATEWAY_KILLS_MAX))]
         kills: u64,
     },
-    /// Run Freqtrade and NautilusTrader through the exchange port under faults; needs Python 3.12 and namespaces (5 minutes)
+    /// Run Freqtrade and NautilusTrader through the exchange port under faults; needs Python 3.12 and namespaces (15 minutes)
     Bots {
+        /// Run only the tests whose name has this text, such as trailing_stop or Futures.test_restore
+        #[arg(long, value_name = "TEXT")]
+        only: Option<String>,
         /// Test this program instead of a new build
         program: Option<PathBuf>,
     },
@@ -183,10 +186,12 @@ pub(crate) enum Task {
     },
     /// Install the program with `cargo install --git`, and flood its nodes with scripts that loop and allocate (15 minutes)
     Installed,
-    /// Write a data directory, which later builds must open
+    /// Write a data directory and a set-up folder, with which later builds must work
     Fixture {
-        /// Number of the format that this build writes
+        /// Number of the format that the release writes
         format: u32,
+        /// Program of the release, if it is not this build
+        released: Option<PathBuf>,
     },
     /// Record the HTTP and Redis replies of a release, which later builds must give, too
     Replies {

@@ -1,5 +1,5 @@
 //! `cargo xtask bots`: unmodified Freqtrade and NautilusTrader trade through the exchange port, on Spot and on futures, in a network
-//! with only loopback.
+//! with only loopback. Then Freqtrade with a trailing stop meets each obstacle before a fall of the market.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use crate::demo::network;
 use crate::libraries;
 use crate::run::{root, succeeds, target};
 
-pub(crate) fn test(program: &Path) -> Result<bool> {
+pub(crate) fn test(program: &Path, only: Option<&str>) -> Result<bool> {
     network::check()?;
     let tests = root().join("tests/port");
     let python = libraries::environment_of(
@@ -18,6 +18,8 @@ pub(crate) fn test(program: &Path) -> Result<bool> {
         &tests.join("bots/requirements.txt"),
     )?;
     let mut run = network::in_new_namespaces(Path::new("sh"));
-    run.args(["-c", "ip link set lo up && \"$0\" -B test_bots.py --verbose"]).arg(python);
+    run.args(["-c", "ip link set lo up && \"$0\" \"$@\""]).arg(python);
+    run.args(["-B", "-m", "unittest", "--verbose", "test_bots", "test_trailing_stop"]);
+    run.args(only.into_iter().flat_map(|text| ["-k", text]));
     succeeds(run.current_dir(tests).env("TENURE_BIN", program.canonicalize()?))
 }

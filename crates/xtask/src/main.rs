@@ -22,6 +22,7 @@ mod openapi;
 mod planted;
 mod profile;
 mod reference;
+mod released;
 mod risk;
 mod rules;
 mod run;
@@ -85,7 +86,9 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Power { cuts, seed } => on_request::power(&Profile::Release.program()?, cuts, seed),
         Task::Orders { count } => on_request::orders(count),
         Task::Gateway { kills } => on_request::gateway(kills),
-        Task::Bots { program } => bots::test(&program.map_or_else(|| Profile::Ci.program(), Ok)?),
+        Task::Bots { program, only } => {
+            bots::test(&program.map_or_else(|| Profile::Ci.program(), Ok)?, only.as_deref())
+        }
         Task::Mistakes { count, seed } => on_request::mistakes(count, seed),
         Task::Faults { count, seed, quiet_minutes } => on_request::faults(count, seed, quiet_minutes),
         Task::Notifications { minutes } => on_request::notifications(minutes),
@@ -109,7 +112,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Dist { binary, .. } => dist::dist(binary.as_deref()),
         Task::Openapi { program } => openapi::check(&program.map_or_else(|| Profile::Ci.program(), Ok)?),
         Task::Installed => on_request::installed(),
-        Task::Fixture { format } => on_request::fixture(format),
+        Task::Fixture { format, released } => on_request::fixture(format, released.as_deref()),
         Task::Replies { version, released } => on_request::replies(&version, released.as_deref()),
     }
 }

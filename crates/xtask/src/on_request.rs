@@ -3,7 +3,7 @@
 //! `clients`, `fixture N` and `replies VERSION`. Each but `installed` runs end-to-end tests, and passes its parameters as
 //! environment variables.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, bail, ensure};
@@ -11,10 +11,18 @@ use anyhow::{Result, bail, ensure};
 use crate::profile::{self, Profile, cargo_ci};
 use crate::run::{cargo, existing, output, quietly, root, succeeds, target};
 use crate::runner::{END_TO_END, Environment};
-use crate::{compatibility, libraries, test, tools};
+use crate::{compatibility, libraries, released, test, tools};
 
-/// Commit of the last release, whose nodes must agree with those of this build.
-const RELEASED: &str = "1077e67c";
+/// Tests of `cargo xtask upgrade`, the longest last.
+const UPGRADE_TESTS: [&str; 7] = [
+    "manual::manual_shows_real_output",
+    "elections::mixed_group_elects_after_crashes",
+    "port::port_works_with_released_nodes",
+    "setup::setup_extends_cluster_of_last_release",
+    "clients::programs_of_last_release_still_run",
+    "protection::protection_waits_for_its_level",
+    "nodes_upgrade_one_by_one_under_load",
+];
 
 /// Name of the test that cuts the power. An ordinary test run has it too, with few cuts.
 pub(crate) const POWER_TEST: &str = "long::power::acknowledged_writes_survive_power_cuts";
@@ -113,30 +121,17 @@ pub(crate) fn notifications(minutes: u64) -> Result<bool> {
 /// Upgrades nodes of the last release to this build one by one under load, and back, and finishes the upgrade. Builds
 /// the release unless its binary is given.
 pub(crate) fn upgrade(released: Option<&Path>) -> Result<bool> {
-    let released = released.map_or_else(build_released, existing)?;
+    let released = released.map_or_else(released::program, existing)?;
     let mut environment = tools::install()?;
+    environment.extend(released::clients()?);
     environment.push(("TENURE_RELEASED", released.into()));
-    Ok(run("upgrade::manual::manual_shows_real_output", environment.clone())?
-        && run("upgrade::elections::mixed_group_elects_after_crashes", environment.clone())?
-        && run("upgrade::port::port_refuses_newer_orders_by_name", environment.clone())?
-        && run("upgrade::nodes_upgrade_one_by_one_under_load", environment)?)
-}
 
-fn build_released() -> Result<PathBuf> {
-    let sources = target().join("released").join(RELEASED);
-    if !sources.exists() {
-        let mut git = Command::new("git");
-        git.current_dir(root()).args(["worktree", "add", "--detach"]).arg(&sources).arg(RELEASED);
-        quietly(&mut git)?;
+    for name in UPGRADE_TESTS {
+        if !run(&format!("upgrade::{name}"), environment.clone())? {
+            return Ok(false);
+        }
     }
-    let build = sources.join("target");
-    let mut cargo = cargo();
-    cargo.current_dir(&sources).env("CARGO_TARGET_DIR", &build);
-    // Not `--locked`: the lock file of 0.3.0 lacks three edges between crates that it has, and cargo adds them in this copy.
-    if !succeeds(cargo.args(["build", "--release", "--package", "tenure"]))? {
-        bail!("the build of the released commit {RELEASED} failed; see the errors above");
-    }
-    Ok(build.join("release/tenure"))
+    Ok(true)
 }
 
 /// Installs the program from the repository's URL as a user does, outside the checkout, and floods its nodes with
@@ -161,10 +156,13 @@ pub(crate) fn clients() -> Result<bool> {
     Ok(run("clients::all_library_locks_survive_leader_kills", environment)? && compatibility::fix()?)
 }
 
-/// Writes a data directory in the present format, which later builds must open.
-pub(crate) fn fixture(number: u32) -> Result<bool> {
+/// Writes a data directory and a set-up folder, with which later builds must work. Uses the present build unless the binary of the
+/// release is given.
+pub(crate) fn fixture(number: u32, released: Option<&Path>) -> Result<bool> {
+    let program = released.map_or_else(|| Profile::Release.program(), existing)?;
     let environment = vec![("TENURE_FIXTURE", number.to_string().into())];
-    run("fixture::fixture_of_present_format_is_written", environment)
+    Ok(run_on(&program, "fixture::fixture_of_present_format_is_written", environment.clone())?
+        && run_on(&program, "fixture_setup::setup_folder_of_release_is_written", environment)?)
 }
 
 /// Records the replies of a released build, which later builds must give, too. Uses the present build unless the binary of the
