@@ -109,8 +109,12 @@ fn orders_to_cancel<'a>(
     };
 
     let resting = state.orders().resting(&position.account, &position.symbol).map(|row| &**row);
-    let is_kept =
-        |order: &Order| kept.contains(&order.stop_leg()) || is_reducing_stop(order) || order.is_closing;
+    let is_kept = |order: &Order| {
+        kept.contains(&order.stop_leg())
+            || is_reducing_stop(order)
+            || order.is_closing
+            || state.is_spared_by_recovery(order)
+    };
     resting.filter(|order| order.position_key() == *position && is_old(order) && !is_kept(order)).collect()
 }
 

@@ -177,7 +177,9 @@ impl Controller {
         for (subject, mass_cancel) in &state.trading().switches.mass_cancels {
             let is_sending =
                 placing.iter().any(|order| mass_cancel.open.values().any(|open| open.contains(order)));
-            if let Some((stage, reason)) = next_stage(mass_cancel, is_sending) {
+            if let Some((stage, reason)) = next_stage(mass_cancel, is_sending)
+                && (stage != Stage::Canceled || !state.may_lack_orders(subject))
+            {
                 reached.push((subject.clone(), stage, reason));
             }
         }

@@ -20,6 +20,7 @@ mod orders;
 mod prices;
 mod problems;
 mod reads;
+mod recovery;
 mod reliability;
 mod replace;
 mod reports;
@@ -299,6 +300,7 @@ impl State {
                 self.epoch = self.epoch.max(after).next(share);
                 self.keys.block_leases(change);
                 self.note_new_epoch(share);
+                self.begin_recovery();
                 // The bots must come back to a recovered cluster, and get the whole delay for it.
                 self.update_lease_timers(GrantEnd::Ordinary);
                 Answer::Changed(true)
@@ -318,6 +320,9 @@ impl State {
             self.name_desk_leases();
             self.update_lease_timers(GrantEnd::Ordinary);
             self.correct_closed_orders();
+        }
+        if before < level::PROTECTION && self.level >= level::PROTECTION {
+            self.note_keeping_mass_cancels();
         }
         level > before
     }

@@ -93,6 +93,7 @@ fn switches() -> Switches {
         modes: [(Subject::Account(name("main")), (Mode::ReduceOnly, note(104)))].into(),
         breakers: [(name("sim"), note(105))].into(),
         mass_cancels: [(Subject::All, MassCancel::default())].into(),
+        ..Switches::default()
     }
 }
 
@@ -637,7 +638,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
     for (_, MarketPrice { price: _, venue_ms: _ }) in market_prices.0 {}
     for (_, Ledger { number: _, read_to: _ }) in ledgers.0 {}
     for (_, Breaker { phase: _, since: _, until: _, openings: _, trials: _, note: _ }) in breakers {}
-    let Switches { kills, modes: _, breakers: _, mass_cancels } = switches;
+    let Switches { kills, modes: _, breakers: _, mass_cancels, is_recovering: _, lifted_stops: _ } = switches;
     for (
         _,
         MassCancel {
@@ -646,6 +647,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
             canceled: _,
             filled: _,
             never_placed: _,
+            keeps_stops: _,
             kept_stops: _,
             canceled_stops: _,
             flatten: _,

@@ -23,7 +23,7 @@ use domain::orders::{Fact, PositionSide, Side};
 use domain::trading::account::Account;
 use domain::trading::balance::Difference;
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::Rest;
+use domain::trading::flatten::{Rest, RestKind};
 use domain::trading::futures::PositionName;
 use domain::trading::futures::books::{FuturesEntry, PositionDifference, ShownPosition};
 use domain::trading::futures::income::{Income, IncomeKind};
@@ -62,6 +62,8 @@ pub(crate) fn action(
         "futures" => TradingAction::RecordFutures { account, entry: entry(args)? },
         "flattened" => {
             let symbol = symbol(args);
+            let kind =
+                if args.take_key("kind") == Some("retried") { RestKind::Retried } else { RestKind::Final };
             let mut rests = Vec::new();
             while let Some(side) = args.next_pos() {
                 rests.push(Rest {
@@ -69,6 +71,7 @@ pub(crate) fn action(
                     position_side: position_side(side)?,
                     quantity: next(args)?.parse()?,
                     cause: Text::new("halted"),
+                    kind,
                 });
             }
             TradingAction::EndFlatten { subject: scope(args), account, rests, audit }

@@ -12,7 +12,7 @@ use domain::orders::resolution::Presence;
 use domain::orders::{Authorization, Fill, FillKey, Intent, Order, OrderId, PositionSide, Side, Tag};
 use domain::trading::balance::{BalanceEntry, Difference};
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::{Flatten, Rest};
+use domain::trading::flatten::{Flatten, LiftedStop, Rest, RestKind};
 use domain::trading::futures::books::{
     FindingKind, FuturesBooks, FuturesEntry, PositionDifference, SymbolFinding,
 };
@@ -192,7 +192,12 @@ fn each_record_field_counts() {
             position_side: PositionSide::Both,
             quantity: Total::ZERO,
             cause: Text::new(cause),
+            kind: RestKind::Final,
         }]
+    }
+    fn lifted(trading: &mut Trading) -> &mut LiftedStop {
+        let first = LiftedStop { position: key(), cancel: None, attempts: 0 };
+        trading.switches.lifted_stops.entry(OrderId(Serial(1))).or_insert(first)
     }
     fn key() -> PositionKey {
         PositionKey::of(&intent())
@@ -254,6 +259,12 @@ fn each_record_field_counts() {
             |trading| _ = flatten(trading).rounds.insert(key(), 2),
             |trading| _ = flatten(trading).rests.insert(name("main"), rest("a")),
             |trading| _ = flatten(trading).rests.insert(name("main"), rest("b")),
+            |trading| flatten(trading).rests.values_mut().for_each(|rests| rests[0].kind = RestKind::Dust),
+            |trading| trading.switches.mass_cancels.entry(Subject::All).or_default().keeps_stops = true,
+            |trading| trading.switches.is_recovering = true,
+            |trading| _ = lifted(trading),
+            |trading| lifted(trading).cancel = Some(Serial(2)),
+            |trading| lifted(trading).attempts = 1,
         ],
     );
 }

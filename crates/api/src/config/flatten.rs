@@ -137,7 +137,7 @@ fn left(key: &PositionKey, quantity: Total, cause: &str) -> v1::LeftPosition {
 
 fn rest_to_wire(
     account: &AccountId,
-    Rest { symbol, position_side, quantity, cause }: &Rest,
+    Rest { symbol, position_side, quantity, cause, kind: _ }: &Rest,
 ) -> v1::LeftPosition {
     v1::LeftPosition {
         account: account.to_string(),

@@ -16,6 +16,7 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         canceled,
         filled,
         never_placed,
+        keeps_stops: _,
         ref kept_stops,
         canceled_stops,
         ref flatten,

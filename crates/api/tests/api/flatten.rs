@@ -6,7 +6,7 @@ use domain::orders::PositionSide;
 use domain::orders::report::Text;
 use domain::trading::Subject;
 use domain::trading::command::{Adjustment, TradingAction};
-use domain::trading::flatten::Rest;
+use domain::trading::flatten::{Rest, RestKind};
 use testing::desk::{audit, name};
 use tonic::{Request, Response, Status};
 use wire::switch::Scope;
@@ -107,6 +107,7 @@ async fn progress_shows_rests_and_direct_accounts() {
     assert_eq!((&begun.pending_accounts[..], &*begun.direct[0].account), (&["desk".to_owned()][..], "bots"));
 
     let rest = Rest {
+        kind: RestKind::Final,
         symbol: name("BTCUSDT"),
         position_side: PositionSide::Short,
         quantity: name::<domain::Decimal>("-1").into(),

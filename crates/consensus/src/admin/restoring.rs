@@ -6,7 +6,7 @@
 //! All that protects against the lost cluster is in the snapshot itself, so no moment exists at which the group works without it:
 //! * a new epoch: every new fencing token is greater than every old one, and holders of old ones are fenced;
 //! * every lease is blocked for its whole time;
-//! * the kill switch of all is engaged, until a person has looked;
+//! * the kill switch of all is engaged, until a person has looked, and no mass cancel or flatten goes on;
 //! * serials begin above all that the lost cluster may have used, so no order id stands for two orders.
 //!
 //! On nodes with first admins the state also enforces rights, and gets those of their tokens that its history has never had.
@@ -16,8 +16,8 @@ use std::collections::BTreeSet;
 use domain::trading::Subject;
 use domain::trading::command::TradingAction;
 use domain::{
-    Action, Audit, Checkpoint, Digest, Epoch, EpochShare, Image, Members, NodeId, Role, Serial, State,
-    UserName,
+    Action, Audit, Checkpoint, Digest, Epoch, EpochShare, FeatureLevel, Image, Members, NodeId, Role, Serial,
+    State, UserName, level,
 };
 use store::LogId;
 
@@ -93,7 +93,7 @@ impl Admin {
 
         let id = LogId { term: restoration.term + 1, index: restoration.index + 1 };
         let cause = restoration.audit.clone();
-        let begin = move || first_state(image, digest, &restoration, id);
+        let begin = move || first_state(image, digest, &restoration, id, level);
         let mut first = self.in_background("restore state", begin).await??;
         write_history(sealed, &mut first.state).await?;
 
@@ -151,6 +151,7 @@ fn first_state(
     digest: Digest,
     plan: &Restoration,
     id: LogId,
+    founders_level: FeatureLevel,
 ) -> Result<FirstState, AdminError> {
     let refuse = |why: String| AdminError::Refused(why);
     let restored = State::from_image(image, digest).map_err(|wrong| refuse(wrong.to_string()))?;
@@ -168,6 +169,13 @@ fn first_state(
     let digest = digest_of(&image);
     let state = State::from_image(image, digest).map_err(|wrong| refuse(wrong.to_string()))?;
     let mut first = FirstState { state, id };
+
+    // Only from this level on does a new epoch end the mass cancels and flattens of the backup.
+    if first.state.level() < level::PROTECTION && founders_level >= level::PROTECTION {
+        let audit =
+            Box::new(Audit { subject: format!("feature level {founders_level}"), ..plan.audit.clone() });
+        first.apply([Action::RaiseLevel { level: founders_level, audit }])?;
+    }
 
     let audit = Box::new(plan.audit.clone());
     let after = plan.epoch.get().checked_sub(1).and_then(Epoch::new);

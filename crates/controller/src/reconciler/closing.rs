@@ -12,7 +12,7 @@ use domain::orders::id::OrderId;
 use domain::orders::order::{Order, TermAndTime};
 use domain::orders::report::Text;
 use domain::orders::{PositionSide, Side};
-use domain::trading::flatten::Rest;
+use domain::trading::flatten::{Rest, RestKind};
 use domain::trading::futures::PositionName;
 use domain::trading::venue::{Instrument, Market};
 use domain::trading::{BlockCause, PositionKey, Subject, Total, TradingBlock};
@@ -327,6 +327,7 @@ impl Plan {
                     position_side,
                     quantity,
                     cause: Text::new(&cause),
+                    kind: RestKind::Final,
                 });
             }
         }

@@ -210,7 +210,7 @@ impl Reconciler<'_> {
     /// Logs the end of the flatten on this account. Returns what it waits for if the log does not take that.
     async fn end_flatten(&self, subject: &Subject, rests: Vec<Rest>) -> String {
         let account = self.handle.account.clone();
-        for Rest { symbol, position_side, quantity, cause } in &rests {
+        for Rest { symbol, position_side, quantity, cause, .. } in &rests {
             tracing::warn!(%account, %symbol, %position_side, %quantity, %cause, "the flatten leaves a position");
         }
 

@@ -286,7 +286,7 @@ impl State {
 }
 
 /// Returns whether a scope can have positions on an account.
-fn covers_account(configuration: &Configuration, subject: &Subject, account: &Account) -> bool {
+pub(super) fn covers_account(configuration: &Configuration, subject: &Subject, account: &Account) -> bool {
     match subject {
         Subject::All => true,
         Subject::Venue(id) => account.venue == *id,

@@ -61,6 +61,8 @@ impl State {
             order.intent().and_then(|intent| self.trading.configuration.strategy(&intent.strategy));
         let Some(strategy) = strategy.filter(|strategy| self.has_lost_lease(strategy)) else { return false };
 
-        !order.is_closing && (cancels_stop(order, strategy.keep_stops) || !self.is_protective_stop(order))
+        !order.is_closing
+            && !self.is_spared_by_recovery(order)
+            && (cancels_stop(order, strategy.keep_stops) || !self.is_protective_stop(order))
     }
 }

@@ -15,7 +15,7 @@ use crate::trading::account::AccountMode;
 use crate::trading::controls::{Choices, Control};
 use crate::trading::mass_cancel::MassCancel;
 use crate::trading::scope::Subject;
-use crate::trading::{Class, Configuration, Market};
+use crate::trading::{Class, Configuration, Market, PositionKey};
 use crate::{AccountId, Serial, Symbol, level};
 
 impl State {
@@ -24,6 +24,7 @@ impl State {
     pub(super) fn begin_mass_cancel(&mut self, subject: Subject, keep_stops: bool, flatten: bool) {
         // A flatten sells the coins that a spot stop would lock.
         let keep_stops = keep_stops && !flatten;
+        let keeps_stops = keep_stops && self.level >= level::PROTECTION;
         let flatten = flatten.then(|| self.new_flatten(&subject));
 
         let orders = &self.orders;
@@ -35,6 +36,7 @@ impl State {
             for stop in running.kept_stops.clone().into_iter().filter(is_canceled) {
                 give_up_stop(running, orders, stop);
             }
+            running.keeps_stops = keeps_stops;
             running.flatten = flatten.or(running.flatten.take());
             return;
         }
@@ -42,6 +44,7 @@ impl State {
         let (canceled, kept_stops): (BTreeSet<_>, _) =
             self.protective_stops_in(&subject).into_iter().partition(is_canceled);
         let mut mass_cancel = MassCancel {
+            keeps_stops,
             kept_stops,
             canceled_stops: canceled.len() as u64,
             flatten,
@@ -54,6 +57,15 @@ impl State {
         self.trading.switches.mass_cancels.insert(subject, mass_cancel);
     }
 
+    /// Notes which mass cancels from before feature level 7 keep stops.
+    pub(super) fn note_keeping_mass_cancels(&mut self) {
+        for mass_cancel in self.trading.switches.mass_cancels.values_mut() {
+            let mut kept = mass_cancel.kept_stops.iter().filter_map(|id| self.orders.get(*id));
+            mass_cancel.keeps_stops = kept.any(|stop| stop.market == Market::Spot);
+            self.trading_touched.records = true;
+        }
+    }
+
     /// Returns the protective stops among the orders that a mass cancel in a scope would cancel.
     pub fn protective_stops_in(&self, subject: &Subject) -> BTreeSet<OrderId> {
         if self.level < level::RISK_RULES {
@@ -63,8 +75,20 @@ impl State {
         let stops =
             self.unsettled_in(subject).filter(|order| order.is_stop() && self.is_gateway_order(order));
         let positions: BTreeSet<_> = stops.map(|order| order.position_key()).collect();
+        positions.iter().flat_map(|position| self.stops_to_keep(subject, position)).collect()
+    }
+
+    /// Returns the stops of a position that a mass cancel can keep.
+    fn stops_to_keep(&self, subject: &Subject, position: &PositionKey) -> BTreeSet<OrderId> {
         let is_covered = |order: &Order| covers(&self.trading.configuration, subject, order);
-        positions.iter().flat_map(|position| self.protective_stops_among(position, is_covered)).collect()
+        if !self.is_unread_since_recovery(&position.account, &position.symbol) {
+            return self.protective_stops_among(position, is_covered);
+        }
+
+        // The log may still lack the trades that a stop protects.
+        let mut stops = self.orders.open_in(&position.account, &position.symbol);
+        stops.retain(|order| order.is_stop() && is_covered(order) && !self.is_in_mass_cancel(order));
+        stops.iter().map(|stop| stop.id).collect()
     }
 
     /// Updates the mass cancels for an order that has changed.
@@ -74,11 +98,18 @@ impl State {
         }
 
         let is_gateway_order = self.is_gateway_order(order);
+        let is_open_stop =
+            self.level >= level::PROTECTION && order.is_stop() && order.end_at_venue().is_none();
         let configuration = &self.trading.configuration;
         for (subject, mass_cancel) in &mut self.trading.switches.mass_cancels {
             let is_listed = mass_cancel.contains(order.account(), order.id)
                 || mass_cancel.kept_stops.contains(&order.stop_leg());
-            if is_listed || is_gateway_order && covers(configuration, subject, order) {
+            let is_added = !is_listed && is_gateway_order && covers(configuration, subject, order);
+
+            // A stop can appear later: it has passed the switch, or was found after a restore. `judge_kept_stops` follows.
+            if is_added && is_open_stop && !cancels_stop(order, mass_cancel.keeps_stops) {
+                mass_cancel.kept_stops.insert(order.id);
+            } else if is_listed || is_added {
                 note(mass_cancel, &self.orders, order);
             }
         }
@@ -93,11 +124,8 @@ impl State {
                 kept.filter(|stop| stop.account() == account && stop.symbol() == symbol).collect();
 
             let positions: BTreeSet<_> = kept.iter().map(|stop| stop.position_key()).collect();
-            let is_covered = |order: &Order| covers(&self.trading.configuration, subject, order);
-            let fitting: BTreeSet<_> = positions
-                .iter()
-                .flat_map(|position| self.protective_stops_among(position, is_covered))
-                .collect();
+            let fitting: BTreeSet<_> =
+                positions.iter().flat_map(|position| self.stops_to_keep(subject, position)).collect();
             surplus.extend(
                 kept.iter().filter(|stop| !fitting.contains(&stop.id)).map(|stop| (subject.clone(), stop.id)),
             );

@@ -72,14 +72,17 @@ impl State {
                     // Reported by a former leader.
                     TradingAnswer::Switched(SwitchResult::Unchanged)
                 } else {
-                    self.trading.reconciled.record(account, term);
+                    self.trading.reconciled.record(account.clone(), term);
+                    self.follow_recovery(&account);
                     TradingAnswer::Switched(SwitchResult::Changed)
                 }
             }
             TradingAction::SetBlock { term, .. } if term != at.term => TradingAnswer::Stale,
             TradingAction::SetBlock { account, symbol, block, .. } => {
                 let Trading { reconciled, configuration, .. } = &mut self.trading;
-                match reconciled.set_block(configuration, (account, symbol), block) {
+                let is_changed = reconciled.set_block(configuration, (account.clone(), symbol), block);
+                self.follow_recovery(&account);
+                match is_changed {
                     Some(true) => TradingAnswer::Switched(SwitchResult::Changed),
                     Some(false) => TradingAnswer::Switched(SwitchResult::Unchanged),
                     None => TradingAnswer::Unknown,

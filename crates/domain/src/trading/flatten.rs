@@ -12,7 +12,7 @@ use crate::orders::intent::PositionSide;
 use crate::orders::report::Text;
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
-use crate::{AccountId, Symbol};
+use crate::{AccountId, Serial, Symbol};
 
 /// Progress of closing the positions of one kill switch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,6 +35,30 @@ pub struct Rest {
     /// Below zero it is short.
     pub quantity: Total,
     pub cause: Text,
+    pub kind: RestKind,
+}
+
+/// Further treatment of a rest. Digests contain its position: add new ones at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestKind {
+    /// It needs an operator. The only kind below feature level 7.
+    Final,
+    /// It is below the minimum order, and no problem.
+    Dust,
+    /// The leader keeps trying to close it.
+    Retried,
+}
+
+/// Spot stop that the cluster has *lifted*: canceled to free its coins for a sale. If the position remains, the cluster *reinstates*
+/// the stop as a new order, which takes over this record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LiftedStop {
+    /// Position that the stop protects. A restored stop does not name it.
+    pub position: PositionKey,
+    /// Serial of the cluster's last cancel; `None` for a reinstated stop that has not been lifted again.
+    pub cancel: Option<Serial>,
+    /// Attempts to reinstate it since it was lifted.
+    pub attempts: u32,
 }
 
 impl Flatten {
@@ -52,12 +76,15 @@ impl Flatten {
 
         for (account, rests) in rests {
             hasher.bytes(account.as_str().as_bytes()).u64(rests.len() as u64);
-            for Rest { symbol, position_side, quantity, cause } in rests {
+            for Rest { symbol, position_side, quantity, cause, kind } in rests {
                 hasher
                     .bytes(symbol.as_str().as_bytes())
                     .u64(*position_side as u64)
                     .bytes(cause.as_str().as_bytes());
                 quantity.feed(hasher);
+                if *kind != RestKind::Final {
+                    hasher.bytes(b"kind").u64(*kind as u64);
+                }
             }
         }
     }
@@ -67,7 +94,15 @@ impl Rest {
     /// Returns an upper bound of the encoded size.
     pub(crate) fn bytes(&self) -> usize {
         // A sum as text, and the framing.
-        const FIXED_BYTES: usize = 80;
+        const FIXED_BYTES: usize = 82;
         NAME_BYTES_MAX + FIXED_BYTES + self.cause.as_str().len()
+    }
+}
+
+impl LiftedStop {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        let Self { position, cancel, attempts } = self;
+        hasher.option(cancel.map(|cancel| cancel.0));
+        position.feed(hasher.u64((*attempts).into()));
     }
 }

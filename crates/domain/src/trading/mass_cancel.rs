@@ -28,6 +28,8 @@ pub struct MassCancel {
     pub filled: u64,
     /// Orders that were not sent, were rejected, or are proven absent.
     pub never_placed: u64,
+    /// Whether the latest command keeps the protective stops of spot accounts. Never set below feature level 7.
+    pub keeps_stops: bool,
     /// Protective stops that stay, as long as they fit their positions. The stop leg of an OCO list keeps the whole list.
     pub kept_stops: BTreeSet<OrderId>,
     /// Number of protective stops among the orders to cancel.
@@ -113,7 +115,17 @@ impl MassCancel {
     }
 
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
-        let Self { stage, open, canceled, filled, never_placed, kept_stops, canceled_stops, flatten } = self;
+        let Self {
+            stage,
+            open,
+            canceled,
+            filled,
+            never_placed,
+            keeps_stops,
+            kept_stops,
+            canceled_stops,
+            flatten,
+        } = self;
         hasher.u64(*stage as u64).u64(*canceled).u64(*filled).u64(*never_placed).u64(open.len() as u64);
         for (account, orders) in open {
             hasher.bytes(account.as_str().as_bytes()).u64(orders.len() as u64);
@@ -128,6 +140,9 @@ impl MassCancel {
             for order in kept_stops {
                 hasher.u64(order.0.0);
             }
+        }
+        if *keeps_stops {
+            hasher.bytes(b"keeps stops");
         }
         if let Some(flatten) = flatten {
             flatten.feed(hasher);

@@ -8,9 +8,12 @@ use std::collections::BTreeMap;
 
 use crate::digest::Hasher;
 use crate::limits::{OTHER_SWITCHES_MAX, TRADER_SWITCHES_MAX};
+use crate::orders::id::OrderId;
 use crate::orders::reason::Mode;
+use crate::trading::flatten::LiftedStop;
 use crate::trading::mass_cancel::MassCancel;
 use crate::trading::scope::Subject;
+use crate::trading::venue::Market;
 use crate::{Serial, VenueId};
 
 /// Actor and reason of a switch.
@@ -45,6 +48,11 @@ pub struct Switches {
     pub modes: BTreeMap<Subject, (Mode, SwitchNote)>,
     /// Circuit breakers forced open by people: they reject every order at the venue; cancels still pass.
     pub breakers: BTreeMap<VenueId, SwitchNote>,
+    /// Whether the kill switch of all has not been released since a restore or a recovery.
+    pub is_recovering: bool,
+    /// Stops that the cluster must place again, or has placed again. They outlast their flatten: its release must not leave a
+    /// position without a stop.
+    pub lifted_stops: BTreeMap<OrderId, LiftedStop>,
 }
 
 impl Switches {
@@ -64,6 +72,7 @@ impl Switches {
     /// Releases a kill switch, which also ends its mass cancel.
     pub fn release(&mut self, subject: &Subject) -> SwitchResult {
         self.mass_cancels.remove(subject);
+        self.is_recovering &= *subject != Subject::All;
         changed(self.kills.remove(subject).is_some())
     }
 
@@ -109,8 +118,21 @@ impl Switches {
         self.modes.get(subject).map_or(Mode::Normal, |(mode, _)| *mode)
     }
 
+    /// Returns whether the latest mass cancel of a kill switch keeps stops. A flatten keeps each until its position is sold.
+    pub fn keeps_stops(&self, subject: &Subject) -> bool {
+        self.mass_cancels.get(subject).is_some_and(|mass_cancel| mass_cancel.keeps_stops)
+    }
+
+    /// Returns whether a new protective stop may pass a kill switch. After a restore the positions in the log can be wrong.
+    pub fn admits_stops(&self, subject: &Subject, market: Market) -> bool {
+        let admits = |mass_cancel: &MassCancel| {
+            mass_cancel.flatten.is_none() && (mass_cancel.keeps_stops || market == Market::Linear)
+        };
+        !self.is_recovering && self.mass_cancels.get(subject).is_none_or(admits)
+    }
+
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
-        let Self { kills, mass_cancels, modes, breakers } = self;
+        let Self { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = self;
         for len in [kills.len(), modes.len(), breakers.len()] {
             hasher.u64(len as u64);
         }
@@ -133,6 +155,12 @@ impl Switches {
         for (subject, mass_cancel) in mass_cancels {
             subject.feed(hasher.bytes(b"mass cancel"));
             mass_cancel.feed(hasher);
+        }
+        if *is_recovering {
+            hasher.bytes(b"recovering");
+        }
+        for (stop, lifted) in lifted_stops {
+            lifted.feed(hasher.bytes(b"lifted stop").u64(stop.0.0));
         }
     }
 }

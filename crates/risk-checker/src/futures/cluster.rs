@@ -12,7 +12,7 @@ use domain::orders::{self, Fill, FillKey, Intent, OrderType, Reason, Tag, TimeIn
 use domain::trading::account::AccountMode;
 use domain::trading::balance::{BalanceEntry, Difference};
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::Rest;
+use domain::trading::flatten::{Rest, RestKind};
 use domain::trading::futures::books::{FindingKind, FuturesEntry, PositionDifference, ShownPosition};
 use domain::trading::futures::income;
 use domain::trading::futures::settings::{FuturesSettings, MarginSettings, MarginType, PositionMode};
@@ -247,6 +247,7 @@ impl Cluster {
             },
             Event::EndFlatten { scope, rest } => {
                 let left = |position: Position| Rest {
+                    kind: RestKind::Final,
                     symbol: NAMES.symbol(position.symbol),
                     position_side: position.side,
                     quantity: total(model.books.quantity(position)),

@@ -2,14 +2,16 @@
 //!
 //! Invalid data is a [`DecodeError`].
 
+use domain::Serial;
 use domain::orders::command::Close;
+use domain::orders::id::OrderId;
 use domain::orders::report::Text;
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::{Flatten, Rest};
+use domain::trading::flatten::{Flatten, LiftedStop, Rest, RestKind};
 
 use crate::error::{enum_of, required_field};
 use crate::log::flatten_row::{Rests, Round};
-use crate::order::{decimal_of, decimal_text, parse_stored};
+use crate::order::{decimal_of, decimal_text, order_of, parse_stored};
 use crate::record::audit_of;
 use crate::sorted_rows::{ascending_map, ascending_set};
 use crate::trading::futures::{name_of, name_row};
@@ -98,23 +100,50 @@ impl TryFrom<log::FlattenRow> for Flatten {
 }
 
 pub(super) fn rest_row(rest: &Rest) -> log::Rest {
-    let Rest { symbol, position_side, quantity, cause } = rest;
+    let Rest { symbol, position_side, quantity, cause, kind } = rest;
+    let kind = match kind {
+        RestKind::Final => log::RestKind::Final,
+        RestKind::Dust => log::RestKind::Dust,
+        RestKind::Retried => log::RestKind::Retried,
+    };
     log::Rest {
         name: name_row(symbol, *position_side),
         quantity: quantity.to_string(),
         cause: cause.to_string(),
+        kind: kind.into(),
     }
 }
 
 fn rests_of(rows: Vec<log::Rest>) -> Result<Vec<Rest>, DecodeError> {
-    let rest_of = |log::Rest { name, quantity, cause }| {
+    let rest_of = |log::Rest { name, quantity, cause, kind }| {
         let (symbol, position_side) = name_of(name)?;
         Ok(Rest {
             symbol,
             position_side,
             quantity: parse_stored("Rest.quantity", &quantity)?,
             cause: Text::new(&cause),
+            kind: match enum_of::<log::RestKind>("Rest.kind", kind)? {
+                log::RestKind::Final => RestKind::Final,
+                log::RestKind::Dust => RestKind::Dust,
+                log::RestKind::Retried => RestKind::Retried,
+            },
         })
     };
     rows.into_iter().map(rest_of).collect()
+}
+
+pub(super) fn lifted_stop_row((stop, lifted): (&OrderId, &LiftedStop)) -> log::LiftedStopRow {
+    let LiftedStop { position, cancel, attempts } = lifted;
+    log::LiftedStopRow {
+        stop: stop.0.0,
+        position: Some(key_row(position)),
+        cancel: cancel.map(|cancel| cancel.0),
+        attempts: *attempts,
+    }
+}
+
+pub(super) fn lifted_stop_of(row: log::LiftedStopRow) -> Result<(OrderId, LiftedStop), DecodeError> {
+    let log::LiftedStopRow { stop, position, cancel, attempts } = row;
+    let position = key_of(&required_field("LiftedStopRow.position", position)?)?;
+    Ok((order_of(stop), LiftedStop { position, cancel: cancel.map(Serial), attempts }))
 }

@@ -42,6 +42,7 @@ pub(super) fn mass_cancel_row((subject, mass_cancel): (&Subject, &MassCancel)) -
         canceled,
         filled,
         never_placed,
+        keeps_stops,
         ref kept_stops,
         canceled_stops,
         ref flatten,
@@ -59,6 +60,7 @@ pub(super) fn mass_cancel_row((subject, mass_cancel): (&Subject, &MassCancel)) -
         canceled,
         filled,
         never_placed,
+        keeps_stops,
         kept_stops,
         canceled_stops,
         flatten: flatten.as_ref().map(Into::into),
@@ -73,6 +75,7 @@ pub(super) fn mass_cancel_of(row: log::MassCancelRow) -> Result<(Subject, MassCa
         canceled,
         filled,
         never_placed,
+        keeps_stops,
         kept_stops,
         canceled_stops,
         flatten,
@@ -88,6 +91,16 @@ pub(super) fn mass_cancel_of(row: log::MassCancelRow) -> Result<(Subject, MassCa
     let stage = enum_of::<log::Stage>("MassCancelRow.stage", stage)?.try_into()?;
     Ok((
         subject_of("MassCancelRow.subject", subject)?,
-        MassCancel { stage, open, canceled, filled, never_placed, kept_stops, canceled_stops, flatten },
+        MassCancel {
+            stage,
+            open,
+            canceled,
+            filled,
+            never_placed,
+            keeps_stops,
+            kept_stops,
+            canceled_stops,
+            flatten,
+        },
     ))
 }

@@ -18,6 +18,7 @@ use crate::sorted_rows::ascending_map;
 use crate::trading::balance::{balances_of, balances_row};
 use crate::trading::block::{block_rows, blocks_of};
 use crate::trading::breaker::{breaker_of, breaker_row};
+use crate::trading::flatten::{lifted_stop_of, lifted_stop_row};
 use crate::trading::futures::{books_of, books_row};
 use crate::trading::ledger::{ledger_rows, ledgers_of};
 use crate::trading::market::{price_rows, prices_of, reported_trade_of, reported_trade_row};
@@ -121,7 +122,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         reserves,
         lease_losses,
     } = records;
-    let Switches { kills, mass_cancels, modes, breakers } = switches;
+    let Switches { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = switches;
     let Counters { positions, clocks, day, notionals, last_trades, reported_trades } = counters;
     let kill = |(subject, note): (&Subject, &SwitchNote)| log::KillRow {
         subject: Some(subject.into()),
@@ -172,6 +173,8 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         ledgers: ledger_rows(ledgers),
         market_prices: price_rows(market_prices),
         mass_cancels: mass_cancels.iter().map(mass_cancel_row).collect(),
+        is_recovering: *is_recovering,
+        lifted_stops: lifted_stops.iter().map(lifted_stop_row).collect(),
         position_sums: profits.sums.iter().map(sums_row).collect(),
         day_profits: profits.today.iter().map(day_row).collect(),
         balances: balances.iter().map(balances_row).collect(),
@@ -202,6 +205,11 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         mass_cancels: ascending_map(
             "TradingRow.mass_cancels",
             row.mass_cancels.into_iter().map(mass_cancel_of),
+        )?,
+        is_recovering: row.is_recovering,
+        lifted_stops: ascending_map(
+            "TradingRow.lifted_stops",
+            row.lifted_stops.into_iter().map(lifted_stop_of),
         )?,
         modes: ascending_map("TradingRow.modes", modes)?,
         breakers: ascending_map("TradingRow.breakers", breakers)?,

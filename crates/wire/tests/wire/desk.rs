@@ -276,7 +276,7 @@ pub(crate) fn trading() -> TradingRecords {
             kills: [(Subject::All, note()), (Subject::Trader(name("tra")), note())].into(),
             modes: [(Subject::Symbol(name("BTC")), (Mode::CancelOnly, note()))].into(),
             breakers: [(name("sim"), note())].into(),
-            mass_cancels: BTreeMap::new(),
+            ..Switches::default()
         },
         reconciled: Reconciled { terms: [(name("acc"), 2)].into(), ..Reconciled::default() },
         // Empty, because the older formats that this fixture is written in do not have them.

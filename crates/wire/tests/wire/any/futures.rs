@@ -8,7 +8,7 @@ use domain::orders::options::{Options, WorkingType};
 use domain::orders::report::{OrderName, ReportSource};
 use domain::orders::{Fact, PositionSide, Report};
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::{Flatten, Rest};
+use domain::trading::flatten::{Flatten, LiftedStop, Rest, RestKind};
 use domain::trading::futures::PositionName;
 use domain::trading::futures::books::{
     FindingKind, FuturesBooks, FuturesEntry, PositionDifference, ShownPosition, SymbolFinding,
@@ -207,8 +207,15 @@ pub(super) fn flatten() -> BoxedStrategy<Flatten> {
         .boxed()
 }
 
+pub(super) fn lifted_stop() -> BoxedStrategy<LiftedStop> {
+    (position_key(), option::of(serial()), any::<u32>())
+        .prop_map(|(position, cancel, attempts)| LiftedStop { position, cancel, attempts })
+        .boxed()
+}
+
 fn rest() -> impl Strategy<Value = Rest> {
     (position_name(), total(), text()).prop_map(|((symbol, position_side), quantity, cause)| Rest {
+        kind: RestKind::Final,
         symbol,
         position_side,
         quantity,

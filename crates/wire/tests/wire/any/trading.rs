@@ -435,12 +435,30 @@ fn mass_cancel() -> BoxedStrategy<MassCancel> {
         select(&Stage::ALL),
         open,
         btree_set(serial().prop_map(OrderId), 0..3),
-        any::<(u64, u64, u64, u64)>(),
+        any::<(u64, u64, u64, u64, bool)>(),
         option::of(futures::flatten()),
     )
-        .prop_map(|(stage, open, kept_stops, (canceled, filled, never_placed, canceled_stops), flatten)| {
-            MassCancel { kept_stops, canceled_stops, stage, open, canceled, filled, never_placed, flatten }
-        })
+        .prop_map(
+            |(
+                stage,
+                open,
+                kept_stops,
+                (canceled, filled, never_placed, canceled_stops, keeps_stops),
+                flatten,
+            )| {
+                MassCancel {
+                    keeps_stops,
+                    kept_stops,
+                    canceled_stops,
+                    stage,
+                    open,
+                    canceled,
+                    filled,
+                    never_placed,
+                    flatten,
+                }
+            },
+        )
         .boxed()
 }
 
@@ -521,18 +539,18 @@ fn breaker() -> BoxedStrategy<Breaker> {
 }
 
 pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
-    let switches = (
-        btree_map(subject(), note(), 0..3),
-        btree_map(subject(), (mode(), note()), 0..3),
-        btree_map(name::<VenueId>(), note(), 0..2),
-        btree_map(subject(), mass_cancel(), 0..2),
-    )
-        .prop_map(|(kills, modes, breakers, mass_cancels)| Switches {
-            kills,
-            modes,
-            breakers,
-            mass_cancels,
-        });
+    let switches =
+        (
+            btree_map(subject(), note(), 0..3),
+            btree_map(subject(), (mode(), note()), 0..3),
+            btree_map(name::<VenueId>(), note(), 0..2),
+            btree_map(subject(), mass_cancel(), 0..2),
+            any::<bool>(),
+            btree_map(serial().prop_map(OrderId), futures::lifted_stop(), 0..2),
+        )
+            .prop_map(|(kills, modes, breakers, mass_cancels, is_recovering, lifted_stops)| {
+                Switches { is_recovering, lifted_stops, kills, modes, breakers, mass_cancels }
+            });
     let blocks = (option::of(block()), btree_map(name(), block(), 1..3))
         .prop_map(|(account, symbols)| TradingBlocks { account, symbols });
     let reconciled = (btree_map(name(), any::<u64>(), 0..3), btree_map(name(), blocks, 0..3))
