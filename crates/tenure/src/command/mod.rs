@@ -98,7 +98,9 @@ fn needs_cluster(command: &Command) -> bool {
         Command::Backup(
             BackupCommand::List { .. } | BackupCommand::Verify { .. } | BackupCommand::Prune { .. },
         ) => false,
-        Command::Venue(VenueCommand::Check { config: Some(_), .. } | VenueCommand::CancelAll(_)) => false,
+        Command::Venue(
+            VenueCommand::Check { config: Some(_), .. } | VenueCommand::CancelAll(_) | VenueCommand::Show(_),
+        ) => false,
         Command::Desk(DeskCommand::Symbols(symbols))
         | Command::Config(Config::Desk(DeskCommand::Symbols(symbols))) => symbols.config.is_none(),
         _ => true,

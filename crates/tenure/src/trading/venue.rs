@@ -19,7 +19,8 @@ use tonic::{Response, Status};
 use wire::v1;
 use wire::v1::venue_service_client::VenueServiceClient;
 
-use super::break_glass::{self, CancelAll};
+use super::break_glass::cancel::{self, CancelAll};
+use super::break_glass::show::{self, Show};
 use super::venue_configure::{self, Configure};
 use crate::command::check_result::{self, CheckResult, Level};
 
@@ -39,13 +40,17 @@ pub enum VenueCommand {
     /// Cancel the cluster's orders at the exchanges with one node's file, when there is no cluster to ask. Orders that were placed by
     /// hand stay.
     CancelAll(CancelAll),
+    /// List balances, futures positions and open orders at the exchanges with one node's file, when there is no cluster to ask. Exit
+    /// code 1 if a list could not be read.
+    Show(Show),
 }
 
 pub async fn run(client: &Client, command: VenueCommand, format: Format) -> Result<()> {
     let (venue, config) = match command {
         VenueCommand::Check { venue, config } => (venue, config),
         VenueCommand::Configure(command) => return venue_configure::run(client, command, format).await,
-        VenueCommand::CancelAll(command) => return break_glass::run(command, format).await,
+        VenueCommand::CancelAll(command) => return cancel::run(command, format).await,
+        VenueCommand::Show(command) => return show::run(command, format).await,
     };
     let results = match config {
         Some(file) => {

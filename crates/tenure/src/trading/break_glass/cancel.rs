@@ -1,30 +1,27 @@
 //! `tenure venue cancel-all --break-glass`: cancels the cluster's orders at the exchanges in one node's file, without a cluster.
 //!
 //! It knows them by the cluster's tag in their client order ids, so orders that were placed by hand, or by another cluster, stay.
-//! So do the stops that protect a futures position, unless the operator asks for them too.
+//! So do the stops that protect a futures position, unless the operator asks for them too, and with `--keep-stops` all stops on Spot.
 //! It writes nothing: the cluster finds the cancels when it reconciles. It sends no more once an exchange demands a pause.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
-use cli_common::output::{Format, Table, or_dash};
+use cli_common::output::{Format, Table, or_dash, warn};
+use domain::Serial;
 use domain::orders::Tag;
 use domain::orders::intent::Side;
-use domain::orders::report::{Fact, Terms};
 use domain::trading::venue::Market;
-use domain::{AccountId, Serial, Symbol, VenueOrderId};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
-use node::config::Config;
-use node::exchanges::Exchanges;
 use serde::Serialize;
 use store::{Identity, RealDisk};
 use venue::limits::CANCEL_CONNECTIONS;
-use venue::{Answer, Exchange, NotSentReason, OrderRef, Outcome, Signal};
+use venue::{Answer, Exchange, NotSentReason, Outcome, Signal};
 
+use super::{NodeFile, Open, name_of, open_orders};
 use crate::args::Why;
 use crate::cluster::stopped;
 use crate::command::confirmed_at;
@@ -34,19 +31,18 @@ const ROUNDS: usize = 3;
 
 #[derive(clap::Args, Debug)]
 pub struct CancelAll {
-    /// Confirms that the cluster is bypassed. While it has a quorum, use `tenure kill-switch engage --cancel`.
+    /// Confirms that the cluster is bypassed. While it has a quorum, use `tenure kill-switch engage --cancel --keep-stops`.
     #[arg(long, required = true)]
     break_glass: bool,
-    /// Configuration file of a node, with the exchanges and their API keys.
-    #[arg(long, value_name = "FILE", default_value = "/etc/tenure/node.toml")]
-    config: PathBuf,
-    /// Only this account. Default: all in the file.
-    #[arg(long)]
-    account: Option<AccountId>,
+    #[command(flatten)]
+    file: NodeFile,
     /// Tag of the cluster: the four characters after the q of its client order ids. Default: from the node's data directory, or else
     /// the only one among the open orders.
     #[arg(long, value_parser = |text: &str| Tag::parse(text).ok_or("must be four characters, a to z and 0 to 9"))]
     tag: Option<Tag>,
+    /// Leave all stops on Spot accounts, with the other legs of their lists. Without it, Spot positions lose their stops.
+    #[arg(long, conflicts_with = "all_stops")]
+    keep_stops: bool,
     /// Also cancel the stops that protect a futures position.
     #[arg(long)]
     all_stops: bool,
@@ -60,7 +56,7 @@ struct Canceled {
     canceled: usize,
     /// Stop orders among them. Without the cluster nobody knows which of them protected a position.
     stops_canceled: usize,
-    /// Stops of the cluster that stay, because they protect a futures position.
+    /// Stops of the cluster that stay, because they may protect a position.
     stops_kept: usize,
     /// Orders of the cluster that the exchange still lists.
     open: usize,
@@ -70,61 +66,62 @@ struct Canceled {
     error: Option<String>,
 }
 
-/// A row of the exchange's list of open orders.
-struct Open {
-    order: OrderRef,
-    terms: Option<Terms>,
-}
+pub async fn run(command: CancelAll, format: Format) -> Result<()> {
+    let CancelAll { file, tag, keep_stops, all_stops, why, break_glass: _ } = command;
+    let (config, accounts) = file.open()?;
+    let keeps_stops =
+        |exchange: &dyn Exchange| if exchange.market() == Market::Spot { keep_stops } else { !all_stops };
 
-pub(super) async fn run(
-    CancelAll { config, account, tag, all_stops, why, .. }: CancelAll,
-    format: Format,
-) -> Result<()> {
-    let config = Config::load(&config)?;
-    let mut accounts = Exchanges::open(&config)?.accounts();
-    accounts.retain(|id, _| account.as_ref().is_none_or(|wanted| wanted == id));
-    let name = account.map_or_else(|| "NAME".to_owned(), |id| id.to_string());
-    ensure!(
-        !accounts.is_empty(),
-        Failure::usage(format!("the file of {} has no table [accounts.{name}]", config.name()))
-    );
-    let question = "Cancel all orders of the cluster at the exchange, without the cluster?";
+    let question = if accounts.values().all(|exchange| keeps_stops(&**exchange)) {
+        "Cancel the cluster's orders at the exchange, except for stops, without the cluster?"
+    } else {
+        "Cancel the cluster's orders at the exchange, also stops that protect positions, without the cluster?"
+    };
     confirmed_at(&stopped::describe_cluster(&config), why, question)?;
+
     let identity = || Identity::open(&RealDisk::shared(&config.node.data)).ok().flatten();
     let tag = tag.or_else(|| Some(Tag::of(u128::from_be_bytes(identity()?.cluster_id))));
-    let results = join_all(accounts.iter().map(async |(id, account)| {
+    let results = join_all(accounts.iter().map(async |(id, exchange)| {
         let mut result = Canceled { account: id.to_string(), ..Canceled::default() };
-        result.error = cancel_all(&*account.exchange, tag, all_stops, &mut result)
+        result.error = cancel_all(&**exchange, tag, keeps_stops(&**exchange), &mut result)
             .await
             .err()
             .map(|error| error.to_string());
         result
     }))
     .await;
+
     format.many(&results, table)?;
+    for (Canceled { account, stops_canceled, .. }, exchange) in results.iter().zip(accounts.values()) {
+        if *stops_canceled > 0 && !keeps_stops(&**exchange) {
+            warn(format!(
+                "stops canceled on account {account}: {stops_canceled}; its positions may be unprotected, see: tenure venue show --break-glass"
+            ));
+        }
+    }
     Ok(verdict(&results)?)
 }
 
 async fn cancel_all(
     exchange: &dyn Exchange,
     mut tag: Option<Tag>,
-    all_stops: bool,
+    keeps_stops: bool,
     result: &mut Canceled,
 ) -> Result<()> {
     let (mut canceled, pause) = (BTreeSet::new(), OnceLock::new());
     for round in 0..=ROUNDS {
         exchange.measure_clock().await?;
-        let mut by_tag = open_orders(exchange).await?;
+        let mut by_tag = orders_by_tag(exchange).await?;
         result.by_hand = by_tag.remove(&None).map_or(0, |orders| orders.len());
         tag = tag.or(by_tag.keys().next().copied().flatten().filter(|_| by_tag.len() == 1));
 
         // The list can lag behind the cancels.
         let mut own = by_tag.remove(&tag).unwrap_or_default();
-        own.retain(|open| !canceled.contains(&open.name()));
+        own.retain(|open| !canceled.contains(&name_of(&open.order)));
         result.other_clusters =
             by_tag.iter().filter_map(|(tag, orders)| Some(((*tag)?.to_string(), orders.len()))).collect();
 
-        if !all_stops {
+        if keeps_stops {
             result.stops_kept = spare_protective_stops(exchange, &mut own).await;
         }
         result.open = own.len();
@@ -133,15 +130,20 @@ async fn cancel_all(
         }
 
         let gate = || pause.get().map_or(Ok(()), |_| Err(NotSentReason(String::new())));
-        let cancel = async |open: &Open| {
-            (open.name(), open.order.is_stop, exchange.cancel(&open.order, Serial(0), &gate).await)
-        };
-        let mut answers = stream::iter(&own).map(cancel).buffer_unordered(CANCEL_CONNECTIONS);
-        while let Some((name, is_stop, Answer { outcome, signal })) = answers.next().await {
-            if matches!(outcome, Outcome::Accepted(_)) && canceled.insert(name) {
-                result.stops_canceled += usize::from(is_stop);
-                (result.canceled, result.open) = (result.canceled + 1, result.open - 1);
+        let cancels = own
+            .iter()
+            .map(|open| async move { (open, exchange.cancel(&open.order, Serial(0), &gate).await) });
+        let mut answers = stream::iter(cancels).buffer_unordered(CANCEL_CONNECTIONS);
+        while let Some((open, Answer { outcome, signal })) = answers.next().await {
+            // The cancel of a leg ends its whole list, and that of the other leg is then refused.
+            let is_ended = |other: &&Open| other.order == open.order || other.shares_list_with(open);
+            for ended in own.iter().filter(is_ended) {
+                if matches!(outcome, Outcome::Accepted(_)) && canceled.insert(name_of(&ended.order)) {
+                    result.stops_canceled += usize::from(ended.is_stop());
+                    (result.canceled, result.open) = (result.canceled + 1, result.open - 1);
+                }
             }
+
             if let Signal::Throttled(time) | Signal::Blocked(time) | Signal::Banned(time) = signal {
                 pause.get_or_init(|| time);
             }
@@ -154,43 +156,32 @@ async fn cancel_all(
 }
 
 /// Returns the open orders by the tag of their cluster; under `None` those that were placed by hand.
-async fn open_orders(exchange: &dyn Exchange) -> Result<BTreeMap<Option<Tag>, Vec<Open>>> {
+async fn orders_by_tag(exchange: &dyn Exchange) -> Result<BTreeMap<Option<Tag>, Vec<Open>>> {
     let mut by_tag: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for report in exchange.open_orders().await? {
-        if matches!(report.fact, Fact::Status { .. }) {
-            let order = OrderRef::of_report(&report);
-            let tag = order.client_order_id.map(|id| id.tag);
-            by_tag.entry(tag).or_default().push(Open { order, terms: report.terms });
-        }
+    for open in open_orders(exchange).await? {
+        by_tag.entry(open.order.client_order_id.map(|id| id.tag)).or_default().push(open);
     }
     Ok(by_tag)
 }
 
-/// Removes the stops that trade against a position at the exchange, and returns their number. Without them a leveraged position
-/// would be unprotected. On Spot only the cluster knows the positions.
+/// Removes the stops that may protect a position, with the other legs of their lists. Returns the number of these stops.
 async fn spare_protective_stops(exchange: &dyn Exchange, orders: &mut Vec<Open>) -> usize {
-    if exchange.market() == Market::Spot || !orders.iter().any(|open| open.order.is_stop) {
-        return 0;
-    }
-
-    // A failed read must not hold up the other cancels. Every stop may be a protective one then.
-    let positions = exchange.holdings().await.ok().map(|holdings| holdings.positions);
-    let protects = |Open { order, terms }: &Open| {
+    // On Spot only the cluster knows the positions, and a failed read must not hold up the other cancels. Every stop may be a
+    // protective one then.
+    let positions = if exchange.market() != Market::Spot && orders.iter().any(Open::is_stop) {
+        exchange.holdings().await.ok().map(|holdings| holdings.positions)
+    } else {
+        None
+    };
+    let protects = |Open { order, terms, .. }: &Open| {
         let (Some(positions), Some(terms)) = (&positions, terms) else { return true };
         let position = positions.get(&(order.symbol.clone(), terms.position_side));
         position.is_some_and(|position| position.quantity.is_positive() == (terms.side == Side::Sell))
     };
 
-    let listed = orders.len();
-    orders.retain(|open| !(open.order.is_stop && protects(open)));
-    listed - orders.len()
-}
-
-impl Open {
-    fn name(&self) -> (Symbol, Option<VenueOrderId>) {
-        let OrderRef { symbol, venue_order_id, venue_stop_id, .. } = &self.order;
-        (symbol.clone(), venue_order_id.clone().or_else(|| venue_stop_id.clone()))
-    }
+    let stops: Vec<Open> = orders.extract_if(.., |open| open.is_stop() && protects(open)).collect();
+    orders.retain(|open| !stops.iter().any(|stop| stop.shares_list_with(open)));
+    stops.len()
 }
 
 fn table(results: &[Canceled]) -> Table {
