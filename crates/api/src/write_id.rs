@@ -33,6 +33,11 @@ impl WriteId {
         request.extensions_mut().get_or_insert(AsSent(encoded));
     }
 
+    /// Returns this id, or that of `own` if the client sent none.
+    pub(crate) fn or(self, own: ClientRequest) -> Self {
+        Self(self.0.or_else(|| Some(Identity { request_id: own.id.to_vec(), fingerprint: own.fingerprint })))
+    }
+
     /// Returns the id with its request, or `None` if the client sent no id. Refuses a malformed id.
     pub(crate) fn parse(&self) -> Result<Option<ClientRequest>, Status> {
         let Some(Identity { request_id, fingerprint }) = &self.0 else { return Ok(None) };

@@ -38,6 +38,7 @@ pub mod limits;
 mod lost_leases;
 mod mass_cancel;
 mod notes;
+mod price_gap;
 mod prices;
 mod reachability;
 mod reconciler;

@@ -131,6 +131,12 @@ pub const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 /// Interval between two requests for market prices. They use 48 of weight in a minute at Binance, of 6,000.
 pub const PRICE_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Pause after a failed request for market prices. The second attempt ends before prices count as missing.
+pub const PRICE_RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// Time after which an overdue reading of prices is a problem. With the interval it is below 10 s.
+pub const PRICES_OVERDUE_MAX: Duration = Duration::from_millis(4_500);
+
 /// Pause before a query that failed, or that left fills missing, is repeated. It doubles each time.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(500);
 pub const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);

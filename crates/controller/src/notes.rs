@@ -15,6 +15,7 @@ use domain::{AccountId, VenueKind, level};
 use crate::account::AccountHandle;
 use crate::controller::Controller;
 use crate::rule_differences;
+use crate::shared_exchange::SharedExchange;
 
 /// An observation, with the operator's next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +52,9 @@ pub enum NoteKind {
     /// An account cannot be compared with its exchange.
     /// * Next: `tenure venue check`
     NoComparison,
+    /// The leader gets no market prices, so the limits of an account use old ones or refuse orders. A loss can go unnoticed.
+    /// * Next: `tenure venue check`. See docs/positions.md#daily-loss-limit.
+    NoPrices,
     /// The income of a futures account cannot be read, so the log may lack funding payments.
     /// * Next: `tenure venue check`
     IncomeUnread,
@@ -79,13 +83,14 @@ pub enum NoteKind {
 }
 
 impl NoteKind {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::UnknownVenueKind,
         Self::LossLimit,
         Self::RestoredOrders,
         Self::AbandonedOrders,
         Self::NoEvents,
         Self::NoComparison,
+        Self::NoPrices,
         Self::IncomeUnread,
         Self::SettingsUnread,
         Self::CountdownFailed,
@@ -110,6 +115,7 @@ impl NoteKind {
             Self::AbandonedOrders => "orders_abandoned",
             Self::NoEvents => "events_interrupted",
             Self::NoComparison => "comparison_failed",
+            Self::NoPrices => "prices_missing",
             Self::IncomeUnread => "income_unread",
             Self::SettingsUnread => "settings_unread",
             Self::CountdownFailed => "countdown_failed",
@@ -163,6 +169,7 @@ impl Controller {
                 notes.push(NoteKind::UnknownVenueKind.note(what, "correct the kind in the desk file"));
             }
 
+            notes.extend(self.missing_prices(exchange));
             notes.extend(rule_differences::notes(venue, &exchange.rules.borrow()));
         }
         notes
@@ -209,6 +216,30 @@ impl Controller {
         {
             let what = format!("orders of account {account} are not sent: {block}");
             notes.push(warning(NoteKind::NotSent, what));
+        }
+        notes
+    }
+
+    /// Warns of each account at an exchange whose limits have lost their prices.
+    fn missing_prices(&self, exchange: &SharedExchange) -> Vec<Note> {
+        let Some(stamp) = self.0.replica.stamp() else { return Vec::new() };
+        let gap = exchange.price_gap.lock().clone();
+        let state = self.0.replica.local();
+        let trading = state.trading();
+
+        let mut notes = Vec::new();
+        for account in trading.configuration.accounts().filter(|account| account.venue == exchange.venue) {
+            let Some(cause) = gap.cause(trading, account, stamp.term) else { continue };
+            let id = &account.id;
+            let what = format!("the limits of account {id} have no current market prices: {cause}");
+            let next = format!(
+                "tenure venue check; to stop entries: tenure mode set reduce-only --scope account:{id}"
+            );
+            notes.push(Note {
+                account: Some(id.clone()),
+                subject: id.to_string(),
+                ..NoteKind::NoPrices.note(what, next)
+            });
         }
         notes
     }

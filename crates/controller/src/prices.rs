@@ -2,7 +2,7 @@
 //!
 //! The leader queries each exchange every 5 s. It records a price only if the logged one is old, or off by more than the symbol's
 //! *tolerance*, in basis points. An exchange that does not answer must never stop trading: its last price counts until there is a
-//! newer one.
+//! newer one, and `status` warns of the limits that rest on it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,13 +10,14 @@ use std::sync::Arc;
 use domain::limits::{NOTIONAL_TOLERANCE_BPS, POSITION_TOLERANCE_BPS};
 use domain::trading::MarketPrice;
 use domain::trading::command::TradingAction;
-use domain::{Action, State, Symbol, VenueId, level};
+use domain::{Action, Decimal, State, Symbol, VenueId, level};
 use tokio::time::sleep;
 use venue::{Prices, Purpose, ReadError, ReadKind};
 
 use crate::budget::Priority;
 use crate::controller::Controller;
-use crate::limits::{PRICE_INTERVAL, ROUND_PAUSE};
+use crate::limits::{PRICE_INTERVAL, PRICE_RETRY_PAUSE, ROUND_PAUSE};
+use crate::price_gap::PriceGap;
 use crate::shared_exchange::SharedExchange;
 
 /// The symbols that need a price, each with its tolerance in basis points.
@@ -48,7 +49,7 @@ impl Controller {
                         tracing::warn!(venue = %exchange.venue, %error, "no market prices: limits use the last known ones");
                     }
                     was_answered = false;
-                    PRICE_INTERVAL
+                    PRICE_RETRY_PAUSE
                 }
             };
             sleep(pause).await;
@@ -57,12 +58,15 @@ impl Controller {
 
     /// Queries the prices that are needed, and records those that have moved.
     async fn refresh_prices(&self, exchange: &SharedExchange, term: u64) -> Refresh {
-        if !exchange.is_clock_measured(term) || exchange.admit(Purpose::Query).is_err() {
+        // A circuit breaker that holds queries back is a problem of its own.
+        let tolerances = self.price_tolerances(exchange);
+        if tolerances.is_empty() || exchange.admit(Purpose::Query).is_err() {
+            *exchange.price_gap.lock() = PriceGap::default();
             return Refresh::Skipped;
         }
 
-        let tolerances = self.price_tolerances(exchange);
-        if tolerances.is_empty() {
+        exchange.price_gap.lock().await_reading(term);
+        if !exchange.is_clock_measured(term) {
             return Refresh::Skipped;
         }
         let Some(_reservation) = exchange.reserve(&[ReadKind::Prices], Priority::Urgent) else {
@@ -71,7 +75,9 @@ impl Controller {
 
         // A failure does not count for the circuit breaker: trading goes on without market prices.
         let symbols: BTreeSet<Symbol> = tolerances.keys().cloned().collect();
-        let prices = match exchange.adapter.prices(&symbols).await {
+        let answer = exchange.adapter.prices(&symbols).await;
+        exchange.price_gap.lock().note_answer(symbols, &answer);
+        let prices = match answer {
             Ok(prices) => prices,
             Err(error) => return Refresh::Failed(error),
         };
@@ -121,21 +127,36 @@ impl Controller {
         tolerances
     }
 
-    /// Returns an action for each price that the log lacks.
+    /// Returns the actions that record a reading; none if the log lacks none of its prices.
     fn price_actions(&self, venue: &VenueId, tolerances: &Tolerances, prices: Prices) -> Vec<Action> {
-        let Prices { asked_ms, by_symbol } = prices;
+        let Prices { asked_ms: venue_ms, by_symbol } = prices;
         let state = self.0.replica.local();
+        let is_lacking = |(symbol, price): &(Symbol, Decimal)| {
+            let tolerance_bps = tolerances.get(symbol).copied().unwrap_or_default();
+            state.trading().lacks_price(venue, symbol, MarketPrice { price: *price, venue_ms }, tolerance_bps)
+        };
+        let (mut prices, unmoved): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            by_symbol.into_iter().partition(is_lacking);
 
-        let mut actions = Vec::new();
-        for (symbol, price) in by_symbol {
-            let price = MarketPrice { price, venue_ms: asked_ms };
-            let tolerance_bps = tolerances.get(&symbol).copied().unwrap_or_default();
-            if state.trading().lacks_price(venue, &symbol, price, tolerance_bps) {
-                let action = TradingAction::RecordPrice { venue: venue.clone(), symbol, price };
-                actions.push(Action::Trading(Box::new(action)));
-            }
+        if prices.is_empty() || state.level() < level::PROTECTION {
+            let record = |(symbol, price)| TradingAction::RecordPrice {
+                venue: venue.clone(),
+                symbol,
+                price: MarketPrice { price, venue_ms },
+            };
+            return prices.into_iter().map(|price| Action::Trading(Box::new(record(price)))).collect();
         }
-        actions
+
+        // One leg of a hedge can move by less than its tolerance, and still make up for the loss of the other.
+        let held = symbols_with_positions(&state, venue);
+        if prices.keys().any(|symbol| held.contains(symbol)) {
+            prices.extend(unmoved.into_iter().filter(|(symbol, _)| held.contains(symbol)));
+        }
+        vec![Action::Trading(Box::new(TradingAction::RecordPrices {
+            venue: venue.clone(),
+            venue_ms,
+            prices,
+        }))]
     }
 }
 

@@ -6,9 +6,9 @@
 use consensus::ProposeError;
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::reason::Reason;
-use domain::orders::report::{Fact, Report};
+use domain::orders::report::{Fact, Report, VenueStatus};
 use domain::trading::command::{TradingAction, TradingAnswer};
-use domain::{Action, Answer, Outcome};
+use domain::{Action, Answer, Outcome, level};
 use tokio::time::sleep;
 
 use crate::controller::Controller;
@@ -27,7 +27,11 @@ impl Controller {
 
         let mut is_complete = true;
         while let Some(batch) = batches.pop() {
-            let results = self.0.replica.propose(batch.iter().map(report_action).collect()).await;
+            let counts = batch.iter().filter_map(|report| self.rejection_to_count(report));
+            let actions = batch.iter().map(report_action).chain(counts).collect();
+            let mut results = self.0.replica.propose(actions).await;
+            results.truncate(batch.len());
+
             if results.iter().flatten().any(is_store_full) {
                 tracing::error!(account = %batch[0].account, "cannot record an external order: the order store is full");
                 is_complete = false;
@@ -65,6 +69,22 @@ impl Controller {
             }
         }
         new_reports
+    }
+
+    /// Returns the command that counts a reported rejection against the health of its account, unless the bot has caused it.
+    fn rejection_to_count(&self, report: &Report) -> Option<Action> {
+        let (Fact::Refused(rejection) | Fact::Status { status: VenueStatus::Rejected(rejection), .. }) =
+            &report.fact
+        else {
+            return None;
+        };
+        if self.account(&report.account)?.adapter.is_fault_of_bot(rejection) {
+            return None;
+        }
+
+        let state = self.0.replica.local();
+        let order = state.find_reported(report).filter(|_| state.level() >= level::PROTECTION)?;
+        Some(Action::Trading(Box::new(TradingAction::CountRejection(order.id))))
     }
 
     /// Notes each report of an order's first fill for its account: the exchange lowers the order count then.

@@ -11,12 +11,14 @@ use consensus::Replica;
 use domain::trading::venue::Venue;
 use domain::{StrategyId, VenueId};
 use observe::Histogram;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use venue::{Breaker as _, Exchange, NotSentReason, Purpose, ReadKind, WeightBudget};
 
 use crate::breaker::CircuitBreaker;
 use crate::budget::{Budget, Priority, Reservation};
 use crate::limits::COMPARISON_LOAD_PERCENT;
+use crate::price_gap::PriceGap;
 use crate::reachability::Reachability;
 use crate::rules::Rules;
 
@@ -26,6 +28,7 @@ pub(crate) struct SharedExchange {
     pub(crate) adapter: Arc<dyn Exchange>,
     pub(crate) breaker: Arc<CircuitBreaker>,
     pub(crate) reachability: Reachability,
+    pub(crate) price_gap: Mutex<PriceGap>,
     /// Times from the authorisation of an order to the answer of the exchange.
     pub(crate) order_durations: Histogram,
     pub(crate) rules: watch::Sender<Rules>,
@@ -46,6 +49,7 @@ impl SharedExchange {
             adapter: adapter.clone(),
             breaker: Arc::new(CircuitBreaker::new(replica.clone(), venue.clone())),
             reachability: Reachability::default(),
+            price_gap: Mutex::default(),
             order_durations: Histogram::default(),
             rules: watch::Sender::default(),
             are_rules_doubted: AtomicBool::default(),

@@ -143,6 +143,9 @@ codes! {
         /// Trading blocks stop some symbols of an account. The problem names up to 10.
         /// * Next: It depends on the cause. See docs/reconciliation.md#what-a-fault-stops.
         SymbolsClosed => "symbols_closed",
+        /// Valid orders of an account have failed for 10 s, and not through a fault of their bot. The problem has the last reason.
+        /// * Next: Remove that reason. See docs/service-levels.md#orders-that-keep-failing.
+        OrdersFailing => "orders_failing",
         /// An account has orders whose state at the exchange is unknown.
         /// * Next: Resolve them. See docs/trading.md#what-to-do-with-an-unknown-order.
         OrdersUnresolved => "orders_unresolved",
@@ -188,6 +191,7 @@ codes! {
         OrdersRestored => "orders_restored",
         OrdersAbandoned => "orders_abandoned",
         EventsInterrupted => "events_interrupted",
+        PricesMissing => "prices_missing",
         ComparisonFailed => "comparison_failed",
         OrdersNotSent => "orders_not_sent",
         AssetsDiffer => "assets_differ",

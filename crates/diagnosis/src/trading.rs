@@ -25,6 +25,7 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
         problems.extend(account_problems(account, &causes));
     }
     problems.extend(full_store(view));
+    problems.extend(view.verdicts.iter().filter_map(|verdict| failing_orders(verdict, &causes)));
     problems.extend(view.findings.iter().map(finding_problem));
     for note in view.notes.iter().filter(|note| note.is_warning) {
         problems.push(note_problem(note, &causes));
@@ -129,6 +130,21 @@ fn full_store(view: &v1::Diagnosis) -> Option<Problem> {
     let mut obstacles = view.verdicts.iter().flat_map(|verdict| &verdict.obstacles);
     let obstacle = obstacles.find(|obstacle| obstacle.code == Code::OrderStoreFull.as_str())?;
     Some(Code::OrderStoreFull.warning(&obstacle.what, &obstacle.next))
+}
+
+/// Returns the problem of an account whose valid orders keep failing, with the text of the widest such obstacle.
+fn failing_orders(verdict: &v1::Verdict, causes: &Causes<'_>) -> Option<Problem> {
+    let v1::Verdict { account, obstacles, .. } = verdict;
+    let mut failing = obstacles.iter().filter(|obstacle| obstacle.code == Code::OrdersFailing.as_str());
+    let first = failing.next()?;
+    let more = match failing.count() {
+        0 => String::new(),
+        count => format!("; and {count} more like this"),
+    };
+
+    let problem =
+        Code::OrdersFailing.warning(format!("on account {account}, {}{more}", first.what), &first.next);
+    Some(caused_by(causes.of_account(account), about(account, problem)))
 }
 
 /// Returns the problems of one account: its own trading block, those of its symbols, and its unresolved orders.

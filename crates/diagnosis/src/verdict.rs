@@ -29,6 +29,7 @@ pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
     for account in state.trading().configuration.accounts() {
         let desk = AccountDesk::new(state, account);
         let mut obstacles = desk.whole_account(term);
+        obstacles.extend(desk.failing_orders());
         obstacles.extend(desk.closed_symbols());
         obstacles.extend(desk.restricted_symbols());
         obstacles.extend(desk.switches_and_limits(&switched, &loss_limits));
@@ -141,6 +142,22 @@ impl<'a> AccountDesk<'a> {
             "end one of these stops",
         );
         Some(v1::Obstacle { planned: is_planned, ..obstacle })
+    }
+
+    /// Returns an obstacle for each streak of valid orders that keep failing.
+    fn failing_orders(&self) -> Vec<v1::Obstacle> {
+        let mut obstacles = Vec::new();
+        for (kind, streak) in self.state.trading().failures.stops(&self.account.id) {
+            let orders = kind.map_or("orders".into(), |(symbol, order_type)| {
+                format!("{} orders in {symbol}", order_type.as_str())
+            });
+            let what = format!("{orders} keep failing: {}", streak.reason);
+            let next = "check the exchange's status, and: tenure venue check; this ends with the next such order that is placed";
+
+            let symbols = kind.iter().map(|(symbol, _)| symbol.to_string()).collect();
+            obstacles.push(v1::Obstacle { symbols, ..stop(Code::OrdersFailing, what, next) });
+        }
+        obstacles
     }
 
     /// Returns one obstacle for all symbols that are blocked for the same cause: there can be thousands.

@@ -8,34 +8,22 @@
 //! * Every id in the table belongs to a command that ran, and its row has the outcome.
 //! * A row stays until no copy of its command can still be applied. A node's own command: until its `valid_until`. A client's:
 //!   for [`CLIENT_OUTCOME_MS`] after it ran, because the client retries for 30 s and a copy is valid for 10 s.
+//! * The row of a command that set a switch is *lasting*: a frozen or cut-off node can hold a copy for any time. The newest
+//!   [`LASTING_OUTCOMES_MAX`] of them do not expire. They are in `lasting`, and all other rows in `by_end`.
 //! * `bytes` is the sum of [`StoredOutcome::bytes`] over all rows.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroU64;
 
 use planted::Bug;
-use xxhash_rust::xxh3::xxh3_64;
 
 use crate::change_tracker::ChangeTracker;
 use crate::digest::{Hasher, Sum};
 use crate::limits::{
-    CLIENT_OUTCOME_MS, ELEMENT_BYTES, INNER_ANSWER_BYTES, OUTCOME_BYTES, OUTCOMES_BYTES_MAX, OUTCOMES_MAX,
-    OUTCOMES_RESERVED,
+    CLIENT_OUTCOME_MS, ELEMENT_BYTES, INNER_ANSWER_BYTES, LASTING_OUTCOMES_MAX, OUTCOME_BYTES,
+    OUTCOMES_BYTES_MAX, OUTCOMES_MAX, OUTCOMES_RESERVED,
 };
 use crate::slab::{RowId, Slab, SlabSnapshot};
-use crate::{Answer, IdempotencyKey, LogTime, Made, RequestId};
-
-/// Hash of a request as its client sent it. It tells a retry from another request under the same id.
-///
-/// The action cannot serve for this, because nodes add times, logins and facts of the state to it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Fingerprint(pub NonZeroU64);
-
-impl Fingerprint {
-    pub fn of(request: &[u8]) -> Self {
-        Self(NonZeroU64::new(xxh3_64(request)).unwrap_or(NonZeroU64::MIN))
-    }
-}
+use crate::{Answer, Fingerprint, IdempotencyKey, LogTime, Made, RequestId, Serial};
 
 /// Deduplication entry: the outcome of a command, and when the entry is removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +32,8 @@ pub struct StoredOutcome {
     pub answer: Answer,
     pub until: LogTime,
     pub fingerprint: Option<Fingerprint>,
+    /// Whether the entry stays beyond `until`.
+    pub is_lasting: bool,
 }
 
 impl StoredOutcome {
@@ -65,6 +55,7 @@ pub(crate) struct DeduplicationTable {
     rows: Slab<(RequestId, StoredOutcome)>,
     by_id: BTreeMap<RequestId, RowId>,
     by_end: BTreeSet<(LogTime, RowId)>,
+    lasting: BTreeSet<(Serial, RequestId)>,
     bytes: usize,
     sum: Sum,
     pub(crate) touched: ChangeTracker<RequestId>,
@@ -100,24 +91,50 @@ impl DeduplicationTable {
         self.rows.snapshot()
     }
 
-    pub(crate) fn remember(&mut self, once: IdempotencyKey, now: LogTime, made: Made, answer: Answer) {
+    pub(crate) fn remember(
+        &mut self,
+        once: IdempotencyKey,
+        now: LogTime,
+        made: Made,
+        answer: Answer,
+        is_lasting: bool,
+    ) {
         let until = match once.id {
             _ if planted::is_active(Bug::OutcomesTrimmed) => now.plus_ms(100),
             // Commands are valid for a far shorter time. `max` ensures that the row outlives every copy in any case.
             RequestId::Client(_) => now.plus_ms(CLIENT_OUTCOME_MS).max(once.valid_until),
             RequestId::Node { .. } => once.valid_until,
         };
-        self.insert(once.id, StoredOutcome { made, answer, until, fingerprint: once.fingerprint });
+        self.insert(
+            once.id,
+            StoredOutcome { made, answer, until, fingerprint: once.fingerprint, is_lasting },
+        );
+
+        if self.lasting.len() > LASTING_OUTCOMES_MAX
+            && let Some(&(_, oldest)) = self.lasting.first()
+        {
+            // Its client may still retry, so it expires like any other row.
+            let outcome = self.get(oldest).expect("each lasting id has a row").clone();
+            self.remove(oldest);
+            self.insert(oldest, StoredOutcome { is_lasting: false, ..outcome });
+        }
     }
 
     pub(crate) fn insert(&mut self, id: RequestId, remembered: StoredOutcome) {
         self.touched.note(&id);
         self.sum.add(row(id, &remembered));
         self.bytes += remembered.bytes();
-        let until = remembered.until;
-        // Rows of clients stay four times as long: on separate boards, so that they do not keep the boards of other rows alive.
-        let place = self.rows.put(usize::from(matches!(id, RequestId::Client(_))), (id, remembered));
-        self.by_end.insert((until, place));
+        let StoredOutcome { made, until, is_lasting, .. } = remembered;
+
+        // Rows that stay longer are on separate boards, so that they do not keep the boards of other rows alive.
+        let kind = if is_lasting { 2 } else { usize::from(matches!(id, RequestId::Client(_))) };
+        let place = self.rows.put(kind, (id, remembered));
+        if is_lasting {
+            self.lasting.insert((made.serial, id));
+        } else {
+            self.by_end.insert((until, place));
+        }
+
         let before = self.by_id.insert(id, place);
         assert!(before.is_none(), "a command ran twice under the id {id:?}");
     }
@@ -127,14 +144,23 @@ impl DeduplicationTable {
         while let Some(&(until, place)) = self.by_end.first()
             && until <= now
         {
-            self.by_end.pop_first();
-            let (id, remembered) = self.rows.get(place);
-            self.touched.note(id);
-            self.sum.remove(row(*id, remembered));
-            self.bytes -= remembered.bytes();
-            assert!(self.by_id.remove(id).is_some(), "both maps hold the same places");
-            self.rows.remove(place);
+            self.remove(self.rows.get(place).0);
         }
+    }
+
+    pub(crate) fn remove(&mut self, id: RequestId) {
+        let place = self.by_id.remove(&id).expect("the indexes hold the same rows");
+        let (_, remembered) = self.rows.get(place);
+        if remembered.is_lasting {
+            self.lasting.remove(&(remembered.made.serial, id));
+        } else {
+            self.by_end.remove(&(remembered.until, place));
+        }
+
+        self.touched.note(&id);
+        self.sum.remove(row(id, remembered));
+        self.bytes -= remembered.bytes();
+        self.rows.remove(place);
     }
 
     pub(crate) fn sum(&self) -> Sum {
@@ -148,13 +174,16 @@ fn row(id: RequestId, remembered: &StoredOutcome) -> u128 {
         RequestId::Client(id) => hasher.u64(0).u128(u128::from_be_bytes(id)),
         RequestId::Node { incarnation, sequence } => hasher.u64(1).u64(incarnation).u64(sequence),
     };
-    let StoredOutcome { made, answer, until, fingerprint } = remembered;
+    let StoredOutcome { made, answer, until, fingerprint, is_lasting } = remembered;
     hasher.u64(made.serial.0).u64(made.index).u64(made.term).u64(until.as_ns());
     answer.feed(&mut hasher);
 
     // A row without a fingerprint keeps the hash that older versions compute.
     if let Some(Fingerprint(hash)) = fingerprint {
         hasher.u64(hash.get());
+    }
+    if *is_lasting {
+        hasher.bytes(b"lasting");
     }
     hasher.finish()
 }

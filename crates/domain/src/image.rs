@@ -18,6 +18,8 @@ use crate::trading::balance::Balances;
 use crate::trading::breaker::Breaker;
 use crate::trading::configuration::Configuration;
 use crate::trading::counters::Counters;
+use crate::trading::delayed_switch::Releases;
+use crate::trading::failures::Failures;
 use crate::trading::futures::books::FuturesBooks;
 use crate::trading::incident::Incidents;
 use crate::trading::lease_loss::LeaseLoss;
@@ -89,6 +91,8 @@ pub struct TradingRecords {
     pub incidents: BTreeMap<PositionKey, Incidents>,
     pub reserves: Reserves,
     pub lease_losses: BTreeMap<StrategyId, LeaseLoss>,
+    pub failures: Failures,
+    pub releases: Releases,
 }
 
 /// Consistent copy of the state, from which an image can be made in the background while `apply` continues.

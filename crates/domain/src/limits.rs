@@ -64,6 +64,13 @@ pub const TTL_MS_MAX: i64 = 1 << 40;
 /// wait 10 s until it is applied.
 pub const CLIENT_OUTCOME_MS: u64 = 40_000;
 
+/// Number of commands on kill switches, modes and breakers whose outcomes do not expire, so that a copy never runs again. A desk
+/// that gives ten a day has those of a year.
+pub const LASTING_OUTCOMES_MAX: usize = 4096;
+
+/// Number of scopes whose last release of a kill switch is kept. An older one counts as a release of all scopes.
+pub const RELEASED_SCOPES_MAX: usize = 256;
+
 /// Maximum time between the arrival of a command at a node and its application.
 pub const VALID_MS: u64 = 10_000;
 
@@ -109,6 +116,16 @@ pub const REMOVED_ACCOUNT_STOPS_MS: u64 = 90 * 86_400_000;
 
 /// Longest time by which a stop begins before the leader has noticed it. An order waits 11 s for its answer.
 pub const STOP_BACKDATED_MS_MAX: u64 = 15_000;
+
+/// Time for which valid orders must fail in a row, and their least number, until that is a stop. Fewer can be bad luck.
+pub const ORDERS_FAILING_MS: u64 = 10_000;
+pub const ORDERS_FAILING_MIN: u64 = 3;
+
+/// Time after which failed orders are forgotten if no further one fails. It outlasts the pause of a bot that tries once a minute.
+pub const FAILURES_KEPT_MS: u64 = 90_000;
+
+/// Number of pairs of a symbol and an order type whose failures an account counts apart. Others count only for the whole account.
+pub const FAILING_KINDS_MAX: usize = 16;
 
 /// Number of standbys that are listed for one lease.
 pub const STANDBYS_PER_LEASE_MAX: u32 = 16;

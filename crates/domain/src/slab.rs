@@ -13,7 +13,7 @@ use std::sync::Arc;
 const BOARD_ROWS: usize = u128::BITS as usize;
 
 /// Number of kinds of rows. Rows of one kind have similar lifetimes.
-const KINDS: usize = 2;
+const KINDS: usize = 3;
 
 /// Position of a row. Positions are never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -8,6 +8,7 @@ mod accounting;
 mod activity;
 mod advice;
 mod amend;
+mod failures;
 mod flatten;
 mod futures;
 mod gateway;
@@ -133,10 +134,15 @@ impl State {
             return first(self.run(at, action));
         };
         if let Some(remembered) = self.outcomes.get(once.id) {
-            if remembered.is_of_other_request(once.fingerprint) {
+            if !remembered.is_of_other_request(once.fingerprint) {
+                return self.repeat(remembered, &action);
+            }
+
+            // A lasting row only keeps copies out. For other requests its id becomes free like any other.
+            if !remembered.is_lasting || self.now < remembered.until {
                 return first(Answer::Refused(Refusal::ReusedId));
             }
-            return self.repeat(remembered, &action);
+            self.outcomes.remove(once.id);
         }
         if once.valid_until <= self.now {
             return first(Answer::Refused(Refusal::Late));
@@ -146,8 +152,13 @@ impl State {
         if !has_room {
             return first(Answer::Refused(Refusal::Overload));
         }
+
+        let sets_switch = matches!(&action, Action::Trading(action) if action.sets_switch());
         let answer = self.run(at, action);
-        self.outcomes.remember(once, self.now, made, answer.clone());
+        let is_lasting = sets_switch
+            && self.level >= level::PROTECTION
+            && matches!(&answer, Answer::Trading(answer) if answer.is_switched());
+        self.outcomes.remember(once, self.now, made, answer.clone(), is_lasting);
         first(answer)
     }
 
@@ -243,16 +254,14 @@ impl State {
 
             Action::Transaction { guards, actions } => self.transaction(at, guards, actions)?,
 
-            Action::Order(action) => match *action {
-                OrderAction::Submit(submit) => self.submit_order(at, &submit)?,
-                OrderAction::SubmitOco(oco) => self.submit_oco(at, &oco)?,
-                OrderAction::Cancel(cancel) => self.cancel_order(at, cancel)?,
-                OrderAction::Replace(replace) => self.replace_order(at, replace)?,
-                OrderAction::Amend(amend) => self.amend_order(at, amend)?,
-                OrderAction::Close(close) => self.close_position(at, close)?,
-                OrderAction::Report(report) => self.report_order(&report)?,
-                OrderAction::Resolve { order, audit } => self.resolve_order(at, order, *audit)?,
-            },
+            Action::Order(action) => {
+                let attempt = self.attempt_of(&action);
+                let answer = self.order_action(at, *action)?;
+                if let Some(attempt) = attempt {
+                    self.count_attempt(attempt, &answer);
+                }
+                answer
+            }
             Action::Trading(action) => self.trading_action(at, *action)?,
             Action::Access(action) => self.access_action(at, *action)?,
 
@@ -306,6 +315,19 @@ impl State {
                 Answer::Changed(true)
             }
         })
+    }
+
+    fn order_action(&mut self, at: Position, action: OrderAction) -> Result<Answer, Refusal> {
+        match action {
+            OrderAction::Submit(submit) => self.submit_order(at, &submit),
+            OrderAction::SubmitOco(oco) => self.submit_oco(at, &oco),
+            OrderAction::Cancel(cancel) => self.cancel_order(at, cancel),
+            OrderAction::Replace(replace) => self.replace_order(at, replace),
+            OrderAction::Amend(amend) => self.amend_order(at, amend),
+            OrderAction::Close(close) => self.close_position(at, close),
+            OrderAction::Report(report) => self.report_order(&report),
+            OrderAction::Resolve { order, audit } => self.resolve_order(at, order, *audit),
+        }
     }
 
     /// Raises the feature level, and brings the state up to its rules. Returns whether the level was lower.

@@ -10,14 +10,15 @@ use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::order::{Authorization, Denial, Sender};
 use domain::orders::reason::{Limit, LimitScope};
 use domain::orders::reason::{Mode, Reason, Scope};
-use domain::orders::report::{Fact, OrderName, ReportSource, Weight};
+use domain::orders::report::{Fact, OrderName, ReportSource, Text, Weight};
 use domain::orders::tombstone::Tombstone;
-use domain::orders::{Intent, Order, OrderId, Report};
+use domain::orders::{Intent, Order, OrderId, OrderType, Report};
 use domain::trading::Total;
 use domain::trading::balance::{Balance, Balances, Difference, Finding, Transfer};
 use domain::trading::block::{BlockCause, TradingBlock};
 use domain::trading::command::TradingAnswer;
 use domain::trading::counters::{LastTrade, NotionalKey};
+use domain::trading::failures::{OrderKind, Streak};
 use domain::trading::incident::{IgnoredPrice, Incidents};
 use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, Ledgers};
@@ -52,6 +53,8 @@ pub(crate) fn fill(image: &mut Image) {
         balances: [(name("main"), balances())].into(),
         incidents: Default::default(),
         lease_losses: Default::default(),
+        failures: Default::default(),
+        releases: Default::default(),
         reserves: Default::default(),
         futures: BTreeMap::new(),
     };
@@ -131,6 +134,10 @@ fn by_hand() -> PositionKey {
 
 fn incidents(image: &mut Image) -> &mut Incidents {
     image.trading.incidents.entry(by_hand()).or_default()
+}
+
+fn streak(image: &mut Image, kind: Option<OrderKind>) -> &mut Streak {
+    image.trading.failures.0.entry(name("main")).or_default().entry(kind).or_default()
 }
 
 fn lease_loss(image: &mut Image) -> &mut LeaseLoss {
@@ -414,6 +421,17 @@ pub(crate) const CHANGES: &[Change] = &[
     }),
     ("reserved key", |image| _ = image.trading.reserves.keys.insert(name("mm"), 1)),
     ("reserved keys", |image| _ = image.trading.reserves.keys.insert(name("mm"), 2)),
+    ("release", |image| _ = image.trading.releases.0.insert(Subject::All, Serial(1))),
+    ("release, serial", |image| _ = image.trading.releases.0.insert(Subject::All, Serial(2))),
+    ("release, scope", |image| _ = image.trading.releases.0.insert(Subject::Venue(name("sim")), Serial(1))),
+    ("streak", |image| _ = streak(image, None)),
+    ("streak, kind", |image| _ = streak(image, Some((name("A"), OrderType::Limit)))),
+    ("streak, symbol", |image| _ = streak(image, Some((name("B"), OrderType::Limit)))),
+    ("streak, type", |image| _ = streak(image, Some((name("A"), OrderType::Market)))),
+    ("streak, first", |image| streak(image, None).first = LogTime::MAX),
+    ("streak, last", |image| streak(image, None).last = LogTime::MAX),
+    ("streak, count", |image| streak(image, None).count = 1),
+    ("streak, reason", |image| streak(image, None).reason = Text::new("closed")),
     ("lease loss", |image| _ = lease_loss(image)),
     ("lease loss, since", |image| lease_loss(image).since = LogTime::MAX),
     ("lease loss, grant", |image| {
@@ -628,6 +646,8 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
         incidents,
         reserves: Reserves { orders: _, keys: _ },
         lease_losses,
+        failures: _,
+        releases: _,
     } = trading;
     for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _, failed_stop: _ }) in incidents {}
     for (_, LeaseLoss { since: _, grant: _ }) in lease_losses {}

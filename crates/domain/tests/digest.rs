@@ -95,7 +95,13 @@ fn image_without_trading() -> Image {
         time: LogTime::from_ms(1),
         event: HistoryEvent::Audit(audit("tail")),
     };
-    let remembered = |answer| StoredOutcome { made, answer, until: LogTime::from_ms(77), fingerprint: None };
+    let remembered = |answer| StoredOutcome {
+        made,
+        answer,
+        until: LogTime::from_ms(77),
+        fingerprint: None,
+        is_lasting: false,
+    };
     Image {
         epoch: Epoch::new(1).expect("small"),
         level: FeatureLevel::UNRECORDED,
@@ -268,6 +274,7 @@ const CHANGES: &[Change] = &[
     ("outcome.serial", |image| image.outcomes[0].1.made.serial = Serial(4)),
     ("outcome.index", |image| image.outcomes[0].1.made.index = 5),
     ("outcome.term", |image| image.outcomes[0].1.made.term = 3),
+    ("outcome.is_lasting", |image| image.outcomes[0].1.is_lasting = true),
     ("outcome.fingerprint", |image| image.outcomes[0].1.fingerprint = Some(Fingerprint::of(b"a"))),
     ("outcome.fingerprint, another", |image| image.outcomes[0].1.fingerprint = Some(Fingerprint::of(b"b"))),
     ("outcome.until", |image| image.outcomes[0].1.until = LogTime::from_ms(78)),
@@ -512,7 +519,13 @@ fn no_field_is_forgotten(image: Image) {
     if let Some(Traces { since: _, removals: _, databases: _ }) = traces {}
     for (
         _,
-        StoredOutcome { made: Made { serial: _, index: _, term: _ }, answer: _, until: _, fingerprint: _ },
+        StoredOutcome {
+            made: Made { serial: _, index: _, term: _ },
+            answer: _,
+            until: _,
+            fingerprint: _,
+            is_lasting: _,
+        },
     ) in outcomes
     {}
     let Members { voters: _, learners: _, known: _, durable: _ } = members;

@@ -33,6 +33,7 @@ mod futures_digest;
 mod history;
 mod key_limit;
 mod key_store;
+mod late_copies;
 mod log;
 mod many_fills;
 mod order_properties;

@@ -102,6 +102,7 @@ fn rule(code: Option<Code>, name: &str) -> Option<(&str, Duration)> {
         Code::KillSwitchEngaged
         | Code::ModeRestricted
         | Code::LossLimitReached
+        | Code::OrdersFailing
         | Code::BalanceDiffers
         | Code::PositionDiffers
         | Code::PositionLiquidated
@@ -114,6 +115,7 @@ fn rule(code: Option<Code>, name: &str) -> Option<(&str, Duration)> {
         | Code::DiskLow
         | Code::KeyStoreFull
         | Code::OrderStoreFull
+        | Code::PricesMissing
         | Code::AccountClosed
         | Code::SymbolsClosed
         | Code::OrdersNotSent

@@ -126,6 +126,7 @@ names! {
     TRADING_ACTIONS, trading_action_name, TradingAction, "Trading::",
     [
         Configure, SetKillSwitch, KillAndCancel, AdvanceMassCancel, SetMode, SetBreaker, TurnBreaker, RecordLedger, RecordPrice,
+        RecordPrices, EngageDelayed, CountRejection,
         RecordReconciled, SetBlock, RecordBalance, AcceptFinding, AdjustPosition, RollDay, SetDay, RecordFutures, EndFlatten
     ]
 }

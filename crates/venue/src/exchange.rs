@@ -118,6 +118,10 @@ pub trait Exchange: Queries + Relay {
     /// Returns whether the first fill of an order lowers the count behind [`Signal::OrderCount`], and so ends its pause early.
     fn fills_lower_order_count(&self) -> bool;
 
+    /// Returns whether the bot has caused the rejection of its order: by its terms, or by a lack of funds. Any other rejection counts
+    /// against the health of the account, so an unknown one must return false.
+    fn is_fault_of_bot(&self, rejection: &Rejection) -> bool;
+
     /// Returns the time since the last clock measurement, suspension of the machine included; `None` if the clock must be
     /// measured now.
     fn clock_age(&self) -> Option<Duration>;

@@ -2,10 +2,11 @@
 //!
 //! Invalid data is a [`DecodeError`].
 
+use domain::orders::OrderId;
 use domain::orders::command::OrderAction;
 use domain::trading::command::TradingAction;
 use domain::trading::configuration::{Day, Revision};
-use domain::{AccessAction, Action, EpochShare, NodeId, Published, Script};
+use domain::{AccessAction, Action, EpochShare, NodeId, Published, Script, Serial};
 
 use crate::error::{enum_of, required_field, u128_of};
 use crate::image::epoch_of;
@@ -319,6 +320,11 @@ impl TryFrom<kind::Action> for Action {
             }
             kind::Action::EndFlatten(end) => trading(crate::trading::flatten::end_of(end)?),
             kind::Action::RecordFutures(record) => trading(crate::trading::futures::action_of(record)?),
+            kind::Action::EngageDelayed(switch) => trading(TradingAction::EngageDelayed(switch.try_into()?)),
+            kind::Action::RecordPrices(reading) => trading(market::reading_of(reading)?),
+            kind::Action::CountRejection(order) => {
+                trading(TradingAction::CountRejection(OrderId(Serial(order))))
+            }
             kind::Action::RollDay(log::RollDay { day }) => trading(TradingAction::RollDay(Day(day))),
             kind::Action::SetDay(log::SetDay { day, audit }) => {
                 trading(TradingAction::SetDay { day: Day(day), audit: audit_of("SetDay.audit", audit)? })

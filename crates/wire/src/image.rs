@@ -143,10 +143,16 @@ pub(crate) fn key_row(key: &Key, entry: &Entry) -> log::KeyRow {
 }
 
 pub(crate) fn outcome_row(id: RequestId, row: &StoredOutcome) -> log::OutcomeRow {
-    let StoredOutcome { made, answer, until, fingerprint } = row;
+    let StoredOutcome { made, answer, until, fingerprint, is_lasting } = row;
     let outcome = Some(outcome_parts(*made, false, answer));
     let fingerprint = fingerprint_to_wire(*fingerprint);
-    log::OutcomeRow { id: Some(id.into()), outcome, until_ns: until.as_ns(), fingerprint }
+    log::OutcomeRow {
+        id: Some(id.into()),
+        outcome,
+        until_ns: until.as_ns(),
+        fingerprint,
+        lasting: *is_lasting,
+    }
 }
 
 pub(crate) fn script_row(script: &Script) -> log::ScriptRow {
@@ -356,12 +362,13 @@ fn key_entry(row: log::KeyRow) -> Result<(Key, Entry), DecodeError> {
 }
 
 fn remembered(row: log::OutcomeRow) -> Result<(RequestId, StoredOutcome), DecodeError> {
-    let log::OutcomeRow { id, outcome, until_ns, fingerprint } = row;
+    let log::OutcomeRow { id, outcome, until_ns, fingerprint, lasting } = row;
     let Outcome { made, repeated, answer } = required_field("OutcomeRow.outcome", outcome)?.try_into()?;
     if repeated {
         return Err(DecodeError::new("OutcomeRow.outcome", "a stored outcome must not be a repeated one"));
     }
     let fingerprint = fingerprint_of(fingerprint);
-    let remembered = StoredOutcome { made, answer, until: LogTime::from_ns(until_ns), fingerprint };
+    let remembered =
+        StoredOutcome { made, answer, until: LogTime::from_ns(until_ns), fingerprint, is_lasting: lasting };
     Ok((required_field("OutcomeRow.id", id)?.try_into()?, remembered))
 }

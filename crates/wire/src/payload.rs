@@ -29,7 +29,7 @@ use crate::{DecodeError, level, log};
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
 /// | 5 | resolved orders, closed symbols and accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
-/// | 7 | `protect_positions`, `stop_required` | 0.5.0 |
+/// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections | 0.5.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -168,6 +168,9 @@ fn is_of_level_7(action: &TradingAction) -> bool {
         TradingAction::Configure { draft, .. } => {
             draft.strategies.iter().any(|strategy| strategy.protect_positions || strategy.stop_required)
         }
+        TradingAction::EngageDelayed(_)
+        | TradingAction::RecordPrices { .. }
+        | TradingAction::CountRejection(_) => true,
         _ => false,
     }
 }

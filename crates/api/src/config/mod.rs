@@ -8,8 +8,8 @@ use domain::limits::TEXT_BYTES_MAX;
 use domain::orders::id::Tag;
 use domain::orders::reason::Mode;
 use domain::trading::command::{TradingAction, TradingAnswer};
-use domain::trading::{Configuration, Problem, Revision, Subject, SwitchResult};
-use domain::{Action, Serial, State, level};
+use domain::trading::{Configuration, Problem, Revision, SwitchResult};
+use domain::{Serial, State, level};
 use tonic::{Request, Response, Status};
 use wire::Method;
 use wire::v1::{self, config_service_server::ConfigService};
@@ -18,12 +18,13 @@ use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::limits::AUDITS_MAX;
-use crate::refusal::{Reason, from_archive, from_read, reason_of, status_of_all};
+use crate::refusal::{Reason, from_archive, from_read, status_of_all};
 use crate::risk;
 use crate::write_id::WriteId;
 
 mod day;
 mod draft;
+mod engage;
 mod flatten;
 pub(crate) mod futures;
 mod mass_cancel;
@@ -64,39 +65,6 @@ impl Config {
         }
     }
 
-    /// Engages a kill switch. Without a quorum this node stops trading until the log has it, and the client gets an error, so that it
-    /// asks the next node.
-    async fn engage(&self, id: &WriteId, set: TradingAction) -> Result<(v1::ReplyHeader, bool), Status> {
-        // All trading stops at once, whatever the log does. A part of it cannot be stopped without the log.
-        let is_all = matches!(
-            &set,
-            TradingAction::SetKillSwitch { subject: Subject::All, .. }
-                | TradingAction::KillAndCancel { subject: Subject::All, .. }
-        );
-        let at_once = is_all.then(|| self.replica.stop_trading());
-        let engaging = self.switch(id, set.clone());
-        let (switched, late) = self.replica.stop_trading_unless_done(engaging).await;
-        let status = match switched {
-            Ok(switched) => return Ok(switched),
-            Err(status) => status,
-        };
-        if !reason_of(&status).is_some_and(is_unlogged) {
-            return Err(status);
-        }
-        let stop = at_once.or(late).unwrap_or_else(|| self.replica.stop_trading());
-        let (request, later, left_out) = match without_flatten(&set) {
-            // The client's id stays free for the flatten itself, at the next node.
-            Some(switch) => (None, switch, "; the flatten is not kept for later, so repeat it"),
-            None => (id.parse()?, set, ""),
-        };
-        self.replica.log_later(request, Action::Trading(Box::new(later)), stop);
-        Err(Reason::OutcomeUnknown.status(format!(
-            "no quorum: node {} alone sends and authorises no more orders; the log gets the kill switch when a majority answers, even \
-             if it was released elsewhere meanwhile, unless the node restarts before{left_out}",
-            self.replica.node()
-        )))
-    }
-
     fn audit(&self, action: &str, subject: String, reason: Option<v1::Reason>) -> Box<Audit> {
         let v1::Reason { actor, text } = reason.unwrap_or_default();
         let wall_ms = (self.wall_ms)();
@@ -110,13 +78,6 @@ impl Config {
             .map(Tag::of)
             .ok_or_else(|| Reason::NoQuorum.status("this node does not belong to a cluster yet"))
     }
-}
-
-/// Returns the bare kill switch of a flatten; `None` for any other action. A flatten must never wait for a quorum: hours later it
-/// would close positions that were opened after the incident.
-fn without_flatten(action: &TradingAction) -> Option<TradingAction> {
-    let TradingAction::KillAndCancel { subject, flatten: true, audit, .. } = action else { return None };
-    Some(TradingAction::SetKillSwitch { subject: subject.clone(), engaged: true, audit: audit.clone() })
 }
 
 /// Whether a command is not in the log, or perhaps not, because there is no quorum.
@@ -247,12 +208,14 @@ impl ConfigService for Config {
         };
         let (header, changed) = if engaged {
             let service = self.clone();
-            let engaging = self.replica.finish(async move { service.engage(&id, set).await });
+            let engaging = self.replica.finish(async move { service.engage(id, set).await });
             engaging.await.ok_or_else(|| Reason::OutcomeUnknown.status("the node is stopping"))??
         } else {
             self.switch(&id, set).await?
         };
-        let warning = if engaged {
+        let warning = if engaged && self.is_taken_back(&header, &subject).await {
+            "this request_id has run before, and the kill switch was released since; to engage it again, use a new one".into()
+        } else if engaged {
             switch::unknown_trader_warning(&self.replica.local(), &subject)
         } else {
             String::new()

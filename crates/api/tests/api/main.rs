@@ -11,6 +11,7 @@ mod flatten;
 mod futures;
 mod history;
 mod keys;
+mod late_switches;
 mod many_fills;
 mod order_options;
 mod orders;

@@ -13,6 +13,11 @@ use crate::write::trading_stop::TradingStop;
 use crate::write::until_logged::propose_until_logged;
 
 impl Replica {
+    /// Returns a request under a new id, for an act whose client gave none.
+    pub fn own_request(&self) -> ClientRequest {
+        self.naming.request(&self.shared)
+    }
+
     pub fn stop_trading(&self) -> TradingStop {
         TradingStop::new(self.shared.clone())
     }
@@ -32,13 +37,14 @@ impl Replica {
     }
 
     /// Proposes an action until the log has it, however long there is no quorum. Trading stays stopped here until then. Under the
-    /// client's id the action does not run again if the client has reached another node meanwhile. The log remembers that id for
-    /// [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS). After a longer outage the action runs again: it engages a kill
-    /// switch that was released in the meantime.
+    /// client's id the action does not run again if the client has reached another node meanwhile. Below feature level 7 the log
+    /// remembers that id only for [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS).
     pub fn log_later(&self, request: Option<ClientRequest>, action: Action, stop: TradingStop) {
         let (shared, router, naming) = (self.shared.clone(), self.router.clone(), self.naming.clone());
         self.shared.environment.task("log later", async move {
-            let own_command = || naming.name(&shared, action.clone());
+            // All attempts have one id, because one whose answer was lost may have run.
+            let own_request = naming.request(&shared);
+            let own_command = || own_request.name(&shared, action.clone());
             let command =
                 || request.map_or_else(own_command, |request| request.name(&shared, action.clone()));
             let outcome = propose_until_logged(&router, command).await;

@@ -30,6 +30,13 @@ impl RequestIds {
         let valid_until = shared.state.read().now().plus_ms(VALID_MS);
         Command { once: Some(IdempotencyKey { id, valid_until, fingerprint: None }), action }
     }
+
+    /// Returns a request whose id is as unique as those of [`Self::name`], and can be used for several attempts.
+    pub(crate) fn request(&self, shared: &Shared) -> ClientRequest {
+        let sequence = self.0.fetch_add(1, Ordering::Relaxed);
+        let id = ((u128::from(shared.life) << 64) | u128::from(sequence)).to_be_bytes();
+        ClientRequest { id, fingerprint: Fingerprint::of(&id) }
+    }
 }
 
 impl ClientRequest {

@@ -9,6 +9,7 @@ mod breaker;
 mod ccxt;
 mod divergences;
 mod events;
+mod failing_orders;
 mod failover;
 mod flatten;
 mod futures;

@@ -2,18 +2,22 @@
 
 use std::time::Duration;
 
+use controller::NoteKind;
 use domain::orders::Status;
 use domain::orders::command::OrderAction;
 use domain::orders::reason::{PriceSource, Reason};
 use domain::trading::account::AccountMode;
+use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::limits::Limits;
-use domain::trading::{MarketPrice, Phase};
+use domain::trading::{LimitKey, MarketPrice, Owner, Phase};
 use domain::{Action, Answer};
 use serde_json::{Value, json};
+use testing::desk::audit;
 use tokio::time::{Instant, sleep};
 use venue_sim::identity::ACCOUNTS;
 
 use crate::harness::{Harness, authorized, name, refused};
+use crate::symbols::within;
 
 const COLLAR: Limits = Limits {
     price_collar_bps: Some(500),
@@ -46,15 +50,19 @@ async fn until_recorded(harness: &Harness, price: &str) -> Duration {
 
 /// Makes others trade at this price at the exchange.
 async fn trade_at(harness: &Harness, price: &str) {
+    trade_in(harness, "BTCUSDT", price).await;
+}
+
+async fn trade_in(harness: &Harness, symbol: &str, price: &str) {
     let account = ACCOUNTS[1].account;
-    let order = json!({"account": account, "symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.001", "price": price});
+    let order = json!({"account": account, "symbol": symbol, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.01", "price": price});
     let placed = harness.operate("POST", "/orders", order).await;
-    let fill = json!({"account": account, "symbol": "BTCUSDT", "order_id": placed["orderId"]});
+    let fill = json!({"account": account, "symbol": symbol, "order_id": placed["orderId"]});
     harness.operate("POST", "/fill", fill).await;
 }
 
 /// Sets the answer to all requests for prices from now on.
-async fn answer_prices(harness: &Harness, act: &Value) {
+pub(crate) async fn answer_prices(harness: &Harness, act: &Value) {
     let of_prices = json!({"path": "/api/v3/ticker/price"});
     let fault = json!({"on": "request", "match": of_prices, "count": null, "do": act});
     harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
@@ -157,4 +165,70 @@ async fn ban_stops_price_requests() {
     assert_eq!((harness.requests_while_banned().await, recorded(&harness).await), (under_way, None));
     sleep(Duration::from_secs(15)).await;
     until_recorded(&harness, "60000").await;
+}
+
+/// Gives the strategy a position out of the holdings.
+async fn hold(harness: &Harness, symbol: &str, quantity: &str) {
+    let adjustment = Adjustment {
+        account: name("main"),
+        symbol: name(symbol),
+        position_side: Default::default(),
+        from: None,
+        to: Some(name("maker")),
+        quantity: name(quantity),
+        price: None,
+    };
+    harness
+        .propose(Action::Trading(Box::new(TradingAction::AdjustPosition { adjustment, audit: audit() })))
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn hedge_has_no_loss_between_symbols() {
+    // In the second case ETH moves by less than its tolerance.
+    for (quantity, price) in [("1", "3060"), ("100", "3000.6")] {
+        let harness = Harness::with_symbols(2).await;
+        trade_in(&harness, "ETHUSDT", "3000").await;
+        hold(&harness, "BTCUSDT", "0.1").await;
+        hold(&harness, "ETHUSDT", quantity).await;
+        within(10, "both prices", async || {
+            harness.leading().await.local().trading().market_prices.0.len() == 2
+        })
+        .await;
+
+        trade_at(&harness, "59400").await;
+        trade_in(&harness, "ETHUSDT", price).await;
+        until_recorded(&harness, "59400").await;
+
+        let account = LimitKey { owner: Owner::Account(name("main")), symbol: None };
+        let of_symbol = LimitKey { symbol: Some(name("BTCUSDT")), ..account.clone() };
+        let state = harness.leading().await.local();
+        let losses = [account, of_symbol].map(|limit| state.trading().profits.loss(&limit, &name("USDT")));
+        assert_eq!(losses, [name("0"), name("60")], "{quantity} ETH");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn limit_without_prices_is_a_problem() {
+    let fails = json!({"answer": {"status": 503, "executed": false}});
+    let hangs = json!({"hang": {"ms": 60_000, "executed": false}});
+    let loss = Limits { daily_loss_max: Some(name("1000")), ..Limits::default() };
+
+    for (limits, fault, is_problem) in
+        [(COLLAR, &fails, true), (loss, &hangs, true), (Limits::default(), &fails, false)]
+    {
+        let harness = Harness::open().await;
+        harness.configure(|draft| draft.strategies[0].limits = limits).await;
+        hold(&harness, "BTCUSDT", "0.1").await;
+        until_recorded(&harness, "60000").await;
+
+        answer_prices(&harness, fault).await;
+        sleep(Duration::from_secs(9)).await;
+        assert_eq!(harness.note_text(NoteKind::NoPrices).await, None);
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(harness.note_text(NoteKind::NoPrices).await.is_some(), is_problem, "{fault}");
+
+        harness.operate("DELETE", "/faults", Value::Null).await;
+        within(15, "prices return", async || harness.note_text(NoteKind::NoPrices).await.is_none()).await;
+    }
 }

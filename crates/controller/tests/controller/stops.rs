@@ -15,14 +15,14 @@ use crate::harness::{Harness, name};
 use crate::symbols::{symbol, within};
 
 /// Returns a harness whose records have begun. They do with the first entry of the next tenth of a second.
-async fn harness_with_records() -> Harness {
+pub(crate) async fn harness_with_records() -> Harness {
     let harness = Harness::open().await;
     sleep(Duration::from_secs(1)).await;
     harness
 }
 
 /// Returns the cause, the symbol and the duration of each stop that has ended.
-async fn ended_stops(harness: &Harness) -> Vec<(StopCause, Option<String>, Duration)> {
+pub(crate) async fn ended_stops(harness: &Harness) -> Vec<(StopCause, Option<String>, Duration)> {
     let records = harness.leading().await.local().stops().0.remove(&name("main")).expect("it has been open");
     assert!(records.ongoing.is_empty(), "{records:?}");
 

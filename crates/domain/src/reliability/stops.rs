@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use crate::digest::Hasher;
 use crate::limits::{ACCOUNTS_MAX, REMOVED_ACCOUNT_STOPS_MS, STOPS_MAX, STOPS_PER_ACCOUNT_MAX};
 use crate::trading::StopCause;
+use crate::trading::failures::OrderKind;
 use crate::{AccountId, Symbol};
 
 /// The records of the accounts that have been open at least once.
@@ -73,6 +74,19 @@ impl Stops {
         self.drop_oldest();
     }
 
+    /// Ends an ongoing stop at a time in the past.
+    pub(crate) fn end(&mut self, account: &AccountId, key: &StopKey, end_ms: i64) {
+        let Some(records) = self.0.get_mut(account) else { return };
+        let Some((key, start_ms)) = records.ongoing.remove_entry(key) else { return };
+
+        if start_ms < end_ms {
+            let place =
+                records.ended.iter().rposition(|stop| stop.end_ms <= end_ms).map_or(0, |earlier| earlier + 1);
+            records.ended.insert(place, Stop { key, start_ms, end_ms });
+            self.drop_oldest();
+        }
+    }
+
     /// Moves the records that a wall clock would have in its future after a step back to `to_ms`.
     pub(crate) fn step_back(&mut self, to_ms: i64, by_ms: u64) {
         let shift = |time_ms: &mut i64| *time_ms = time_ms.saturating_sub_unsigned(by_ms);
@@ -125,6 +139,11 @@ impl Stops {
 }
 
 impl StopKey {
+    /// Returns the stop of an account whose orders fail: all of them, or those of one kind.
+    pub(crate) fn of_failures(kind: Option<&OrderKind>) -> Self {
+        Self { symbol: kind.map(|(symbol, _)| symbol.clone()), cause: StopCause::OrdersFailing }
+    }
+
     fn feed(&self, hasher: &mut Hasher) {
         hasher.bytes(self.symbol.as_ref().map_or("", Symbol::as_str).as_bytes());
         hasher.bytes(self.cause.as_str().as_bytes());

@@ -15,7 +15,7 @@ use crate::trading::futures::books::{
 };
 use crate::trading::switch::SwitchResult;
 use crate::trading::{Market, MarketPrice, Total, Trading};
-use crate::{AccountId, Decimal, Serial};
+use crate::{AccountId, Decimal, Serial, level};
 
 impl State {
     pub(super) fn record_futures(&mut self, account: &AccountId, entry: FuturesEntry) -> TradingAnswer {
@@ -57,6 +57,15 @@ impl State {
         let logged = self.trading.counters.positions.keys().filter(|key| key.account == *account);
         let logged = logged.map(|key| (key.symbol.clone(), key.position_side));
         let names: BTreeSet<PositionName> = logged.chain(shown.keys().cloned()).collect();
+
+        // The mark prices are one reading. Taken one by one, they would show a loss between the legs of a hedge.
+        if self.level >= level::PROTECTION
+            && let Some(venue) =
+                self.trading.configuration.account(account).map(|account| account.venue.clone())
+        {
+            let prices = shown.iter().map(|((symbol, _), position)| (symbol.clone(), position.mark_price));
+            self.record_prices(&venue, venue_ms, &prices.collect());
+        }
 
         for name in &names {
             let (symbol, side) = name;

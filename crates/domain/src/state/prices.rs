@@ -4,6 +4,7 @@
 //! bot's for its own account, and an untrusted bot's for none. Below feature level 6 a trusted bot's counted like the exchange's.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use planted::Bug;
 
@@ -12,9 +13,10 @@ use crate::limits::{REPORTED_PRICE_BPS_MAX, TRADE_AHEAD_MS_MAX, TRADE_MS_MIN};
 use crate::orders::id::OrderId;
 use crate::orders::order::Order;
 use crate::orders::report::{Fact, Report, ReportSource, Weight};
+use crate::trading::command::TradingAnswer;
 use crate::trading::counters::LastTrade;
 use crate::trading::incident::IgnoredPrice;
-use crate::trading::{PositionKey, Trading};
+use crate::trading::{MarketPrice, PositionKey, SwitchResult, Trading};
 use crate::{Decimal, Symbol, VenueId, level};
 
 impl State {
@@ -86,6 +88,31 @@ impl State {
         self.revalue(&venue, &report.symbol, fallback);
     }
 
+    /// Records one reading of a venue's prices as one valuation. Symbols outside the desk are left out.
+    pub(super) fn record_prices(
+        &mut self,
+        venue: &VenueId,
+        venue_ms: i64,
+        prices: &BTreeMap<Symbol, Decimal>,
+    ) -> TradingAnswer {
+        let Trading { market_prices, configuration, .. } = &mut self.trading;
+        if configuration.venue(venue).is_none() {
+            return TradingAnswer::Unknown;
+        }
+        for (symbol, &price) in prices {
+            market_prices.record(
+                configuration,
+                (venue.clone(), symbol.clone()),
+                MarketPrice { price, venue_ms },
+            );
+        }
+
+        let wall_ms = self.wall_ms().unwrap_or_default();
+        self.trading.revalue(venue, prices.keys(), |_| None, self.level, wall_ms);
+        self.trading.convert_fees(wall_ms);
+        TradingAnswer::Switched(SwitchResult::Changed)
+    }
+
     /// Values the positions in a symbol at their market price, or without one at the price that `fallback` returns.
     pub(super) fn revalue(
         &mut self,
@@ -95,7 +122,7 @@ impl State {
     ) {
         let wall_ms = self.wall_ms().unwrap_or_default();
         if self.level >= level::POSITIONS {
-            self.trading.revalue((venue, symbol), fallback, self.level, wall_ms);
+            self.trading.revalue(venue, [symbol], fallback, self.level, wall_ms);
             self.trading.convert_fees(wall_ms);
         }
     }

@@ -74,6 +74,7 @@ impl State {
     pub(super) fn check_for_stops(&mut self, time: LogTime) {
         let interval = |time: LogTime| time.as_ns() / (STOP_PRECISION_MS * 1_000_000);
         if interval(time) > interval(self.now) {
+            self.end_past_streaks();
             self.record_stops();
         }
     }
@@ -123,6 +124,7 @@ impl State {
                 |order| order.venue.venue_order_ids.is_empty() && order.venue.refused.is_none()
             }
             StopCause::Halted | StopCause::TooLate => |order| order.venue.venue_order_ids.is_empty(),
+            StopCause::OrdersFailing => return self.failing_ms(&account.id, stop),
             _ => return 0,
         };
         let is_concerned = |order: &Order| match &stop.symbol {
@@ -153,6 +155,9 @@ impl State {
     /// Returns all that stops an account in a term, or a symbol in which it has orders.
     pub fn present_stops(&self, account: &Account, term: u64) -> BTreeSet<StopKey> {
         let mut stops = self.stop_keys(None, &self.account_obstacles(account, term));
+        stops.extend(
+            self.trading.failures.stops(&account.id).into_iter().map(|(kind, _)| StopKey::of_failures(kind)),
+        );
 
         let Trading { switches, reconciled, .. } = &self.trading;
         let has_switches = !switches.kills.is_empty() || !switches.modes.is_empty();
@@ -264,7 +269,7 @@ impl State {
         }
     }
 
-    fn reliability_mut(&mut self) -> &mut Reliability {
+    pub(super) fn reliability_mut(&mut self) -> &mut Reliability {
         self.reliability_touched = true;
         Arc::make_mut(&mut self.reliability)
     }

@@ -112,6 +112,8 @@ impl State {
             incidents,
             reserves,
             lease_losses,
+            failures,
+            releases,
             configuration: _,
         } = &self.trading;
         TradingRecords {
@@ -127,6 +129,8 @@ impl State {
             incidents: incidents.clone(),
             reserves: reserves.clone(),
             lease_losses: lease_losses.clone(),
+            failures: failures.clone(),
+            releases: releases.clone(),
         }
     }
 
@@ -167,6 +171,8 @@ impl State {
             incidents,
             reserves,
             lease_losses,
+            failures,
+            releases,
         } = image.trading;
         let configuration = state.trading.configuration;
         state.trading = Trading {
@@ -183,6 +189,8 @@ impl State {
             incidents,
             reserves,
             lease_losses,
+            failures,
+            releases,
         };
         for order in image.orders {
             state.restore_order(order);

@@ -13,12 +13,13 @@ use crate::orders::reason::Mode;
 use crate::trading::breaker::{Breaker, BreakerTransition};
 use crate::trading::command::{TradingAction, TradingAnswer};
 use crate::trading::configuration::{Configuration, Draft, Revision};
+use crate::trading::delayed_switch::DelayedSwitch;
 use crate::trading::lease_loss::GrantEnd;
 use crate::trading::mass_cancel::Stage;
 use crate::trading::records::Trading;
 use crate::trading::scope::Subject;
 use crate::trading::switch::{SwitchNote, SwitchResult};
-use crate::{Answer, Position, Refusal, Serial, VenueId, level};
+use crate::{Answer, Position, Refusal, RequestId, Serial, VenueId, level};
 
 impl State {
     pub(super) fn trading_action(&mut self, at: Position, action: TradingAction) -> Result<Answer, Refusal> {
@@ -88,6 +89,11 @@ impl State {
                     None => TradingAnswer::Unknown,
                 }
             }
+            TradingAction::EngageDelayed(switch) => self.engage_delayed(at, switch)?,
+            TradingAction::RecordPrices { venue, venue_ms, prices } => {
+                self.record_prices(&venue, venue_ms, &prices)
+            }
+            TradingAction::CountRejection(order) => self.count_rejection(order),
             TradingAction::RollDay(day) => {
                 let is_new = day > self.trading.counters.day && self.trading.set_day(day);
                 TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
@@ -169,9 +175,29 @@ impl State {
             return Ok(TradingAnswer::Unknown);
         }
         let note = self.write_audit_note(at, &audit)?;
+        if !engaged && self.level >= level::PROTECTION {
+            self.trading.releases.record(subject.clone(), self.serial);
+        }
+
         let switches = &mut self.trading.switches;
         let switched = if engaged { switches.engage(subject, note) } else { switches.release(&subject) };
         Ok(TradingAnswer::Switched(switched))
+    }
+
+    fn engage_delayed(&mut self, at: Position, switch: DelayedSwitch) -> Result<TradingAnswer, Refusal> {
+        let DelayedSwitch { subject, cancel, keep_stops, seen, request, audit } = switch;
+        if let Some((id, fingerprint)) = request
+            && let Some(outcome) = self.outcomes.get(RequestId::Client(id))
+            && !outcome.is_of_other_request(Some(fingerprint))
+        {
+            return Ok(TradingAnswer::Switched(SwitchResult::Unchanged));
+        }
+
+        let answer = self.set_kill_switch(at, subject.clone(), true, *audit)?;
+        if cancel && answer.is_switched() && !self.trading.releases.has_after(&subject, seen) {
+            self.begin_mass_cancel(subject, keep_stops, false);
+        }
+        Ok(answer)
     }
 
     fn advance_mass_cancel(

@@ -120,34 +120,37 @@ impl Trading {
         }
     }
 
-    /// Values the positions in a symbol of a venue, each at the market price of its account, and counts the change into the profit
+    /// Values the positions in symbols of a venue, each at the market price of its account, and counts the change into the profit
     /// of the day. A position without a market price is valued at the price that `fallback` returns for it.
-    pub(crate) fn revalue(
+    pub(crate) fn revalue<'a>(
         &mut self,
-        (venue, symbol): (&VenueId, &Symbol),
+        venue: &VenueId,
+        symbols: impl IntoIterator<Item = &'a Symbol>,
         fallback: impl Fn(&PositionKey) -> Option<Decimal>,
         level: FeatureLevel,
         wall_ms: i64,
     ) {
         let configuration = self.configuration.clone();
-        let Some(instrument) = configuration.instrument(venue, symbol) else { return };
 
         let mut day_keys = Vec::new();
-        for account in configuration.accounts().filter(|account| account.venue == *venue) {
-            let keys = self.position_keys_in(&account.id, symbol);
-            if keys.is_empty() {
-                continue;
-            }
+        for symbol in symbols {
+            let Some(instrument) = configuration.instrument(venue, symbol) else { continue };
+            for account in configuration.accounts().filter(|account| account.venue == *venue) {
+                let keys = self.position_keys_in(&account.id, symbol);
+                if keys.is_empty() {
+                    continue;
+                }
 
-            let market_price = self.market_price(&account.id, symbol, wall_ms);
-            for key in keys {
-                let Some(price) = market_price.or_else(|| fallback(&key)) else { continue };
-                let change = self.set_price(&key, price, instrument, level);
-                day_keys.extend(self.profits.add_to_day(&key, &instrument.quote, change));
+                let market_price = self.market_price(&account.id, symbol, wall_ms);
+                for key in keys {
+                    let Some(price) = market_price.or_else(|| fallback(&key)) else { continue };
+                    let change = self.set_price(&key, price, instrument, level);
+                    day_keys.extend(self.profits.add_to_day(&key, &instrument.quote, change));
+                }
             }
         }
 
-        // The day's low is taken only now: the loss of one strategy may be the gain of another on the same account.
+        // The day's low is taken only now: the loss of one strategy or symbol may be the gain of another under the same limit.
         self.profits.keep_lowest(day_keys);
     }
 

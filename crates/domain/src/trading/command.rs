@@ -2,16 +2,19 @@
 //!
 //! They come through the log, from an operator or from the elected node. A rejected command must change nothing.
 
+use std::collections::BTreeMap;
+
 use crate::Audit;
 use crate::digest::Hasher;
 use crate::limits::{BLOCK_DETAIL_BYTES_MAX, ELEMENT_BYTES, NAME_BYTES_MAX};
-use crate::orders::id::Tag;
+use crate::orders::id::{OrderId, Tag};
 use crate::orders::intent::PositionSide;
 use crate::orders::reason::Mode;
 use crate::trading::balance::BalanceEntry;
 use crate::trading::block::TradingBlock;
 use crate::trading::breaker::{BreakerTransition, Phase};
 use crate::trading::configuration::{Day, Draft, Problem, Revision};
+use crate::trading::delayed_switch::DelayedSwitch;
 use crate::trading::flatten::Rest;
 use crate::trading::futures::books::FuturesEntry;
 use crate::trading::ledger::LedgerEntry;
@@ -69,6 +72,12 @@ pub enum TradingAction {
     AcceptFinding { id: Serial, audit: Box<Audit> },
     /// Moves a quantity between two holders of an account.
     AdjustPosition { adjustment: Adjustment, audit: Box<Audit> },
+    /// Engages a kill switch that a node could not log when it got the request.
+    EngageDelayed(DelayedSwitch),
+    /// Records one reading of a venue's prices, and values the positions at all of them together. `venue_ms` is its time.
+    RecordPrices { venue: VenueId, venue_ms: i64, prices: BTreeMap<Symbol, Decimal> },
+    /// Counts the venue's rejection of an order as a failure that is not the bot's. Sent by the elected node, whose adapter knows the codes.
+    CountRejection(OrderId),
     /// Begins a trading day.
     RollDay(Day),
     /// Sets the trading day after a fault of the clocks. An earlier day keeps the counters of the day.
@@ -116,7 +125,7 @@ impl TradingAction {
     pub fn stops(&self) -> bool {
         match self {
             Self::SetKillSwitch { engaged, .. } => *engaged,
-            Self::KillAndCancel { .. } => true,
+            Self::KillAndCancel { .. } | Self::EngageDelayed(_) => true,
             Self::SetMode { mode, .. } => *mode != Mode::Normal,
             Self::SetBreaker { forced_open, .. } => *forced_open,
             Self::TurnBreaker { turn, .. } => !matches!(turn.phase, Phase::Closed | Phase::HalfOpen),
@@ -132,8 +141,22 @@ impl TradingAction {
             | Self::AcceptFinding { .. }
             | Self::AdjustPosition { .. }
             | Self::SetDay { .. }
+            | Self::RecordPrices { .. }
+            | Self::CountRejection(_)
             | Self::RollDay(_) => false,
         }
+    }
+
+    /// Returns whether an operator sets a kill switch, a mode or a breaker with the command, or takes one back.
+    pub(crate) fn sets_switch(&self) -> bool {
+        matches!(
+            self,
+            Self::SetKillSwitch { .. }
+                | Self::KillAndCancel { .. }
+                | Self::EngageDelayed(_)
+                | Self::SetMode { .. }
+                | Self::SetBreaker { .. }
+        )
     }
 
     /// Returns an upper bound of the encoded size.
@@ -164,6 +187,11 @@ impl TradingAction {
             Self::SetBlock { .. } => 3 * NAME_BYTES_MAX + BLOCK_DETAIL_BYTES_MAX,
             Self::RecordLedger { .. } | Self::RecordPrice { .. } => 3 * NAME_BYTES_MAX,
             Self::RecordReconciled { account, .. } => account.as_str().len(),
+            Self::EngageDelayed(switch) => 3 * NAME_BYTES_MAX + switch.audit.bytes(),
+            Self::RecordPrices { prices, .. } => {
+                2 * NAME_BYTES_MAX + prices.len() * (NAME_BYTES_MAX + TOTAL_BYTES)
+            }
+            Self::CountRejection(_) => ELEMENT_BYTES,
             Self::RollDay(_) => 0,
         }
     }
@@ -198,6 +226,11 @@ impl Adjustment {
 }
 
 impl TradingAnswer {
+    /// Returns whether the switch is now in the position that the command asked for.
+    pub(crate) fn is_switched(&self) -> bool {
+        matches!(self, Self::Switched(SwitchResult::Changed | SwitchResult::Unchanged))
+    }
+
     /// Returns the memory that its texts count for.
     pub(crate) fn bytes(&self) -> usize {
         match self {

@@ -147,7 +147,7 @@ impl<'a> Tolerances<'a> {
 
 impl Limits {
     /// Returns the tolerance that these limits need, in basis points. `None`: none of them needs a price.
-    fn price_tolerance_bps(&self, market: Market) -> Option<u32> {
+    pub fn price_tolerance_bps(&self, market: Market) -> Option<u32> {
         let of_collar = self.price_collar_bps.map(|bps| (bps / 10).max(1));
         let of_notional = self.has_notional().then_some(NOTIONAL_TOLERANCE_BPS);
 

@@ -13,7 +13,7 @@
 //!   [`holdings`] covers sales by hand, and [`fees`] converts fees in a third asset.
 //! * Futures: [`futures`] has what only futures accounts have: settings, findings of symbols, income and margin.
 //! * Protection: [`reserve`] keeps room in full stores, [`lease_loss`] times the absence of a bot, [`incident`] remembers events
-//!   for `status`.
+//!   for `status`, [`failures`] counts valid orders that fail, and [`delayed_switch`] keeps a late kill switch from undoing a release.
 //! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`desk`] joins them with the open orders.
 //!   [`exit`] classifies an order, [`controls`] lists which control applies to its class, and [`check`] decides whether it may be
 //!   sent. [`before_level_6`] has the rules that old logs need.
@@ -31,11 +31,13 @@ pub mod command;
 pub mod configuration;
 pub mod controls;
 pub mod counters;
+pub mod delayed_switch;
 pub mod desk;
 pub mod diff;
 pub mod execution;
 mod exit;
 pub mod exposure;
+pub mod failures;
 mod fees;
 pub mod flatten;
 pub mod futures;

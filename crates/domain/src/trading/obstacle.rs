@@ -53,6 +53,8 @@ pub enum StopCause {
     TooLate,
     /// The desk does not have the account any more.
     Removed,
+    /// Valid orders have kept failing, and none of the other causes explains it.
+    OrdersFailing,
 }
 
 words! {
@@ -76,6 +78,7 @@ words! {
         DiskLow => "disk_low",
         TooLate => "too_late",
         Removed => "removed",
+        OrdersFailing => "orders_failing",
     }
 }
 
@@ -141,6 +144,7 @@ impl StopCause {
             Self::DiskLow => "no majority of the nodes had free disk space",
             Self::TooLate => "the exchange rejected the orders for their timestamps",
             Self::Removed => "the account was removed from the desk",
+            Self::OrdersFailing => "valid orders kept failing",
         }
     }
 

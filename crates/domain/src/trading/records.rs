@@ -14,7 +14,9 @@ use crate::trading::block::{BlockCause, TradingBlock};
 use crate::trading::breaker::{Breaker, Phase};
 use crate::trading::configuration::{Configuration, Day, Draft, Problem};
 use crate::trading::counters::Counters;
+use crate::trading::delayed_switch::Releases;
 use crate::trading::diff::Change;
+use crate::trading::failures::Failures;
 use crate::trading::futures::books::FuturesBooks;
 use crate::trading::incident::{Incidents, feed_incidents};
 use crate::trading::lease_loss::LeaseLoss;
@@ -49,6 +51,8 @@ pub struct Trading {
     pub reserves: Reserves,
     /// Timers of the strategies that have `cancel_after_lease_loss_ms`.
     pub lease_losses: BTreeMap<StrategyId, LeaseLoss>,
+    pub failures: Failures,
+    pub releases: Releases,
 }
 
 impl Trading {
@@ -68,6 +72,7 @@ impl Trading {
         self.reconciled.retain(stays);
         self.reconciled.drop_unconfigured(old, &new);
         self.ledgers.0.retain(|id, _| stays(id));
+        self.failures.0.retain(|id, _| stays(id));
 
         let stays_followed = |id: &AccountId| stays(id) && new.account(id).is_some_and(Account::is_followed);
         self.balances.retain(|id, _| stays_followed(id));
@@ -276,6 +281,8 @@ impl Trading {
             incidents,
             reserves,
             lease_losses,
+            failures,
+            releases,
         } = self;
 
         configuration.feed(hasher);
@@ -303,6 +310,8 @@ impl Trading {
         }
         feed_incidents(incidents, hasher);
         reserves.feed(hasher);
+        failures.feed(hasher);
+        releases.feed(hasher);
         for (strategy, timer) in lease_losses {
             timer.feed(hasher.bytes(b"lease loss").bytes(strategy.as_str().as_bytes()));
         }

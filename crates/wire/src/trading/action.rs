@@ -100,6 +100,11 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         TradingAction::AcceptFinding { id, audit } => {
             kind::Action::AcceptFinding(log::AcceptFinding { id: id.0, audit: Some((&**audit).into()) })
         }
+        TradingAction::EngageDelayed(switch) => kind::Action::EngageDelayed(switch.into()),
+        TradingAction::RecordPrices { venue, venue_ms, prices } => {
+            kind::Action::RecordPrices(market::reading(venue, *venue_ms, prices))
+        }
+        TradingAction::CountRejection(order) => kind::Action::CountRejection(order.0.0),
         TradingAction::RollDay(Day(day)) => kind::Action::RollDay(log::RollDay { day: *day }),
         TradingAction::SetDay { day: Day(day), audit } => {
             kind::Action::SetDay(log::SetDay { day: *day, audit: Some((&**audit).into()) })

@@ -2,10 +2,12 @@
 //!
 //! Invalid data is a [`DecodeError`].
 
+use std::collections::BTreeMap;
+
 use domain::trading::command::TradingAction;
 use domain::trading::counters::LastTrade;
 use domain::trading::{MarketPrice, MarketPrices};
-use domain::{AccountId, Symbol, VenueId};
+use domain::{AccountId, Decimal, Symbol, VenueId};
 
 use crate::order::{decimal_of, decimal_text, parse_stored};
 use crate::sorted_rows::ascending_map;
@@ -24,6 +26,29 @@ pub(crate) fn message(venue: &VenueId, symbol: &Symbol, price: &MarketPrice) -> 
         price: decimal_text(price),
         venue_ms: *venue_ms,
     }
+}
+
+pub(crate) fn reading(
+    venue: &VenueId,
+    venue_ms: i64,
+    prices: &BTreeMap<Symbol, Decimal>,
+) -> log::RecordPrices {
+    let prices = prices
+        .iter()
+        .map(|(symbol, price)| log::SymbolPrice { symbol: symbol.to_string(), price: decimal_text(price) });
+    log::RecordPrices { venue: venue.to_string(), venue_ms, prices: prices.collect() }
+}
+
+pub(crate) fn reading_of(reading: log::RecordPrices) -> Result<TradingAction, DecodeError> {
+    let log::RecordPrices { venue, venue_ms, prices } = reading;
+    let prices = prices.into_iter().map(|log::SymbolPrice { symbol, price }| {
+        Ok((parse_stored("SymbolPrice.symbol", &symbol)?, decimal_of("SymbolPrice.price", &price)?))
+    });
+    Ok(TradingAction::RecordPrices {
+        venue: parse_stored("RecordPrices.venue", &venue)?,
+        venue_ms,
+        prices: ascending_map("RecordPrices.prices", prices)?,
+    })
 }
 
 fn price_of(message: log::MarketPrice) -> Result<((VenueId, Symbol), MarketPrice), DecodeError> {

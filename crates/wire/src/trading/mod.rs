@@ -9,6 +9,8 @@ pub mod balance;
 pub mod block;
 pub mod breaker;
 pub mod configuration;
+pub mod delayed_switch;
+pub mod failures;
 pub mod flatten;
 pub mod futures;
 mod futures_settings;

@@ -18,6 +18,8 @@ use crate::sorted_rows::ascending_map;
 use crate::trading::balance::{balances_of, balances_row};
 use crate::trading::block::{block_rows, blocks_of};
 use crate::trading::breaker::{breaker_of, breaker_row};
+use crate::trading::delayed_switch::{release_rows, releases_of};
+use crate::trading::failures::{failures_of, failures_rows};
 use crate::trading::flatten::{lifted_stop_of, lifted_stop_row};
 use crate::trading::futures::{books_of, books_row};
 use crate::trading::ledger::{ledger_rows, ledgers_of};
@@ -121,6 +123,8 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         incidents,
         reserves,
         lease_losses,
+        failures,
+        releases,
     } = records;
     let Switches { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = switches;
     let Counters { positions, clocks, day, notionals, last_trades, reported_trades } = counters;
@@ -186,6 +190,8 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         reserved_orders: reserves.orders.iter().map(reserved_orders_row).collect(),
         reserved_keys: reserves.keys.iter().map(reserved_keys_row).collect(),
         lease_losses: lease_losses.iter().map(lease_loss_row).collect(),
+        failures: failures_rows(failures),
+        releases: release_rows(releases),
     }
 }
 
@@ -262,6 +268,8 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     let reserves = reserves_of(row.reserved_orders, row.reserved_keys)?;
     let lease_losses =
         ascending_map("TradingRow.lease_losses", row.lease_losses.into_iter().map(lease_loss_of))?;
+    let releases = releases_of(row.releases)?;
+    let failures = failures_of(row.failures)?;
     Ok(TradingRecords {
         switches,
         reconciled,
@@ -275,5 +283,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         incidents,
         reserves,
         lease_losses,
+        failures,
+        releases,
     })
 }

@@ -427,8 +427,15 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
         (0_u16..512, any::<[u64; 2]>(), clock, members(), any::<u128>(), option::of(traces()), level);
     let checkpoint = (any::<u64>(), btree_map(node(), any::<u128>(), 0..4))
         .prop_map(|(index, reports)| Checkpoint { index, reports });
-    let remembered = (made(), answer(), time(), fingerprint())
-        .prop_map(|(made, answer, until, fingerprint)| StoredOutcome { made, answer, until, fingerprint });
+    let remembered = (made(), answer(), time(), fingerprint(), any::<bool>()).prop_map(
+        |(made, answer, until, fingerprint, is_lasting)| StoredOutcome {
+            made,
+            answer,
+            until,
+            fingerprint,
+            is_lasting,
+        },
+    );
     let rows = (
         btree_map(key(), entry(), 0..300),
         btree_map(request_id(), remembered, 0..10),

@@ -295,6 +295,8 @@ pub(crate) fn trading() -> TradingRecords {
         },
         incidents: Default::default(),
         lease_losses: Default::default(),
+        failures: Default::default(),
+        releases: Default::default(),
         reserves: Default::default(),
         futures: BTreeMap::new(),
     }

@@ -124,7 +124,13 @@ fn image() -> Image {
     let made = Made { serial: Serial(9), index: 5, term: 2 };
     let lease = entry.lease(LogTime::from_ms(1)).expect("it is a string");
     let granted = Answer::Lease { granted: true, lease: Some(lease) };
-    let remembered = StoredOutcome { made, answer: granted, until: LogTime::from_ms(41), fingerprint: None };
+    let remembered = StoredOutcome {
+        made,
+        answer: granted,
+        until: LogTime::from_ms(41),
+        fingerprint: None,
+        is_lasting: false,
+    };
     let id = RequestId::Node { incarnation: 5, sequence: 6 };
     Image {
         epoch: Epoch::new(1).expect("small"),
@@ -182,7 +188,10 @@ fn encoding_of_version_2_is_stable() {
     let made = Made { serial: Serial(9), index: 5, term: 2 };
     let remembered = |sequence, answer| {
         let id = RequestId::Node { incarnation: 5, sequence };
-        (id, StoredOutcome { made, answer, until: LogTime::from_ms(41), fingerprint: None })
+        (
+            id,
+            StoredOutcome { made, answer, until: LogTime::from_ms(41), fingerprint: None, is_lasting: false },
+        )
     };
     let image = Image {
         traces: Some(Traces {
@@ -284,7 +293,10 @@ fn encoding_of_collections_is_stable() {
     let remembered = |sequence, answer| {
         let made = Made { serial: Serial(9), index: 5, term: 2 };
         let id = RequestId::Node { incarnation: 5, sequence };
-        (id, StoredOutcome { made, answer, until: LogTime::from_ms(41), fingerprint: None })
+        (
+            id,
+            StoredOutcome { made, answer, until: LogTime::from_ms(41), fingerprint: None, is_lasting: false },
+        )
     };
     let image = Image {
         keys: vec![

@@ -238,6 +238,7 @@ fn image() -> Image {
         answer: Answer::Order(Box::new(reported)),
         until: LogTime::from_ms(41),
         fingerprint: None,
+        is_lasting: false,
     };
     Image {
         outcomes: vec![(RequestId::Node { incarnation: 5, sequence: 1 }, remembered)],

@@ -63,6 +63,8 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::LeaderSlow
         | Code::TooFewVoters
         | Code::OrderStoreFull
+        | Code::OrdersFailing
+        | Code::PricesMissing
         | Code::StandbysMissing
         | Code::NotificationFailed
         // It comes with one of the next for each node.

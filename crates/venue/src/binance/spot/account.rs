@@ -5,7 +5,7 @@ use std::future::ready;
 use std::sync::Weak;
 use std::time::Duration;
 
-use domain::orders::report::{CancelOutcome, Fact, Report};
+use domain::orders::report::{CancelOutcome, Fact, Rejection, Report};
 use domain::trading::venue::Market;
 use domain::{Serial, Symbol};
 use futures_util::future::BoxFuture;
@@ -15,7 +15,7 @@ use super::events::{self, Standby};
 use super::list::reports_in;
 use super::message::OrderMessage;
 use super::placement::{oco_query, order_query};
-use super::{price, weight};
+use super::{errors, price, weight};
 use crate::binance::message::InvalidMessage;
 use crate::binance::session::{Session, identify};
 use crate::breaker::{Breaker, Purpose};
@@ -172,6 +172,10 @@ impl Exchange for Account {
 
     fn weight_budget(&self) -> WeightBudget {
         self.session.transport.weight_budget()
+    }
+
+    fn is_fault_of_bot(&self, rejection: &Rejection) -> bool {
+        errors::is_fault_of_bot(rejection)
     }
 
     fn fills_lower_order_count(&self) -> bool {

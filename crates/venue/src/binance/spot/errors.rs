@@ -16,7 +16,7 @@
 //! | -1021 | refused | the clock must be measured |
 //! | any other 4xx with a code | refused | healthy |
 
-use domain::orders::report::UnknownCause;
+use domain::orders::report::{Rejection, UnknownCause};
 
 use crate::binance::refusal::{BANNED_PAUSE, BLOCKED_PAUSE, ORDER_COUNT_PAUSE, Refusal, THROTTLED_PAUSE};
 use crate::exchange::Signal;
@@ -63,6 +63,27 @@ pub(super) fn signal(refusal: &Refusal) -> Signal {
             Signal::Healthy
         }
         _ => Signal::Failing,
+    }
+}
+
+/// Returns whether an order was rejected for its terms, or for a lack of funds.
+pub(super) fn is_fault_of_bot(rejection: &Rejection) -> bool {
+    // -1013 and -2010 also stand for a closed market or a disabled account, so only the message shows the cause. A new wording
+    // gives a false warning, never a false silence.
+    const PHRASES: [&str; 6] = [
+        "Filter failure",
+        "insufficient balance",
+        "trigger immediately",
+        "immediately match",
+        "relationship of the prices",
+        "not supported for this symbol",
+    ];
+
+    match rejection.code.as_str().parse::<i64>() {
+        Ok(-1013 | -2010) => PHRASES.iter().any(|phrase| rejection.message.as_str().contains(phrase)),
+        // Too many decimal places, an invalid label, or legs that make no OCO list.
+        Ok(-1111 | -1134 | -1158 | -1165 | -1166 | -1168 | -1199..=-1196) => true,
+        _ => false,
     }
 }
 

@@ -7,7 +7,7 @@ use std::future::ready;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use domain::orders::report::{CancelOutcome, Fact, Report};
+use domain::orders::report::{CancelOutcome, Fact, Rejection, Report};
 use domain::trading::venue::Market;
 use domain::{Serial, Symbol};
 use futures_util::future::BoxFuture;
@@ -19,7 +19,7 @@ use super::listen_key::ListenKeys;
 use super::order::{ORDER, OrderMessage};
 use super::placement::{amendment_query, order_query, stop_query, unsupported_option};
 use super::stop::{CanceledStop, STOP, StopMessage, identify_stop};
-use super::{events, market_data, weight};
+use super::{errors, events, market_data, weight};
 use crate::binance::message::parse_json;
 use crate::binance::session::{Session, identify};
 use crate::breaker::{Breaker, Purpose};
@@ -264,6 +264,10 @@ impl Exchange for Account {
 
     fn weight_budget(&self) -> WeightBudget {
         self.session.transport.weight_budget()
+    }
+
+    fn is_fault_of_bot(&self, rejection: &Rejection) -> bool {
+        errors::is_fault_of_bot(rejection)
     }
 
     fn fills_lower_order_count(&self) -> bool {

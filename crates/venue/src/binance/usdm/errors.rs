@@ -20,7 +20,7 @@
 
 use std::time::Duration;
 
-use domain::orders::report::UnknownCause;
+use domain::orders::report::{Rejection, UnknownCause};
 
 use crate::binance::refusal::{BANNED_PAUSE, BLOCKED_PAUSE, ORDER_COUNT_PAUSE, Refusal, THROTTLED_PAUSE};
 use crate::exchange::{Answer, Outcome, Signal};
@@ -91,6 +91,22 @@ fn stated_ban(refusal: &Refusal, now_ms: Option<i64>) -> Option<Duration> {
 pub(super) fn is_refused_as(answer: &Answer, codes: &[i64]) -> bool {
     let Outcome::Refused(rejection) = &answer.outcome else { return false };
     rejection.code.as_str().parse().is_ok_and(|code: i64| codes.contains(&code))
+}
+
+/// Returns whether an order was rejected for its terms, or for a lack of funds.
+pub(super) fn is_fault_of_bot(rejection: &Rejection) -> bool {
+    /// Balance, margin or position is too small, or the position too great for its leverage.
+    const FUNDS: &[i64] = &[-2018, -2019, -2022, -2024, -2027, -4118];
+    /// Price, quantity or notional breaks a rule of the symbol.
+    const FILTERS: &[i64] = &[-1111, -4002, -4004, -4005, -4013, -4014, -4016, -4023, -4024, -4164];
+    /// A stop would trigger, a fill-or-kill order would not fill, or a post-only order would.
+    const MARKET: &[i64] = &[-2021, -5021, -5022];
+    /// Too many open orders or stops, or a second stop that closes the position.
+    const OPEN_ORDERS: &[i64] = &[-2025, -4045, -4130];
+
+    let is_listed =
+        |code: i64| [FUNDS, FILTERS, MARKET, OPEN_ORDERS].iter().any(|codes| codes.contains(&code));
+    rejection.code.as_str().parse().is_ok_and(is_listed)
 }
 
 #[cfg(test)]

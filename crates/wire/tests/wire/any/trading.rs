@@ -6,7 +6,7 @@ use std::sync::Arc;
 use domain::image::{Configured, TradingRecords};
 use domain::orders::OrderId;
 use domain::orders::reason::{Limit, LimitScope, Mode};
-use domain::orders::report::Weight;
+use domain::orders::report::{Text, Weight};
 use domain::trading::Market;
 use domain::trading::account::{Account, AccountMode, OnDifference};
 use domain::trading::balance::{Balance, BalanceEntry, Balances, Difference, Finding, Transfer};
@@ -15,6 +15,8 @@ use domain::trading::breaker::{Breaker, BreakerTransition, Phase};
 use domain::trading::command::{Adjustment, TradingAction, TradingAnswer};
 use domain::trading::configuration::{Configuration, Day, Draft, Problem, Revision};
 use domain::trading::counters::{Counters, LastTrade, NotionalKey};
+use domain::trading::delayed_switch::{DelayedSwitch, Releases};
+use domain::trading::failures::{Failures, Streak};
 use domain::trading::incident::{FailedStop, IgnoredPrice, Incidents};
 use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, LedgerEntry, Ledgers};
@@ -502,6 +504,7 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
         (subject(), any::<[bool; 2]>(), audit()).prop_map(|(subject, [keep_stops, flatten], audit)| {
             TradingAction::KillAndCancel { subject, keep_stops, flatten, audit }
         }),
+        action_of_level_7(),
         futures::trading_action(),
         (any::<i64>(), audit()).prop_map(|(day, audit)| TradingAction::SetDay { day: Day(day), audit }),
         (subject(), select(&Stage::ALL), audit())
@@ -590,7 +593,11 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
         profits(),
         btree_map(name(), balances(), 0..2),
         (btree_map(position_key(), incidents(), 0..3), reserves(), btree_map(name(), lease_loss(), 0..3)),
-        btree_map(name(), futures::books(), 0..2),
+        (
+            btree_map(name(), futures::books(), 0..2),
+            btree_map(subject(), serial(), 0..3).prop_map(Releases),
+            failures(),
+        ),
     )
         .prop_map(
             |(
@@ -603,13 +610,15 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                 profits,
                 balances,
                 protection,
-                futures,
+                (futures, releases, failures),
             )| {
                 let (incidents, reserves, lease_losses) = protection;
                 TradingRecords {
                     incidents,
                     reserves,
                     lease_losses,
+                    failures,
+                    releases,
                     profits,
                     balances,
                     switches,
@@ -652,4 +661,28 @@ fn reserves() -> BoxedStrategy<Reserves> {
 fn lease_loss() -> BoxedStrategy<LeaseLoss> {
     let grant = (super::token(), time()).prop_map(|(token, at)| Grant { token, at });
     (time(), option::of(grant)).prop_map(|(since, grant)| LeaseLoss { since, grant }).boxed()
+}
+
+fn action_of_level_7() -> BoxedStrategy<TradingAction> {
+    let request = option::of(any::<[u8; 16]>().prop_map(|id| (id, domain::Fingerprint::of(&id))));
+    let delayed = (subject(), any::<[bool; 2]>(), serial(), request, audit().prop_map(Box::new)).prop_map(
+        |(subject, [cancel, keep_stops], seen, request, audit)| {
+            TradingAction::EngageDelayed(DelayedSwitch { subject, cancel, keep_stops, seen, request, audit })
+        },
+    );
+    let prices = (name(), any::<i64>(), btree_map(name(), decimal(), 0..4))
+        .prop_map(|(venue, venue_ms, prices)| TradingAction::RecordPrices { venue, venue_ms, prices });
+    let rejection = serial().prop_map(|serial| TradingAction::CountRejection(OrderId(serial)));
+    prop_oneof![delayed, prices, rejection].boxed()
+}
+
+fn failures() -> BoxedStrategy<Failures> {
+    let kind = option::of((name(), order_type()));
+    let streak = (time(), time(), any::<(u64, String)>()).prop_map(|(first, last, (count, reason))| Streak {
+        first,
+        last,
+        count,
+        reason: Text::new(&reason),
+    });
+    btree_map(name(), btree_map(kind, streak, 1..3), 0..3).prop_map(Failures).boxed()
 }

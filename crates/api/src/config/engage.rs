@@ -1,0 +1,80 @@
+//! Engages a kill switch, also without a quorum: this node then stops trading, and keeps the switch until the log takes it.
+//!
+//! A flatten must never be kept: hours later it would close positions that were opened after the incident.
+
+use consensus::ClientRequest;
+use domain::trading::Subject;
+use domain::trading::command::TradingAction;
+use domain::trading::delayed_switch::DelayedSwitch;
+use domain::{Action, Serial, level};
+use tonic::Status;
+use wire::v1;
+
+use super::{Config, is_unlogged};
+use crate::call::has_applied;
+use crate::refusal::{Reason, reason_of};
+use crate::write_id::WriteId;
+
+impl Config {
+    /// Engages a kill switch. Without a quorum the client gets an error, so that it asks the next node.
+    pub(super) async fn engage(
+        &self,
+        id: WriteId,
+        set: TradingAction,
+    ) -> Result<(v1::ReplyHeader, bool), Status> {
+        // The first attempt can run although its answer is lost, and only an id shows that to the later ones.
+        let id = id.or(self.replica.own_request());
+        let seen = self.replica.local().serial();
+
+        // All trading stops at once, whatever the log does. A part of it cannot be stopped without the log.
+        let is_all = matches!(
+            &set,
+            TradingAction::SetKillSwitch { subject: Subject::All, .. }
+                | TradingAction::KillAndCancel { subject: Subject::All, .. }
+        );
+        let at_once = is_all.then(|| self.replica.stop_trading());
+        let (switched, late) = self.replica.stop_trading_unless_done(self.switch(&id, set.clone())).await;
+        if !switched.as_ref().is_err_and(|status| reason_of(status).is_some_and(is_unlogged)) {
+            return switched;
+        }
+
+        let request = id.parse()?;
+        let (logged_as, kept, left_out) = match set {
+            // The client's id stays free for the flatten itself, at the next node.
+            TradingAction::KillAndCancel { subject, flatten: true, audit, .. } => {
+                let switch = TradingAction::SetKillSwitch { subject, engaged: true, audit };
+                (None, switch, "; the flatten is not kept for later, so repeat it")
+            }
+            set => (request, set, ""),
+        };
+        let can_delay = self.replica.local().level() >= level::PROTECTION;
+        let kept = if can_delay { delayed(kept, seen, request) } else { kept };
+
+        let stop = at_once.or(late).unwrap_or_else(|| self.replica.stop_trading());
+        self.replica.log_later(logged_as, Action::Trading(Box::new(kept)), stop);
+        Err(Reason::OutcomeUnknown.status(format!(
+            "no quorum: node {} alone sends and authorises no more orders; the log gets the kill switch when a majority answers, \
+             unless another node has run this request or this one restarts before{left_out}",
+            self.replica.node()
+        )))
+    }
+
+    /// Returns whether a reply only repeats that of a kill switch which has been released since.
+    pub(super) async fn is_taken_back(&self, header: &v1::ReplyHeader, subject: &Subject) -> bool {
+        let engaged = Serial(header.serial);
+        header.repeated
+            && has_applied(&self.replica, engaged).await
+            && !self.replica.local().trading().switches.kills.contains_key(subject)
+    }
+}
+
+/// Returns the form in which a kill switch waits for a quorum.
+fn delayed(set: TradingAction, seen: Serial, request: Option<ClientRequest>) -> TradingAction {
+    let (subject, cancel, keep_stops, audit) = match set {
+        TradingAction::KillAndCancel { subject, keep_stops, audit, .. } => (subject, true, keep_stops, audit),
+        TradingAction::SetKillSwitch { subject, audit, .. } => (subject, false, false, audit),
+        other => return other,
+    };
+    let request = request.map(|request| (request.id, request.fingerprint));
+    TradingAction::EngageDelayed(DelayedSwitch { subject, cancel, keep_stops, seen, request, audit })
+}

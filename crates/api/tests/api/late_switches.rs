@@ -1,0 +1,125 @@
+//! A kill switch that a cut-off node has kept, or a copy that arrives late, never undoes a later decision.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::Config;
+use domain::Action;
+use domain::limits::CLIENT_OUTCOME_MS;
+use domain::orders::Tag;
+use domain::trading::command::TradingAction;
+use testing::cluster::Cluster;
+use testing::desk::{audit, draft};
+use tokio::time::{sleep, timeout};
+use tonic::{Request, Status};
+use wire::switch::Scope;
+use wire::v1::config_service_server::ConfigService;
+use wire::v1::{self, SetKillSwitchRequest};
+
+const SCOPE: &str = "account:desk";
+
+/// A cluster with a desk, and a follower that is cut off.
+struct Partition {
+    cluster: Cluster,
+    leader: u64,
+    alone: u64,
+}
+
+impl Partition {
+    async fn begin() -> Self {
+        let cluster = Cluster::founded(3).await;
+        let leader = cluster.leader().await;
+        let configure = TradingAction::Configure {
+            draft: draft("desk"),
+            expected: None,
+            tag: Tag::of(1),
+            audit: audit(),
+        };
+        cluster.propose(leader, Action::Trading(Box::new(configure))).await;
+
+        // A release that the node has seen is no reason to leave orders open.
+        let partition = Self { cluster, leader, alone: 1 + leader % 3 };
+        partition.release(SCOPE).await;
+        partition.cluster.agree().await;
+
+        partition.cluster.isolate(partition.alone);
+        partition
+    }
+
+    async fn send(
+        &self,
+        node: u64,
+        request: &SetKillSwitchRequest,
+    ) -> Result<v1::SetKillSwitchResponse, Status> {
+        let service = Config::new(self.cluster.replica(node).clone(), Arc::new(|| 0));
+        Ok(service.set_kill_switch(Request::new(request.clone())).await?.into_inner())
+    }
+
+    async fn release(&self, scope: &str) {
+        self.send(self.leader, &release(scope)).await.unwrap();
+    }
+
+    /// Connects the node when an ordinary id has expired. Returns whether a switch is engaged then, and whether it cancels.
+    async fn heal(&self) -> (bool, bool) {
+        sleep(Duration::from_millis(CLIENT_OUTCOME_MS + 5_000)).await;
+        self.cluster.heal();
+        let logged = async {
+            while self.cluster.replica(self.alone).is_trading_stopped() {
+                sleep(Duration::from_millis(50)).await;
+            }
+        };
+        timeout(Duration::from_secs(60), logged).await.unwrap();
+        self.cluster.agree().await;
+
+        let state = self.cluster.replica(self.leader).local();
+        let switches = &state.trading().switches;
+        (!switches.kills.is_empty(), !switches.mass_cancels.is_empty())
+    }
+}
+
+fn release(scope: &str) -> SetKillSwitchRequest {
+    let reason = Some(v1::Reason { actor: "ann".into(), text: "a test".into() });
+    SetKillSwitchRequest { subject: Some(scope.parse::<Scope>().unwrap().0), reason, ..Default::default() }
+}
+
+#[tokio::test(start_paused = true)]
+async fn released_switch_stays_released() {
+    let partition = Partition::begin().await;
+    let requests = [(1, false, false), (2, true, false), (3, true, true)].map(|(id, cancel, flatten)| {
+        SetKillSwitchRequest {
+            engaged: true,
+            cancel,
+            flatten,
+            request_id: vec![id; 16].into(),
+            ..release(SCOPE)
+        }
+    });
+    for request in &requests {
+        partition.send(partition.alone, request).await.unwrap_err();
+        partition.send(partition.leader, request).await.unwrap();
+        partition.release(SCOPE).await;
+    }
+    assert_eq!(partition.heal().await, (false, false));
+
+    // A frozen node reads its copy only now.
+    for request in &requests {
+        let reply = partition.send(partition.alone, request).await.unwrap();
+        assert!(reply.warning.contains("released since"), "{reply:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn delayed_switch_cancels_unless_released() {
+    for (released, flatten, cancels) in [
+        (SCOPE, false, false),
+        ("all", false, false),
+        ("account:bots", false, true),
+        ("account:bots", true, false),
+    ] {
+        let partition = Partition::begin().await;
+        let request = SetKillSwitchRequest { engaged: true, cancel: true, flatten, ..release(SCOPE) };
+        partition.send(partition.alone, &request).await.unwrap_err();
+        partition.release(released).await;
+        assert_eq!(partition.heal().await, (true, cancels), "{released}, flatten: {flatten}");
+    }
+}

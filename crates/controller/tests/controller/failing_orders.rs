@@ -1,0 +1,148 @@
+//! Valid orders that keep failing are a stop with their reason, unless their bot is at fault.
+
+use std::time::Duration;
+
+use domain::limits::{FAILURES_KEPT_MS, ORDERS_FAILING_MS};
+use domain::orders::Side;
+use domain::trading::{Phase, StopCause};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+use venue_testing::Line;
+
+use crate::harness::{Harness, name};
+use crate::stops::{ended_stops, harness_with_records};
+use crate::symbols::{symbol, within};
+
+/// Three orders at this pace span just over the time from which failures are a stop.
+const PACE: Duration = Duration::from_millis(ORDERS_FAILING_MS / 2 + 50);
+
+const UNHEARD_OF: (i64, &str) = (-9_876, "Closed for the eclipse.");
+
+fn rejection((code, message): (i64, &str)) -> Value {
+    json!({"answer": {"status": 400, "code": code, "msg": message, "executed": false}})
+}
+
+async fn reject(harness: &mut Harness, orders: usize, error: (i64, &str)) {
+    for _ in 0..orders {
+        harness.fault("POST", &rejection(error)).await;
+        harness.buy().await;
+        sleep(PACE).await;
+    }
+}
+
+/// Returns the symbol and the reason of each streak that is a stop.
+async fn failing(harness: &Harness) -> Vec<String> {
+    let state = harness.leading().await.local();
+    let stops = state.trading().failures.stops(&name("main")).into_iter();
+    stops
+        .map(|(kind, streak)| {
+            format!("{}: {}", kind.map_or("all", |(symbol, _)| symbol.as_str()), streak.reason)
+        })
+        .collect()
+}
+
+async fn assert_one_stop(harness: &Harness, lasted: Duration) {
+    let stops = ended_stops(harness).await;
+    let [(StopCause::OrdersFailing, None, recorded)] = &stops[..] else { panic!("{stops:?}") };
+    assert!(recorded.abs_diff(lasted) < Duration::from_millis(200), "{recorded:?} of {lasted:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn stop_lasts_until_order_is_placed() {
+    for (code, message) in [UNHEARD_OF, (-2010, "Market is closed.")] {
+        let mut harness = harness_with_records().await;
+        let resting = harness.rest().await;
+        reject(&mut harness, 2, (code, message)).await;
+        assert!(failing(&harness).await.is_empty());
+
+        // The fill of an older order is no success.
+        harness.fill(resting).await;
+        reject(&mut harness, 1, (code, message)).await;
+        assert_eq!(failing(&harness).await, [format!("all: the exchange answered {code} {message}")]);
+
+        harness.rest().await;
+        assert_one_stop(&harness, 3 * PACE).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn silence_ends_stop_at_last_failure() {
+    let mut harness = Harness::with_slow_heartbeat(json!({}), 1).await;
+    reject(&mut harness, 3, UNHEARD_OF).await;
+    sleep(Duration::from_millis(FAILURES_KEPT_MS - 100) - PACE).await;
+    assert_eq!(failing(&harness).await.len(), 1);
+
+    within(3, "the stop ends", async || failing(&harness).await.is_empty()).await;
+    assert_one_stop(&harness, 2 * PACE).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn faults_of_bots_do_not_count() {
+    let mut harness = Harness::open().await;
+    for error in [
+        (-2010, "Account has insufficient balance for requested action."),
+        (-2010, "Order would immediately match and take."),
+        (-1013, "Filter failure: NOTIONAL"),
+    ] {
+        reject(&mut harness, 1, error).await;
+    }
+    harness.submit("BTCUSDT", Side::Buy, "1000").await;
+    assert!(harness.leading().await.local().trading().failures.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn futures_have_their_own_codes() {
+    let mut harness = Harness::one_way().await;
+    for (error, stops) in [((-2019, "Margin is insufficient."), 0), (UNHEARD_OF, 1)] {
+        for _ in 0..3 {
+            harness.fault_of("POST", "/fapi/v1/order", rejection(error)).await;
+            harness.submit_futures(|_| ()).await;
+            sleep(PACE).await;
+        }
+        assert_eq!(failing(&harness).await.len(), stops, "{error:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_symbol_hides_no_failures() {
+    let mut harness = Harness::with_symbols(5).await;
+    for _ in 0..3 {
+        reject(&mut harness, 1, UNHEARD_OF).await;
+        harness.rest_in(&symbol(3)).await;
+    }
+    assert_eq!(failing(&harness).await, ["BTCUSDT: the exchange answered -9876 Closed for the eclipse."]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn streak_survives_failover_until_explained() {
+    let mut harness = harness_with_records().await;
+    reject(&mut harness, 2, UNHEARD_OF).await;
+    harness.kill_leader().await;
+    harness.reconciled().await;
+    reject(&mut harness, 1, UNHEARD_OF).await;
+    assert_eq!(failing(&harness).await.len(), 1);
+
+    harness.set_lines(1..=3, Line::Refuses).await;
+    harness.until_phase(Phase::Open).await;
+    within(3, "the breaker takes over", async || failing(&harness).await.is_empty()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn refusals_without_a_price_count() {
+    let mut harness = harness_with_records().await;
+    crate::prices::answer_prices(&harness, &rejection(UNHEARD_OF)).await;
+    harness.configure(|draft| draft.accounts[0].limits.price_collar_bps = Some(500)).await;
+    for _ in 0..3 {
+        harness.submit("BTCUSDT", Side::Buy, "0.01").await;
+        sleep(PACE).await;
+    }
+    assert_eq!(failing(&harness).await, ["all: a limit needs a market price, and the cluster has none"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_counts_before_the_upgrade() {
+    let mut harness = Harness::open_at_level(6).await;
+    reject(&mut harness, 1, UNHEARD_OF).await;
+    assert_eq!(harness.unresolved().await, 0);
+    assert!(harness.leading().await.local().trading().failures.is_empty());
+}

@@ -1,0 +1,116 @@
+//! Commands on switches run once however late a copy comes, within the limits of what the state keeps for that.
+
+use domain::limits::{CLIENT_OUTCOME_MS, LASTING_OUTCOMES_MAX, RELEASED_SCOPES_MAX, VALID_MS};
+use domain::orders::reason::Mode;
+use domain::trading::Subject;
+use domain::trading::command::TradingAction;
+use domain::{
+    Action, Answer, Audit, Command, FeatureLevel, Fingerprint, IdempotencyKey, Outcome, Position, Refusal,
+    RequestId, Serial, Stamp, State, level,
+};
+
+const YEAR_MS: u64 = 365 * 24 * 3_600_000;
+
+struct Log(State);
+
+impl Log {
+    fn at(level: FeatureLevel) -> Self {
+        let mut log = Self(State::default());
+        log.apply(0, Command::harmless(Action::RaiseLevel { level, audit: audit() }));
+        log
+    }
+
+    fn apply(&mut self, after_ms: u64, command: Command) -> Outcome {
+        let stamp = Some(Stamp { term: 1, time: self.0.now().plus_ms(after_ms) });
+        self.0.apply(Position { index: 1, offset: 0, term: 1, stamp }, command)
+    }
+
+    fn send(&mut self, after_ms: u64, id: usize, action: TradingAction) -> Outcome {
+        let once = IdempotencyKey {
+            id: RequestId::Client((id as u128).to_le_bytes()),
+            valid_until: self.0.now().plus_ms(after_ms + VALID_MS),
+            fingerprint: Some(Fingerprint::of(format!("{action:?}").as_bytes())),
+        };
+        self.apply(after_ms, Command { once: Some(once), action: Action::Trading(Box::new(action)) })
+    }
+
+    fn restart(&mut self) {
+        self.0 = State::from_image(self.0.image(), self.0.digest()).expect("the same state");
+    }
+}
+
+fn audit() -> Box<Audit> {
+    let [actor, action, subject, reason] = ["ann", "switch", "", "a test"].map(String::from);
+    Box::new(Audit { wall_ms: 0, actor, action, subject, reason })
+}
+
+fn kill(engaged: bool) -> TradingAction {
+    TradingAction::SetKillSwitch { subject: Subject::All, engaged, audit: audit() }
+}
+
+fn mode(mode: Mode) -> TradingAction {
+    TradingAction::SetMode { subject: Subject::All, mode, audit: audit() }
+}
+
+#[test]
+fn late_copy_leaves_last_decision() {
+    for (level, runs_once) in [(FeatureLevel(6), false), (level::PROTECTION, true)] {
+        for (first, second) in [
+            (kill(true), kill(false)),
+            (kill(false), kill(true)),
+            (mode(Mode::Halted), mode(Mode::Normal)),
+            (mode(Mode::Normal), mode(Mode::CancelOnly)),
+        ] {
+            let mut log = Log::at(level);
+            log.send(0, 1, first.clone());
+            log.send(0, 2, second);
+            let decided = log.0.trading().switches.clone();
+
+            log.restart();
+            assert_eq!(log.send(YEAR_MS, 1, first).repeated, runs_once);
+            assert_eq!(log.0.trading().switches == decided, runs_once);
+        }
+    }
+}
+
+#[test]
+fn id_becomes_free_for_other_requests() {
+    let mut log = Log::at(level::PROTECTION);
+    log.send(0, 1, kill(false));
+    assert_eq!(log.send(CLIENT_OUTCOME_MS - 1, 1, kill(true)).answer, Answer::Refused(Refusal::ReusedId));
+
+    log.send(1, 1, kill(true));
+    assert!(log.0.trading().switches.kills.contains_key(&Subject::All));
+}
+
+#[test]
+fn oldest_outcome_beyond_limit_expires() {
+    let mut log = Log::at(level::PROTECTION);
+    for id in 0..=LASTING_OUTCOMES_MAX {
+        log.send(0, id, kill(true));
+    }
+
+    log.restart();
+    assert!(log.send(CLIENT_OUTCOME_MS - 1, 0, kill(true)).repeated, "its client may still retry");
+    assert!(log.send(YEAR_MS, 1, kill(true)).repeated);
+    assert!(!log.send(0, 0, kill(true)).repeated);
+}
+
+#[test]
+fn oldest_release_beyond_limit_covers_all() {
+    let mut log = Log::at(level::PROTECTION);
+    let trader = |number: usize| Subject::Trader(format!("t{number}").parse().expect("a name"));
+    let before = log.0.serial();
+    for number in 0..=RELEASED_SCOPES_MAX {
+        assert!(!log.0.trading().releases.has_after(&Subject::All, before));
+        log.send(
+            0,
+            number,
+            TradingAction::SetKillSwitch { subject: trader(number), engaged: false, audit: audit() },
+        );
+    }
+
+    let releases = &log.0.trading().releases;
+    assert!(!releases.0.contains_key(&trader(0)) && releases.has_after(&trader(0), before));
+    assert!(!releases.has_after(&Subject::All, Serial(before.0 + 1)));
+}

@@ -1,0 +1,65 @@
+//! Conversions of delayed kill switches, and of the releases of scopes.
+//!
+//! Invalid data is a [`DecodeError`].
+
+use bytes::Bytes;
+use domain::Serial;
+use domain::trading::delayed_switch::{DelayedSwitch, Releases};
+
+use crate::error::bytes_16_of;
+use crate::record::audit_of;
+use crate::request_id::{fingerprint_of, fingerprint_to_wire};
+use crate::sorted_rows::ascending_map;
+use crate::trading::records::subject_of;
+use crate::{DecodeError, log};
+
+impl From<&DelayedSwitch> for log::DelayedSwitch {
+    fn from(switch: &DelayedSwitch) -> Self {
+        let DelayedSwitch { subject, cancel, keep_stops, seen, request, audit } = switch;
+        let (id, fingerprint) = request.unzip();
+        Self {
+            subject: Some(subject.into()),
+            audit: Some((&**audit).into()),
+            cancel: *cancel,
+            keep_stops: *keep_stops,
+            seen: seen.0,
+            request_id: id.map(|id| Bytes::copy_from_slice(&id)).unwrap_or_default(),
+            fingerprint: fingerprint_to_wire(fingerprint),
+        }
+    }
+}
+
+impl TryFrom<log::DelayedSwitch> for DelayedSwitch {
+    type Error = DecodeError;
+
+    fn try_from(switch: log::DelayedSwitch) -> Result<Self, DecodeError> {
+        let log::DelayedSwitch { subject, audit, cancel, keep_stops, seen, request_id, fingerprint } = switch;
+        let request = match fingerprint_of(fingerprint) {
+            Some(fingerprint) => Some((bytes_16_of("DelayedSwitch.request_id", &request_id)?, fingerprint)),
+            None => None,
+        };
+        Ok(Self {
+            subject: subject_of("DelayedSwitch.subject", subject)?,
+            cancel,
+            keep_stops,
+            seen: Serial(seen),
+            request,
+            audit: audit_of("DelayedSwitch.audit", audit)?,
+        })
+    }
+}
+
+pub(super) fn release_rows(releases: &Releases) -> Vec<log::ReleaseRow> {
+    releases
+        .0
+        .iter()
+        .map(|(subject, serial)| log::ReleaseRow { subject: Some(subject.into()), serial: serial.0 })
+        .collect()
+}
+
+pub(super) fn releases_of(rows: Vec<log::ReleaseRow>) -> Result<Releases, DecodeError> {
+    let release = |log::ReleaseRow { subject, serial }| {
+        Ok((subject_of("ReleaseRow.subject", subject)?, Serial(serial)))
+    };
+    Ok(Releases(ascending_map("TradingRow.releases", rows.into_iter().map(release))?))
+}
