@@ -56,14 +56,16 @@ pub fn permission(method: Method) -> Permission {
         | Method::OrderAmend
         | Method::OrderAuthorize
         | Method::OrderReport => Trade,
-        Method::OrderResolve => Operate,
+        Method::OrderResolve | Method::OrderForceCancel => Operate,
 
         Method::AccountPositions
         | Method::AccountBalances
         | Method::AccountReport
         | Method::AccountOverview
         | Method::AccountSeries => Read,
-        Method::AccountAdjustPosition | Method::AccountAcceptFinding => Operate,
+        Method::AccountAdjustPosition | Method::AccountAcknowledgeLostStop | Method::AccountAcceptFinding => {
+            Operate
+        }
 
         Method::ConfigShow | Method::ConfigSwitches | Method::ConfigPlanFlatten => Read,
         Method::ConfigSetKillSwitch

@@ -46,7 +46,7 @@ impl Controller {
             serial: attempt,
             side: order.side()?,
             size: amendment.asked,
-            reduce_only: order.intent()?.reduce_only,
+            reduce_only: order.intent()?.is_sent_reduce_only(),
             timestamp_ms: amendment.authorization.wall_ms,
             window_ms: amendment.authorization.window_ms,
         })

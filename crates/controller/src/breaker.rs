@@ -178,7 +178,8 @@ impl CircuitBreaker {
     fn holds_back(&self, phase: Phase, has_pause_ended: bool, purpose: Purpose) -> bool {
         match (phase, purpose) {
             (Phase::Closed | Phase::HalfOpen, _) => false,
-            (Phase::Open | Phase::Unauthorized, _) => purpose == Purpose::Order,
+            (Phase::Open, _) => purpose == Purpose::Order,
+            (Phase::Unauthorized, _) => matches!(purpose, Purpose::Order | Purpose::Exit),
             // The exchange may take cancels in a pause, so they wait only after it has refused one.
             (Phase::Throttled, Purpose::Cancel) => !has_pause_ended && self.cancels.is_backing_off(),
             (Phase::Throttled, _) | (Phase::Banned, Purpose::Probe | Purpose::Cancel) => !has_pause_ended,

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::orders::order::Order;
-use domain::trading::PositionKey;
 use domain::trading::strategy::Strategy;
+use domain::trading::{Market, PositionKey};
 use domain::{AccountId, LogTime, State, StrategyId};
 
 /// Lost leases of one account's strategies, as this leader sees them.
@@ -103,7 +103,9 @@ fn orders_to_cancel<'a>(
     position: &PositionKey,
     now: LogTime,
 ) -> Vec<&'a Order> {
-    let kept = if strategy.keep_stops { state.protective_stops(position) } else { BTreeSet::new() };
+    let is_futures = state.trading().configuration.market_of(&position.account) == Market::Linear;
+    let kept =
+        if strategy.keep_stops || is_futures { state.protective_stops(position) } else { BTreeSet::new() };
     let is_old = |order: &Order| {
         order.authorization.is_some_and(|authorization| has_delay_passed(strategy, authorization.at, now))
     };

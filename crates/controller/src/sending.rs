@@ -21,7 +21,7 @@ use domain::{Serial, State, level};
 use futures_util::FutureExt;
 use observe::{Span, SpanKind, Trace};
 use tokio::time::{Instant, timeout};
-use venue::{Answer, NotSentReason, OrderRef, Outcome, Placement, Signal};
+use venue::{Answer, NotSentReason, OrderRef, Outcome, Placement, Purpose, Signal};
 
 use crate::account::{AccountHandle, missing_key};
 use crate::controller::{Controller, Step};
@@ -188,7 +188,8 @@ impl Controller {
 
     /// Returns the request that places an order, with the timestamp and the window of its authorisation.
     fn placement(&self, order: &Order) -> Option<Placement> {
-        let client_order_id = self.0.replica.local().client_order_id(order)?;
+        let state = self.0.replica.local();
+        let client_order_id = state.client_order_id(order)?;
         let intent = order.intent()?.clone();
         let authorization = order.authorization?;
         Some(Placement {
@@ -197,6 +198,7 @@ impl Controller {
             timestamp_ms: authorization.wall_ms,
             window_ms: authorization.window_ms,
             only_if_unfilled: order.is_conditional(),
+            purpose: if state.passes_failed_breaker(order) { Purpose::Exit } else { Purpose::Order },
         })
     }
 

@@ -208,6 +208,7 @@ codes! {
         PositionStranded => "position_stranded",
         DayAhead => "day_ahead",
         StopFailed => "stop_failed",
+        StopLost => "stop_lost",
         LiquidationNear => "liquidation_near",
         SettingsDiffer => "settings_differ",
     }

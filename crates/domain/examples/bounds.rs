@@ -221,6 +221,7 @@ fn records(symbols: usize) {
         quantity: None,
         price: None,
         position_side: PositionSide::Both,
+        conditions: Default::default(),
     };
     let ours = filled(0, OrderId(driver.state.serial()));
     let order = OrderName::Venue(ours.trades()[0].0.venue_order_id.clone());

@@ -26,6 +26,7 @@ use crate::trading::lease_loss::LeaseLoss;
 use crate::trading::ledger::Ledgers;
 use crate::trading::market::MarketPrices;
 use crate::trading::profit::Profits;
+use crate::trading::protection::Protection;
 use crate::trading::reconciled::Reconciled;
 use crate::trading::reserve::Reserves;
 use crate::trading::scope::PositionKey;
@@ -93,6 +94,7 @@ pub struct TradingRecords {
     pub lease_losses: BTreeMap<StrategyId, LeaseLoss>,
     pub failures: Failures,
     pub releases: Releases,
+    pub protection: Protection,
 }
 
 /// Consistent copy of the state, from which an image can be made in the background while `apply` continues.

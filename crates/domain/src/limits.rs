@@ -341,6 +341,24 @@ pub const LEASE_LOSS_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 /// a position none of its stops.
 pub const EXIT_EXCESS_BPS_MAX: u64 = 1_000;
 
+/// Least distance from the market at which a stop passes a kill switch, in basis points. A nearer one would be a sale in disguise.
+pub const ADMITTED_STOP_DISTANCE_BPS_MIN: u64 = 50;
+
+/// Exits that a strategy with `protect_positions` can send beyond `message_rate` in one window: four at once, then one a second.
+pub const EXIT_ALLOWANCE_ORDERS: u32 = 6;
+
+/// Window of that allowance. It is enough to trail a stop, and too little to use up the exchange's own limit.
+pub const EXIT_ALLOWANCE_WINDOW_MS: u64 = 3_000;
+
+/// Time without cover after which a position with `stop_required` is a problem. A bot needs a loop or two to place its stop.
+pub const UNCOVERED_MS_MAX: u64 = 30_000;
+
+/// Time for which the exits of a position must keep failing to be a problem: longer than a failover, shorter than a bot's loop.
+pub const EXITS_FAILING_MS_MAX: u64 = 4_000;
+
+/// Time after the last failed exit at which that problem ends, because the bot has stopped trying.
+pub const FAILED_EXITS_SHOWN_MS: u64 = 30_000;
+
 /// Greatest number of open orders that the refusal of an exit names.
 pub const ADVISED_ORDERS_MAX: usize = 3;
 

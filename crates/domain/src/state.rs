@@ -8,6 +8,8 @@ mod accounting;
 mod activity;
 mod advice;
 mod amend;
+mod cover;
+mod exits;
 mod failures;
 mod flatten;
 mod futures;
@@ -15,6 +17,7 @@ mod gateway;
 mod incidents;
 mod key_store;
 mod lease_loss;
+mod lost_stops;
 mod mass_cancel;
 mod obstacles;
 mod orders;
@@ -33,6 +36,7 @@ mod stray_reports;
 mod submit;
 mod trading;
 mod transaction;
+mod watches;
 
 use crate::Key;
 use crate::Lease;
@@ -59,7 +63,9 @@ use crate::{
 };
 
 pub use advice::Advice;
+pub use cover::Cover;
 pub use gateway::GatewayAccount;
+pub use lost_stops::LostStop;
 pub use problems::{RiskProblem, Stranded};
 
 /// State of the cluster.
@@ -345,6 +351,9 @@ impl State {
         }
         if before < level::PROTECTION && self.level >= level::PROTECTION {
             self.note_keeping_mass_cancels();
+        }
+        if before < level::PROTECTION && self.level >= level::PROTECTION {
+            self.write_off_earlier_fees();
         }
         level > before
     }

@@ -206,6 +206,7 @@ impl TestDesk {
             now: self.now,
             term: self.term,
             wall_ms: self.wall_ms,
+            waivers: Default::default(),
         }
     }
 }

@@ -6,20 +6,21 @@
 //! | `balance opening ASSET AMOUNT [provisional]`, `balance confirmed`, `balance transfer ASSET AMOUNT MS` | records a fact about `main` |
 //! | `balance difference ASSET [EXPECTED ACTUAL]`, `accept ID` | opens or ends a finding, accepts it |
 //! | `empty SCOPE [NAME] [keep_stops\|flatten]`, `stage SCOPE [NAME] STAGE` | engages a kill switch that cancels, records its stage |
+//! | `acknowledge` | accepts that `mm` has lost its stop in BTCUSDT |
 //! | `day N` | sets the trading day as an operator |
-//! | `show positions\|balances\|cancels\|orphans\|problems\|day` | prints the records |
+//! | `show positions\|cover\|balances\|cancels\|orphans\|problems\|day` | prints the records |
 
 use domain::orders::PositionSide;
-use domain::state::{RiskProblem, Stranded};
+use domain::state::{Cover, LostStop, RiskProblem, Stranded};
 use domain::trading::balance::{BalanceEntry, Difference, Transfer};
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::mass_cancel::Stage;
 use domain::trading::position::Position;
-use domain::trading::{Day, Total, Unassigned};
+use domain::trading::{Day, PositionKey, Total, Unassigned};
 use domain::{Audit, Decimal, Serial, State};
 use goldenscript::ArgumentConsumer;
 
-use crate::desk::name;
+use crate::desk::{intent, name};
 use crate::desk_log::next;
 use crate::words::Result;
 use crate::{desk_futures, trading};
@@ -51,6 +52,7 @@ pub(crate) fn action(
             let (keep_stops, flatten) = (option == Some("keep_stops"), option == Some("flatten"));
             TradingAction::KillAndCancel { subject, keep_stops, flatten, audit }
         }
+        "acknowledge" => TradingAction::AcknowledgeLostStop { position: PositionKey::of(&intent()), audit },
         "day" => TradingAction::SetDay { day: Day(next(args)?.parse()?), audit },
         "stage" => {
             let (subject, word) = (trading::subject(args)?, next(args)?);
@@ -89,6 +91,7 @@ fn entry(args: &mut ArgumentConsumer<'_>) -> Result<BalanceEntry> {
 pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     match what {
+        "cover" => lines.extend(state.desk().positions(|_, _| true).iter().map(|row| cover(state, row))),
         "positions" => lines.extend(state.desk().positions(|_, _| true).iter().map(position)),
         "balances" => {
             for balances in state.trading().balances.values() {
@@ -166,14 +169,28 @@ fn position(it: &Position) -> String {
     parts.join(", ")
 }
 
+fn cover(state: &State, row: &Position) -> String {
+    let Cover { quantity, uncovered, stop_price } = state.cover_of_row(row);
+    let holder = row.strategy.as_ref().map_or(row.account.as_str(), |strategy| strategy.as_str());
+    let stop = stop_price.map(|price| format!(" at {price}")).unwrap_or_default();
+    format!("{holder}: {quantity} covered{stop}, {uncovered} not")
+}
+
 fn problem(problem: &RiskProblem) -> String {
     match problem {
         RiskProblem::ExitRefused { limit, limits, .. } => format!("exit refused by {limit} of {limits}"),
         RiskProblem::PriceIgnored { price, .. } => {
             format!("price {} ignored for {}", price.reported, price.exchange)
         }
-        RiskProblem::StopCanceled { order, .. } => format!("stop {order} canceled"),
-        RiskProblem::StopFailed { order, .. } => format!("stop {order} failed"),
+        RiskProblem::ExitsFailing { cause, .. } => format!("exits fail: {cause}"),
+        RiskProblem::StopLost { cause: LostStop::Ended(order, end), .. } => {
+            format!("stop {order} lost: {end:?}")
+        }
+        RiskProblem::StopLost { cause: LostStop::Passed(order), .. } => format!("stop {order} passed"),
+        RiskProblem::StopLost { cause: LostStop::Missing, .. } => "required stop missing".into(),
+        RiskProblem::StopLost { cause: LostStop::Abandoned(order), .. } => format!("stop {order} canceled"),
+        RiskProblem::StopLost { cause: LostStop::Failed(order), .. }
+        | RiskProblem::EntryStopFailed { order, .. } => format!("stop {order} failed"),
         RiskProblem::NearLiquidation {
             position_side, mark_price, liquidation_price, distance_bps, ..
         } => {

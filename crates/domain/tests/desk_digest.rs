@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use domain::image::{Configured, TradingRecords};
 use domain::orders::PositionSide;
+use domain::orders::Side;
 use domain::orders::command::{OrderAnswer, Signing};
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::order::{Authorization, Denial, Sender};
@@ -24,6 +25,7 @@ use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, Ledgers};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
+use domain::trading::protection::{EndedStop, FailedExits, Protection, StopEnd, Watch};
 use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
 use domain::trading::{
@@ -55,6 +57,7 @@ pub(crate) fn fill(image: &mut Image) {
         lease_losses: Default::default(),
         failures: Default::default(),
         releases: Default::default(),
+        protection: Default::default(),
         reserves: Default::default(),
         futures: BTreeMap::new(),
     };
@@ -138,6 +141,25 @@ fn incidents(image: &mut Image) -> &mut Incidents {
 
 fn streak(image: &mut Image, kind: Option<OrderKind>) -> &mut Streak {
     image.trading.failures.0.entry(name("main")).or_default().entry(kind).or_default()
+}
+
+fn watch(image: &mut Image) -> &mut Watch {
+    image.trading.protection.watches.entry(by_hand()).or_insert(Watch::empty(Side::Sell))
+}
+
+fn ended_stop(image: &mut Image) -> &mut EndedStop {
+    let (order, covered, uncovered) = (OrderId(Serial(1)), Total::ZERO, Total::ZERO);
+    watch(image).ended_stop.insert(EndedStop { order, end: StopEnd::ByBot, covered, uncovered })
+}
+
+fn failed_exits(image: &mut Image) -> &mut FailedExits {
+    let (first_at, last_at) = (LogTime::ZERO, LogTime::ZERO);
+    watch(image).failed_exits.insert(FailedExits {
+        first_at,
+        last_at,
+        are_stops: false,
+        cause: Default::default(),
+    })
 }
 
 fn lease_loss(image: &mut Image) -> &mut LeaseLoss {
@@ -410,6 +432,20 @@ pub(crate) const CHANGES: &[Change] = &[
     ("refused exit, scope", |image| {
         incidents(image).refused_exit = Some((Limit::Notional, LimitScope::Strategy))
     }),
+    ("watch", |image| _ = watch(image)),
+    ("watch, side", |image| watch(image).side = Side::Buy),
+    ("watch, uncovered", |image| watch(image).uncovered_since = Some(LogTime::ZERO)),
+    ("watch, acknowledged", |image| watch(image).acknowledged = Some(Serial(0))),
+    ("ended stop", |image| _ = ended_stop(image)),
+    ("ended stop, end", |image| ended_stop(image).end = StopEnd::AtExchange),
+    ("ended stop, covered", |image| ended_stop(image).covered = Decimal::ONE.into()),
+    ("ended stop, uncovered", |image| ended_stop(image).uncovered = Decimal::ONE.into()),
+    ("failed exits", |image| _ = failed_exits(image)),
+    ("failed exits, first", |image| failed_exits(image).first_at = LogTime::MAX),
+    ("failed exits, last", |image| failed_exits(image).last_at = LogTime::MAX),
+    ("failed exits, stops", |image| failed_exits(image).are_stops = true),
+    ("exit clock", |image| _ = image.trading.protection.exit_clocks.insert(name("mm"), LogTime::ZERO)),
+    ("old fees", |image| _ = image.trading.protection.old_fees.insert(by_hand(), Decimal::ONE.into())),
     ("canceled stop", |image| incidents(image).canceled_stop = Some(OrderId(Serial(1)))),
     ("ignored price", |image| {
         let (order, at) = (OrderId(Serial(1)), LogTime::ZERO);
@@ -648,6 +684,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
         lease_losses,
         failures: _,
         releases: _,
+        protection: Protection { watches: _, exit_clocks: _, old_fees: _ },
     } = trading;
     for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _, failed_stop: _ }) in incidents {}
     for (_, LeaseLoss { since: _, grant: _ }) in lease_losses {}

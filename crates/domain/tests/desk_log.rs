@@ -82,10 +82,14 @@ scripts! { Script, "tests/desk_log",
     exchange_overrules_bot
     exit_and_shared_position
     exit_and_years_of_fees
+    exit_has_allowance
     exit_names_orders_in_its_way
     exit_needs_no_price
+    exit_passes_collar
+    exit_passes_failed_breaker
     exit_passes_limits
     exits
+    exits_keep_failing
     external
     fees_in_third_asset
     finding_in_foreign_asset
@@ -103,6 +107,7 @@ scripts! { Script, "tests/desk_log",
     futures_amendment
     futures_countdown
     futures_ended
+    futures_exit_is_made_reducing
     futures_failed_stop
     futures_findings
     futures_funding_first
@@ -113,6 +118,7 @@ scripts! { Script, "tests/desk_log",
     futures_reversal
     futures_sides
     futures_stop
+    futures_stop_without_reduce_only
     futures_stops_stay
     futures_wallet
     holds
@@ -134,6 +140,7 @@ scripts! { Script, "tests/desk_log",
     oco_is_one_stop
     oco_keys
     oco_leg_is_replaced
+    old_fees_are_added_back
     order_by_amount
     order_by_amount_without_price
     orphaned
@@ -147,11 +154,18 @@ scripts! { Script, "tests/desk_log",
     resolve_quarantined
     resolve_unknown
     restored
+    restored_stop_is_kept
     rounded_amounts
     sale_by_hand
+    stop_for_part_of_position
+    stop_is_lost
     stop_is_moved
     stop_is_moved_again
+    stop_is_required
     stop_outlasts_unsent_replacement
+    stop_passes_kill_switch
+    stop_stays_under_obstacles
+    stop_stays_when_kept
     stop_with_fills_is_not_moved
     stranded
     stray_reports

@@ -74,6 +74,7 @@ fn each_order_field_counts() {
             quantity: None,
             price: None,
             position_side,
+            conditions: Default::default(),
         };
         order.venue.terms = Some((None, terms));
     }
@@ -106,6 +107,7 @@ fn each_order_field_counts() {
             |order| intent_of(order).options.working_type = Some(WorkingType::ContractPrice),
             |order| intent_of(order).options.working_type = Some(WorkingType::MarkPrice),
             |order| intent_of(order).options.close_position = true,
+            |order| intent_of(order).options.made_reducing = true,
             |order| _ = amendment(order),
             |order| amendment(order).authorization.serial = Serial(3),
             |order| amendment(order).lease = lease_name("other"),

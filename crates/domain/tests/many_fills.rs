@@ -74,6 +74,7 @@ fn report(fact: Fact) -> Report {
         quantity: None,
         price: None,
         position_side: PositionSide::Both,
+        conditions: Default::default(),
     };
     Report {
         account: name("main"),

@@ -157,6 +157,7 @@ impl Choices {
             quantity,
             price: None,
             position_side: PositionSide::Both,
+            conditions: Default::default(),
         })
     }
 

@@ -24,7 +24,8 @@ use domain::orders::fill::Commission;
 use domain::orders::order::{Denial, Origin, Sender};
 use domain::orders::reason::Scope;
 use domain::orders::report::{
-    CancelOutcome, OrderName, Rejection, ReportSource, Terms, Text, UnknownCause, VenueStatus, Weight,
+    CancelOutcome, Conditions, OrderName, Rejection, ReportSource, Terms, Text, UnknownCause, VenueStatus,
+    Weight,
 };
 use domain::orders::{
     Authorization, Evidence, Fact, Fill, FillKey, Intent, Order, OrderId, OrderRequest, OrderType, Reason,
@@ -390,7 +391,14 @@ fn commission(text: &str) -> Result<Commission> {
     Ok(Commission { amount: amount.parse()?, asset: asset.parse()? })
 }
 
+/// Parses `SIDE/QUANTITY[/PRICE][:POSITION_SIDE][ stop PRICE][ reduce]`.
 pub(crate) fn terms(text: &str) -> Result<Terms> {
+    let reduce_only = text.ends_with(" reduce");
+    let mut parts = text.trim_end_matches(" reduce").split(" stop ");
+    let text = parts.next().unwrap_or_default();
+    let stop_price = parts.next().map(str::parse).transpose()?;
+    let conditions = Conditions { stop_price, reduce_only, ..Conditions::default() };
+
     let (text, position_side) = text.split_once(':').unwrap_or((text, "BOTH"));
     let position_side = desk_futures::position_side(position_side)?;
 
@@ -398,8 +406,11 @@ pub(crate) fn terms(text: &str) -> Result<Terms> {
     let side = side(parts.next().ok_or("which side?")?)?;
     let mut next = || parts.next().map(str::parse::<Decimal>).transpose();
     let (quantity, price) = (next()?, next()?);
-    let order_type = price.map(|_| OrderType::Limit);
-    Ok(Terms { side, order_type, time_in_force: None, quantity, price, position_side })
+    let order_type = match conditions.stop_price {
+        Some(_) => Some(price.map_or(OrderType::StopLoss, |_| OrderType::StopLossLimit)),
+        None => price.map(|_| OrderType::Limit),
+    };
+    Ok(Terms { side, order_type, time_in_force: None, quantity, price, position_side, conditions })
 }
 
 fn quantity(args: &mut ArgumentConsumer<'_>) -> Result<Decimal> {

@@ -4,7 +4,9 @@
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use serde::Deserialize;
-use tenure_json::account::{Accepted, AccountMargin, Adjust, Balance, Finding, Position, Report, Transfer};
+use tenure_json::account::{
+    Accepted, AccountMargin, AcknowledgeLostStop, Adjust, Balance, Finding, Position, Report, Transfer,
+};
 use tenure_json::overview::{Overview, Series};
 use tenure_json::request::ChangeReason;
 use tonic::{Code, Request};
@@ -69,6 +71,14 @@ pub(crate) async fn adjust(
 ) -> Result<List<Position>, Refusal> {
     let adjusted = accounts.adjust_position(Request::new(body.into_wire()?)).await?.into_inner();
     Ok(List::new(adjusted.header, adjusted.positions))
+}
+
+pub(crate) async fn acknowledge(
+    State(accounts): State<Accounts>,
+    Body(body): Body<AcknowledgeLostStop>,
+) -> Result<List<Position>, Refusal> {
+    let shown = accounts.acknowledge_lost_stop(Request::new(body.into_wire()?)).await?.into_inner();
+    Ok(List::new(shown.header, shown.positions))
 }
 
 pub(crate) async fn balances(Statement(statement): Statement) -> List<Balance> {

@@ -176,14 +176,29 @@ pub(crate) async fn resolve(
     Body(why): Body<ChangeReason>,
 ) -> Result<Reply<View>, Refusal> {
     let (reason, request_id) = why.into_wire()?;
-    // The method takes no client order id.
-    let order_id = match name.parse() {
-        Ok(id) => id,
-        Err(_) => find(&orders, name).await?.order.unwrap_or_default().order_id,
-    };
+    let order_id = id_of(&orders, name).await?;
     let request = v1::ResolveRequest { order_id, reason, request_id };
     let reply = orders.resolve(Request::new(request)).await?.into_inner();
     Ok(Reply::new(reply.header, View::from(reply.order.unwrap_or_default())))
+}
+
+pub(crate) async fn force_cancel(
+    State(orders): State<Orders>,
+    Name(name): Name,
+    Body(why): Body<ChangeReason>,
+) -> Result<Reply<Canceled>, Refusal> {
+    let (reason, request_id) = why.into_wire()?;
+    let request = v1::ForceCancelRequest { order_id: id_of(&orders, name).await?, reason, request_id };
+    let mut reply = orders.force_cancel(Request::new(request)).await?.into_inner();
+    Ok(Reply::new(reply.header.take(), reply.into()))
+}
+
+/// Returns the id of an order, for a method that takes no client order id.
+async fn id_of(orders: &Orders, name: String) -> Result<u64, Refusal> {
+    match name.parse() {
+        Ok(id) => Ok(id),
+        Err(_) => Ok(find(orders, name).await?.order.unwrap_or_default().order_id),
+    }
 }
 
 pub(crate) async fn show(State(orders): State<Orders>, Name(name): Name) -> Result<Reply<View>, Refusal> {

@@ -113,6 +113,8 @@ pub(crate) fn table() -> Routes {
         .describe("Returns an order, however old")
         .route("/api/v1/orders/{id}/cancel", post(Method::OrderCancel, order::cancel))
         .describe("Cancels an order")
+        .route("/api/v1/orders/{id}/force-cancel", post(Method::OrderForceCancel, order::force_cancel))
+        .describe("Cancels an order without its lease, also a stop that its bot must keep; needs a reason")
         .route("/api/v1/orders/{id}/replace", post(Method::OrderReplace, order::replace))
         .describe("Cancels an order and submits another one: both or neither")
         .route("/api/v1/orders/{id}/amend", post(Method::OrderAmend, order::amend))
@@ -158,6 +160,11 @@ pub(crate) fn table() -> Routes {
         .describe("Returns positions by account, strategy and symbol")
         .route("/api/v1/positions/adjust", post(Method::AccountAdjustPosition, account::adjust))
         .describe("Assigns a quantity, and returns the account's positions in the symbol")
+        .route(
+            "/api/v1/positions/acknowledge",
+            post(Method::AccountAcknowledgeLostStop, account::acknowledge),
+        )
+        .describe("Accepts that a position has lost its stop, which ends that problem; needs a reason")
         .route("/api/v1/balances", get(Method::AccountBalances, account::balances))
         .describe("Returns expected and actual balances")
         .route("/api/v1/margins", get(Method::AccountBalances, account::margins))

@@ -38,6 +38,10 @@ record! {
         pub funding: Option<String>,
         /// Null on Spot, and for a position that the exchange does not show.
         pub margin: Option<PositionMargin> = optional(margin),
+        /// The part of the position that confirmed stop-loss orders would close, without a sign.
+        pub covered_quantity: Option<String>,
+        /// The nearest of their stop prices.
+        pub stop_price: Option<String>,
     }
 }
 
@@ -240,6 +244,34 @@ impl Adjust {
             request_id,
             position_side: position_side(&side)?,
         })
+    }
+}
+
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct AcknowledgeLostStop {
+    #[schema(required, examples("main"))]
+    pub account: String,
+    /// Left out for a restored stop.
+    #[schema(examples("manual"))]
+    pub strategy: String,
+    #[schema(required, examples("BTCUSDT"))]
+    pub symbol: String,
+    /// Required on a futures account in hedge mode.
+    #[schema(value_type = PositionSide)]
+    pub position_side: String,
+    pub actor: String,
+    #[schema(required, examples("hedged elsewhere"))]
+    pub reason: String,
+    pub request_id: Option<String>,
+}
+
+impl AcknowledgeLostStop {
+    pub fn into_wire(self) -> Result<v1::AcknowledgeLostStopRequest, InvalidRequest> {
+        let Self { account, strategy, symbol, position_side: side, actor, reason, request_id } = self;
+        let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
+        let position_side = position_side(&side)?;
+        Ok(v1::AcknowledgeLostStopRequest { account, strategy, symbol, position_side, reason, request_id })
     }
 }
 

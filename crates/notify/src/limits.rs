@@ -20,6 +20,9 @@ pub const ROUND_GAP_MAX: Duration = Duration::from_secs(6);
 /// Time for which a lost quorum or a failing exchange must last. It outlasts a failover and a short rate limit.
 pub const OUTAGE_DELAY: Duration = Duration::from_secs(10);
 
+/// Time for which a stop must be lost. The report of its end can come a moment before that of the sale which made it needless.
+pub const LOST_STOP_DELAY: Duration = Duration::from_secs(2);
+
 /// Time for which most other problems must last. It outlasts the restart of a node or a bot by systemd, and with the 6 s in which a
 /// standby expires it leaves time to deliver within 30 s.
 pub const FAULT_DELAY: Duration = Duration::from_secs(15);

@@ -2,6 +2,7 @@
 //!
 //! They are fixed when the incident begins or ends, so any node can deliver them later. All texts are single lines of limited length.
 
+use diagnosis::Code;
 use serde::{Deserialize, Serialize};
 use wire::v1::{self, TradingState};
 
@@ -59,19 +60,26 @@ pub(crate) enum Trading {
 impl Problems {
     /// Puts critical problems first, and consequences last. Returns `None` for no problems.
     pub(crate) fn of(mut problems: Vec<&v1::Problem>) -> Option<Self> {
-        problems.sort_by_key(|problem| {
-            (problem.severity() != v1::Severity::Critical, problem.caused_by.is_some())
-        });
+        problems.sort_by_key(|problem| (!is_critical(problem), problem.caused_by.is_some()));
 
         let mut listed = problems.iter().take(PROBLEMS_LISTED_MAX).map(|problem| Problem {
             code: one_line(&problem.code),
-            is_critical: problem.severity() == v1::Severity::Critical,
+            is_critical: is_critical(problem),
             what: one_line(&problem.what),
             next: one_line(&problem.next),
         });
         let unlisted = problems.len().saturating_sub(PROBLEMS_LISTED_MAX);
         Some(Self { first: listed.next()?, others: listed.collect(), unlisted })
     }
+}
+
+/// Returns whether a problem must wake a person. Danger to a position does, although the cluster itself is healthy.
+fn is_critical(problem: &v1::Problem) -> bool {
+    let endangers_position = matches!(
+        Code::from_name(&problem.code),
+        Some(Code::StopLost | Code::StopFailed | Code::StopCanceled | Code::LiquidationNear)
+    );
+    endangers_position || problem.severity() == v1::Severity::Critical
 }
 
 impl Trading {

@@ -10,7 +10,9 @@ use diagnosis::Code;
 use domain::trading::BlockCause;
 use wire::v1;
 
-use crate::limits::{FAULT_DELAY, MINOR_DELAY, OUTAGE_DELAY, SUBJECTS_MAX, UNFINISHED_DELAY};
+use crate::limits::{
+    FAULT_DELAY, LOST_STOP_DELAY, MINOR_DELAY, OUTAGE_DELAY, SUBJECTS_MAX, UNFINISHED_DELAY,
+};
 
 pub(crate) const QUORUM: &str = "quorum";
 pub(crate) const NODE: &str = "node";
@@ -88,6 +90,7 @@ fn rule(code: Option<Code>, name: &str) -> Option<(&str, Duration)> {
 
         Code::NoQuorum | Code::NoCommits => (QUORUM, OUTAGE_DELAY),
         Code::ExchangeDown | Code::BreakerOpen => (EXCHANGE, OUTAGE_DELAY),
+        Code::StopLost => (name, LOST_STOP_DELAY),
         Code::NodeLagging => (NODE, MINOR_DELAY),
         Code::NodeUnreachable
         | Code::NodeNotReplicating

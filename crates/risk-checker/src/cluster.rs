@@ -374,6 +374,7 @@ fn shown_by_hand(request: &Request) -> orders::Report {
             quantity,
             price: None,
             position_side: PositionSide::Both,
+            conditions: Default::default(),
         }),
         fact: orders::Fact::Acknowledged,
     }

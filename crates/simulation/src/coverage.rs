@@ -127,6 +127,6 @@ names! {
     [
         Configure, SetKillSwitch, KillAndCancel, AdvanceMassCancel, SetMode, SetBreaker, TurnBreaker, RecordLedger, RecordPrice,
         RecordPrices, EngageDelayed, CountRejection,
-        RecordReconciled, SetBlock, RecordBalance, AcceptFinding, AdjustPosition, RollDay, SetDay, RecordFutures, EndFlatten
+        RecordReconciled, SetBlock, RecordBalance, AcceptFinding, AdjustPosition, AcknowledgeLostStop, RollDay, SetDay, RecordFutures, EndFlatten
     ]
 }

@@ -18,6 +18,8 @@ pub trait Breaker: Send + Sync + 'static {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
     Order,
+    /// An order that protects or closes a position, and is worth a try although other requests have failed.
+    Exit,
     Cancel,
     /// Any other request that changes nothing: a query, a check of the API key, a subscription to events.
     Query,

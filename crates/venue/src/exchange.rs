@@ -23,6 +23,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 
 use crate::breaker::Breaker;
+use crate::breaker::Purpose;
 use crate::connect::Endpoint;
 use crate::queries::{Queries, ReadKind};
 use crate::relay::Relay;
@@ -165,6 +166,8 @@ pub struct Placement {
     pub window_ms: u64,
     /// Only in a replacement: the exchange must refuse both halves if the old order has any fill.
     pub only_if_unfilled: bool,
+    /// [`Purpose::Order`] or [`Purpose::Exit`].
+    pub purpose: Purpose,
 }
 
 /// An amendment with the values that were authorised.

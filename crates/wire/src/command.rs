@@ -17,7 +17,7 @@ use crate::order::{parse_stored, tag_of};
 use crate::record::{audit_of, report_digest};
 use crate::trading::action::trading_kind;
 use crate::trading::records::{mode_of, subject_of};
-use crate::trading::{balance, block, breaker, ledger, market, mass_cancel, position};
+use crate::trading::{balance, block, breaker, ledger, market, mass_cancel, position, protection};
 use crate::{DecodeError, access, log};
 
 impl From<&domain::Command> for log::Command {
@@ -311,6 +311,7 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::KillAndCancel(kill) => trading(mass_cancel::beginning_of(kill)?),
             kind::Action::AdvanceMassCancel(advance) => trading(mass_cancel::advance_of(advance)?),
             kind::Action::AdjustPosition(adjust) => trading(position::action_of(adjust)?),
+            kind::Action::AcknowledgeLostStop(acknowledge) => trading(protection::action_of(acknowledge)?),
             kind::Action::RecordBalance(record) => trading(balance::action_of(record)?),
             kind::Action::AcceptFinding(accept) => trading(balance::acceptance_of(accept)?),
             kind::Action::RecordPrice(price) => trading(market::action_of(price)?),

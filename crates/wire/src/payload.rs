@@ -29,7 +29,7 @@ use crate::{DecodeError, level, log};
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
 /// | 5 | resolved orders, closed symbols and accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
-/// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections | 0.5.0 |
+/// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops | 0.5.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -170,7 +170,8 @@ fn is_of_level_7(action: &TradingAction) -> bool {
         }
         TradingAction::EngageDelayed(_)
         | TradingAction::RecordPrices { .. }
-        | TradingAction::CountRejection(_) => true,
+        | TradingAction::CountRejection(_)
+        | TradingAction::AcknowledgeLostStop { .. } => true,
         _ => false,
     }
 }
@@ -186,6 +187,9 @@ pub(crate) fn format_of(action: &Action) -> u32 {
     match action {
         // A build that cannot read the new level must stop at this entry, and not at a later one.
         Action::RaiseLevel { level, .. } => level.0.max(4),
+        Action::Order(order) if matches!(&**order, OrderAction::Report(report) if report.has_conditions()) => {
+            7
+        }
         Action::Trading(trading) if is_of_level_7(trading) => 7,
         Action::Release { is_failure: true, .. }
         | Action::MoveElement { .. }

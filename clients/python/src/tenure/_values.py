@@ -167,6 +167,9 @@ class Position:
     `price` and `profit` are in the quote asset, and None until the symbol has a price.
 
     In hedge mode LONG and SHORT are two positions. Only futures have `funding`, and only their open positions a `margin`.
+
+    `covered_quantity` is the part that confirmed stop-loss orders would close, and `stop_price` the nearest of their triggers. A
+    node before 0.5.0 reports neither.
     """
 
     account: str
@@ -182,6 +185,8 @@ class Position:
     position_side: PositionSide = "BOTH"
     funding: Decimal | None = None
     margin: PositionMargin | None = None
+    covered_quantity: Decimal | None = None
+    stop_price: Decimal | None = None
 
     @classmethod
     def _of(cls, position: account_pb2.Position) -> "Position":
@@ -199,6 +204,8 @@ class Position:
             position_side=_position_side(position.position_side),
             funding=_decimal(position.funding),
             margin=PositionMargin._of(position.margin) if position.HasField("margin") else None,
+            covered_quantity=_decimal(position.covered_quantity),
+            stop_price=_decimal(position.stop_price),
         )
 
 

@@ -11,6 +11,7 @@ use crate::account::unknown_finding;
 guarded! {
     AccountService {
         adjust_position(AdjustPositionRequest, signs reason) -> AdjustPositionResponse = |guard, request| guard.account(&request.account);
+        acknowledge_lost_stop(AcknowledgeLostStopRequest, signs reason) -> PositionsResponse = |guard, request| guard.account(&request.account);
     }
 
     async fn positions(&self, request: Request<v1::PositionsRequest>) -> Result<Response<v1::PositionsResponse>, Status> {

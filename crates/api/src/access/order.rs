@@ -80,6 +80,15 @@ guarded! {
         self.service.resolve(request).await
     }
 
+    async fn force_cancel(
+        &self,
+        request: Request<v1::ForceCancelRequest>,
+    ) -> Result<Response<v1::CancelResponse>, Status> {
+        self.order(Some(Which::OrderId(request.get_ref().order_id))).await?;
+        let request = self.sign(request, |message| &mut message.reason);
+        self.service.force_cancel(request).await
+    }
+
     async fn get(
         &self,
         request: Request<v1::GetOrderRequest>,

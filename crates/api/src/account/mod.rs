@@ -16,6 +16,7 @@ use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::refusal::{Reason, from_read};
+use crate::risk::named;
 use crate::write_id::WriteId;
 
 mod balance;
@@ -103,8 +104,8 @@ impl AccountService for Accounts {
         request: Request<v1::PositionsRequest>,
     ) -> Result<Response<v1::PositionsResponse>, Status> {
         let filter = position::Filter::try_from(request.get_ref())?;
-        let (header, positions) = self.read(|state, _| filter.list(state)).await?;
-        let positions = position::all_to_wire(&self.replica, positions);
+        let (header, positions) =
+            self.read(|state, _| Ok(position::all_to_wire(state, filter.list(state)?))).await?;
         Ok(Response::new(v1::PositionsResponse { header, positions }))
     }
 
@@ -120,15 +121,44 @@ impl AccountService for Accounts {
         let action = TradingAction::AdjustPosition { adjustment: adjustment.clone(), audit };
         let (header, answer) = propose_trading(&self.replica, &id, action).await?;
         has_applied(&self.replica, Serial(header.serial)).await;
-        let positions = position::in_symbol(&self.replica.local(), &adjustment);
+
+        let state = self.replica.local();
+        let positions = position::in_symbol(&state, &adjustment.account, &adjustment.symbol);
         match answer {
             TradingAnswer::Switched(SwitchResult::Changed) => {
-                let positions = position::all_to_wire(&self.replica, positions);
+                let positions = position::all_to_wire(&state, positions);
                 Ok(Response::new(v1::AdjustPositionResponse { header: Some(header), positions }))
             }
             TradingAnswer::Stale => Err(position::not_held(&adjustment, &positions)),
             TradingAnswer::Unknown => {
                 Err(Reason::UnknownName.status("the account or the strategy was just removed"))
+            }
+            _ => Err(reused_request_id()),
+        }
+    }
+
+    async fn acknowledge_lost_stop(
+        &self,
+        request: Request<v1::AcknowledgeLostStopRequest>,
+    ) -> Result<Response<v1::PositionsResponse>, Status> {
+        let id = WriteId::of(Method::AccountAcknowledgeLostStop, &request);
+        let request = request.into_inner();
+        let key = position::acknowledged(&request)?;
+        let audit = self.audit("position acknowledge", named(&key), request.reason)?;
+
+        let action = TradingAction::AcknowledgeLostStop { position: key.clone(), audit };
+        let (header, answer) = propose_trading(&self.replica, &id, action).await?;
+        has_applied(&self.replica, Serial(header.serial)).await;
+
+        match answer {
+            TradingAnswer::Switched(SwitchResult::Changed) => {
+                let state = self.replica.local();
+                let positions =
+                    position::all_to_wire(&state, position::in_symbol(&state, &key.account, &key.symbol));
+                Ok(Response::new(v1::PositionsResponse { header: Some(header), positions }))
+            }
+            TradingAnswer::Unknown => {
+                Err(Reason::NotFound.status(format!("{} has not lost a stop", named(&key))))
             }
             _ => Err(reused_request_id()),
         }

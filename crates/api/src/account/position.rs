@@ -1,6 +1,5 @@
 //! Lists positions, and parses and checks their adjustments. A malformed request is refused as `INVALID`, with all its errors.
 
-use consensus::Replica;
 use domain::orders::PositionSide;
 use domain::trading::command::Adjustment;
 use domain::trading::futures::margin::{MarginView, PositionMargin};
@@ -61,8 +60,21 @@ impl Filter {
     }
 }
 
-pub(super) fn in_symbol(state: &State, adjustment: &Adjustment) -> Vec<Position> {
-    state.desk().positions(|account, symbol| *account == adjustment.account && *symbol == adjustment.symbol)
+pub(super) fn in_symbol(state: &State, account: &AccountId, symbol: &Symbol) -> Vec<Position> {
+    state.desk().positions(|of, within| of == account && within == symbol)
+}
+
+/// Returns the position whose lost stop a request acknowledges.
+pub(super) fn acknowledged(request: &v1::AcknowledgeLostStopRequest) -> Result<PositionKey, Status> {
+    let mut faults = RequestErrors::default();
+    let account = faults.parse("account", &request.account);
+    let symbol = faults.parse("symbol", &request.symbol);
+    let holder = faults.filter("strategy", &request.strategy).map_or(Holder::Restored, Holder::Strategy);
+    let position_side = position_side(request.position_side, &mut faults);
+    faults.into_result(Reason::Invalid)?;
+
+    let (account, symbol) = account.zip(symbol).expect("the request has no errors");
+    Ok(PositionKey { account, symbol, position_side, holder })
 }
 
 pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustment, Status> {
@@ -196,17 +208,18 @@ pub(crate) fn side_option(side: PositionSide) -> String {
     }
 }
 
-pub(super) fn all_to_wire(replica: &Replica, positions: Vec<Position>) -> Vec<v1::Position> {
-    let configuration = replica.local().trading().configuration.clone();
-    let convert = |position: Position| {
-        let is_futures =
-            configuration.account(&position.account).is_some_and(|account| account.futures.is_some());
-        to_wire(position, is_futures)
-    };
-    positions.into_iter().map(convert).collect()
+pub(super) fn all_to_wire(state: &State, positions: Vec<Position>) -> Vec<v1::Position> {
+    positions.into_iter().map(|position| to_wire(state, position)).collect()
 }
 
-fn to_wire(position: Position, is_futures: bool) -> v1::Position {
+fn to_wire(state: &State, position: Position) -> v1::Position {
+    let cover = state.cover_of_row(&position);
+    let is_futures = state
+        .trading()
+        .configuration
+        .account(&position.account)
+        .is_some_and(|account| account.futures.is_some());
+
     let Position {
         account,
         symbol,
@@ -244,6 +257,8 @@ fn to_wire(position: Position, is_futures: bool) -> v1::Position {
         position_side: position_side_to_wire(position_side).into(),
         funding: is_futures.then(|| income.to_string()),
         margin: margin.map(margin_to_wire),
+        covered_quantity: Some(cover.quantity.to_string()),
+        stop_price: cover.stop_price.map(|price| Total::from(price).to_string()),
     }
 }
 

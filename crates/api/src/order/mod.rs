@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use consensus::{Reading, Replica};
-use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Signing};
+use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::id::OrderId;
 use domain::orders::intent::Intent;
 use domain::orders::order::{Sender, TermAndTime};
@@ -30,10 +30,11 @@ use crate::order::refused::unknown_order;
 use crate::order::report::ParsedReport;
 use crate::order::request::OrderRef;
 use crate::order::view::{Grant, View, archived, denials, granted};
-use crate::refusal::{Reason, from_read, from_reasons};
+use crate::refusal::{Reason, from_read};
 use crate::write_id::WriteId;
 
 mod amend;
+mod cancel;
 mod check;
 pub(crate) mod enums;
 mod get;
@@ -380,36 +381,15 @@ impl OrderService for Orders {
         request: Request<v1::CancelRequest>,
     ) -> Result<Response<v1::CancelResponse>, Status> {
         let write_id = WriteId::of(Method::OrderCancel, &request);
-        let v1::CancelRequest { which, lease, token, request_id: _ } = request.into_inner();
-        let mut faults = RequestErrors::default();
-        let name = match which {
-            Some(v1::cancel_request::Which::OrderId(id)) => Some(OrderRef::id(id)),
-            Some(v1::cancel_request::Which::ClientOrderId(text)) => OrderRef::client(&text, &mut faults),
-            None => OrderRef::missing(&mut faults),
-        };
-        let authority = request::authority(&lease, token, &mut faults);
-        faults.into_result(Reason::Invalid)?;
-        let (name, (lease, token)) = name.zip(authority).expect("the request has no errors");
-        let Found { row, sender } = self.find_or_refuse(&name).await?;
-        let by = Authority::Lease { lease: lease.clone(), token };
-        let cancel = Cancel { order: row.id, sender, by, wall_ms: None };
-        let outcome = self.execute(&write_id, action(OrderAction::Cancel(cancel))).await?;
-        let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
-        let (id, signing) = match &**answer {
-            OrderAnswer::Canceling { order, signing, .. } => (*order, Some(signing)),
-            OrderAnswer::Withdrawn { order } => (*order, None),
-            OrderAnswer::Refused { reasons } => {
-                let refused = from_reasons(reasons, None, outcome.repeated);
-                return Err(self.with_database(refused, reasons, &lease, token).await);
-            }
-            _ => return Err(reused_request_id()),
-        };
-        let key = row.strategy_key();
-        let order = self.show(&outcome, |view| order(view, id, key.as_ref())).await?;
-        let (timestamp_ms, window_ms) =
-            signing.map(|Signing { wall_ms, window_ms, .. }| (*wall_ms, *window_ms)).unzip();
-        let header = Some(header(&self.replica, &outcome));
-        Ok(Response::new(v1::CancelResponse { header, order: Some(order), timestamp_ms, window_ms }))
+        self.cancel_order(&write_id, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn force_cancel(
+        &self,
+        request: Request<v1::ForceCancelRequest>,
+    ) -> Result<Response<v1::CancelResponse>, Status> {
+        let write_id = WriteId::of(Method::OrderForceCancel, &request);
+        self.cancel_by_force(&write_id, request.into_inner()).await.map(Response::new)
     }
 
     async fn replace(

@@ -93,6 +93,7 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         position_side: position_side(order.position_side, faults),
         working_type: working_type(order.working_type()),
         close_position: *close_position,
+        made_reducing: false,
     };
     let (lease, token) = authority(lease, *token, faults).unzip();
     Some(Intent {

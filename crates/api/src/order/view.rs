@@ -42,6 +42,9 @@ const RESTORED: &str = "restored";
 /// Flag of a stop of a gateway account that covers its strategy's position.
 const PROTECTIVE_STOP: &str = "protective_stop";
 
+/// Flag of a futures order to which the cluster has added `reduce_only`.
+const MADE_REDUCING: &str = "made_reducing";
+
 /// Flag of an order that a kill switch has sent to close a position.
 const CLOSING: &str = "closing";
 
@@ -202,6 +205,7 @@ impl View<'_> {
             restored,
             is_protective.then_some(PROTECTIVE_STOP),
             order.is_closing.then_some(CLOSING),
+            order.intent().is_some_and(|intent| intent.options.made_reducing).then_some(MADE_REDUCING),
         ];
         status::flags(order, evidence)
             .words()
@@ -288,6 +292,7 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
         position_side,
         working_type,
         close_position,
+        made_reducing,
     } = options;
     v1::NewOrder {
         key: key.to_string(),
@@ -302,7 +307,7 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
         quantity: quantity.to_string(),
         price: price.map(|price| price.to_string()),
         stop_price: stop_price.map(|price| price.to_string()),
-        reduce_only: *reduce_only,
+        reduce_only: *reduce_only || *made_reducing,
         lease: lease.to_string(),
         token: token.as_u64(),
         hold_ms: 0,
@@ -319,7 +324,7 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
 
 /// Returns the request of an external order, as far as its venue has described it.
 fn described_by_venue(evidence: &Evidence) -> v1::NewOrder {
-    let Some((_, Terms { side, order_type, time_in_force, quantity, price, position_side: _ })) =
+    let Some((_, Terms { side, order_type, time_in_force, quantity, price, conditions, position_side: _ })) =
         &evidence.terms
     else {
         return v1::NewOrder::default();
@@ -330,6 +335,10 @@ fn described_by_venue(evidence: &Evidence) -> v1::NewOrder {
         time_in_force: time_in_force_to_wire(*time_in_force).into(),
         quantity: quantity.map(|quantity| quantity.to_string()).unwrap_or_default(),
         price: price.map(|price| price.to_string()),
+        stop_price: conditions.stop_price.map(|price| price.to_string()),
+        trailing_delta_bps: conditions.trailing_delta_bps,
+        reduce_only: conditions.reduce_only,
+        close_position: conditions.close_position,
         ..v1::NewOrder::default()
     }
 }

@@ -5,8 +5,8 @@
 /// The kind of an observation about positions and limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RiskCode {
-    /// A limit on size has refused an order that closes a position.
-    /// * Next: Set `limit_exits = false`.
+    /// A limit on size has refused an order that closes a position, or its exits keep failing for another cause.
+    /// * Next: Set `limit_exits = false`, or remove that cause.
     ExitRefused,
     /// A bot has reported a price that is off the exchange's by more than half.
     /// * Next: Check the bot. The problem clears after 15 minutes.
@@ -29,6 +29,9 @@ pub enum RiskCode {
     /// The exchange has refused the order of a futures stop at its trigger.
     /// * Next: Place a new stop, or close the position.
     StopFailed,
+    /// A position has lost its stop for any other cause. See docs/protection.md#lost-stops.
+    /// * Next: Place a new stop, close the position, or `tenure position acknowledge`.
+    StopLost,
     /// A futures position is nearer to its liquidation price than `liquidation_distance_min_bps`.
     /// * Next: Add margin, or reduce the position.
     LiquidationNear,
@@ -43,7 +46,7 @@ pub enum RiskCode {
 
 impl RiskCode {
     /// All codes of problems. The other one is a note, which no health check reports.
-    pub const PROBLEMS: [Self; 10] = [
+    pub const PROBLEMS: [Self; 11] = [
         Self::ExitRefused,
         Self::PriceIgnored,
         Self::StopCanceled,
@@ -52,6 +55,7 @@ impl RiskCode {
         Self::PositionStranded,
         Self::DayAhead,
         Self::StopFailed,
+        Self::StopLost,
         Self::LiquidationNear,
         Self::SettingsDiffer,
     ];
@@ -66,6 +70,7 @@ impl RiskCode {
             Self::PositionStranded => "position_stranded",
             Self::DayAhead => "day_ahead",
             Self::StopFailed => "stop_failed",
+            Self::StopLost => "stop_lost",
             Self::LiquidationNear => "liquidation_near",
             Self::SettingsDiffer => "settings_differ",
             Self::FeesLeftOut => "fees_left_out",

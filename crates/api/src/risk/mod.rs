@@ -8,6 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use domain::orders::PositionSide;
 use domain::orders::reason::Field;
 use domain::state::{RiskProblem, Stranded};
+use domain::trading::account::AccountMode;
 use domain::trading::incident::IgnoredPrice;
 use domain::trading::limits::Limits;
 use domain::trading::{BlockCause, Configuration, Day, LimitKey, Market, Owner, PositionKey, Total};
@@ -18,8 +19,11 @@ use crate::account::position::{name, options, side_option};
 use crate::limits::RISK_NOTES_PER_CODE_MAX;
 
 mod code;
+mod stops;
+mod upgrade;
 
 pub use code::RiskCode;
+pub(crate) use upgrade::upgrade_effects;
 
 /// Returns the observations about positions and limits at a wall-clock time.
 pub fn notes(state: &State, wall_ms: i64) -> Vec<v1::TradingNote> {
@@ -63,11 +67,8 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
             ),
             format!("check the bot, and: tenure order get {order}; this ends by itself after 15 minutes"),
         ),
-        RiskProblem::StopCanceled { position, order } => (
-            RiskCode::StopCanceled,
-            format!("the cluster has canceled stop {order} of {}, which has no bot", named(position)),
-            format!("start the bot, or close the position: {}", closing_command(state, position)),
-        ),
+        RiskProblem::ExitsFailing { position, cause } => stops::failing_exits(position, cause.as_str()),
+        RiskProblem::StopLost { position, cause } => stops::lost(state, position, *cause),
         RiskProblem::Unassigned { position, quantity } => (
             RiskCode::TradesUnassigned,
             format!(
@@ -102,17 +103,7 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
             ),
             "check the clocks, then: tenure desk set-day --reason WHY".into(),
         ),
-        RiskProblem::StopFailed { position, order } => (
-            RiskCode::StopFailed,
-            format!(
-                "stop {order} of {} has triggered, and the exchange has refused its order",
-                named(position)
-            ),
-            format!(
-                "tenure order get {order}; place a new stop, or close the position: {}",
-                closing_command(state, position)
-            ),
-        ),
+        RiskProblem::EntryStopFailed { position, order } => stops::failed(state, position, *order),
         RiskProblem::NearLiquidation {
             account,
             symbol,
@@ -174,8 +165,9 @@ fn subject(problem: &RiskProblem) -> String {
     match problem {
         RiskProblem::ExitRefused { position, .. }
         | RiskProblem::PriceIgnored { position, .. }
-        | RiskProblem::StopCanceled { position, .. }
-        | RiskProblem::StopFailed { position, .. }
+        | RiskProblem::StopLost { position, .. }
+        | RiskProblem::ExitsFailing { position, .. }
+        | RiskProblem::EntryStopFailed { position, .. }
         | RiskProblem::Unassigned { position, .. } => named(position),
         RiskProblem::NearLiquidation { account, symbol, position_side, .. } => {
             format!("{account} {}", name(symbol, *position_side))
@@ -206,7 +198,18 @@ pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
     let uncounted = removed_with_loss(state, new).into_iter().map(|strategy| {
         format!("strategy {strategy} has made a loss today and is removed: under a new name its limits of the day begin at zero")
     });
-    [first_of(unset), first_of(stranded), first_of(uncounted)].concat()
+    let unprotected = unprotected_strategies(new).filter(|_| state.level() >= level::PROTECTION).map(|strategy| {
+        format!("strategies.{strategy}: protect_positions is not set, so a kill switch, a mode or a breaker can cost its positions their stops; set it to true")
+    });
+    [first_of(unset), first_of(stranded), first_of(uncounted), first_of(unprotected)].concat()
+}
+
+/// Returns the strategies that trade on a gateway account without `protect_positions`.
+fn unprotected_strategies(configuration: &Configuration) -> impl Iterator<Item = &StrategyId> {
+    let is_gateway =
+        |id| configuration.account(id).is_some_and(|account| account.mode == AccountMode::Gateway);
+    let unprotected = configuration.strategies().filter(|strategy| !strategy.protect_positions);
+    unprotected.filter(move |strategy| strategy.accounts.iter().any(is_gateway)).map(|strategy| &strategy.id)
 }
 
 /// Returns the strategies that a new configuration removes after a loss on this day.
@@ -219,43 +222,6 @@ fn removed_with_loss<'a>(state: &'a State, new: &Configuration) -> BTreeSet<&'a 
 
     let present = &state.trading().configuration;
     strategies.filter(|id| present.strategy(id).is_some() && new.strategy(id).is_none()).collect()
-}
-
-/// Returns what feature level 6 will change for the desk; nothing if the cluster has it.
-pub(crate) fn upgrade_effects(state: &State, wall_ms: i64) -> Vec<String> {
-    let configuration = &state.trading().configuration;
-    if state.level() >= level::RISK_RULES || configuration.accounts().next().is_none() {
-        return Vec::new();
-    }
-
-    let mut effects = Vec::from(
-        [
-            "an exit passes position_max, can exceed its position only by a tenth, and a stop over a whole position can be replaced",
-            "reports of bots on gateway accounts are refused, and a reported price counts only for its own account",
-            "fees in a third asset count towards daily_loss_max, and a sale by hand that the holdings cover makes nobody short",
-            "a bot that keeps crashing no longer restarts cancel_after_lease_loss_ms",
-            "an order that is unknown after a failover counts at its worst, and closes its symbol only with close_on_unknown",
-            "futures accounts and kill-switch engage --flatten become possible; an account without position_mode stays as it is",
-        ]
-        .map(String::from),
-    );
-
-    effects.extend(first_of(state.orders_with_stray_reports().map(|order| {
-        let when = if order.end_at_venue().is_some() { "at once" } else { "when the exchange closes it" };
-        let (reported, confirmed) = (order.filled_quantity(), order.venue.filled());
-        format!("order {}: the reports of bots are dropped {when} (filled: {reported} by them, {confirmed} by the exchange)", order.id)
-    })));
-    effects
-        .extend(first_of(trapping_limits(configuration).map(|key| {
-            format!("{} can refuse exits; afterwards set limit_exits = false there", path(&key))
-        })));
-
-    let stranded = state.stranded_by(configuration).into_iter().map(RiskProblem::Stranded);
-    let problems = stranded.chain(state.day_ahead(wall_ms));
-    effects.extend(first_of(
-        problems.map(|problem| format!("new problem in status: {}", note(state, &problem).what)),
-    ));
-    effects
 }
 
 /// Returns the tables of limits that apply to exits only because they do not say otherwise.
@@ -324,40 +290,18 @@ fn way_out(state: &State, Stranded { position, missing, quantity, open_orders }:
     }
 }
 
-/// Returns the command that closes a position by a market order.
-fn closing_command(state: &State, position: &PositionKey) -> String {
-    let PositionKey { account, symbol, position_side, holder } = position;
-    let strategy = holder.strategy().map_or("", |strategy| strategy.as_str());
-    let lease = lease_name(state, position);
-
-    let held = state.trading().quantity(position);
-    let (side, size) = if held < Total::ZERO { ("buy", held.negated()) } else { ("sell", held) };
-    let step = state.trading().configuration.instrument_of(account, symbol).map(|instrument| instrument.step);
-    let quantity = step.map_or(size.decimal(), |step| size.decimal().rounded_down_to(step));
-
-    // In hedge mode the side of the position makes the order reducing.
-    let reducing = if *position_side == PositionSide::Both {
-        " --reduce-only".into()
-    } else {
-        side_option(*position_side)
-    };
-    format!(
-        "tenure lease exec {lease} -- tenure order submit --account {account} --strategy {strategy} --symbol {symbol} \
-         --side {side} --type market --quantity {quantity}{reducing} --key close-{}",
-        state.serial().0
-    )
-}
-
 /// Returns the lease of a position's strategy, or a placeholder if the desk lacks the strategy.
 fn lease_name(state: &State, position: &PositionKey) -> String {
     let strategy = position.holder.strategy().and_then(|id| state.trading().configuration.strategy(id));
     strategy.map_or("LEASE".to_owned(), |strategy| strategy.lease.to_string())
 }
 
-fn named(position: &PositionKey) -> String {
+/// Returns the name of a position for people.
+pub(crate) fn named(position: &PositionKey) -> String {
     let PositionKey { account, symbol, position_side, holder } = position;
-    let strategy = holder.strategy().map_or("", |strategy| strategy.as_str());
-    format!("strategy {strategy} in {} on account {account}", name(symbol, *position_side))
+    let holder =
+        holder.strategy().map_or("the position".to_owned(), |strategy| format!("strategy {strategy}"));
+    format!("{holder} in {} on account {account}", name(symbol, *position_side))
 }
 
 /// Returns the name of a table of limits in the desk file.

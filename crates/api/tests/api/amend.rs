@@ -58,6 +58,7 @@ impl Fixture {
             quantity: Some(name("1")),
             price: Some(name("101")),
             position_side: PositionSide::Long,
+            conditions: Default::default(),
         });
         let report = Report {
             terms,

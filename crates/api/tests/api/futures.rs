@@ -95,6 +95,7 @@ impl Fixture {
             quantity: Some(name("1")),
             price: Some(name("100")),
             position_side: PositionSide::Long,
+            conditions: Default::default(),
         };
         for fact in [trade("900", "1"), Fact::Forced(ForcedCause::Liquidation)] {
             let report = Report {

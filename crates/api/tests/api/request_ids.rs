@@ -237,6 +237,10 @@ async fn order_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
         (Method::OrderSubmitOco, fixture.oco().encode_to_vec()),
         (Method::OrderAuthorizeOco, fixture.oco().encode_to_vec()),
         (Method::OrderCancel, cancel.encode_to_vec()),
+        (
+            Method::OrderForceCancel,
+            v1::ForceCancelRequest { order_id, reason: reason(), ..Default::default() }.encode_to_vec(),
+        ),
         (Method::OrderReplace, replace.encode_to_vec()),
         (Method::OrderAmend, amend.encode_to_vec()),
         (Method::OrderReport, v1::ReportRequest { reports, ..Default::default() }.encode_to_vec()),
@@ -269,6 +273,13 @@ async fn desk_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
         reason: reason(),
         ..Default::default()
     };
+    let acknowledge = v1::AcknowledgeLostStopRequest {
+        account: "desk".into(),
+        strategy: "mm".into(),
+        symbol: "BTCUSDT".into(),
+        reason: reason(),
+        ..Default::default()
+    };
     let accept = v1::AcceptFindingRequest { id: 1, reason: reason(), ..Default::default() };
     let job = Some(v1::Job { kind: v1::JobKind::Backup.into(), passed: true, ..Default::default() });
     vec![
@@ -277,6 +288,7 @@ async fn desk_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
         (Method::ConfigSetMode, normal_mode().encode_to_vec()),
         (Method::ConfigSetBreaker, breaker.encode_to_vec()),
         (Method::AccountAdjustPosition, adjust.encode_to_vec()),
+        (Method::AccountAcknowledgeLostStop, acknowledge.encode_to_vec()),
         (Method::AccountAcceptFinding, accept.encode_to_vec()),
         (Method::ClusterRecordJob, v1::RecordJobRequest { job, ..Default::default() }.encode_to_vec()),
     ]

@@ -278,8 +278,15 @@ impl Reconciler<'_> {
 
         // The trades show only the sides of the order.
         let position_side = trades[0].position_side;
-        let terms =
-            Terms { side, position_side, order_type: None, time_in_force: None, quantity: None, price: None };
+        let terms = Terms {
+            side,
+            position_side,
+            order_type: None,
+            time_in_force: None,
+            quantity: None,
+            price: None,
+            conditions: Default::default(),
+        };
         let mut reports = self.trade_reports(symbol, OrderName::Venue(id.clone()), trades);
         for report in &mut reports {
             report.terms = Some(terms.clone());

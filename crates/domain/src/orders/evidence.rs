@@ -16,7 +16,7 @@ use crate::limits::{CANCELS_PER_ORDER_MAX, VENUE_ORDER_IDS_MAX};
 use crate::orders::fills::{Fills, Layout};
 use crate::orders::join::{either, greatest, least, union};
 use crate::orders::report::{
-    CancelOutcome, Fact, OrderName, Rejection, Report, Terms, Text, UnknownCause, VenueStatus,
+    CancelOutcome, Conditions, Fact, OrderName, Rejection, Report, Terms, Text, UnknownCause, VenueStatus,
 };
 use crate::{Decimal, Digest, FeatureLevel, Serial, VenueOrderId};
 
@@ -358,13 +358,23 @@ impl CancelEvidence {
 impl Terms {
     /// Adds every field to a digest.
     fn feed(&self, hasher: &mut Hasher) {
-        let Self { side, order_type, time_in_force, quantity, price, position_side } = self;
+        let Self { side, order_type, time_in_force, quantity, price, position_side, conditions } = self;
         hasher.u64(*side as u64).option(order_type.map(|order_type| order_type as u64));
         hasher.option(time_in_force.map(|time_in_force| time_in_force as u64));
         for number in [*quantity, *price] {
             Decimal::feed_option(number, hasher);
         }
         position_side.feed(hasher);
+
+        // Terms from before the conditions existed keep their digest.
+        if *conditions != Conditions::default() {
+            let Conditions { stop_price, trailing_delta_bps, reduce_only, close_position } = *conditions;
+            Decimal::feed_option(stop_price, hasher.bytes(b"conditions"));
+            hasher
+                .option(trailing_delta_bps.map(u64::from))
+                .u64(reduce_only.into())
+                .u64(close_position.into());
+        }
     }
 }
 

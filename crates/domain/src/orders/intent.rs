@@ -189,7 +189,12 @@ impl Intent {
     pub fn is_reducing(&self, market: Market) -> bool {
         let Options { position_side, close_position, .. } = self.options;
         let closes_its_side = position_side.closing_side() == Some(self.side);
-        market == Market::Linear && (self.reduce_only || close_position || closes_its_side)
+        market == Market::Linear && (self.is_sent_reduce_only() || close_position || closes_its_side)
+    }
+
+    /// Returns whether the order has the flag `reduce_only`, from its bot or from the cluster.
+    pub fn is_sent_reduce_only(&self) -> bool {
+        self.reduce_only || self.options.made_reducing
     }
 
     /// Returns the share of its amount that a part of its estimated quantity stands for; `None` unless it is by amount.
@@ -383,6 +388,10 @@ impl OrderType {
     /// Returns whether orders of this type require a stop price or a trailing delta. The others must have neither.
     pub fn has_stop(self) -> bool {
         matches!(self, Self::StopLoss | Self::StopLossLimit | Self::TakeProfit | Self::TakeProfitLimit)
+    }
+
+    pub fn is_stop_loss(self) -> bool {
+        matches!(self, Self::StopLoss | Self::StopLossLimit)
     }
 
     pub fn is_take_profit(self) -> bool {

@@ -41,6 +41,7 @@ pub mod report;
 pub mod resolution;
 pub mod status;
 pub mod table;
+mod terms;
 pub mod tombstone;
 pub mod transition;
 

@@ -44,7 +44,7 @@ impl Oco {
 
     /// Returns every reason why two intents cannot be the legs of a list. The venue judges their prices, by its last trade.
     pub(crate) fn faults(stop: &Intent, target: &Intent) -> Vec<Reason> {
-        let limits_loss = stop.order_type.has_stop() && !stop.order_type.is_take_profit();
+        let limits_loss = stop.order_type.is_stop_loss();
         let takes_profit = target.order_type == OrderType::LimitMaker || target.order_type.is_take_profit();
 
         let mut faults = Vec::new();

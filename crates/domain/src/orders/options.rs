@@ -29,6 +29,9 @@ pub struct Options {
     pub working_type: Option<WorkingType>,
     /// Makes a stop on futures close the whole position, whatever that is when it triggers.
     pub close_position: bool,
+    /// The cluster has added `reduce_only`, because the order passes only as an exit. No client sets it, and it is in no hash of
+    /// the intent: a retry is the same order.
+    pub made_reducing: bool,
 }
 
 /// Price that triggers a stop on futures. Digests contain its position: add new ones at the end.
@@ -87,6 +90,7 @@ impl Options {
             close_position,
             venue_strategy_id: _,
             venue_strategy_type: _,
+            made_reducing: _,
         } = self;
 
         if let Some(delta_bps) = trailing_delta_bps {

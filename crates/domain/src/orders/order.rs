@@ -382,11 +382,6 @@ impl Order {
         self.authorization.is_some_and(|authorization| authorization.sender == sender)
     }
 
-    /// Returns whether the order was submitted as a stop. An OCO list is one stop, for which its stop leg stands.
-    pub fn is_stop(&self) -> bool {
-        self.intent().is_some_and(|intent| intent.order_type.has_stop()) && !self.is_target()
-    }
-
     /// Returns whether the order is the target leg of an OCO list.
     pub fn is_target(&self) -> bool {
         self.oco.is_some_and(|oco| oco.stop != self.id)
@@ -450,14 +445,6 @@ impl Order {
         match self.intent() {
             Some(intent) => intent.options.position_side,
             None => self.venue.terms.as_ref().map(|(_, terms)| terms.position_side).unwrap_or_default(),
-        }
-    }
-
-    /// Returns whether the venue keeps the order from opening or enlarging a position.
-    pub fn is_reducing(&self) -> bool {
-        match self.intent() {
-            Some(intent) => intent.is_reducing(self.market),
-            None => self.position_side().closing_side().is_some_and(|side| self.side() == Some(side)),
         }
     }
 

@@ -85,6 +85,9 @@ impl Order {
         if *market != Market::Spot {
             hasher.bytes(b"market").u64(*market as u64);
         }
+        if self.intent().is_some_and(|intent| intent.options.made_reducing) {
+            hasher.bytes(b"made reducing");
+        }
         if *is_closing {
             hasher.bytes(b"closing");
         }
@@ -175,6 +178,7 @@ mod tests {
             quantity: None,
             price: None,
             position_side: PositionSide::Both,
+            conditions: Default::default(),
         }
     }
 

@@ -73,6 +73,16 @@ pub struct Terms {
     pub quantity: Option<Decimal>,
     pub price: Option<Decimal>,
     pub position_side: PositionSide,
+    pub conditions: Conditions,
+}
+
+/// Conditions under which the venue executes an order. The log keeps them from feature level 7.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Conditions {
+    pub stop_price: Option<Decimal>,
+    pub trailing_delta_bps: Option<u32>,
+    pub reduce_only: bool,
+    pub close_position: bool,
 }
 
 /// Fact about an order.
@@ -177,8 +187,14 @@ impl Report {
         }
     }
 
-    /// Drops the quote amounts of its fills, unless the log can hold them at this feature level.
+    /// Drops the fields that the log cannot hold at this feature level.
     pub fn fit_to(&mut self, level: FeatureLevel) {
+        if level < level::PROTECTION
+            && let Some(terms) = &mut self.terms
+        {
+            terms.conditions = Conditions::default();
+        }
+
         if level < level::QUOTE_QUANTITIES
             && let Fact::Trades(trades) = &mut self.fact
         {
@@ -242,7 +258,12 @@ impl Report {
 
         // Names of the order, its terms, numbers, and their framing.
         let fixed = 2 * NAME_BYTES_MAX + 256;
-        self.account.as_str().len() + self.symbol.as_str().len() + fixed + fact
+        let conditions = if self.has_conditions() { 64 } else { 0 };
+        self.account.as_str().len() + self.symbol.as_str().len() + fixed + conditions + fact
+    }
+
+    pub fn has_conditions(&self) -> bool {
+        self.terms.as_ref().is_some_and(|terms| terms.conditions != Conditions::default())
     }
 
     /// Returns every id that the report has for the order at its venue: as its name, beside it, and in trades. Ids can repeat.
@@ -376,6 +397,7 @@ mod tests {
             quantity: Some(Decimal::ZERO),
             price: Some(number("-1")),
             position_side: PositionSide::Both,
+            conditions: Default::default(),
         });
 
         for (report, expected) in [

@@ -132,6 +132,15 @@ impl Orders {
         by_id.into_values().collect()
     }
 
+    /// Returns the stop leg of an order's OCO list, or the order's own id if it is in none. The legs of an external list are linked
+    /// only by the venue's id of the list.
+    pub fn stop_leg_of(&self, order: &Order) -> OrderId {
+        let Some(list) = order.list() else { return order.stop_leg() };
+
+        let mut resting = self.resting(order.account(), order.symbol());
+        resting.find(|leg| leg.list() == Some(list) && leg.is_stop_loss()).map_or(order.id, |stop| stop.id)
+    }
+
     /// Returns whether the venue has shown an order, and not closed it.
     pub fn is_resting(&self, order: &Order) -> bool {
         self.symbol_orders(order.account(), order.symbol())

@@ -51,7 +51,7 @@ impl State {
 
         let key = PositionKey::of(intent);
         let is_against_position =
-            desk.closing_side(&key) == intent.side && !self.trading.quantity(&key).is_zero();
+            desk.closing_side(&key) == intent.side && !self.trading.held(&key).is_zero();
         if self.trading.configuration.market_of(&intent.account) == Market::Linear {
             advice.extend(is_against_position.then_some(Advice::SetReduceOnly));
             advice.extend(

@@ -9,7 +9,7 @@ use crate::orders::order::{Authorization, Order, Sender, TermAndTime};
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::orders::status::Status;
 use crate::trading::Total;
-use crate::trading::check::Checked;
+use crate::trading::check::{CheckContext, Checked, Waivers};
 use crate::trading::venue::{Market, Valuation};
 use crate::{Answer, Position, Refusal};
 
@@ -78,6 +78,10 @@ impl State {
         let request = self.request(present, Sender::Cluster, lease.as_ref(), wall_ms);
         let counted = order.quantity(&order.evidence()).unwrap_or(before.quantity);
         let notional = order.valuation.as_ref().map_or(Total::ZERO, |valuation| valuation.notional(counted));
+
+        // An amendment has no waivers but that of the collar: the order rests, so the position has its exit.
+        let waivers = Waivers { better_price: self.protects(&order.position_key()), ..Waivers::default() };
+        let request = CheckContext { waivers, ..request };
         let checked = self.with_agreement(self.desk().amend(amended, (counted.into(), notional), &request));
 
         let mut faults = Vec::new();
@@ -105,7 +109,7 @@ impl State {
         };
 
         let amended = intent.amended(amendment.asked, amendment.lease.clone(), amendment.token);
-        self.reasons_since(&amended, &amendment.authorization, present)
+        self.reasons_since(order.id, &amended, &amendment.authorization, present)
     }
 }
 

@@ -11,8 +11,10 @@ use crate::trading::incident::{FailedStop, Incidents};
 use crate::trading::{Class, LimitKey, Overlap, PositionKey, Total};
 
 impl State {
-    /// Records that a limit on size has refused an exit.
+    /// Records that an order was refused, if it is an exit.
     pub(super) fn note_refused_exit(&mut self, intent: &Intent, overlap: Overlap, reasons: &[Reason]) {
+        self.watch_refusal(intent, overlap, reasons);
+
         // A request of a fenced bot, or an invalid one, would not have passed with any limits.
         let is_valid = reasons.iter().all(|reason| reason.is_risk_control() || reason.retry_ms().is_some());
         if is_valid && let Some(limit) = self.limit_against_exit(intent, overlap, reasons) {
@@ -77,26 +79,35 @@ impl State {
         }
 
         let class = self.desk().classify(intent, Total::ZERO);
+
+        // Under protection a new stop counts only once the exchange has confirmed it.
+        let replaces_stop = class == Class::ProtectiveStop && !self.is_under_protection(&key.account);
         self.change_incidents(key, |incidents| {
             incidents.refused_exit = incidents.refused_exit.filter(|_| !class.is_exit());
-            incidents.canceled_stop = incidents.canceled_stop.filter(|_| class != Class::ProtectiveStop);
-            incidents.failed_stop = incidents.failed_stop.filter(|_| class != Class::ProtectiveStop);
+            incidents.canceled_stop = incidents.canceled_stop.filter(|_| !replaces_stop);
+            incidents.failed_stop = incidents.failed_stop.filter(|_| !replaces_stop);
+        });
+    }
+
+    /// Drops the incidents that say that a position lacks its stop.
+    pub(super) fn drop_stop_incidents(&mut self, key: &PositionKey) {
+        self.change_incidents(key.clone(), |incidents| {
+            incidents.canceled_stop = None;
+            incidents.failed_stop = incidents.failed_stop.filter(|failed| !failed.is_protective);
         });
     }
 
     /// Drops the incidents of a position that is closed by now, so that they do not return with the next one.
     pub(super) fn note_position(&mut self, key: &PositionKey) {
         if self.trading.incidents.contains_key(key) && !self.is_tradable(key) {
-            self.change_incidents(key.clone(), |incidents| {
-                (incidents.refused_exit, incidents.canceled_stop) = (None, None);
-                incidents.failed_stop = incidents.failed_stop.filter(|failed| !failed.is_protective);
-            });
+            self.change_incidents(key.clone(), |incidents| incidents.refused_exit = None);
+            self.drop_stop_incidents(key);
         }
     }
 
     /// Returns whether a position is more than dust: fees leave rests that no order can close.
     pub(super) fn is_tradable(&self, key: &PositionKey) -> bool {
-        let size = self.trading.quantity(key).absolute();
+        let size = self.trading.held(key).absolute();
         let instrument = self.trading.configuration.instrument_of(&key.account, &key.symbol);
         !size.is_zero() && instrument.is_none_or(|instrument| size >= instrument.quantity_min.into())
     }

@@ -19,6 +19,7 @@ use crate::orders::table::Row;
 use crate::orders::transition;
 use crate::trading::account::AccountMode;
 use crate::trading::check::{self, Checked};
+use crate::trading::protection::StopEnd;
 use crate::trading::scope::PositionKey;
 use crate::trading::venue::Valuation;
 use crate::{Answer, Lease, LeaseName, Position, Refusal, TermClock, level};
@@ -67,7 +68,7 @@ impl State {
             Sender::Cluster => AccountMode::Gateway,
             Sender::Bot => AccountMode::Direct,
         };
-        check::CheckContext { mode, lease, now, term, wall_ms }
+        check::CheckContext { mode, lease, now, term, wall_ms, waivers: check::Waivers::default() }
     }
 
     pub(super) fn authorize(
@@ -85,6 +86,7 @@ impl State {
         order.valuation = valuation;
         // The desk can have changed while the order was held.
         order.market = self.trading.configuration.market_of(order.account());
+        self.use_allowance(&order);
         self.count_messages(&order, 1);
         // A list is one request, and so one trial of a circuit breaker.
         if sender == Sender::Cluster && !order.is_target() {
@@ -116,7 +118,12 @@ impl State {
 
         let signing = self.signing(&order, wall_ms);
         self.learn_wall_time(at, wall_ms);
-        let is_withdrawn = self.cancel_with_other_leg(at, (*order).clone(), matches!(by, Authority::Cluster));
+        let end = match by {
+            Authority::Lease { .. } => StopEnd::ByBot,
+            Authority::Operator(_) => StopEnd::ByOperator,
+            Authority::Cluster => StopEnd::ByCluster,
+        };
+        let is_withdrawn = self.cancel_with_other_leg(at, (*order).clone(), end);
         if is_withdrawn {
             return Ok(Answer::Order(Box::new(OrderAnswer::Withdrawn { order: id })));
         }
@@ -128,19 +135,23 @@ impl State {
     }
 
     /// Cancels an order whose status allows it, and the other leg of its list unless that is closed. Returns whether the order was
-    /// held, and is withdrawn.
+    /// held, and is withdrawn. `end` is recorded if a position loses its stop by that.
     ///
     /// The venue cancels a whole list for either leg. But the named leg may just have expired, and the cancel fail for that. So the
     /// other leg gets the cancel too, which is repeated until that leg is closed.
-    pub(super) fn cancel_with_other_leg(&mut self, at: Position, order: Order, is_by_cluster: bool) -> bool {
+    pub(super) fn cancel_with_other_leg(&mut self, at: Position, order: Order, end: StopEnd) -> bool {
         let other_leg = self.other_leg(&order).map(|row| (**row).clone());
         let is_withdrawn =
             order.status_after(transition::OrderRequest::Cancel, self.present(at)) == Ok(Status::Denied);
 
         for mut leg in std::iter::once(order).chain(other_leg) {
+            let is_first_cancel = !self.has_firm_cancel(&leg);
             let Ok(status) = leg.cancel(self.serial, self.present(at)) else { continue };
-            if is_by_cluster && status != Status::Denied {
+            if end == StopEnd::ByCluster && status != Status::Denied {
                 self.note_canceled_stop(&leg);
+            }
+            if is_first_cancel && status != Status::Denied {
+                self.note_ended_stop(&leg, end);
             }
             self.put_order(leg);
         }
@@ -166,13 +177,17 @@ impl State {
         };
         let lease = self.lease_of(name);
         let request = self.request(self.present(at), sender, lease.as_ref(), wall_ms);
-        if order.restored_id().is_some() {
-            return self.desk().cancel_restored(order.account(), name, *token, &request);
-        }
-        // An order that was placed by hand belongs to no strategy, so no lease covers it.
-        let Some(intent) = order.intent() else { return vec![Reason::NotPermitted(Field::Order)] };
-        let cancel = check::CheckedCancel { order: intent, lease: name, token: *token };
-        self.desk().cancel(&cancel, &request).err().unwrap_or_default()
+
+        let reasons = if order.restored_id().is_some() {
+            self.desk().cancel_restored(order.account(), name, *token, &request)
+        } else if let Some(intent) = order.intent() {
+            let cancel = check::CheckedCancel { order: intent, lease: name, token: *token };
+            self.desk().cancel(&cancel, &request).err().unwrap_or_default()
+        } else {
+            // An order that was placed by hand belongs to no strategy, so no lease covers it.
+            vec![Reason::NotPermitted(Field::Order)]
+        };
+        if reasons.is_empty() { self.reasons_to_keep_stop(order, &request) } else { reasons }
     }
 }
 
@@ -223,6 +238,9 @@ impl State {
         }
         self.orders.put(after.clone());
 
+        if let Some(before) = &before {
+            self.watch_order(before, &after);
+        }
         if self.level >= level::RISK_RULES {
             self.follow_order(&after);
         }
@@ -233,6 +251,7 @@ impl State {
         let position = order.position_key();
         if order.settled_at.is_some() {
             self.trading.reserves.release(&position.owner(), order.id);
+            self.write_off_fees(&position, order);
         }
 
         self.keep_replaced_order(order);
@@ -242,6 +261,7 @@ impl State {
     /// Updates the records that depend on a position, after it may have changed.
     pub(super) fn follow_position(&mut self, position: &PositionKey) {
         self.note_position(position);
+        self.follow_watches(position);
         self.judge_kept_stops(&position.account, &position.symbol);
     }
 

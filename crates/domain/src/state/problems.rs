@@ -3,11 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::State;
-use crate::limits::{DAY_AHEAD_MS_MAX, FAILED_STOP_SHOWN_MS, IGNORED_PRICE_SHOWN_MS};
+use super::lost_stops::LostStop;
+use crate::limits::{
+    DAY_AHEAD_MS_MAX, EXITS_FAILING_MS_MAX, FAILED_EXITS_SHOWN_MS, FAILED_STOP_SHOWN_MS,
+    IGNORED_PRICE_SHOWN_MS,
+};
 use crate::orders::id::OrderId;
 use crate::orders::intent::PositionSide;
 use crate::orders::reason::{Field, Limit, LimitScope};
+use crate::orders::report::Text;
 use crate::trading::incident::{FailedStop, IgnoredPrice, Incidents};
+use crate::trading::protection::FailedExits;
 use crate::trading::{Configuration, Day, Holder, LimitKey, PositionKey, Total, TradingBlock, Unassigned};
 use crate::{AccountId, Asset, Decimal, Symbol, level};
 
@@ -23,13 +29,17 @@ pub enum RiskProblem {
         position: PositionKey,
         price: IgnoredPrice,
     },
-    /// The cluster has canceled a stop of a position, and its strategy has no bot.
-    StopCanceled {
+    /// The exits of a position keep failing, for any cause.
+    ExitsFailing {
         position: PositionKey,
-        order: OrderId,
+        cause: Text,
     },
-    /// The venue has refused the order of a stop at its trigger.
-    StopFailed {
+    StopLost {
+        position: PositionKey,
+        cause: LostStop,
+    },
+    /// The venue has refused the order of a stop at its trigger, and that stop was no reducing one.
+    EntryStopFailed {
         position: PositionKey,
         order: OrderId,
     },
@@ -95,6 +105,10 @@ impl State {
         for (position, incidents) in &self.trading.incidents {
             problems.extend(self.lasting_incidents(position, incidents));
         }
+        problems.extend(self.failing_exits(&problems));
+        for (position, cause) in self.lost_stops() {
+            problems.push(RiskProblem::StopLost { position: position.clone(), cause });
+        }
         for account in self.trading.futures.keys() {
             problems.extend(self.near_liquidation(account));
             problems.extend(self.restricted(account));
@@ -130,7 +144,7 @@ impl State {
     }
 
     fn lasting_incidents(&self, position: &PositionKey, incidents: &Incidents) -> Vec<RiskProblem> {
-        let Incidents { refused_exit, ignored_price, canceled_stop, failed_stop } = *incidents;
+        let Incidents { refused_exit, ignored_price, failed_stop, .. } = *incidents;
         let mut problems = Vec::new();
 
         if let Some((limit, scope)) = refused_exit
@@ -144,18 +158,26 @@ impl State {
             problems.push(RiskProblem::PriceIgnored { position: position.clone(), price });
         }
 
-        if let Some(order) = canceled_stop.filter(|_| !self.has_bot(position) && !self.is_protected(position))
+        if let Some(FailedStop { order, at, is_protective: false }) = failed_stop
+            && self.now < at.plus_ms(FAILED_STOP_SHOWN_MS)
         {
-            problems.push(RiskProblem::StopCanceled { position: position.clone(), order });
+            problems.push(RiskProblem::EntryStopFailed { position: position.clone(), order });
         }
+        problems
+    }
 
-        // A protective stop is missed until the position is closed, or has a stop again.
-        let is_missed = |failed: &FailedStop| match failed.is_protective {
-            true => !self.is_protected(position),
-            false => self.now < failed.at.plus_ms(FAILED_STOP_SHOWN_MS),
-        };
-        if let Some(FailedStop { order, .. }) = failed_stop.filter(is_missed) {
-            problems.push(RiskProblem::StopFailed { position: position.clone(), order });
+    /// Returns the positions whose exits keep failing, without those for which a problem names the limit already.
+    fn failing_exits(&self, known: &[RiskProblem]) -> Vec<RiskProblem> {
+        let mut problems = Vec::new();
+        for (key, watch) in &self.trading.protection.watches {
+            let Some(FailedExits { first_at, last_at, cause, .. }) = &watch.failed_exits else { continue };
+
+            let is_lasting = first_at.plus_ms(EXITS_FAILING_MS_MAX) <= *last_at;
+            let is_recent = self.now < last_at.plus_ms(FAILED_EXITS_SHOWN_MS);
+            let is_named = |problem: &RiskProblem| matches!(problem, RiskProblem::ExitRefused { position, .. } if position == key);
+            if is_lasting && is_recent && !known.iter().any(is_named) {
+                problems.push(RiskProblem::ExitsFailing { position: key.clone(), cause: cause.clone() });
+            }
         }
         problems
     }
@@ -202,33 +224,6 @@ impl State {
         let key = keys.into_iter().find(|key| key.scope() == scope)?;
         let limits = self.trading.configuration.limits(&key)?;
         (limits.has_size() && limits.limits_exits()).then_some(key)
-    }
-
-    fn has_bot(&self, position: &PositionKey) -> bool {
-        let strategy = position.holder.strategy().and_then(|id| self.trading.configuration.strategy(id));
-        strategy.is_some_and(|strategy| self.lease_of(&strategy.lease).is_some())
-    }
-
-    /// Returns whether stops cover a position up to a rest that is too small for an order.
-    fn is_protected(&self, position: &PositionKey) -> bool {
-        let side = self.desk().closing_side(position);
-        let mut covered = Total::ZERO;
-        for stop in self.protective_stops(position).iter().filter_map(|id| self.orders.get(*id)) {
-            let Some(intent) = stop.intent().filter(|intent| intent.side == side) else { continue };
-
-            // A take-profit over the whole position is the usual partner of a futures stop, and limits no loss.
-            if stop.is_reducing() && intent.order_type.is_take_profit() {
-                continue;
-            }
-            if intent.options.close_position {
-                return true;
-            }
-            covered = covered.plus(stop.open_quantity().unwrap_or_default().into());
-        }
-
-        let rest = self.trading.quantity(position).absolute().minus(covered);
-        let instrument = self.trading.configuration.instrument_of(&position.account, &position.symbol);
-        instrument.is_some_and(|instrument| rest < instrument.quantity_min.into())
     }
 
     fn unassigned_against_strategies(&self) -> Vec<RiskProblem> {

@@ -15,6 +15,7 @@ use crate::orders::status::Status;
 use crate::orders::table::Row;
 use crate::orders::transition::OrderRequest;
 use crate::trading::check::Checked;
+use crate::trading::protection::StopEnd;
 use crate::trading::{Market, Overlap};
 use crate::{Answer, Position, Refusal, Serial, level};
 
@@ -22,7 +23,7 @@ impl State {
     pub(super) fn replace_order(&mut self, at: Position, replace: Replace) -> Result<Answer, Refusal> {
         let Replace { cancel: id, submit: Submit { intent, sender, wall_ms, .. } } = replace;
         let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
-        let intent = self.desk().sized(intent, wall_ms);
+        let mut intent = self.desk().sized(intent, wall_ms);
         match self.known(&intent) {
             Some(Err(reason)) => return Ok(refused(vec![reason])),
             Some(Ok(order)) => return Ok(Answer::Order(Box::new(OrderAnswer::Existing { order }))),
@@ -34,6 +35,11 @@ impl State {
         };
         if old.is_external() {
             return Ok(refused(vec![Reason::NotPermitted(Field::Order)]));
+        }
+
+        if self.can_be_made_reducing(&intent) {
+            let (_, as_entry) = self.check_replacement(at, &old, &intent, sender, wall_ms);
+            intent.options.made_reducing = as_entry.is_err();
         }
 
         let (overlap, checked) = self.check_replacement(at, &old, &intent, sender, wall_ms);
@@ -54,7 +60,7 @@ impl State {
 
         // Nothing is sent about a held order: it is withdrawn.
         self.learn_wall_time(at, wall_ms);
-        let is_withdrawn = self.cancel_with_other_leg(at, old, false);
+        let is_withdrawn = self.cancel_with_other_leg(at, old, StopEnd::ByBot);
         if !is_withdrawn {
             self.count_messages(&new, 1);
         }
@@ -82,8 +88,15 @@ impl State {
         let lease = self.lease_of(&intent.lease);
         let request = self.request(self.present(at), sender, lease.as_ref(), wall_ms);
         let check = |overlap| {
-            let checked = self.desk().replace(replaced, overlap, intent, &request);
-            self.with_agreement(self.with_key_store(intent, overlap, checked))
+            let checked = self.check_with_waivers((intent, overlap), &request, |request| {
+                self.desk().replace(replaced, overlap, intent, request)
+            });
+            let valuation = self.with_agreement(self.with_key_store(intent, overlap, checked))?;
+
+            // Unless the replacement is conditional, its cancel goes ahead whatever becomes of the new order.
+            let reasons =
+                if overlap == Overlap::Both { self.reasons_to_keep_stop(old, &request) } else { Vec::new() };
+            if reasons.is_empty() { Ok(valuation) } else { Err(reasons) }
         };
 
         match old.status_after(OrderRequest::Replace, self.present(at)) {

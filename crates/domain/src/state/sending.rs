@@ -4,10 +4,12 @@
 
 use super::State;
 use crate::level;
+use crate::orders::id::OrderId;
 use crate::orders::intent::Intent;
 use crate::orders::order::{Authorization, Order, TermAndTime};
 use crate::orders::reason::Reason;
 use crate::orders::report::{Fact, Report};
+use crate::trading::CheckContext;
 
 impl State {
     /// Returns the reasons against an authorised order that have come up since: a lost lease, a kill switch, a mode, a breaker, a
@@ -19,12 +21,13 @@ impl State {
         if order.is_closing {
             return self.reasons_against_closing_order(order, intent, present);
         }
-        self.reasons_since(intent, &authorization, present)
+        self.reasons_since(order.id, intent, &authorization, present)
     }
 
     /// Returns the reasons against a request of a bot that have come up since its authorisation.
     pub(super) fn reasons_since(
         &self,
+        order: OrderId,
         intent: &Intent,
         authorization: &Authorization,
         present: TermAndTime,
@@ -33,6 +36,11 @@ impl State {
         let request = self.request(present, authorization.sender, lease.as_ref(), authorization.wall_ms);
 
         let mut reasons = self.desk().send(intent, &request);
+        if !reasons.is_empty() {
+            let waivers = self.waivers(intent, Some(order), &request);
+            reasons = self.desk().send(intent, &CheckContext { waivers, ..request });
+        }
+
         reasons.extend(self.disagreement());
         reasons
     }

@@ -114,6 +114,7 @@ impl State {
             lease_losses,
             failures,
             releases,
+            protection,
             configuration: _,
         } = &self.trading;
         TradingRecords {
@@ -131,6 +132,7 @@ impl State {
             lease_losses: lease_losses.clone(),
             failures: failures.clone(),
             releases: releases.clone(),
+            protection: protection.clone(),
         }
     }
 
@@ -173,6 +175,7 @@ impl State {
             lease_losses,
             failures,
             releases,
+            protection,
         } = image.trading;
         let configuration = state.trading.configuration;
         state.trading = Trading {
@@ -191,6 +194,7 @@ impl State {
             lease_losses,
             failures,
             releases,
+            protection,
         };
         for order in image.orders {
             state.restore_order(order);

@@ -7,9 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::State;
 use crate::orders::id::OrderId;
+use crate::orders::intent::OrderType;
 use crate::orders::order::Order;
 use crate::orders::table::Row;
-use crate::trading::{Class, Market, PositionKey, Total};
+use crate::trading::{Market, PositionKey, Total};
 
 impl State {
     /// Returns the oldest stops against a position that together do not exceed it, if all its other orders are canceled.
@@ -30,34 +31,37 @@ impl State {
             order.position_key() == *key && !is_leaving
         });
 
-        let (spot, futures): (Vec<_>, Vec<_>) =
-            open.into_iter().partition(|order| order.market == Market::Spot);
+        // Many futures bots omit `reduce_only`. With `protect_positions` such a stop stays as long as it fits, as on Spot.
+        let is_protected = self.protects(key);
+        let must_fit = |order: &&Row| order.market == Market::Spot || is_protected && !order.is_reducing();
+        let (unbounded, futures): (Vec<_>, Vec<_>) = open.into_iter().partition(must_fit);
         let reducing =
             futures.into_iter().filter(|order| order.is_stop() && order.is_reducing() && is_covered(order));
 
-        let mut stops = self.stops_within_position(key, spot, &is_covered);
+        let mut stops = self.stops_within_position(key, unbounded, &is_covered);
         stops.extend(reducing.map(|order| order.id));
         stops
     }
 
-    /// Returns the covered stops among the `open` orders of a spot position that together do not exceed it.
+    /// Returns the covered stops among the `open` orders of a position that together do not exceed it.
     fn stops_within_position(
         &self,
         key: &PositionKey,
         mut open: Vec<&Row>,
         is_covered: impl Fn(&Order) -> bool,
     ) -> BTreeSet<OrderId> {
-        let desk = self.desk();
-        let side = desk.closing_side(key);
-        let protectable = desk.protectable(key, side);
+        let side = self.desk().closing_side(key);
+        let protectable = self.desk().protectable(key, side);
         open.retain(|order| order.side() == Some(side));
 
         // A list counts with its stop leg. That is the greater one until it trades, and then the venue ends the target.
         let open_ids: BTreeSet<_> = open.iter().map(|order| order.id).collect();
-        open.retain(|order| !order.is_target() || !open_ids.contains(&order.stop_leg()));
+        open.retain(|order| {
+            let stop_leg = self.orders.stop_leg_of(order);
+            stop_leg == order.id || !open_ids.contains(&stop_leg)
+        });
 
-        let takes_profit =
-            |order: &Order| order.intent().is_some_and(|intent| intent.order_type.is_take_profit());
+        let takes_profit = |order: &Order| order.stop_type().is_some_and(OrderType::is_take_profit);
 
         // A stop that the venue has not confirmed may never have arrived, so it must not displace one that has.
         open.sort_by_key(|order| (is_covered(order), takes_profit(order), !order.venue.is_alive()));
@@ -66,7 +70,8 @@ impl State {
         let mut committed = Total::ZERO;
         let mut by_alternatives = BTreeMap::new();
         for order in open {
-            let Some((intent, exposure)) = order.intent().zip(order.exposure()) else { continue };
+            let is_by_hand = order.is_external() && order.restored_id().is_none();
+            let Some(exposure) = order.exposure().filter(|_| !is_by_hand) else { continue };
 
             // A stop that is being moved counts once, and both its orders stay: either may be the one at the venue.
             let counted: &mut Total =
@@ -74,8 +79,8 @@ impl State {
             let added = Total::from(exposure.remaining).minus(*counted).max(Total::ZERO);
 
             if is_covered(order) {
-                let class = Class::of(intent.order_type, committed.plus(added), protectable);
-                if class != Class::ProtectiveStop || order.is_target() {
+                let fits = protectable > Total::ZERO && committed.plus(added) <= protectable;
+                if !order.is_stop() || !fits {
                     continue;
                 }
                 stops.insert(order.id);
@@ -88,8 +93,8 @@ impl State {
 
     /// Returns whether an order is one of the protective stops of its position, or the other leg of one.
     pub fn is_protective_stop(&self, order: &Order) -> bool {
-        (order.is_stop() || order.is_target())
+        (order.is_stop() || order.is_target() || order.list().is_some())
             && order.end_at_venue().is_none()
-            && self.protective_stops(&order.position_key()).contains(&order.stop_leg())
+            && self.protective_stops(&order.position_key()).contains(&self.orders.stop_leg_of(order))
     }
 }

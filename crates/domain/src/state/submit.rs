@@ -56,7 +56,7 @@ impl State {
         present: TermAndTime,
         wall_ms: i64,
     ) -> Vec<Reason> {
-        let submission = Submission { legs: vec![self.desk().sized(intent, wall_ms)], sender, wall_ms };
+        let submission = self.prepared(present, Submission { legs: vec![intent], sender, wall_ms });
         self.check_new(present, &submission).err().unwrap_or_default()
     }
 
@@ -66,14 +66,24 @@ impl State {
             return Err(Refusal::TooLarge);
         }
 
-        let legs = legs.into_iter().map(|leg| self.desk().sized(leg, wall_ms)).collect();
-        let submission = Submission { legs, sender: submit.sender, wall_ms };
+        let submission = self.prepared(self.present(at), Submission { legs, sender: submit.sender, wall_ms });
         let answer = match self.known_legs(&submission.legs) {
             Err(reason) => OrderAnswer::Refused { reasons: vec![reason] },
             Ok(ids) if ids.is_empty() => self.submit_new(at, submission, submit.hold_ms),
             Ok(ids) => self.submit_again(at, &ids, submission),
         };
         Ok(Answer::Order(Box::new(answer)))
+    }
+
+    /// Gives an order by amount its quantity, and adds `reduce_only` to a futures exit that would be refused for the lack of it.
+    fn prepared(&self, present: TermAndTime, mut submission: Submission) -> Submission {
+        let wall_ms = submission.wall_ms;
+        submission.legs = submission.legs.into_iter().map(|leg| self.desk().sized(leg, wall_ms)).collect();
+
+        if self.can_be_made_reducing(&submission.legs[0]) {
+            submission.legs[0].options.made_reducing = self.check_new(present, &submission).is_err();
+        }
+        submission
     }
 
     /// Returns the orders that have the keys of all legs; none if all keys are free. A key of anything else is a reason.
@@ -207,12 +217,19 @@ impl State {
         let request = self.request(present, *sender, lease.as_ref(), *wall_ms);
 
         let [stop, target] = legs.as_slice() else {
-            let checked = self.with_agreement(self.desk().submit(&legs[0], &request));
-            return Ok(vec![check_more(&legs[0], checked)?]);
+            let order = &legs[0];
+            let checked = self.check_with_waivers((order, Overlap::None), &request, |request| {
+                self.desk().submit(order, request)
+            });
+            return Ok(vec![check_more(order, self.with_agreement(checked))?]);
         };
 
-        let check =
-            |leg, other| check_more(leg, self.with_agreement(self.desk().submit_leg(leg, other, &request)));
+        let check = |leg, other| {
+            let checked = self.check_with_waivers((leg, submission.overlap()), &request, |request| {
+                self.desk().submit_leg(leg, other, request)
+            });
+            check_more(leg, self.with_agreement(checked))
+        };
         let faults = Oco::faults(stop, target);
         match [check(stop, target), check(target, stop)] {
             [Ok(of_stop), Ok(of_target)] if faults.is_empty() => Ok(vec![of_stop, of_target]),

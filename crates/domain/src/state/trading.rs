@@ -46,6 +46,9 @@ impl State {
             TradingAction::AdjustPosition { adjustment, audit } => {
                 self.adjust_position(at, &adjustment, *audit)?
             }
+            TradingAction::AcknowledgeLostStop { position, audit } => {
+                self.acknowledge_lost_stop(at, &position, *audit)?
+            }
             TradingAction::RecordBalance { account, entry } => self.record_balance(account, entry),
             TradingAction::RecordFutures { account, entry } => self.record_futures(&account, entry),
             TradingAction::AcceptFinding { id, audit } => self.accept_finding(at, id, *audit)?,
@@ -159,6 +162,7 @@ impl State {
         self.trading.correct_asset_names(before);
         self.trading.move_positions_to_owners();
         self.drop_unconfigured_flattens();
+        self.follow_all_watches();
         self.name_desk_leases();
         self.update_lease_timers(GrantEnd::Ordinary);
     }

@@ -199,7 +199,8 @@ impl Trading {
 
         for (key, change) in [(source, quantity.negated()), (target, quantity)] {
             if let Some(key) = key {
-                self.change_position(key, change, unit_cost, market_price);
+                self.change_position(key.clone(), change, unit_cost, market_price);
+                self.forget_old_fees_if_flat(&key);
             }
         }
     }
@@ -249,7 +250,7 @@ impl Trading {
     }
 
     /// Returns the fees in a base asset that have made the positions of an account or a strategy in a symbol smaller. A fee never
-    /// changes a futures position.
+    /// changes a futures position, and old fees are left out.
     pub fn fee_of(&self, owner: &Owner, name: (&Symbol, PositionSide), base: &Asset) -> Total {
         let is_linear = |key: &PositionKey| {
             let instrument = self.configuration.instrument_of(&key.account, &key.symbol);
@@ -257,7 +258,8 @@ impl Trading {
         };
 
         let positions = self.configuration.rows_of(&self.profits.sums, owner, name);
-        positions.into_iter().filter(|(key, _)| !is_linear(key)).map(|(_, sums)| sums.fee(base)).sum()
+        let on_spot = positions.into_iter().filter(|(key, _)| !is_linear(key));
+        on_spot.map(|(key, sums)| sums.fee(base).minus(self.old_fees(key))).sum()
     }
 
     /// Returns the quantity of a position after its fees in the base asset.

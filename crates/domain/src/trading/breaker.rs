@@ -100,6 +100,11 @@ impl Breaker {
         }
     }
 
+    /// Returns whether a protected exit is worth a try: requests have failed, but the venue is reachable and has demanded no pause.
+    pub fn admits_exits(&self) -> bool {
+        matches!(self.phase, Phase::Open | Phase::HalfOpen) && !self.is_unreachable()
+    }
+
     /// Returns whether the phase ends as soon as the venue answers a probe.
     pub fn awaits_probe(&self, now: LogTime) -> bool {
         matches!(self.phase, Phase::Open | Phase::Banned) && now >= self.until

@@ -1,7 +1,7 @@
 //! Pre-trade check: decides whether an order may be sent, and returns every reason against it at once.
 //!
 //! It classifies the order as an entry, an exit or a protective stop, and then asks each [`Control`] that applies to this class.
-//! A bot's cancel needs the lease, and only the mode `halted` refuses it. Cancels by an operator or by the cluster itself are not
+//! A bot's cancel needs the lease, and here only the mode `halted` refuses it. Cancels by an operator or by the cluster itself are not
 //! checked: the orders of a halted desk can still be canceled.
 //!
 //! The check must never change the state. The order of its reasons is replicated state, so the steps must keep their order.
@@ -16,8 +16,9 @@ use crate::trading::block::BlockCause;
 use crate::trading::breaker::Breaker;
 use crate::trading::controls::{Class, Control};
 use crate::trading::desk::DeskView;
+use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
-use crate::trading::venue::Valuation;
+use crate::trading::venue::{Market, Valuation};
 use crate::{AccountId, LeaseName, Token, level};
 
 mod amount;
@@ -29,7 +30,7 @@ mod usage;
 
 use objections::Objections;
 use request::ConfiguredRecords;
-pub use request::{CheckContext, CheckedCancel, Overlap};
+pub use request::{CheckContext, CheckedCancel, Overlap, Waivers};
 pub use usage::Usage;
 
 /// Valuation of an order that may be sent, which must be kept with it, or every reason against the order. The valuation is `None`
@@ -91,12 +92,15 @@ impl DeskView<'_> {
             return vec![Reason::Unknown(Field::Account)];
         };
 
-        let mut objections = Objections::against(Class::Exit);
+        // On Spot the sale costs the position its stop first, so it waits for an exchange that works.
+        let failed_breaker = self.level >= level::PROTECTION && account.market() == Market::Linear;
+        let mut objections =
+            Objections::against(Class::Exit, Waivers { failed_breaker, ..Waivers::default() });
         objections.add_faults(check_account_mode(Some(account), request));
 
         // A half-open breaker does not ration them: after a change of leader its trial orders would hold the rest back for a minute.
         let breaker_stops = |breaker: &Breaker| breaker.stops_authorized(request.now);
-        self.check_venue(account, intent, request, breaker_stops, &mut objections);
+        self.check_venue(account, &intent.symbol, request, breaker_stops, &mut objections);
 
         // A difference in a balance acts as a trading mode.
         let is_mode = |reason: &Reason| matches!(reason, Reason::Closed(block) if block.cause == BlockCause::Difference);
@@ -110,13 +114,13 @@ impl DeskView<'_> {
         let (records, _) = self.records(intent);
 
         // The exposures already contain the order, so it adds nothing to them.
-        let mut objections = Objections::against(self.classify(intent, Total::ZERO));
+        let mut objections = Objections::against(self.classify(intent, Total::ZERO), request.waivers);
 
         objections.add(Control::Lease, check_strategy_lease(records, intent, request));
         objections.add_faults(check_account_mode(records.account, request));
 
         let breaker_stops = |breaker: &Breaker| breaker.stops_authorized(request.now);
-        self.check_stops(records, intent, request, breaker_stops, &mut objections);
+        self.check_stops(intent, request, breaker_stops, &mut objections);
         objections.reasons
     }
 
@@ -180,7 +184,7 @@ impl DeskView<'_> {
         }
 
         reasons.extend(check_account_mode(records.account, request));
-        for (scope, mode) in self.modes(records, order) {
+        for (scope, mode) in self.modes(&PositionKey::of(order), Some(&order.trader)) {
             if mode == Mode::Halted {
                 reasons.push(Reason::Mode(scope, mode));
             }
@@ -192,7 +196,7 @@ impl DeskView<'_> {
     fn check_order(&self, intent: &Intent, overlap: Overlap, request: &CheckContext<'_>) -> Checked {
         let (records, name_faults) = self.records(intent);
         let class = self.classify(intent, overlap.added_quantity(intent.quantity.into()));
-        let mut objections = Objections::against(class);
+        let mut objections = Objections::against(class, request.waivers);
 
         // Fencing comes first: a fenced bot must stop, whatever else is wrong.
         objections.add(Control::Lease, check_strategy_lease(records, intent, request));
@@ -211,7 +215,7 @@ impl DeskView<'_> {
         }
 
         let breaker_stops = |breaker: &Breaker| breaker.stops_new(request.now);
-        self.check_stops(records, intent, request, breaker_stops, &mut objections);
+        self.check_stops(intent, request, breaker_stops, &mut objections);
         self.check_pace(intent, overlap, request.now, &mut objections);
 
         // Amounts can be computed only from valid numbers in a known symbol.

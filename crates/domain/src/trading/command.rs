@@ -78,6 +78,8 @@ pub enum TradingAction {
     RecordPrices { venue: VenueId, venue_ms: i64, prices: BTreeMap<Symbol, Decimal> },
     /// Counts the venue's rejection of an order as a failure that is not the bot's. Sent by the elected node, whose adapter knows the codes.
     CountRejection(OrderId),
+    /// Accepts that a position has lost its stop, which ends that problem.
+    AcknowledgeLostStop { position: PositionKey, audit: Box<Audit> },
     /// Begins a trading day.
     RollDay(Day),
     /// Sets the trading day after a fault of the clocks. An earlier day keeps the counters of the day.
@@ -140,6 +142,7 @@ impl TradingAction {
             | Self::RecordFutures { .. }
             | Self::AcceptFinding { .. }
             | Self::AdjustPosition { .. }
+            | Self::AcknowledgeLostStop { .. }
             | Self::SetDay { .. }
             | Self::RecordPrices { .. }
             | Self::CountRejection(_)
@@ -171,7 +174,9 @@ impl TradingAction {
             | Self::SetMode { audit, .. }
             | Self::SetBreaker { audit, .. }
             | Self::TurnBreaker { audit, .. } => 2 * NAME_BYTES_MAX + audit.bytes(),
-            Self::AdjustPosition { audit, .. } => 7 * NAME_BYTES_MAX + audit.bytes(),
+            Self::AdjustPosition { audit, .. } | Self::AcknowledgeLostStop { audit, .. } => {
+                7 * NAME_BYTES_MAX + audit.bytes()
+            }
             Self::RecordBalance {
                 entry: BalanceEntry::Opening { assets, .. } | BalanceEntry::Actual(assets),
                 ..

@@ -84,6 +84,12 @@ impl DeskView<'_> {
     /// Returns the quantity that the protective stops of a position can have together. Small unassigned trades do not lower it:
     /// one of them would cost every strategy in the symbol its whole stop.
     pub fn protectable(&self, key: &PositionKey, side: Side) -> Total {
+        let has_restored = key.holder == Holder::Restored
+            || !self.unassigned_against(key, side, Unassigned::Restored).is_zero();
+        if has_restored && self.level >= level::PROTECTION {
+            return self.protectable_after_restore(key, side);
+        }
+
         let position = self.confirmed_position(key, side);
         let is_small = self.all_unassigned_against(key, side) <= excess_max(position);
 
@@ -92,6 +98,40 @@ impl DeskView<'_> {
         } else {
             self.closable(key, side)
         }
+    }
+
+    /// Returns the same after a restore, while restored trades are not assigned. Any strategy may have made them, so a stop fits as
+    /// long as the account has its position.
+    fn protectable_after_restore(&self, key: &PositionKey, side: Side) -> Total {
+        let of_account = closed_by(side, self.position_to_cover(&key.held_by(Holder::Restored)));
+        let position = match &key.holder {
+            Holder::Restored => of_account,
+            _ => self.confirmed_position(key, side).min(of_account),
+        };
+
+        let by_hand = self.unassigned_against(key, side, Unassigned::ByHand);
+        let position = if by_hand <= excess_max(position) { position } else { position.minus(by_hand) };
+
+        // The fees are spread over the strategies and the restored trades, so the greatest allowance stands for them.
+        position.plus(excess_max(position)).max(Total::ZERO)
+    }
+
+    /// Returns the position that the stops of a holder protect. Restored stops protect all that the strategies have on the account.
+    pub fn position_to_cover(&self, key: &PositionKey) -> Total {
+        let own = self.trading.held(key);
+        if key.holder != Holder::Restored {
+            return own;
+        }
+        own.plus(self.strategies_beside(key).map(|key| self.trading.held(key)).sum())
+    }
+
+    /// Returns the positions that strategies have in the account, the symbol and the position side of a key.
+    pub(crate) fn strategies_beside(&self, key: &PositionKey) -> impl Iterator<Item = &PositionKey> {
+        let rows = PositionKey::rows_in(&self.trading.counters.positions, &key.account, &key.symbol);
+        let is_beside = |other: &&PositionKey| {
+            other.position_side == key.position_side && other.holder.strategy().is_some()
+        };
+        rows.map(|(other, _)| other).filter(is_beside)
     }
 
     /// Returns the quantity of all unassigned trades against a position: they may have closed it. Those that would raise it prove
@@ -107,7 +147,7 @@ impl DeskView<'_> {
 
     /// Returns the side that closes a position.
     pub fn closing_side(&self, key: &PositionKey) -> Side {
-        let by_sign = if self.trading.quantity(key) < Total::ZERO { Side::Buy } else { Side::Sell };
+        let by_sign = if self.position_to_cover(key) < Total::ZERO { Side::Buy } else { Side::Sell };
         key.position_side.closing_side().unwrap_or(by_sign)
     }
 
@@ -115,7 +155,7 @@ impl DeskView<'_> {
     /// authorisations. Below zero the position is on the other side.
     fn confirmed_position(&self, key: &PositionKey, side: Side) -> Total {
         let unauthorized = self.exposures.unauthorized(key).on(side.opposite());
-        closed_by(side, self.trading.quantity(key)).minus(unauthorized)
+        closed_by(side, self.trading.held(key)).minus(unauthorized)
     }
 
     /// Adds the fees in the base asset, because bots sell what they have bought, not what was left after fees. Fees add up
@@ -125,7 +165,7 @@ impl DeskView<'_> {
             return Total::ZERO;
         }
 
-        let fees = closed_by(side, self.trading.base_fee(key)).max(Total::ZERO);
+        let fees = closed_by(side, self.trading.recent_fees(key)).max(Total::ZERO);
         position.plus(fees.min(excess_max(position)))
     }
 
@@ -140,11 +180,11 @@ impl DeskView<'_> {
 }
 
 /// Returns the share of a position by which an exit may exceed it, and up to which unassigned trades count as small.
-fn excess_max(position: Total) -> Total {
+pub(crate) fn excess_max(position: Total) -> Total {
     position.times(Decimal::ONE.basis_points(EXIT_EXCESS_BPS_MAX).expect("a share of one does not overflow"))
 }
 
 /// Returns a position as seen from the side that would close it: a long one is above zero for a sale.
-pub(super) fn closed_by(side: Side, position: Total) -> Total {
+pub(crate) fn closed_by(side: Side, position: Total) -> Total {
     if side == Side::Sell { position } else { position.negated() }
 }

@@ -10,10 +10,11 @@
 //! * Counters: [`total`] sums exactly, [`scope`] defines what counts together, [`rate`] limits messages, [`counters`] has trades,
 //!   [`market`] the reference prices, [`exposure`] the open orders.
 //! * Accounting: [`execution`] has the fills that [`accounting`] counts into [`profit`] and [`balance`]; [`position`] lists them.
-//!   [`holdings`] covers sales by hand, and [`fees`] converts fees in a third asset.
+//!   [`holdings`] covers sales by hand, [`fees`] converts fees in a third asset, and [`old_fees`] forgives past ones.
 //! * Futures: [`futures`] has what only futures accounts have: settings, findings of symbols, income and margin.
 //! * Protection: [`reserve`] keeps room in full stores, [`lease_loss`] times the absence of a bot, [`incident`] remembers events
 //!   for `status`, [`failures`] counts valid orders that fail, and [`delayed_switch`] keeps a late kill switch from undoing a release.
+//!   [`protection`] records what became of stops and exits.
 //! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`desk`] joins them with the open orders.
 //!   [`exit`] classifies an order, [`controls`] lists which control applies to its class, and [`check`] decides whether it may be
 //!   sent. [`before_level_6`] has the rules that old logs need.
@@ -35,7 +36,7 @@ pub mod delayed_switch;
 pub mod desk;
 pub mod diff;
 pub mod execution;
-mod exit;
+pub(crate) mod exit;
 pub mod exposure;
 pub mod failures;
 mod fees;
@@ -49,8 +50,10 @@ pub mod limits;
 pub mod market;
 pub mod mass_cancel;
 pub mod obstacle;
+mod old_fees;
 pub mod position;
 pub mod profit;
+pub mod protection;
 pub mod rate;
 pub mod reconciled;
 pub mod records;
@@ -63,7 +66,7 @@ pub mod venue;
 
 pub use block::{BlockCause, TradingBlock, TradingBlocks};
 pub use breaker::{Breaker, BreakerTransition, Phase};
-pub use check::{CheckContext, CheckedCancel, Overlap};
+pub use check::{CheckContext, CheckedCancel, Overlap, Waivers};
 pub use configuration::{Configuration, Day, Draft, Problem, Revision};
 pub use controls::Class;
 pub use counters::Counters;

@@ -23,6 +23,7 @@ use crate::trading::lease_loss::LeaseLoss;
 use crate::trading::ledger::Ledgers;
 use crate::trading::market::MarketPrices;
 use crate::trading::profit::Profits;
+use crate::trading::protection::Protection;
 use crate::trading::reconciled::{Reconciled, gateway_venue};
 use crate::trading::reserve::Reserves;
 use crate::trading::scope::{PositionKey, Subject};
@@ -53,6 +54,7 @@ pub struct Trading {
     pub lease_losses: BTreeMap<StrategyId, LeaseLoss>,
     pub failures: Failures,
     pub releases: Releases,
+    pub protection: Protection,
 }
 
 impl Trading {
@@ -82,6 +84,7 @@ impl Trading {
         }
 
         self.breakers.retain(|id, _| new.venue(id).is_some());
+        self.protection.exit_clocks.retain(|id, _| new.strategy(id).is_some());
         self.counters.drop_unconfigured(&new);
         self.market_prices.drop_unconfigured(&new);
 
@@ -283,6 +286,7 @@ impl Trading {
             lease_losses,
             failures,
             releases,
+            protection,
         } = self;
 
         configuration.feed(hasher);
@@ -309,6 +313,7 @@ impl Trading {
             books.feed(hasher.bytes(b"futures").bytes(account.as_str().as_bytes()));
         }
         feed_incidents(incidents, hasher);
+        protection.feed(hasher);
         reserves.feed(hasher);
         failures.feed(hasher);
         releases.feed(hasher);

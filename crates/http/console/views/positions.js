@@ -83,6 +83,8 @@ function quantities(rows) {
       ["Cost", (row) => amount(row.cost, instrumentOf(row).quote), "number"],
       ["Price", (row) => price(row.price, instrumentOf(row)), "number"],
       ["Profit", (row) => profit(row.profit, instrumentOf(row).quote), "number"],
+      ["Covered", (row) => amount(row.covered_quantity, instrumentOf(row).base), "number"],
+      ["Stop", (row) => price(row.stop_price, instrumentOf(row)), "number"],
     ],
     "No position matches.",
   );

@@ -243,7 +243,14 @@ impl Prober {
             options: Options { position_side, ..Options::default() },
         };
         let timestamp_ms = now_ms - age_ms;
-        Ok(Placement { client_order_id, intent, timestamp_ms, window_ms: WINDOW_MS, only_if_unfilled: false })
+        Ok(Placement {
+            client_order_id,
+            intent,
+            timestamp_ms,
+            window_ms: WINDOW_MS,
+            only_if_unfilled: false,
+            purpose: Purpose::Order,
+        })
     }
 
     fn order_ref(&self, id: v1::ExchangeOrderId) -> Result<OrderRef, String> {

@@ -365,6 +365,7 @@ fn terms(order: &Request) -> Terms {
         quantity: (order.quantity > 0).then(|| decimal(order.quantity)),
         price: order.price.map(price),
         position_side: order.position.side,
+        conditions: Default::default(),
     }
 }
 

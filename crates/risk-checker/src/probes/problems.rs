@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use domain::state::RiskProblem;
+use domain::state::{LostStop, RiskProblem};
 
 use crate::model::problems::{Expected, Problem};
 use crate::names::{account_of, place_of};
@@ -13,7 +13,7 @@ use crate::violation::Kind;
 impl Run {
     pub(super) fn probe_problems(&mut self) {
         let shown = self.cluster.state.risk_problems(self.model.wall_ms());
-        let shown: BTreeSet<Problem> = shown.iter().map(problem_of).collect();
+        let shown: BTreeSet<Problem> = shown.iter().filter_map(problem_of).collect();
         let expected = self.model.problems();
 
         for (problem, _) in expected.iter().filter(|(_, expected)| **expected == Expected::Yes) {
@@ -44,11 +44,15 @@ fn kinds(problem: Problem) -> (Kind, Kind) {
     }
 }
 
-fn problem_of(shown: &RiskProblem) -> Problem {
-    match shown {
+/// Returns `None` for the problems of `docs/protection.md`, which the simulation judges by the ledger of the exchange.
+fn problem_of(shown: &RiskProblem) -> Option<Problem> {
+    Some(match shown {
         RiskProblem::ExitRefused { position, .. } => Problem::ExitRefused(place_of(position)),
         RiskProblem::PriceIgnored { position, .. } => Problem::PriceIgnored(place_of(position)),
-        RiskProblem::StopCanceled { position, .. } => Problem::StopCanceled(place_of(position)),
+        RiskProblem::StopLost { position, cause: LostStop::Abandoned(_) } => {
+            Problem::StopCanceled(place_of(position))
+        }
+        RiskProblem::StopLost { .. } | RiskProblem::ExitsFailing { .. } => return None,
         RiskProblem::Unassigned { position, .. } => Problem::Unassigned(place_of(position)),
         RiskProblem::CoinsMissing { asset, .. } => {
             let symbol = Symbol::ALL.into_iter().find(|symbol| symbol.base() == asset.as_str());
@@ -57,10 +61,10 @@ fn problem_of(shown: &RiskProblem) -> Problem {
         RiskProblem::Stranded(stranded) => Problem::Stranded(place_of(&stranded.position)),
         RiskProblem::DayAhead { .. } => Problem::DayAhead,
         RiskProblem::FeesLeftOut { account, .. } => Problem::FeesLeftOut(account_of(account)),
-        RiskProblem::StopFailed { .. }
+        RiskProblem::EntryStopFailed { .. }
         | RiskProblem::NearLiquidation { .. }
         | RiskProblem::Restricted { .. } => {
             panic!("a desk without futures has the problem {shown:?}")
         }
-    }
+    })
 }

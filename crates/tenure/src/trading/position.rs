@@ -1,4 +1,4 @@
-//! `tenure position`: lists positions, and assigns quantities to strategies.
+//! `tenure position`: lists positions, assigns quantities to strategies, and acknowledges lost stops.
 //!
 //! An adjustment whose source does not hold the quantity is refused with exit code 6.
 
@@ -13,11 +13,11 @@ use wire::v1;
 use super::desk::require_futures;
 use super::order::words::position_sides;
 use crate::args::Why;
-use crate::command::confirmed;
+use crate::command::{confirmed, reason};
 
 #[derive(Subcommand, Debug)]
 pub enum PositionCommand {
-    /// Show the position of each account and strategy in each symbol, after fees. On futures also its margin and its
+    /// Show the position of each account and strategy in each symbol, after fees, and its stops. On futures also its margin and its
     /// distance to liquidation.
     List {
         /// Only positions of this account.
@@ -54,6 +54,23 @@ pub enum PositionCommand {
         /// Cost of one unit. Default: the market price.
         #[arg(long)]
         price: Option<String>,
+        #[command(flatten)]
+        why: Why,
+    },
+    /// Accept that a position has lost its stop. That ends the problem, until it loses another one. Needs --reason.
+    Acknowledge {
+        /// Name of the account.
+        #[arg(long)]
+        account: String,
+        /// Name of the strategy. Leave it out for a restored stop.
+        #[arg(long)]
+        strategy: Option<String>,
+        /// Symbol, as in the desk file.
+        #[arg(long)]
+        symbol: String,
+        /// The position: long or short on a futures account in hedge mode. Default: both.
+        #[arg(long, ignore_case = true, value_parser = position_sides())]
+        position_side: Option<v1::PositionSide>,
         #[command(flatten)]
         why: Why,
     },
@@ -119,6 +136,18 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
                     _ => failure,
                 });
             adjusted?.positions
+        }
+        PositionCommand::Acknowledge { account, strategy, symbol, position_side, why } => {
+            let request = v1::AcknowledgeLostStopRequest {
+                account,
+                strategy: strategy.unwrap_or_default(),
+                symbol,
+                position_side: position_side.unwrap_or_default().into(),
+                reason: Some(reason(why)),
+                request_id: request_id(),
+            };
+            let call = async |channel| Client::accounts(channel).acknowledge_lost_stop(request.clone()).await;
+            client.call(call).await?.positions
         }
     };
 
@@ -191,6 +220,8 @@ fn table(positions: &[Position]) -> Table {
         "cost",
         "price",
         "profit",
+        "covered",
+        "stop_price",
         "fees",
         "limits",
     ];
@@ -208,8 +239,16 @@ fn table(positions: &[Position]) -> Table {
                 .map(str::to_owned);
         table.row(
             known.into_iter().chain(
-                [&position.cost, &position.price, &position.profit, &fees, &limits]
-                    .map(|cell| or_dash(cell.as_ref())),
+                [
+                    &position.cost,
+                    &position.price,
+                    &position.profit,
+                    &position.covered_quantity,
+                    &position.stop_price,
+                    &fees,
+                    &limits,
+                ]
+                .map(|cell| or_dash(cell.as_ref())),
             ),
         );
         for (holder, quantity) in [("(by hand)", &position.by_hand), ("(restored)", &position.restored)] {

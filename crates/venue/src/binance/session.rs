@@ -67,13 +67,13 @@ impl Session {
         };
 
         let route = self.transport.routes.in_use();
-        let sent = self.send(Purpose::Order, Method::POST, path, query, gate).await;
+        let sent = self.send(placement.purpose, Method::POST, path, query, gate).await;
 
         // Only planted bugs, which the simulation must find, send an order again. In the product this is always false.
         let resends = planted::is_active(Bug::ResentWithoutAnswer)
             || (planted::is_active(Bug::RepeatedAtFallback) && self.transport.routes.in_use() != route);
         if resends && matches!(sent, Err(Failure::Unknown(_))) {
-            return self.send(Purpose::Order, Method::POST, path, query, gate).await;
+            return self.send(placement.purpose, Method::POST, path, query, gate).await;
         }
         sent
     }

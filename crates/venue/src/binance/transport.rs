@@ -265,7 +265,7 @@ impl Transport {
     /// Chooses the connections for a request. A probe, the query of the exchange's time, also keeps idle connections open.
     fn pool(&self, purpose: Purpose) -> &ConnectionPool {
         match purpose {
-            Purpose::Order => &self.orders,
+            Purpose::Order | Purpose::Exit => &self.orders,
             Purpose::Cancel => &self.cancels,
             // The first order or cancel after a quiet time must not pay for DNS, TCP and TLS.
             Purpose::Probe if self.orders.needs_keep_alive() => &self.orders,
@@ -328,7 +328,7 @@ pub(super) fn unsigned_request(
 fn reply_limits(purpose: Purpose) -> ReplyLimits {
     let short = |total| ReplyLimits { silence: total, total, bytes: REPLY_BYTES_MAX };
     match purpose {
-        Purpose::Order => short(CHANGE_TIMEOUT),
+        Purpose::Order | Purpose::Exit => short(CHANGE_TIMEOUT),
         Purpose::Cancel => short(CANCEL_TIMEOUT),
         Purpose::Probe => short(CLOCK_TIMEOUT),
         Purpose::Query | Purpose::Wallet => {

@@ -82,6 +82,7 @@ impl Fixture {
 pub(crate) fn placement_at(serial: u64, timestamp_ms: i64) -> Placement {
     Placement {
         only_if_unfilled: false,
+        purpose: venue::Purpose::Order,
         client_order_id: client(serial),
         intent: intent("59000"),
         timestamp_ms,

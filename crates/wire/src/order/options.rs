@@ -26,6 +26,7 @@ impl From<&Options> for log::OrderOptions {
             position_side,
             working_type,
             close_position,
+            made_reducing,
         } = options;
 
         let self_trade_prevention =
@@ -40,6 +41,7 @@ impl From<&Options> for log::OrderOptions {
             position_side: position_side_number(*position_side),
             working_type: working_type.map_or(log::WorkingType::Unspecified, Into::into).into(),
             close_position: *close_position,
+            made_reducing: *made_reducing,
         }
     }
 }
@@ -58,6 +60,7 @@ impl TryFrom<log::OrderOptions> for Options {
             position_side,
             working_type,
             close_position,
+            made_reducing,
         } = options;
 
         let self_trade_prevention =
@@ -79,6 +82,7 @@ impl TryFrom<log::OrderOptions> for Options {
             position_side: position_side_of("OrderOptions.position_side", position_side)?,
             working_type,
             close_position,
+            made_reducing,
         })
     }
 }

@@ -7,7 +7,8 @@ use domain::orders::external::ForcedCause;
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::id::ClientOrderId;
 use domain::orders::report::{
-    CancelOutcome, Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, UnknownCause, VenueStatus,
+    CancelOutcome, Conditions, Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, UnknownCause,
+    VenueStatus,
 };
 
 use crate::error::{enum_of, required_field};
@@ -200,7 +201,8 @@ impl From<log::Rejection> for Rejection {
 
 impl From<&Terms> for log::Terms {
     fn from(terms: &Terms) -> Self {
-        let Terms { side, order_type, time_in_force, quantity, price, position_side } = terms;
+        let Terms { side, order_type, time_in_force, quantity, price, position_side, conditions } = terms;
+        let Conditions { stop_price, trailing_delta_bps, reduce_only, close_position } = *conditions;
         Self {
             side: log::OrderSide::from(*side).into(),
             order_type: order_type.map_or(log::OrderType::Unspecified, Into::into).into(),
@@ -208,6 +210,10 @@ impl From<&Terms> for log::Terms {
             quantity: quantity.as_ref().map(decimal_text),
             price: price.as_ref().map(decimal_text),
             position_side: position_side_number(*position_side),
+            stop_price: stop_price.as_ref().map(decimal_text),
+            trailing_delta_bps,
+            reduce_only,
+            close_position,
         }
     }
 }
@@ -216,7 +222,19 @@ impl TryFrom<log::Terms> for Terms {
     type Error = DecodeError;
 
     fn try_from(terms: log::Terms) -> Result<Self, DecodeError> {
-        let log::Terms { side, order_type, time_in_force, quantity, price, position_side } = terms;
+        let log::Terms {
+            side,
+            order_type,
+            time_in_force,
+            quantity,
+            price,
+            position_side,
+            stop_price,
+            trailing_delta_bps,
+            reduce_only,
+            close_position,
+        } = terms;
+        let stop_price = decimal_option_of("Terms.stop_price", stop_price)?;
         let order_type = match enum_of("Terms.order_type", order_type)? {
             log::OrderType::Unspecified => None,
             order_type => Some(order_type.try_into()?),
@@ -228,6 +246,7 @@ impl TryFrom<log::Terms> for Terms {
             quantity: decimal_option_of("Terms.quantity", quantity)?,
             price: decimal_option_of("Terms.price", price)?,
             position_side: position_side_of("Terms.position_side", position_side)?,
+            conditions: Conditions { stop_price, trailing_delta_bps, reduce_only, close_position },
         })
     }
 }

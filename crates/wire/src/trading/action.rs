@@ -7,7 +7,7 @@ use domain::trading::configuration::{Day, Revision};
 use crate::log;
 use crate::log::command as kind;
 use crate::record::u128_bytes;
-use crate::trading::{balance, flatten, futures, ledger, market, position};
+use crate::trading::{balance, flatten, futures, ledger, market, position, protection};
 
 pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
     match action {
@@ -82,6 +82,9 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         }
         TradingAction::AdjustPosition { adjustment, audit } => {
             kind::Action::AdjustPosition(position::message(adjustment, audit))
+        }
+        TradingAction::AcknowledgeLostStop { position, audit } => {
+            kind::Action::AcknowledgeLostStop(protection::message(position, audit))
         }
         TradingAction::RecordBalance { account, entry } => {
             kind::Action::RecordBalance(balance::message(account, entry))

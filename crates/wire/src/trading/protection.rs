@@ -1,120 +1,117 @@
-//! Conversions of incidents, reserves and the timers of lost leases, for snapshots. Invalid data is a [`DecodeError`].
+//! Conversions of the records that protect positions, and of the acknowledgement of a lost stop. Invalid data is a [`DecodeError`].
 
-use std::collections::BTreeSet;
-
-use domain::orders::OrderId;
-use domain::trading::incident::{FailedStop, IgnoredPrice, Incidents};
-use domain::trading::lease_loss::{Grant, LeaseLoss};
-use domain::trading::reserve::Reserves;
-use domain::trading::{LimitKey, Owner, PositionKey};
-use domain::{LogTime, StrategyId};
+use domain::orders::report::Text;
+use domain::trading::PositionKey;
+use domain::trading::command::TradingAction;
+use domain::trading::protection::{EndedStop, FailedExits, Protection, StopEnd, Watch};
+use domain::{Audit, LogTime, Serial};
 
 use crate::error::{enum_of, required_field};
-use crate::key::token_of;
-use crate::log::{incidents_row, lease_loss_row};
-use crate::order::{decimal_of, decimal_text, order_of, parse_stored};
-use crate::sorted_rows::{ascending_map, ascending_set};
+use crate::log::protection_row as row;
+use crate::order::{alike, order_of, parse_stored};
+use crate::record::audit_of;
+use crate::sorted_rows::ascending_map;
 use crate::trading::position::{key_of, key_row};
-use crate::trading::records::limit_key_of;
 use crate::{DecodeError, log};
 
-pub(super) fn incidents_row((key, incidents): (&PositionKey, &Incidents)) -> log::IncidentsRow {
-    let Incidents { refused_exit, ignored_price, canceled_stop, failed_stop } = *incidents;
-    log::IncidentsRow {
-        key: Some(key_row(key)),
-        refused_exit: refused_exit.map(|(limit, scope)| incidents_row::RefusedExit {
-            limit: log::LimitName::from(limit).into(),
-            scope: log::LimitScope::from(scope).into(),
-        }),
-        ignored_price: ignored_price.map(|IgnoredPrice { order, reported, exchange, at }| {
-            incidents_row::IgnoredPrice {
-                order: order.0.0,
-                reported: decimal_text(&reported),
-                exchange: decimal_text(&exchange),
-                at_ns: at.as_ns(),
-            }
-        }),
-        canceled_stop: canceled_stop.map(|order| order.0.0),
-        failed_stop: failed_stop.map(|FailedStop { order, at, is_protective }| incidents_row::FailedStop {
-            order: order.0.0,
-            at_ns: at.as_ns(),
-            is_protective,
-        }),
-    }
+alike! {
+    StopEnd as StopEnd { ByBot, NotReplaced, ByOperator, ByCluster, AtExchange }
 }
 
-pub(super) fn incidents_of(row: log::IncidentsRow) -> Result<(PositionKey, Incidents), DecodeError> {
-    let log::IncidentsRow { key, refused_exit, ignored_price, canceled_stop, failed_stop } = row;
-    let mut incidents = Incidents { canceled_stop: canceled_stop.map(order_of), ..Incidents::default() };
-
-    if let Some(incidents_row::RefusedExit { limit, scope }) = refused_exit {
-        let limit = enum_of::<log::LimitName>("RefusedExit.limit", limit)?.try_into()?;
-        let scope = enum_of::<log::LimitScope>("RefusedExit.scope", scope)?.try_into()?;
-        incidents.refused_exit = Some((limit, scope));
-    }
-
-    if let Some(incidents_row::IgnoredPrice { order, reported, exchange, at_ns }) = ignored_price {
-        incidents.ignored_price = Some(IgnoredPrice {
-            order: order_of(order),
-            reported: decimal_of("IgnoredPrice.reported", &reported)?,
-            exchange: decimal_of("IgnoredPrice.exchange", &exchange)?,
-            at: LogTime::from_ns(at_ns),
-        });
-    }
-
-    if let Some(incidents_row::FailedStop { order, at_ns, is_protective }) = failed_stop {
-        incidents.failed_stop =
-            Some(FailedStop { order: order_of(order), at: LogTime::from_ns(at_ns), is_protective });
-    }
-
-    Ok((key_of(&required_field("IncidentsRow.key", key)?)?, incidents))
+pub(crate) fn message(position: &PositionKey, audit: &Audit) -> log::AcknowledgeLostStop {
+    log::AcknowledgeLostStop { key: Some(key_row(position)), audit: Some(audit.into()) }
 }
 
-pub(super) fn reserved_orders_row((owner, orders): (&Owner, &BTreeSet<OrderId>)) -> log::ReservedOrdersRow {
-    let owner = LimitKey { owner: owner.clone(), symbol: None };
-    log::ReservedOrdersRow {
-        owner: Some((&owner).into()),
-        orders: orders.iter().map(|order| order.0.0).collect(),
-    }
-}
-
-pub(super) fn reserved_keys_row((strategy, count): (&StrategyId, &u64)) -> log::ReservedKeysRow {
-    log::ReservedKeysRow { strategy: strategy.to_string(), count: *count }
-}
-
-pub(super) fn reserves_of(
-    orders: Vec<log::ReservedOrdersRow>,
-    keys: Vec<log::ReservedKeysRow>,
-) -> Result<Reserves, DecodeError> {
-    let orders = orders.into_iter().map(|log::ReservedOrdersRow { owner, orders }| {
-        let orders =
-            ascending_set("ReservedOrdersRow.orders", orders.into_iter().map(|order| Ok(order_of(order))))?;
-        Ok((limit_key_of(owner)?.owner, orders))
-    });
-    let keys = keys.into_iter().map(|log::ReservedKeysRow { strategy, count }| {
-        Ok((parse_stored("ReservedKeysRow.strategy", &strategy)?, count))
-    });
-
-    Ok(Reserves {
-        orders: ascending_map("TradingRow.reserved_orders", orders)?,
-        keys: ascending_map("TradingRow.reserved_keys", keys)?,
+pub(crate) fn action_of(message: log::AcknowledgeLostStop) -> Result<TradingAction, DecodeError> {
+    let log::AcknowledgeLostStop { key, audit } = message;
+    Ok(TradingAction::AcknowledgeLostStop {
+        position: key_of(&required_field("AcknowledgeLostStop.key", key)?)?,
+        audit: audit_of("AcknowledgeLostStop.audit", audit)?,
     })
 }
 
-pub(super) fn lease_loss_row(
-    (strategy, LeaseLoss { since, grant }): (&StrategyId, &LeaseLoss),
-) -> log::LeaseLossRow {
-    let grant =
-        grant.map(|Grant { token, at }| lease_loss_row::Grant { token: token.as_u64(), at_ns: at.as_ns() });
-    log::LeaseLossRow { strategy: strategy.to_string(), since_ns: since.as_ns(), grant }
+/// Returns `None` for empty records, so that a snapshot below feature level 7 keeps its bytes.
+pub(super) fn protection_row(protection: &Protection) -> Option<log::ProtectionRow> {
+    let Protection { watches, exit_clocks, old_fees } = protection;
+    let clocks = exit_clocks
+        .iter()
+        .map(|(id, clock)| row::ExitClock { strategy: id.to_string(), clock_ns: clock.as_ns() });
+    let fees =
+        old_fees.iter().map(|(key, fees)| row::OldFees { key: Some(key_row(key)), amount: fees.to_string() });
+
+    (*protection != Protection::default()).then(|| log::ProtectionRow {
+        watches: watches.iter().map(watch_row).collect(),
+        exit_clocks: clocks.collect(),
+        old_fees: fees.collect(),
+    })
 }
 
-pub(super) fn lease_loss_of(row: log::LeaseLossRow) -> Result<(StrategyId, LeaseLoss), DecodeError> {
-    let log::LeaseLossRow { strategy, since_ns, grant } = row;
-    let mut timer = LeaseLoss { since: LogTime::from_ns(since_ns), grant: None };
-    if let Some(lease_loss_row::Grant { token, at_ns }) = grant {
-        timer.grant =
-            Some(Grant { token: token_of("LeaseLossRow.token", token)?, at: LogTime::from_ns(at_ns) });
+pub(super) fn protection_of(row: Option<log::ProtectionRow>) -> Result<Protection, DecodeError> {
+    let log::ProtectionRow { watches, exit_clocks, old_fees } = row.unwrap_or_default();
+    let clocks = exit_clocks.into_iter().map(|row::ExitClock { strategy, clock_ns }| {
+        Ok((parse_stored("ExitClock.strategy", &strategy)?, LogTime::from_ns(clock_ns)))
+    });
+    let fees = old_fees.into_iter().map(|row::OldFees { key, amount }| {
+        Ok((key_of(&required_field("OldFees.key", key)?)?, parse_stored("OldFees.amount", &amount)?))
+    });
+
+    Ok(Protection {
+        watches: ascending_map("ProtectionRow.watches", watches.into_iter().map(watch_of))?,
+        exit_clocks: ascending_map("ProtectionRow.exit_clocks", clocks)?,
+        old_fees: ascending_map("ProtectionRow.old_fees", fees)?,
+    })
+}
+
+fn watch_row((key, watch): (&PositionKey, &Watch)) -> row::Watch {
+    let Watch { side, ended_stop, uncovered_since, acknowledged, failed_exits } = watch.clone();
+    row::Watch {
+        key: Some(key_row(key)),
+        side: log::OrderSide::from(side).into(),
+        ended_stop: ended_stop.map(|EndedStop { order, end, covered, uncovered }| row::EndedStop {
+            order: order.0.0,
+            end: log::StopEnd::from(end).into(),
+            covered: covered.to_string(),
+            uncovered: uncovered.to_string(),
+        }),
+        uncovered_since_ns: uncovered_since.map(LogTime::as_ns),
+        acknowledged: acknowledged.map(|serial| serial.0),
+        failed_exits: failed_exits.map(|FailedExits { first_at, last_at, are_stops, cause }| {
+            row::FailedExits {
+                first_at_ns: first_at.as_ns(),
+                last_at_ns: last_at.as_ns(),
+                are_stops,
+                cause: cause.to_string(),
+            }
+        }),
     }
-    Ok((parse_stored("LeaseLossRow.strategy", &strategy)?, timer))
+}
+
+fn watch_of(row: row::Watch) -> Result<(PositionKey, Watch), DecodeError> {
+    let row::Watch { key, side, ended_stop, uncovered_since_ns, acknowledged, failed_exits } = row;
+    let watch = Watch {
+        side: enum_of::<log::OrderSide>("Watch.side", side)?.try_into()?,
+        ended_stop: ended_stop.map(ended_stop_of).transpose()?,
+        uncovered_since: uncovered_since_ns.map(LogTime::from_ns),
+        acknowledged: acknowledged.map(Serial),
+        failed_exits: failed_exits.map(|row::FailedExits { first_at_ns, last_at_ns, are_stops, cause }| {
+            FailedExits {
+                first_at: LogTime::from_ns(first_at_ns),
+                last_at: LogTime::from_ns(last_at_ns),
+                are_stops,
+                cause: Text::new(&cause),
+            }
+        }),
+    };
+    Ok((key_of(&required_field("Watch.key", key)?)?, watch))
+}
+
+fn ended_stop_of(
+    row::EndedStop { order, end, covered, uncovered }: row::EndedStop,
+) -> Result<EndedStop, DecodeError> {
+    Ok(EndedStop {
+        order: order_of(order),
+        end: enum_of::<log::StopEnd>("EndedStop.end", end)?.try_into()?,
+        covered: parse_stored("EndedStop.covered", &covered)?,
+        uncovered: parse_stored("EndedStop.uncovered", &uncovered)?,
+    })
 }

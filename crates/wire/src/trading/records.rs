@@ -22,16 +22,17 @@ use crate::trading::delayed_switch::{release_rows, releases_of};
 use crate::trading::failures::{failures_of, failures_rows};
 use crate::trading::flatten::{lifted_stop_of, lifted_stop_row};
 use crate::trading::futures::{books_of, books_row};
+use crate::trading::incidents::{
+    incidents_of, incidents_row, lease_loss_of, lease_loss_row, reserved_keys_row, reserved_orders_row,
+    reserves_of,
+};
 use crate::trading::ledger::{ledger_rows, ledgers_of};
 use crate::trading::market::{price_rows, prices_of, reported_trade_of, reported_trade_row};
 use crate::trading::mass_cancel::{mass_cancel_of, mass_cancel_row};
 use crate::trading::position::{
     day_row, former_base_row, position_rows, positions_of, profits_of, sums_row, unpriced_fee_row,
 };
-use crate::trading::protection::{
-    incidents_of, incidents_row, lease_loss_of, lease_loss_row, reserved_keys_row, reserved_orders_row,
-    reserves_of,
-};
+use crate::trading::protection::{protection_of, protection_row};
 use crate::{DecodeError, log};
 
 impl From<&Subject> for log::Subject {
@@ -125,6 +126,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         lease_losses,
         failures,
         releases,
+        protection,
     } = records;
     let Switches { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = switches;
     let Counters { positions, clocks, day, notionals, last_trades, reported_trades } = counters;
@@ -189,6 +191,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         incidents: incidents.iter().map(incidents_row).collect(),
         reserved_orders: reserves.orders.iter().map(reserved_orders_row).collect(),
         reserved_keys: reserves.keys.iter().map(reserved_keys_row).collect(),
+        protection: protection_row(protection),
         lease_losses: lease_losses.iter().map(lease_loss_row).collect(),
         failures: failures_rows(failures),
         releases: release_rows(releases),
@@ -266,6 +269,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     let futures = ascending_map("TradingRow.futures", row.futures.into_iter().map(books_of))?;
     let incidents = ascending_map("TradingRow.incidents", row.incidents.into_iter().map(incidents_of))?;
     let reserves = reserves_of(row.reserved_orders, row.reserved_keys)?;
+    let protection = protection_of(row.protection)?;
     let lease_losses =
         ascending_map("TradingRow.lease_losses", row.lease_losses.into_iter().map(lease_loss_of))?;
     let releases = releases_of(row.releases)?;
@@ -285,5 +289,6 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         lease_losses,
         failures,
         releases,
+        protection,
     })
 }

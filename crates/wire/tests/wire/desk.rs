@@ -90,6 +90,7 @@ pub(crate) fn terms() -> Terms {
         quantity: Some(number("2")),
         price: Some(number("3.0")),
         position_side: PositionSide::Both,
+        conditions: Default::default(),
     }
 }
 
@@ -297,6 +298,7 @@ pub(crate) fn trading() -> TradingRecords {
         lease_losses: Default::default(),
         failures: Default::default(),
         releases: Default::default(),
+        protection: Default::default(),
         reserves: Default::default(),
         futures: BTreeMap::new(),
     }

@@ -222,6 +222,7 @@ fn largest_commands_fit_their_counted_size() {
             quantity: Some(desk::number("12345678901234567.890")),
             price: Some(desk::number("12345678901234567.890")),
             position_side: PositionSide::Both,
+            conditions: Default::default(),
         }),
         fact: Fact::Trades(trades),
     };

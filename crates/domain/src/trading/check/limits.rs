@@ -29,7 +29,9 @@ impl DeskView<'_> {
         now: LogTime,
         objections: &mut Objections,
     ) {
-        objections.add(Control::MessageRate, self.check_message_rate(intent, overlap.messages(), now));
+        if !objections.waivers.message_rate {
+            objections.add(Control::MessageRate, self.check_message_rate(intent, overlap.messages(), now));
+        }
 
         for (key, limits) in self.limits(intent) {
             let Some(orders_max) = limits.open_orders_max else { continue };
@@ -44,7 +46,7 @@ impl DeskView<'_> {
     }
 
     /// Returns a reason for each rate limit that has no room for `messages` more, with the time after which it has.
-    pub(super) fn check_message_rate(&self, intent: &Intent, messages: u64, now: LogTime) -> Vec<Reason> {
+    pub(crate) fn check_message_rate(&self, intent: &Intent, messages: u64, now: LogTime) -> Vec<Reason> {
         let mut reasons = Vec::new();
         for (key, limits) in self.limits(intent) {
             let Some(rate) = limits.message_rate else { continue };
@@ -127,7 +129,8 @@ impl DeskView<'_> {
 
             if let Some(reference) = reference {
                 let reason = outside_collar(intent, limits, scope, reference, self.level);
-                objections.add(Control::PriceCollar, reason);
+                let is_waived = objections.waivers.better_price && is_better(intent, reference.price);
+                objections.add(Control::PriceCollar, reason.filter(|_| !is_waived));
             } else {
                 // A collar does not concern an order without a price of its own.
                 lacks_price |= limits.price_collar_bps.is_some() && intent.price.is_some();
@@ -267,6 +270,12 @@ fn collar_reference(intent: &Intent, market: Option<ReferencePrice>) -> Option<R
 
     let price = intent.trigger_price(market.map(|market| market.price))?;
     Some(ReferencePrice { price, source: PriceSource::Stop, age_ms: None })
+}
+
+/// Returns whether a limit order asks for a better price than the market's. It can only rest, so a wrong price costs nothing.
+fn is_better(intent: &Intent, market: Decimal) -> bool {
+    let price = intent.price.filter(|_| !intent.order_type.has_stop());
+    price.is_some_and(|price| if intent.side == Side::Sell { price > market } else { price < market })
 }
 
 /// Returns a reason if the price is outside the collar. A bound that is too large for a decimal rejects nothing.

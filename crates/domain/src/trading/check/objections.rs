@@ -2,6 +2,7 @@
 //!
 //! An order's [`Class`] is entry, exit or protective stop. A [`Control`] that does not apply to the class must never refuse the order.
 
+use super::request::Waivers;
 use crate::orders::reason::Reason;
 use crate::trading::controls::{Choices, Class, Control};
 use crate::trading::limits::Limits;
@@ -9,12 +10,15 @@ use crate::trading::limits::Limits;
 /// Reasons against an order so far. Their order is a part of the replicated state, and must not change.
 pub(super) struct Objections {
     pub(super) class: Class,
+    /// An entry has none.
+    pub(super) waivers: Waivers,
     pub(super) reasons: Vec<Reason>,
 }
 
 impl Objections {
-    pub(super) fn against(class: Class) -> Self {
-        Self { class, reasons: Vec::new() }
+    pub(super) fn against(class: Class, waivers: Waivers) -> Self {
+        let waivers = if class.is_exit() { waivers } else { Waivers::default() };
+        Self { class, waivers, reasons: Vec::new() }
     }
 
     /// Adds faults of the request itself, which hold for every class.

@@ -19,6 +19,19 @@ pub struct CheckContext<'a> {
     pub term: u64,
     /// Leader's wall clock, in milliseconds since 1970. Only the age of keys and of prices depends on it.
     pub wall_ms: i64,
+    pub waivers: Waivers,
+}
+
+/// Controls that an order passes by `protect_positions`, if it is an exit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Waivers {
+    /// The mode `cancel-only`, and the kill switches that admit stops.
+    pub switches: bool,
+    /// A circuit breaker that failed requests have opened.
+    pub failed_breaker: bool,
+    pub message_rate: bool,
+    /// The price collar, for a price that is better than the market's.
+    pub better_price: bool,
 }
 
 /// Cancel requested by a bot.

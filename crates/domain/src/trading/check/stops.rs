@@ -4,37 +4,29 @@
 //! The order of the reasons is replicated state, and must never change.
 
 use super::objections::Objections;
-use super::request::{CheckContext, ConfiguredRecords};
-use crate::level;
+use super::request::{CheckContext, Waivers};
 use crate::orders::intent::Intent;
 use crate::orders::reason::{Fault, Field, Mode, Reason, Scope};
 use crate::trading::account::Account;
-use crate::trading::breaker::Breaker;
+use crate::trading::breaker::{Breaker, Phase};
 use crate::trading::controls::{Choices, Class, Control};
 use crate::trading::desk::DeskView;
-use crate::trading::scope::Subject;
+use crate::trading::scope::{PositionKey, Subject};
+use crate::{Symbol, TraderId, level};
 
 impl DeskView<'_> {
     /// Adds the reasons of everything that stops trading, and rejects a reduce-only order that is no exit. `breaker_stops` decides
     /// about the venue's circuit breaker, whose rule differs between new and authorised orders.
     pub(super) fn check_stops(
         &self,
-        records: ConfiguredRecords<'_>,
         intent: &Intent,
         request: &CheckContext<'_>,
         breaker_stops: impl Fn(&Breaker) -> bool,
         objections: &mut Objections,
     ) {
-        let switches = &self.trading.switches;
-        let killed = subjects(records, intent).filter(|subject| switches.kills.contains_key(subject));
-        objections.add(Control::KillSwitch, killed.map(|subject| Reason::Killed(subject.scope())));
-
-        for (scope, mode) in self.modes(records, intent) {
-            objections.add(control_of(mode), [Reason::Mode(scope, mode)]);
-        }
-
-        if let Some(account) = records.account {
-            self.check_venue(account, intent, request, breaker_stops, objections);
+        self.check_switches(&PositionKey::of(intent), Some(&intent.trader), objections);
+        if let Some(account) = self.trading.configuration.account(&intent.account) {
+            self.check_venue(account, &intent.symbol, request, breaker_stops, objections);
         }
 
         // Exits pass this control, so the reason is kept only for an entry.
@@ -42,24 +34,66 @@ impl DeskView<'_> {
         objections.add(Control::ReduceOnly, intent.reduce_only.then_some(not_reducing));
     }
 
+    /// Returns the switches, modes and blocks that would refuse a market exit from a position, and a circuit breaker that is not
+    /// closed: an exit that passes it can still fail at the exchange.
+    pub(crate) fn obstacles_to_exit(
+        &self,
+        key: &PositionKey,
+        trader: Option<&TraderId>,
+        request: &CheckContext<'_>,
+    ) -> Vec<Reason> {
+        let mut objections = Objections::against(Class::Exit, Waivers::default());
+        self.check_switches(key, trader, &mut objections);
+
+        if let Some(account) = self.trading.configuration.account(&key.account) {
+            self.check_venue(
+                account,
+                &key.symbol,
+                request,
+                |breaker| breaker.phase != Phase::Closed,
+                &mut objections,
+            );
+        }
+        objections.reasons
+    }
+
+    /// Adds the reasons of kill switches and modes.
+    fn check_switches(&self, key: &PositionKey, trader: Option<&TraderId>, objections: &mut Objections) {
+        let switches = &self.trading.switches;
+        for subject in self.subjects_of(key, trader).filter(|subject| switches.kills.contains_key(subject)) {
+            let market = self.trading.configuration.market_of(&key.account);
+            if !(objections.waivers.switches && switches.admits_stops(&subject, market)) {
+                objections.add(Control::KillSwitch, [Reason::Killed(subject.scope())]);
+            }
+        }
+
+        for (scope, mode) in self.modes(key, trader) {
+            if refuses(mode, objections) {
+                objections.add(control_of(mode), [Reason::Mode(scope, mode)]);
+            }
+        }
+    }
+
     /// Adds the reasons of the venue's circuit breaker, and of the blocks of the account and the symbol.
     pub(super) fn check_venue(
         &self,
         account: &Account,
-        intent: &Intent,
+        symbol: &Symbol,
         request: &CheckContext<'_>,
         breaker_stops: impl Fn(&Breaker) -> bool,
         objections: &mut Objections,
     ) {
         let is_forced_open = self.trading.switches.breakers.contains_key(&account.venue);
-        let is_open = is_forced_open || self.trading.breakers.get(&account.venue).is_some_and(breaker_stops);
+        let is_waived = |breaker: &Breaker| objections.waivers.failed_breaker && breaker.admits_exits();
+        let breaker = self.trading.breakers.get(&account.venue).filter(|breaker| !is_waived(breaker));
+        let is_open = is_forced_open || breaker.is_some_and(breaker_stops);
         objections.add(Control::Breaker, is_open.then_some(Reason::BreakerOpen));
 
-        if let Some((control, reason)) = self.block(account, intent, objections.class, request) {
+        if let Some((control, reason)) = self.block(account, symbol, objections, request) {
             objections.add(control, [reason]);
         }
 
-        let restriction = self.trading.restriction(&account.id, &intent.symbol);
+        let restriction = self.trading.restriction(&account.id, symbol);
         objections.add(Control::ReduceOnly, restriction.map(Reason::Closed));
     }
 
@@ -67,8 +101,8 @@ impl DeskView<'_> {
     fn block(
         &self,
         account: &Account,
-        intent: &Intent,
-        class: Class,
+        symbol: &Symbol,
+        objections: &Objections,
         request: &CheckContext<'_>,
     ) -> Option<(Control, Reason)> {
         let reconciled = &self.trading.reconciled;
@@ -84,21 +118,21 @@ impl DeskView<'_> {
 
         // A difference in a balance can restrict the account to exits. An exit that passes it must still meet the block of its symbol.
         if let Some((mode, block)) = self.trading.difference_stop(&account.id, self.level)
-            && control_of(mode).applies_to(class, Choices::default())
+            && refuses(mode, objections)
         {
             return Some((control_of(mode), Reason::Closed(block)));
         }
 
-        let block = reconciled.blocks.get(&account.id)?.symbols.get(&intent.symbol)?;
+        let block = reconciled.blocks.get(&account.id)?.symbols.get(symbol)?;
         let control =
             if block.cause.allows_reducing() { Control::UnknownOrder } else { Control::TradingBlock };
         Some((control, Reason::Closed(block.clone())))
     }
 
     /// Returns the modes other than normal that cover an order.
-    pub(super) fn modes(&self, records: ConfiguredRecords<'_>, intent: &Intent) -> Vec<(Scope, Mode)> {
+    pub(super) fn modes(&self, key: &PositionKey, trader: Option<&TraderId>) -> Vec<(Scope, Mode)> {
         let mut modes = Vec::new();
-        for subject in subjects(records, intent) {
+        for subject in self.subjects_of(key, trader) {
             let mode = self.trading.switches.mode(&subject);
             if mode != Mode::Normal {
                 modes.push((subject.scope(), mode));
@@ -106,21 +140,33 @@ impl DeskView<'_> {
         }
         modes
     }
+
+    /// Returns every scope whose kill switch or mode covers the orders of a position. A restored order has no trader.
+    pub(crate) fn subjects_of(
+        &self,
+        key: &PositionKey,
+        trader: Option<&TraderId>,
+    ) -> impl Iterator<Item = Subject> {
+        let account = self.trading.configuration.account(&key.account);
+        let subjects = [
+            Some(Subject::All),
+            account.map(|account| Subject::Venue(account.venue.clone())),
+            Some(Subject::Account(key.account.clone())),
+            key.holder.strategy().cloned().map(Subject::Strategy),
+            trader.cloned().map(Subject::Trader),
+            Some(Subject::Symbol(key.symbol.clone())),
+        ];
+        subjects.into_iter().flatten()
+    }
+}
+
+/// Returns whether a mode other than normal refuses an order.
+fn refuses(mode: Mode, objections: &Objections) -> bool {
+    let is_waived = mode == Mode::CancelOnly && objections.waivers.switches;
+    control_of(mode).applies_to(objections.class, Choices::default()) && !is_waived
 }
 
 /// Returns the control of a mode other than normal.
 fn control_of(mode: Mode) -> Control {
     if mode == Mode::ReduceOnly { Control::ReduceOnly } else { Control::StoppingMode }
-}
-
-/// Returns every scope whose kill switch or mode covers an order.
-fn subjects(records: ConfiguredRecords<'_>, intent: &Intent) -> impl Iterator<Item = Subject> {
-    let venue = records.account.map(|account| Subject::Venue(account.venue.clone()));
-    let named = [
-        Subject::Account(intent.account.clone()),
-        Subject::Strategy(intent.strategy.clone()),
-        Subject::Trader(intent.trader.clone()),
-        Subject::Symbol(intent.symbol.clone()),
-    ];
-    std::iter::once(Subject::All).chain(venue).chain(named)
 }

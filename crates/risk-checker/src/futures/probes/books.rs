@@ -3,7 +3,7 @@
 //! A difference is named after the event that caused it.
 
 use domain::orders::Reason;
-use domain::state::RiskProblem;
+use domain::state::{LostStop, RiskProblem};
 use domain::trading::Total;
 
 use crate::futures::cluster::position_key;
@@ -75,7 +75,7 @@ impl Run {
         let key = position_key(position);
         let is_shown = problems
             .iter()
-            .any(|problem| matches!(problem, RiskProblem::StopFailed { position, .. } if *position == key));
+            .any(|problem| matches!(problem, RiskProblem::StopLost { position, cause: LostStop::Failed(_) } | RiskProblem::EntryStopFailed { position, .. } if *position == key));
         self.tally.check(Kind::StopFailedMissing, is_shown, || {
             format!("status lacks the failed stop of {position}")
         });

@@ -47,6 +47,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::PositionLiquidated
         | Code::SettingsDiffer
         | Code::StopFailed
+| Code::StopLost
         | Code::ExchangeClockSkew
         | Code::LossLimitReached
         | Code::OrdersRestored

@@ -5,6 +5,7 @@
 use std::str::FromStr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use crate::args::Why;
 use clap::{Subcommand, ValueEnum};
 use wire::v1;
 
@@ -55,8 +56,17 @@ pub enum Order {
         /// With --all: only orders for this symbol.
         #[arg(long, requires = "all", default_value = "")]
         symbol: String,
+        /// Lease of the strategy.
+        #[arg(long, env = "TENURE_LEASE", required_unless_present = "force")]
+        lease: Option<String>,
+        /// Fencing token of the lease.
+        #[arg(long, env = "TENURE_FENCING_TOKEN", required_unless_present = "force")]
+        token: Option<u64>,
+        /// Cancel as an operator, without a lease, even a stop that its bot must keep. Needs --reason.
+        #[arg(long, conflicts_with = "all", requires = "reason")]
+        force: bool,
         #[command(flatten)]
-        authority: Authority,
+        why: Why,
     },
     /// Cancel an order and submit its replacement. Both are authorised or neither, but the exchange can reject the new order after the cancel.
     Replace {

@@ -1,10 +1,10 @@
 //! `tenure order cancel`: one order, or every order of a strategy.
 //!
-//! With `--all`, an order that was closed meanwhile is skipped. Any other refusal ends the command, after it has printed the
+//! With `--all`, an order that was closed meanwhile is skipped. Any other refusal fails the command, after it has printed the
 //! canceled orders.
 
 use anyhow::Result;
-use cli_common::failure::Failure;
+use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, warn};
 use tenure_client::{Client, request_id};
 use tenure_json::order::Canceled;
@@ -14,6 +14,8 @@ use wire::v1::{self, OrderStatus};
 use super::args::{Authority, Filter, OrderName};
 use super::read::{self, Pages};
 use super::table;
+use crate::args::Why;
+use crate::command::reason;
 
 /// Statuses of open orders without a pending cancel.
 const CANCELABLE: [OrderStatus; 5] = [
@@ -30,10 +32,28 @@ pub(super) async fn one(client: &Client, id: OrderName, authority: Authority, fo
     Ok(format.one(&canceled, table::canceled)?)
 }
 
+/// Cancels one order as an operator. `--force` is the confirmation.
+pub(super) async fn by_force(client: &Client, id: OrderName, why: Why, format: Format) -> Result<()> {
+    let order = read::get(client, read::which(Some(id), None)).await?;
+    let request = v1::ForceCancelRequest {
+        order_id: order.order_id,
+        reason: Some(reason(why)),
+        request_id: request_id(),
+    };
+    let reply = client.call(async |node| Client::orders(node).force_cancel(request.clone()).await).await?;
+
+    if is_protective_stop(&order) {
+        warn(format!(
+            "order {} was a protective stop: check its position with `tenure position list`",
+            order.order_id
+        ));
+    }
+    Ok(format.one(&Canceled::from(reply), table::canceled)?)
+}
+
 /// Authorises a cancel for each open order of the strategy.
 ///
-/// The exchange's own "cancel all" is not used: it would also cancel orders that people placed by hand. Stops at the first order
-/// that is refused, after printing the canceled ones.
+/// The exchange's own "cancel all" is not used: it would also cancel orders that people placed by hand.
 pub(super) async fn all(client: &Client, filter: Filter, authority: Authority, format: Format) -> Result<()> {
     let statuses = CANCELABLE.map(i32::from).into();
     let request = v1::ListOrdersRequest { statuses, ..read::request(filter, None, None) };
@@ -59,9 +79,13 @@ pub(in crate::trading) async fn count_protective_stops(
     count_open_orders(client, request, |order| {
         // An OCO list is one stop.
         let is_stop_leg = order.list_id.is_none_or(|stop| stop == order.order_id);
-        order.flags.iter().any(|flag| flag == "protective_stop") && is_stop_leg && is_covered(order)
+        is_protective_stop(order) && is_stop_leg && is_covered(order)
     })
     .await
+}
+
+fn is_protective_stop(order: &v1::Order) -> bool {
+    order.flags.iter().any(|flag| flag == "protective_stop")
 }
 
 /// Counts the open orders without a pending cancel that a request lists and a predicate accepts.
@@ -86,6 +110,7 @@ async fn cancel_each(
     authority: &Authority,
     canceled: &mut Vec<Canceled>,
 ) -> Result<(), Failure> {
+    let mut result = Ok(());
     let mut pages = Pages::new(client, request, None);
     while let Some(page) = pages.next().await? {
         for order in page {
@@ -93,11 +118,13 @@ async fn cancel_each(
                 Ok(order) => canceled.push(order),
                 // The order was closed after the list was made.
                 Err(failure) if ["ORDER_STATE", "UNKNOWN_ORDER"].contains(&failure.reason.as_str()) => {}
+                // A stop that must stay keeps no other order open.
+                Err(failure) if failure.exit == Exit::Refused => result = result.and(Err(failure)),
                 Err(failure) => return Err(failure),
             }
         }
     }
-    Ok(())
+    result
 }
 
 async fn cancel(client: &Client, which: Which, authority: &Authority) -> Result<Canceled, Failure> {

@@ -42,8 +42,16 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
         Order::SubmitOco { list, waiting } => oco::submit(client, *list, &waiting, format).await,
         Order::AuthorizeOco(list) => oco::authorize(client, *list, format).await,
         Order::Report(told) => report(client, told, format).await,
-        Order::Cancel { id: Some(id), authority, .. } => cancel::one(client, id, authority, format).await,
-        Order::Cancel { id: None, strategy, account, symbol, authority, .. } => {
+        Order::Cancel { id: Some(id), force: true, why, .. } => {
+            cancel::by_force(client, id, why, format).await
+        }
+        Order::Cancel { id, strategy, account, symbol, lease, token, .. } => {
+            let (lease, token) = lease.zip(token).expect("the arguments ask for them without --force");
+            let authority = Authority { lease, token };
+            if let Some(id) = id {
+                return cancel::one(client, id, authority, format).await;
+            }
+
             let strategy = strategy.expect("the arguments ask for it beside --all");
             let filter = Filter { account, strategy, symbol, status: Vec::new(), include_owned: false };
             cancel::all(client, filter, authority, format).await

@@ -49,7 +49,7 @@ impl Account {
 
     /// Sends both legs of an OCO list in one request, once.
     async fn send_oco(&self, legs: &[Placement; 2], gate: &Gate<'_>) -> Answer {
-        let sent = self.session.send(Purpose::Order, Method::POST, OCO, || Ok(oco_query(legs)), gate).await;
+        let sent = self.session.send(legs[0].purpose, Method::POST, OCO, || Ok(oco_query(legs)), gate).await;
         self.session.classify(sent, |body| reports_in(body, |order| order.reports(&self.session.id)))
     }
 

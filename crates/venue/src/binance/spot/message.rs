@@ -9,7 +9,9 @@ use domain::orders::PositionSide;
 use domain::orders::fill::{Fill, FillKey};
 use domain::orders::id::ClientOrderId;
 use domain::orders::intent::{OrderType, Side, TimeInForce};
-use domain::orders::report::{Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, VenueStatus};
+use domain::orders::report::{
+    Conditions, Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, VenueStatus,
+};
 use domain::trading::balance::Transfer;
 use domain::{AccountId, Asset, Decimal, Symbol, VenueOrderId};
 use planted::Bug;
@@ -36,6 +38,9 @@ pub(super) struct OrderMessage {
     order_type: String,
     time_in_force: Option<String>,
     price: String,
+    /// Missing or 0 in an order without one.
+    stop_price: Option<String>,
+    trailing_delta: Option<u32>,
     /// Missing in a leg that takes its quantity from the fill of another order.
     orig_qty: Option<String>,
     executed_qty: String,
@@ -108,6 +113,10 @@ pub(super) struct ExecutionReport {
     time_in_force: String,
     #[serde(rename = "p")]
     price: String,
+    #[serde(rename = "P")]
+    stop_price: Option<String>,
+    #[serde(rename = "d")]
+    trailing_delta: Option<u32>,
     #[serde(rename = "q")]
     orig_qty: Option<String>,
     #[serde(rename = "z")]
@@ -347,6 +356,11 @@ impl OrderMessage {
             quantity: quantity.is_positive().then_some(quantity),
             price: positive(&self.price)?,
             position_side: PositionSide::Both,
+            conditions: Conditions {
+                stop_price: self.stop_price.as_deref().map_or(Ok(None), positive)?,
+                trailing_delta_bps: self.trailing_delta,
+                ..Conditions::default()
+            },
         })
     }
 }
@@ -386,6 +400,8 @@ impl ExecutionReport {
             order_type: self.order_type,
             time_in_force: Some(self.time_in_force),
             price: self.price,
+            stop_price: self.stop_price,
+            trailing_delta: self.trailing_delta,
             orig_qty: self.orig_qty,
             executed_qty: self.executed_qty,
             prevented_quantity: self.prevented_quantity,

@@ -16,7 +16,6 @@ use super::message::OrderMessage;
 use super::placement::order_query;
 use crate::binance::message::InvalidMessage;
 use crate::binance::signature::query;
-use crate::breaker::Purpose;
 use crate::exchange::{Answer, Gate, NotSentReason, OrderRef, Outcome, Placement, ReplaceAnswer, Signal};
 use crate::pool::Reply;
 
@@ -88,10 +87,11 @@ impl Account {
     ) -> ReplaceAnswer {
         let query =
             || Ok([order_query(placement), cancel_query(canceled, placement.only_if_unfilled)?].join("&"));
-        let reply = match self.session.send(Purpose::Order, Method::POST, CANCEL_REPLACE, query, gate).await {
-            Ok(reply) => reply,
-            Err(failure) => return for_both_halves(failure.outcome(), failure.signal()),
-        };
+        let reply =
+            match self.session.send(placement.purpose, Method::POST, CANCEL_REPLACE, query, gate).await {
+                Ok(reply) => reply,
+                Err(failure) => return for_both_halves(failure.outcome(), failure.signal()),
+            };
 
         // Without results for the halves, the request was refused as a whole, or its outcome is unknown. It is never accepted.
         let Some(halves) = CancelReplaceResult::of(&reply) else {

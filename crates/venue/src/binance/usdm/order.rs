@@ -7,11 +7,15 @@ use domain::orders::amendment::AmendOutcome;
 use domain::orders::external::ForcedCause;
 use domain::orders::id::ClientOrderId;
 use domain::orders::intent::{OrderType, TimeInForce};
-use domain::orders::report::{Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, VenueStatus};
+use domain::orders::report::{
+    Conditions, Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, VenueStatus,
+};
 use domain::{AccountId, Decimal, Symbol, VenueOrderId};
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::placement::{POST_ONLY, type_name};
+use super::stop::number;
 use crate::binance::message::{InvalidMessage, NO_REASON, parse, positive, side};
 use crate::exchange::AmendRequest;
 
@@ -51,6 +55,9 @@ pub(super) struct OrderMessage {
     /// Only in an event: its kind, as opposed to the current status of the order.
     #[serde(rename = "x")]
     pub(super) execution: Option<String>,
+    /// Only in an event: the number of the reason why the order has expired.
+    #[serde(default, rename = "er")]
+    expiry_reason: Value,
 }
 
 /// The terms of an order or a stop.
@@ -71,6 +78,15 @@ pub(super) struct TermsMessage {
     /// 0 in a stop that closes the position.
     #[serde(alias = "origQty", alias = "q")]
     quantity: Option<String>,
+    /// Only in a stop. The order that it triggers has `stop_price` instead, which is 0 in any other order.
+    #[serde(alias = "tp")]
+    trigger_price: Option<String>,
+    #[serde(alias = "sp")]
+    stop_price: Option<String>,
+    #[serde(alias = "R")]
+    reduce_only: Option<bool>,
+    #[serde(alias = "cp")]
+    close_position: Option<bool>,
 }
 
 impl OrderMessage {
@@ -124,13 +140,27 @@ impl OrderMessage {
         by_name.map(|(_, cause)| *cause).or(by_execution)
     }
 
+    fn expiry_reason(&self) -> &'static str {
+        match number(&self.expiry_reason) {
+            Some(1 | 3) => "SELF_TRADE_PREVENTION",
+            Some(2) => "UNFILLED_IMMEDIATE_ORDER",
+            Some(4) => "REDUCING_ORDER_DISPLACED",
+            Some(5) => "LIQUIDATION",
+            Some(6) => "POSITION_CLOSED",
+            Some(7) => "SYMBOL_DELISTED",
+            Some(8) => "STOP_TRIGGERED",
+            Some(9) => "INSUFFICIENT_LIQUIDITY",
+            _ => NO_REASON,
+        }
+    }
+
     /// Maps Binance's status to that of the log. An unknown status is an error.
     fn status(&self) -> Result<VenueStatus, InvalidMessage> {
         Ok(match self.status.as_str() {
             "NEW" | "PARTIALLY_FILLED" => VenueStatus::Open,
             "FILLED" => VenueStatus::Filled,
             "CANCELED" => VenueStatus::Canceled,
-            "EXPIRED" => VenueStatus::Expired(Text::new(NO_REASON)),
+            "EXPIRED" => VenueStatus::Expired(Text::new(self.expiry_reason())),
             "EXPIRED_IN_MATCH" => VenueStatus::Expired(Text::new("EXPIRED_IN_MATCH")),
             "REJECTED" => VenueStatus::Rejected(Rejection::default()),
             // These statuses of forced orders do not show how far they are filled.
@@ -163,6 +193,12 @@ impl TermsMessage {
             quantity: number(&self.quantity)?,
             price: number(&self.price)?,
             position_side: position_side(&self.position_side)?,
+            conditions: Conditions {
+                stop_price: number(&self.trigger_price)?.or(number(&self.stop_price)?),
+                trailing_delta_bps: None,
+                reduce_only: self.reduce_only.unwrap_or_default(),
+                close_position: self.close_position.unwrap_or_default(),
+            },
         })
     }
 }

@@ -101,7 +101,7 @@ fn terms(Placement { intent, .. }: &Placement) -> Parameters {
         parameters.push(("closePosition", "true".into()));
     } else {
         parameters.push(("quantity", intent.quantity.to_string()));
-        parameters.extend(intent.reduce_only.then(|| ("reduceOnly", "true".into())));
+        parameters.extend(intent.is_sent_reduce_only().then(|| ("reduceOnly", "true".into())));
     }
     parameters
 }

@@ -221,6 +221,7 @@ fn terms() -> BoxedStrategy<Terms> {
             quantity,
             price,
             position_side,
+            conditions: Default::default(),
         })
         .boxed()
 }

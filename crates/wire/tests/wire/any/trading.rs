@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use domain::image::{Configured, TradingRecords};
-use domain::orders::OrderId;
 use domain::orders::reason::{Limit, LimitScope, Mode};
 use domain::orders::report::{Text, Weight};
+use domain::orders::{OrderId, Side};
 use domain::trading::Market;
 use domain::trading::account::{Account, AccountMode, OnDifference};
 use domain::trading::balance::{Balance, BalanceEntry, Balances, Difference, Finding, Transfer};
@@ -24,6 +24,7 @@ use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::market::{MarketPrice, MarketPrices};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
+use domain::trading::protection::{EndedStop, FailedExits, Protection, StopEnd, Watch};
 use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
 use domain::trading::scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
@@ -500,6 +501,8 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
         (name(), entry).prop_map(|(account, entry)| TradingAction::RecordBalance { account, entry }),
         (adjustment, audit())
             .prop_map(|(adjustment, audit)| TradingAction::AdjustPosition { adjustment, audit }),
+        (position_key(), audit())
+            .prop_map(|(position, audit)| TradingAction::AcknowledgeLostStop { position, audit }),
         (serial(), audit()).prop_map(|(id, audit)| TradingAction::AcceptFinding { id, audit }),
         (subject(), any::<[bool; 2]>(), audit()).prop_map(|(subject, [keep_stops, flatten], audit)| {
             TradingAction::KillAndCancel { subject, keep_stops, flatten, audit }
@@ -592,7 +595,12 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
         market_prices,
         profits(),
         btree_map(name(), balances(), 0..2),
-        (btree_map(position_key(), incidents(), 0..3), reserves(), btree_map(name(), lease_loss(), 0..3)),
+        (
+            btree_map(position_key(), incidents(), 0..3),
+            reserves(),
+            btree_map(name(), lease_loss(), 0..3),
+            protection(),
+        ),
         (
             btree_map(name(), futures::books(), 0..2),
             btree_map(subject(), serial(), 0..3).prop_map(Releases),
@@ -612,13 +620,14 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                 protection,
                 (futures, releases, failures),
             )| {
-                let (incidents, reserves, lease_losses) = protection;
+                let (incidents, reserves, lease_losses, protection) = protection;
                 TradingRecords {
                     incidents,
                     reserves,
                     lease_losses,
                     failures,
                     releases,
+                    protection,
                     profits,
                     balances,
                     switches,
@@ -632,6 +641,35 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
             },
         );
     prop_oneof![1 => Just(TradingRecords::default()), 2 => any].boxed()
+}
+
+fn protection() -> BoxedStrategy<Protection> {
+    use StopEnd::{AtExchange, ByBot, ByCluster, ByOperator, NotReplaced};
+
+    let end = select(vec![ByBot, NotReplaced, ByOperator, ByCluster, AtExchange]);
+    let ended = (serial().prop_map(OrderId), end, total(), total())
+        .prop_map(|(order, end, covered, uncovered)| EndedStop { order, end, covered, uncovered });
+    let failed =
+        (time(), time(), any::<bool>(), ".{0,9}").prop_map(|(first_at, last_at, are_stops, cause)| {
+            FailedExits { first_at, last_at, are_stops, cause: Text::new(&cause) }
+        });
+    let watch =
+        (select(&Side::ALL), option::of(ended), option::of(time()), option::of(serial()), option::of(failed))
+            .prop_map(|(side, ended_stop, uncovered_since, acknowledged, failed_exits)| Watch {
+                side,
+                ended_stop,
+                uncovered_since,
+                acknowledged,
+                failed_exits,
+            });
+
+    (
+        btree_map(position_key(), watch, 0..3),
+        btree_map(name(), time(), 0..3),
+        btree_map(position_key(), total(), 0..3),
+    )
+        .prop_map(|(watches, exit_clocks, old_fees)| Protection { watches, exit_clocks, old_fees })
+        .boxed()
 }
 
 fn incidents() -> BoxedStrategy<Incidents> {

@@ -1,0 +1,119 @@
+//! Words for the problems of a position that has lost its stop, or whose exits fail.
+
+use domain::limits::UNCOVERED_MS_MAX;
+use domain::orders::{OrderId, PositionSide, explanation};
+use domain::state::LostStop;
+use domain::trading::protection::StopEnd;
+use domain::trading::{PositionKey, Total};
+use domain::{State, level};
+
+use super::{RiskCode, lease_name, named};
+use crate::account::position::{options, side_option};
+
+/// The code of a problem, what is wrong, and what to do next.
+type Words = (RiskCode, String, String);
+
+pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> Words {
+    let close = closing_command(state, position);
+    let other_cause = |cause: String| {
+        let what =
+            format!("{} has no stop for {}: {cause}", named(position), state.cover(position).uncovered);
+        (RiskCode::StopLost, what, format!("place a new stop, or close the position: {close}"))
+    };
+
+    let (code, what, next) = match cause {
+        LostStop::Failed(order) => failed(state, position, order),
+        LostStop::Abandoned(order) => (
+            RiskCode::StopCanceled,
+            format!("the cluster has canceled stop {order} of {}, which has no bot", named(position)),
+            format!("start the bot, or close the position: {close}"),
+        ),
+        LostStop::Ended(order, end) => other_cause(ended(state, order, end)),
+        LostStop::Passed(order) => other_cause(format!("the market has passed the limit of stop {order}")),
+        LostStop::Missing => other_cause(format!(
+            "stop_required is set, and none was placed in {} s",
+            UNCOVERED_MS_MAX / 1_000
+        )),
+    };
+    if state.level() < level::PROTECTION {
+        return (code, what, next);
+    }
+
+    let strategy = position.holder.strategy().map(|id| format!(" --strategy {id}")).unwrap_or_default();
+    (
+        code,
+        what,
+        format!(
+            "{next}; to go on without a stop: tenure position acknowledge {}{strategy} --reason WHY",
+            options(position)
+        ),
+    )
+}
+
+pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> Words {
+    (
+        RiskCode::StopFailed,
+        format!("stop {order} of {} has triggered, and the exchange has refused its order", named(position)),
+        format!(
+            "tenure order get {order}; place a new stop, or close the position: {}",
+            closing_command(state, position)
+        ),
+    )
+}
+
+pub(super) fn failing_exits(position: &PositionKey, cause: &str) -> Words {
+    let strategy = position.holder.strategy().map_or("", |strategy| strategy.as_str());
+    (
+        RiskCode::ExitRefused,
+        format!("the exits of {} keep failing: {cause}", named(position)),
+        format!(
+            "remove that cause, or close the strategy's positions: tenure kill-switch engage --scope strategy:{strategy} --flatten"
+        ),
+    )
+}
+
+fn ended(state: &State, order: OrderId, end: StopEnd) -> String {
+    match end {
+        StopEnd::ByBot | StopEnd::NotReplaced => {
+            format!("its bot has canceled stop {order}, and the next stop or exit has failed")
+        }
+        StopEnd::ByOperator => format!("an operator has canceled stop {order}"),
+        StopEnd::ByCluster => format!("the cluster has canceled stop {order}"),
+        StopEnd::AtExchange => {
+            let reason = state.orders().get(order).and_then(|stop| explanation::of(stop, &stop.venue));
+            let reason = reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+            format!("stop {order} has expired or was canceled at the exchange{reason}")
+        }
+    }
+}
+
+/// Returns the command that closes a position at the market.
+fn closing_command(state: &State, position: &PositionKey) -> String {
+    let PositionKey { account, symbol, position_side, holder } = position;
+    let Some(strategy) = holder.strategy() else {
+        return format!("first assign it, as listed by tenure reconcile report --account {account}");
+    };
+
+    // The order needs the lease, and passes no switch. A flatten needs neither.
+    if !state.can_be_closed_by_hand(position) {
+        return format!("tenure kill-switch engage --scope strategy:{strategy} --flatten");
+    }
+    let lease = lease_name(state, position);
+
+    let held = state.trading().held(position);
+    let (side, size) = if held < Total::ZERO { ("buy", held.negated()) } else { ("sell", held) };
+    let step = state.trading().configuration.instrument_of(account, symbol).map(|instrument| instrument.step);
+    let quantity = step.map_or(size.decimal(), |step| size.decimal().rounded_down_to(step));
+
+    // In hedge mode the side of the position makes the order reducing.
+    let reducing = if *position_side == PositionSide::Both {
+        " --reduce-only".into()
+    } else {
+        side_option(*position_side)
+    };
+    format!(
+        "tenure lease exec {lease} -- tenure order submit --account {account} --strategy {strategy} --symbol {symbol} \
+         --side {side} --type market --quantity {quantity}{reducing} --key close-{}",
+        state.serial().0
+    )
+}

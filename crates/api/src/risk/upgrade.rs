@@ -1,0 +1,69 @@
+//! Words for `tenure upgrade plan`: what the feature levels that the cluster lacks will change for its desk.
+
+use domain::state::RiskProblem;
+use domain::{State, level};
+
+use super::{first_of, note, path, trapping_limits, unprotected_strategies};
+
+/// Returns the effects of all levels above the cluster's; nothing for an empty desk.
+pub(crate) fn upgrade_effects(state: &State, wall_ms: i64) -> Vec<String> {
+    let mut effects = Vec::new();
+    if state.trading().configuration.accounts().next().is_none() {
+        return effects;
+    }
+
+    if state.level() < level::RISK_RULES {
+        effects.extend(effects_of_level_6(state, wall_ms));
+    }
+    if state.level() < level::PROTECTION {
+        effects.extend(effects_of_level_7(state));
+    }
+    effects
+}
+
+fn effects_of_level_6(state: &State, wall_ms: i64) -> Vec<String> {
+    let configuration = &state.trading().configuration;
+    let mut effects = Vec::from(
+        [
+            "an exit passes position_max, can exceed its position only by a tenth, and a stop over a whole position can be replaced",
+            "reports of bots on gateway accounts are refused, and a reported price counts only for its own account",
+            "fees in a third asset count towards daily_loss_max, and a sale by hand that the holdings cover makes nobody short",
+            "a bot that keeps crashing no longer restarts cancel_after_lease_loss_ms",
+            "an order that is unknown after a failover counts at its worst, and closes its symbol only with close_on_unknown",
+            "futures accounts and kill-switch engage --flatten become possible; an account without position_mode stays as it is",
+        ]
+        .map(String::from),
+    );
+
+    effects.extend(first_of(state.orders_with_stray_reports().map(|order| {
+        let when = if order.end_at_venue().is_some() { "at once" } else { "when the exchange closes it" };
+        let (reported, confirmed) = (order.filled_quantity(), order.venue.filled());
+        format!("order {}: the reports of bots are dropped {when} (filled: {reported} by them, {confirmed} by the exchange)", order.id)
+    })));
+    effects
+        .extend(first_of(trapping_limits(configuration).map(|key| {
+            format!("{} can refuse exits; afterwards set limit_exits = false there", path(&key))
+        })));
+
+    let stranded = state.stranded_by(configuration).into_iter().map(RiskProblem::Stranded);
+    let problems = stranded.chain(state.day_ahead(wall_ms));
+    effects.extend(first_of(
+        problems.map(|problem| format!("new problem in status: {}", note(state, &problem).what)),
+    ));
+    effects
+}
+
+fn effects_of_level_7(state: &State) -> Vec<String> {
+    let for_every_desk = [
+        "a position that loses its stop is the problem stop_lost, and one whose exits keep failing the problem exit_refused",
+        "under a mass cancel that keeps stops, a bot cannot cancel the stop of its position; restored stops are kept too",
+        "on futures an order that closes a position is sent with reduce_only if it would be refused without it",
+        "fees of earlier round trips no longer lower what a strategy can sell; positions and profits stay as they are",
+        "a flatten keeps a stop until its position can be closed, and on futures keeps trying until its switch is released",
+        "a restore or a recovery ends mass cancels and flattens, and a late copy of a released kill switch does nothing",
+    ];
+    let unprotected = unprotected_strategies(&state.trading().configuration).map(|strategy| {
+        format!("strategies.{strategy} can lose a stop to a kill switch; afterwards set protect_positions = true there")
+    });
+    for_every_desk.map(String::from).into_iter().chain(first_of(unprotected)).collect()
+}

@@ -1,0 +1,55 @@
+//! Type and conditions of an order, whoever has placed it: those of its intent, or else those that the venue has reported.
+//!
+//! A stop protects a position by what the venue does with it, so its origin must never decide whether it is one.
+
+use crate::orders::intent::OrderType;
+use crate::orders::order::Order;
+use crate::orders::report::Conditions;
+
+impl Order {
+    /// Returns whether the order waits for a trigger. An OCO list is one stop, for which its stop leg stands.
+    pub fn is_stop(&self) -> bool {
+        self.stop_type().is_some() && !self.is_target()
+    }
+
+    /// Returns whether the order is a stop that triggers when the market turns against the position that it closes.
+    pub fn is_stop_loss(&self) -> bool {
+        self.stop_type().is_some_and(OrderType::is_stop_loss)
+    }
+
+    /// Returns whether the venue keeps the order from opening or enlarging a position.
+    pub fn is_reducing(&self) -> bool {
+        if let Some(intent) = self.intent() {
+            return intent.is_reducing(self.market);
+        }
+
+        let Conditions { reduce_only, close_position, .. } = self.conditions();
+        let closes_its_side =
+            self.position_side().closing_side().is_some_and(|side| self.side() == Some(side));
+        reduce_only || close_position || closes_its_side
+    }
+
+    pub fn conditions(&self) -> Conditions {
+        match self.intent() {
+            Some(intent) => Conditions {
+                stop_price: intent.stop_price,
+                trailing_delta_bps: intent.options.trailing_delta_bps,
+                reduce_only: intent.is_sent_reduce_only(),
+                close_position: intent.options.close_position,
+            },
+            None => self.venue.terms.as_ref().map(|(_, terms)| terms.conditions).unwrap_or_default(),
+        }
+    }
+
+    /// Returns the type of an order with a trigger. Below feature level 7 the log has no trigger of an external order.
+    pub(crate) fn stop_type(&self) -> Option<OrderType> {
+        if let Some(intent) = self.intent() {
+            return intent.order_type.has_stop().then_some(intent.order_type);
+        }
+
+        let (_, terms) = self.venue.terms.as_ref()?;
+        let has_trigger =
+            terms.conditions.stop_price.is_some() || terms.conditions.trailing_delta_bps.is_some();
+        terms.order_type.filter(|order_type| order_type.has_stop() && has_trigger)
+    }
+}

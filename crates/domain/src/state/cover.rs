@@ -1,0 +1,193 @@
+//! Cover: the part of a position that confirmed stop-loss orders would close. The checks, the problems and every list of positions
+//! get it from here.
+//!
+//! A take-profit is no cover. Neither is a stop that is being canceled, or a stop-limit whose limit the market has passed.
+
+use super::State;
+use crate::Decimal;
+use crate::orders::intent::Side;
+use crate::orders::order::Order;
+use crate::orders::table::Row;
+use crate::trading::position::Position;
+use crate::trading::{Holder, Market, PositionKey, Total};
+
+/// Cover of one position.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Cover {
+    /// Never below zero, also for a short position.
+    pub quantity: Total,
+    /// Rest of the position.
+    pub uncovered: Total,
+    /// Stop price that the market would reach first. A trailing stop has none that the log knows.
+    pub stop_price: Option<Decimal>,
+}
+
+impl State {
+    /// Returns the cover of a position. That of the restored orders is the cover of all strategies on their account.
+    pub fn cover(&self, key: &PositionKey) -> Cover {
+        self.cover_by(key, &|stop| stop.venue.is_alive())
+    }
+
+    /// Returns the cover of a row in the list of positions.
+    pub fn cover_of_row(&self, row: &Position) -> Cover {
+        let key = |holder| PositionKey {
+            account: row.account.clone(),
+            symbol: row.symbol.clone(),
+            position_side: row.position_side,
+            holder,
+        };
+        if let Some(strategy) = &row.strategy {
+            return self.cover(&key(Holder::Strategy(strategy.clone())));
+        }
+
+        let desk = self.desk();
+        let parts = [key(Holder::Restored), key(Holder::ByHand)];
+        let position: Total = parts.iter().map(|part| desk.position_to_cover(part)).sum();
+        let side = if position < Total::ZERO { Side::Buy } else { Side::Sell };
+
+        let mut cover = Cover::none(position);
+        for part in parts.iter().filter(|part| desk.closing_side(part) == side) {
+            cover.join(self.cover(part), side);
+        }
+        cover
+    }
+
+    /// Returns the cover by those open stops that `counts` accepts, confirmed or not.
+    pub(super) fn cover_by(&self, key: &PositionKey, counts: &dyn Fn(&Order) -> bool) -> Cover {
+        let desk = self.desk();
+        let side = desk.closing_side(key);
+        let mut cover = self.own_cover(key, counts);
+        if self.trading.configuration.market_of(&key.account) == Market::Linear {
+            return cover;
+        }
+
+        match key.holder {
+            Holder::Restored => {
+                for strategy in desk.strategies_beside(key).filter(|other| desk.closing_side(other) == side) {
+                    cover.join(self.own_cover(strategy, counts), side);
+                }
+            }
+            Holder::Strategy(_) => cover.join(self.share_of_restored_stops(key, counts), side),
+            Holder::ByHand => {}
+        }
+        cover
+    }
+
+    /// Returns the cover by the stops that belong to the position's holder.
+    fn own_cover(&self, key: &PositionKey, counts: &dyn Fn(&Order) -> bool) -> Cover {
+        let side = self.desk().closing_side(key);
+        let mut cover = Cover::none(self.desk().position_to_cover(key));
+
+        for stop in self.stop_losses(key).filter(|stop| counts(stop) && !self.is_passed(stop)) {
+            let conditions = stop.conditions();
+            let quantity = match conditions.close_position {
+                true => cover.quantity.plus(cover.uncovered),
+                false => stop.open_quantity().unwrap_or_default().into(),
+            };
+            let stop_price = conditions.stop_price.filter(|_| conditions.trailing_delta_bps.is_none());
+            cover.join(Cover { quantity, stop_price, ..Cover::default() }, side);
+        }
+        cover
+    }
+
+    /// Returns the part of the restored stops that counts for a strategy. Nobody knows whose they are, so each counts only once:
+    /// for restored purchases, then for the strategies whose stop has ended, because these have probably moved it.
+    fn share_of_restored_stops(&self, key: &PositionKey, counts: &dyn Fn(&Order) -> bool) -> Cover {
+        let desk = self.desk();
+        let restored = key.held_by(Holder::Restored);
+        if self.exposures.own(&restored).orders == 0 || desk.closing_side(&restored) != desk.closing_side(key)
+        {
+            return Cover::default();
+        }
+
+        let watches = &self.trading.protection.watches;
+        let had_no_stop = |key: &PositionKey| watches.get(key).is_none_or(|watch| watch.ended_stop.is_none());
+        let earlier = desk
+            .strategies_beside(key)
+            .filter(|other| (had_no_stop(other), *other) < (had_no_stop(key), key));
+        let of_earlier: Total = earlier.map(|other| self.own_cover(other, counts).uncovered).sum();
+        let taken = of_earlier.plus(self.trading.held(&restored).max(Total::ZERO));
+
+        let stops = self.own_cover(&restored, counts);
+        Cover { quantity: stops.quantity.minus(taken), ..stops }
+    }
+
+    /// Returns the open stop-loss orders against a position that nobody has canceled. The venue has one futures position for the
+    /// account, so there every such stop closes it.
+    pub(super) fn stop_losses(&self, key: &PositionKey) -> impl Iterator<Item = &Row> {
+        let side = self.desk().closing_side(key);
+        let belongs = |order: &Order| match order.market {
+            Market::Spot => order.position_key() == *key,
+            Market::Linear => order.position_side() == key.position_side,
+        };
+
+        self.orders.open_in(&key.account, &key.symbol).into_iter().filter(move |order| {
+            let is_against = order.is_stop_loss() && order.side() == Some(side) && belongs(order);
+            is_against && !self.has_firm_cancel(order) && !order.flags().forgotten
+        })
+    }
+
+    /// Returns whether the market has passed both the trigger and the limit of a stop-limit, which then rests unfilled.
+    pub(super) fn is_passed(&self, stop: &Order) -> bool {
+        let Some(limit) = stop.size().map(|size| size.price) else { return false };
+        let trigger = stop.conditions().stop_price.unwrap_or(limit);
+
+        let wall_ms = self.wall_ms().unwrap_or_default();
+        let Some(market) = self.trading.account_price(stop.account(), stop.symbol(), wall_ms) else {
+            return false;
+        };
+
+        // The exchange has accepted the stop, so a price from before that proves nothing.
+        let priced_ms = market.age_ms.map(|age_ms| wall_ms.saturating_sub_unsigned(age_ms));
+        if priced_ms.is_none() || priced_ms < stop.submitted_ms() {
+            return false;
+        }
+
+        match stop.side() {
+            Some(Side::Sell) => market.price < limit.min(trigger),
+            Some(Side::Buy) => market.price > limit.max(trigger),
+            None => false,
+        }
+    }
+
+    /// Returns whether a part of a position is below its symbol's minimum order, and so needs no stop.
+    pub fn is_dust(&self, key: &PositionKey, quantity: Total) -> bool {
+        let instrument = self.trading.configuration.instrument_of(&key.account, &key.symbol);
+        let Some(instrument) = instrument.filter(|_| quantity > Total::ZERO) else {
+            return quantity <= Total::ZERO;
+        };
+
+        // On futures a reducing order has no minimum notional.
+        let price = self.trading.valued_at(key).filter(|_| instrument.market == Market::Spot);
+        let notional = price.map(|price| instrument.valuation(price).notional(quantity.decimal()));
+        quantity < instrument.quantity_min.into()
+            || notional.is_some_and(|notional| notional < instrument.notional_min.into())
+    }
+
+    /// Returns whether a position is more than dust, and orders on this side close it.
+    pub(super) fn is_closed_by(&self, key: &PositionKey, side: Side) -> bool {
+        let desk = self.desk();
+        desk.closing_side(key) == side && !self.is_dust(key, desk.position_to_cover(key).absolute())
+    }
+}
+
+impl Cover {
+    fn none(position: Total) -> Self {
+        Self { uncovered: position.absolute(), ..Self::default() }
+    }
+
+    /// Adds further stops on a side, as far as the position needs them.
+    fn join(&mut self, stops: Self, side: Side) {
+        let is_flat = self.quantity.is_zero() && self.uncovered.is_zero();
+        if is_flat || stops.quantity <= Total::ZERO {
+            return;
+        }
+
+        let added = stops.quantity.min(self.uncovered);
+        self.quantity = self.quantity.plus(added);
+        self.uncovered = self.uncovered.minus(added);
+
+        let prices = self.stop_price.into_iter().chain(stops.stop_price);
+        self.stop_price = if side == Side::Sell { prices.max() } else { prices.min() };
+    }
+}

@@ -1,0 +1,227 @@
+//! Keeps the way out of a position open: waives controls for the stops and exits that it needs, and keeps a bot from canceling a
+//! stop that it could not replace. `docs/protection.md` has the rules.
+//!
+//! A waiver must never let an entry pass.
+
+use super::State;
+use crate::limits::{ADMITTED_STOP_DISTANCE_BPS_MIN, EXIT_ALLOWANCE_ORDERS, EXIT_ALLOWANCE_WINDOW_MS};
+use crate::orders::id::OrderId;
+use crate::orders::intent::{Intent, PositionSide, Side, TimeInForce};
+use crate::orders::order::{Order, TermAndTime};
+use crate::orders::reason::Reason;
+use crate::orders::status::Status;
+use crate::trading::account::AccountMode;
+use crate::trading::check::Checked;
+use crate::trading::exit::{closed_by, excess_max};
+use crate::trading::limits::MessageRate;
+use crate::trading::strategy::Strategy;
+use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total, Waivers};
+use crate::{AccountId, StrategyId, level};
+
+const EXIT_ALLOWANCE: MessageRate =
+    MessageRate { count: EXIT_ALLOWANCE_ORDERS, per_ms: EXIT_ALLOWANCE_WINDOW_MS };
+
+// Scope.
+impl State {
+    /// Returns whether the rules of protection hold on an account. They need the cluster to send its orders.
+    pub(super) fn is_under_protection(&self, account: &AccountId) -> bool {
+        let account = self.trading.configuration.account(account);
+        self.level >= level::PROTECTION && account.is_some_and(|account| account.mode == AccountMode::Gateway)
+    }
+
+    /// Returns whether `protect_positions` holds for a position. That of restored orders can be any strategy's on its account.
+    pub(super) fn protects(&self, key: &PositionKey) -> bool {
+        let asks =
+            |strategy: &Strategy| strategy.protect_positions && strategy.accounts.contains(&key.account);
+        let is_asked = match key.holder.strategy() {
+            Some(_) => self.strategy_of(key).is_some_and(asks),
+            None => self.trading.configuration.strategies().any(asks),
+        };
+        is_asked && self.is_under_protection(&key.account)
+    }
+
+    pub(super) fn strategy_of(&self, key: &PositionKey) -> Option<&Strategy> {
+        self.trading.configuration.strategy(key.holder.strategy()?)
+    }
+}
+
+// Orders.
+impl State {
+    /// Runs the check of a new order, and once more with its waivers if that fails. Most orders pass, and pay nothing for them.
+    pub(super) fn check_with_waivers(
+        &self,
+        (intent, overlap): (&Intent, Overlap),
+        request: &CheckContext<'_>,
+        check: impl Fn(&CheckContext<'_>) -> Checked,
+    ) -> Checked {
+        check(request).or_else(|reasons| {
+            let mut waivers = self.waivers(intent, None, request);
+
+            // Only an additional stop passes a switch. A replacement would take the old one away first.
+            waivers.switches &= overlap == Overlap::None;
+            if waivers == Waivers::default() {
+                Err(reasons)
+            } else {
+                check(&CheckContext { waivers, ..*request })
+            }
+        })
+    }
+
+    /// Returns the controls that an order passes if it is an exit. `id` is set once the order is authorised.
+    pub(super) fn waivers(
+        &self,
+        intent: &Intent,
+        id: Option<OrderId>,
+        request: &CheckContext<'_>,
+    ) -> Waivers {
+        let key = PositionKey::of(intent);
+        if !self.protects(&key) {
+            return Waivers::default();
+        }
+
+        let present = TermAndTime { term: request.term, now: request.now };
+        Waivers {
+            switches: self.is_resting_stop(intent, request.wall_ms)
+                && self.fits_uncovered_part(&key, intent, id),
+            failed_breaker: id.is_some() || !self.has_exit_in_flight(intent, present),
+            message_rate: self.has_allowance(&intent.strategy),
+            better_price: true,
+        }
+    }
+
+    /// Returns whether an authorised order may be sent although failed requests have opened the venue's circuit breaker.
+    pub fn passes_failed_breaker(&self, order: &Order) -> bool {
+        if order.is_closing {
+            return self.level >= level::PROTECTION && order.market == Market::Linear;
+        }
+        self.protects(&order.position_key()) && self.is_exit(order)
+    }
+
+    fn is_exit(&self, authorized: &Order) -> bool {
+        authorized.intent().is_some_and(|intent| self.desk().classify(intent, Total::ZERO).is_exit())
+    }
+
+    /// Returns whether an order is a plain stop-loss that is too far from the market to trade at once.
+    fn is_resting_stop(&self, intent: &Intent, wall_ms: i64) -> bool {
+        let is_plain = intent.order_type.is_stop_loss()
+            && intent.options.list_name.is_none()
+            && intent.time_in_force.is_none_or(|time_in_force| time_in_force == TimeInForce::Gtc);
+
+        let market = self.trading.market_price(&intent.account, &intent.symbol, wall_ms);
+        let Some((market, trigger)) = market.zip(intent.trigger_price(market)) else { return false };
+
+        let distance = closed_by(intent.side, Total::from(market).minus(trigger.into()));
+        is_plain
+            && market
+                .basis_points(ADMITTED_STOP_DISTANCE_BPS_MIN)
+                .is_some_and(|least| distance >= least.into())
+    }
+
+    /// Returns whether a stop is for the part of a position that no other stop covers, not even an unconfirmed one.
+    fn fits_uncovered_part(&self, key: &PositionKey, stop: &Intent, id: Option<OrderId>) -> bool {
+        let cover = self.cover_by(key, &|other| Some(other.id) != id);
+        if !self.is_closed_by(key, stop.side) || self.is_dust(key, cover.uncovered) {
+            return false;
+        }
+
+        // A Spot stop is an exit only if it fits, with its fees. The venue cuts a futures stop to the position.
+        let is_spot = self.trading.configuration.market_of(&key.account) == Market::Spot;
+        is_spot || cover.quantity.is_zero() || Total::from(stop.quantity) <= cover.uncovered
+    }
+
+    fn has_exit_in_flight(&self, intent: &Intent, present: TermAndTime) -> bool {
+        self.orders.pending(&intent.account).any(|order| {
+            order.strategy() == Some(&intent.strategy)
+                && order.status(present) == Status::Submitting
+                && self.is_exit(order)
+        })
+    }
+
+    fn has_allowance(&self, strategy: &StrategyId) -> bool {
+        let clock = self.trading.protection.exit_clocks.get(strategy).copied().unwrap_or_default();
+        EXIT_ALLOWANCE.wait_ms(clock, 1, self.now) == 0
+    }
+
+    /// Counts an order that is about to be authorised against its strategy's allowance, if no message rate has room for it.
+    pub(super) fn use_allowance(&mut self, order: &Order) {
+        let Some(intent) = order.intent().filter(|_| !order.is_closing) else { return };
+        if self.protects(&order.position_key())
+            && !self.desk().check_message_rate(intent, 1, self.now).is_empty()
+        {
+            let clock = self.trading.protection.exit_clocks.entry(intent.strategy.clone()).or_default();
+            *clock = EXIT_ALLOWANCE.count(*clock, 1, self.now);
+        }
+    }
+
+    /// Returns whether an order closes a one-way futures position or a part of it, and only lacks `reduce_only` to be an exit.
+    pub(super) fn can_be_made_reducing(&self, intent: &Intent) -> bool {
+        let is_one_way = self.trading.configuration.market_of(&intent.account) == Market::Linear
+            && intent.options.position_side == PositionSide::Both;
+        if !is_one_way || intent.is_reducing(Market::Linear) || !self.is_under_protection(&intent.account) {
+            return false;
+        }
+
+        let position = closed_by(intent.side, self.trading.held(&PositionKey::of(intent)));
+        intent.quantity.is_positive() && Total::from(intent.quantity) <= position
+    }
+}
+
+// Cancels.
+impl State {
+    /// Returns the reasons why a bot must keep a stop for now. Bots cancel first, and then place the next stop or the sale, so
+    /// whatever would refuse that order refuses the cancel.
+    pub(super) fn reasons_to_keep_stop(&self, order: &Order, request: &CheckContext<'_>) -> Vec<Reason> {
+        let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return Vec::new() };
+        let Some(key) = self.position_behind(stop) else { return Vec::new() };
+
+        let desk = self.desk();
+        let trader = stop.intent().map(|intent| &intent.trader);
+        let is_protected = self.protects(&key);
+        let is_kept =
+            desk.subjects_of(&key, trader).any(|subject| self.trading.switches.keeps_stops(&subject));
+        if !is_protected && !is_kept {
+            return Vec::new();
+        }
+
+        let mut reasons = desk.obstacles_to_exit(&key, trader, request);
+        reasons.extend(self.disagreement());
+        if let Some(intent) =
+            stop.intent().filter(|intent| is_protected && !self.has_allowance(&intent.strategy))
+        {
+            // The cancel itself is a message too.
+            reasons.extend(desk.check_message_rate(intent, 2, request.now));
+        }
+
+        if !reasons.is_empty() && self.is_needed(&key, stop) { reasons } else { Vec::new() }
+    }
+
+    /// Returns whether a position would have less cover without a stop, once that is confirmed.
+    fn is_needed(&self, key: &PositionKey, stop: &Order) -> bool {
+        let with = self.cover_by(key, &|other| other.id == stop.id || other.venue.is_alive());
+        let without = self.cover_by(key, &|other| other.id != stop.id && other.venue.is_alive());
+        !self.is_in_mass_cancel(stop) && !self.is_dust(key, with.quantity.minus(without.quantity))
+    }
+}
+
+// Old fees.
+impl State {
+    /// Counts the amount by which a settled sale has exceeded its strategy's position as old fees.
+    pub(super) fn write_off_fees(&mut self, key: &PositionKey, order: &Order) {
+        let is_sale =
+            order.market == Market::Spot && order.intent().is_some_and(|intent| intent.side == Side::Sell);
+        if is_sale && self.is_under_protection(&key.account) {
+            self.trading.write_off_fees(key, excess_max(order.filled_quantity().into()));
+        }
+    }
+
+    /// Does the same for the round trips from before feature level 7.
+    pub(super) fn write_off_earlier_fees(&mut self) {
+        let of_strategies = self.trading.position_keys().filter(|key| key.holder.strategy().is_some());
+        let keys: Vec<_> =
+            of_strategies.filter(|key| self.is_under_protection(&key.account)).cloned().collect();
+        for key in &keys {
+            self.trading.write_off_fees(key, Total::ZERO);
+            self.trading_touched.records = true;
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Finds the positions that have lost their stop, whatever the cause, and applies an operator's acknowledgement.
+//!
+//! Only confirmed cover ends such a problem. A stop that is merely authorised can still be rejected.
+
+use std::collections::BTreeSet;
+
+use super::State;
+use crate::limits::UNCOVERED_MS_MAX;
+use crate::orders::id::OrderId;
+use crate::orders::reason::Mode;
+use crate::trading::command::TradingAnswer;
+use crate::trading::protection::{EndedStop, StopEnd};
+use crate::trading::{Holder, PositionKey, SwitchResult};
+use crate::{Audit, Position, Refusal};
+
+/// Cause for which a position lacks its stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LostStop {
+    /// The venue has refused the stop's order at its trigger.
+    Failed(OrderId),
+    /// The cluster has canceled the stop, and the strategy has no bot.
+    Abandoned(OrderId),
+    Ended(OrderId, StopEnd),
+    /// The market has passed the stop's limit.
+    Passed(OrderId),
+    /// The strategy has `stop_required`, and has placed none in time.
+    Missing,
+}
+
+impl State {
+    /// Returns every position that has lost its stop.
+    pub(super) fn lost_stops(&self) -> impl Iterator<Item = (&PositionKey, LostStop)> {
+        let with_history = self.trading.incidents.keys().chain(self.trading.protection.watches.keys());
+        let keys: BTreeSet<_> = with_history.chain(self.exposures.positions()).collect();
+        keys.into_iter().filter_map(|key| Some((key, self.lost_stop(key)?)))
+    }
+
+    fn lost_stop(&self, key: &PositionKey) -> Option<LostStop> {
+        if self.is_dust(key, self.cover(key).uncovered) {
+            return None;
+        }
+
+        let incidents = self.trading.incidents.get(key).copied().unwrap_or_default();
+        if let Some(failed) = incidents.failed_stop.filter(|failed| failed.is_protective) {
+            return Some(LostStop::Failed(failed.order));
+        }
+        if let Some(order) = incidents.canceled_stop.filter(|_| !self.has_bot(key)) {
+            return Some(LostStop::Abandoned(order));
+        }
+        if !self.is_under_protection(&key.account) || key.holder == Holder::ByHand {
+            return None;
+        }
+
+        let watch = self.trading.protection.watches.get(key);
+        if let Some(EndedStop { order, end, .. }) = watch.and_then(|watch| watch.ended_stop)
+            && end != StopEnd::ByBot
+        {
+            return Some(LostStop::Ended(order, end));
+        }
+
+        // These two causes last, so an acknowledgement must hide them. It does not hide the loss of a later stop.
+        let acknowledged = watch.and_then(|watch| watch.acknowledged);
+        let mut confirmed = self.stop_losses(key).filter(|stop| stop.venue.is_alive());
+        if let Some(stop) = confirmed.find(|stop| self.is_passed(stop) && Some(stop.id.0) > acknowledged) {
+            return Some(LostStop::Passed(stop.id));
+        }
+
+        let is_overdue = watch?.uncovered_since?.plus_ms(UNCOVERED_MS_MAX) <= self.now;
+        (is_overdue && acknowledged.is_none()).then_some(LostStop::Missing)
+    }
+
+    /// Ends the problem of a lost stop on an operator's word. Answers [`TradingAnswer::Unknown`] if the position has none.
+    pub(super) fn acknowledge_lost_stop(
+        &mut self,
+        at: Position,
+        key: &PositionKey,
+        audit: Audit,
+    ) -> Result<TradingAnswer, Refusal> {
+        if self.lost_stop(key).is_none() {
+            return Ok(TradingAnswer::Unknown);
+        }
+        self.audit(at, audit)?;
+
+        let serial = self.serial;
+        self.drop_stop_incidents(key);
+        self.change_watch(key, |watch| {
+            watch.ended_stop = None;
+            watch.acknowledged = Some(serial);
+        });
+        Ok(TradingAnswer::Switched(SwitchResult::Changed))
+    }
+
+    /// Returns whether an operator could take a strategy's lease and close its position, as no bot, switch or mode is in the way.
+    pub fn can_be_closed_by_hand(&self, key: &PositionKey) -> bool {
+        let switches = &self.trading.switches;
+        let stops_exits =
+            |subject| switches.kills.contains_key(&subject) || switches.mode(&subject) >= Mode::CancelOnly;
+        !self.has_bot(key) && !self.desk().subjects_of(key, None).any(stops_exits)
+    }
+
+    fn has_bot(&self, position: &PositionKey) -> bool {
+        self.strategy_of(position).is_some_and(|strategy| self.lease_of(&strategy.lease).is_some())
+    }
+}

@@ -1,0 +1,238 @@
+//! Keeps the [`Watch`] of each position up to date: which stop has ended and how, and whether its exits keep failing.
+//!
+//! A watch must never outlive its position, or its problems would return with the next one.
+
+use super::State;
+use crate::limits::FAILED_EXITS_SHOWN_MS;
+use crate::orders::intent::{Intent, OrderType};
+use crate::orders::order::Order;
+use crate::orders::reason::Reason;
+use crate::orders::report::Text;
+use crate::orders::status::Status;
+use crate::trading::protection::{EndedStop, FailedExits, StopEnd, Watch};
+use crate::trading::{Holder, Market, Overlap, PositionKey, Total};
+
+// Events.
+impl State {
+    /// Records what the change of an order means for the stops and exits of its position.
+    pub(super) fn watch_order(&mut self, before: &Order, order: &Order) {
+        if before.end_at_venue().is_some() || !self.is_under_protection(order.account()) {
+            return;
+        }
+
+        let end = order.end_at_venue();
+        let is_unfilled = end.is_some_and(|end| end != Status::Filled);
+        if is_unfilled && order.venue.is_alive() {
+            // A cancel by an operator or by the cluster was recorded when it was authorised.
+            self.note_ended_stop(
+                order,
+                if order.cancels.is_empty() { StopEnd::AtExchange } else { StopEnd::ByBot },
+            );
+        }
+
+        // A flatten reports its own failures.
+        let Some(intent) = order.intent().filter(|_| order.authorization.is_some() && !order.is_closing)
+        else {
+            return;
+        };
+        if let Some(cause) = failure_of(order, intent, end) {
+            let uncounted = if end.is_some() { intent.quantity.into() } else { Total::ZERO };
+            self.note_failure(intent, uncounted, Some(cause));
+        } else if !self.trading.protection.watches.is_empty() && has_succeeded(before, order, intent) {
+            self.note_success(intent);
+        }
+    }
+
+    /// Records that the cluster has refused an order.
+    pub(super) fn watch_refusal(&mut self, intent: &Intent, overlap: Overlap, reasons: &[Reason]) {
+        // The exits of a fenced bot must fail. Its lease can still have expired between its cancel and its next stop.
+        let has_lease = |reason: &&Reason| {
+            !matches!(reason, Reason::LeaseFree | Reason::Fenced { .. } | Reason::WrongLease { .. })
+        };
+
+        // The message of a reason differs between builds, so only its name can be a part of the state.
+        let name =
+            reasons.first().filter(has_lease).map(|reason| reason.limit_name().unwrap_or(reason.code()));
+        self.note_failure(intent, overlap.added_quantity(intent.quantity.into()), name.map(Text::new));
+    }
+
+    /// Records that a stop-loss gives no cover any more. Any other order changes nothing.
+    pub(super) fn note_ended_stop(&mut self, stop: &Order, end: StopEnd) {
+        let Some(key) = self.position_behind(stop) else { return };
+        let cover = self.cover_by(&key, &|other| other.id != stop.id && other.venue.is_alive());
+
+        // The part that the target of its list has sold needs no stop any more.
+        let sold = self.other_leg(stop).map_or(Total::ZERO, |target| target.filled_quantity().into());
+        let unfilled = stop
+            .quantity(&stop.venue)
+            .map(|quantity| Total::from(quantity).minus(stop.filled_quantity().into()));
+        let lost = unfilled.map_or(cover.uncovered, |unfilled| unfilled.minus(sold).min(cover.uncovered));
+        if self.is_dust(&key, lost) {
+            return;
+        }
+
+        let (covered, uncovered) = (cover.quantity.plus(lost), cover.uncovered.minus(lost));
+        self.change_watch(&key, |watch| match &mut watch.ended_stop {
+            // The first loss stays the cause, and the cover from before it the goal.
+            Some(earlier) if earlier.end != StopEnd::ByBot || earlier.order == stop.id => {}
+            ended => *ended = Some(EndedStop { order: stop.id, end, covered, uncovered }),
+        });
+    }
+
+    /// Returns the open position that an order protects as a stop-loss.
+    pub(super) fn position_behind(&self, stop: &Order) -> Option<PositionKey> {
+        if !stop.is_stop_loss() || !self.is_under_protection(stop.account()) {
+            return None;
+        }
+
+        // A futures position moves to the new owner of its symbol, and leaves its orders behind.
+        let mut key = stop.position_key();
+        if stop.market == Market::Linear && self.trading.held(&key).is_zero() {
+            key = self.trading.configuration.position_of_owner(&key.account, &key.symbol, key.position_side);
+        }
+        (key.holder != Holder::ByHand && self.is_closed_by(&key, stop.side()?)).then_some(key)
+    }
+
+    /// Records that an order has failed, if it is against its position. `added` is the part of its quantity that the open orders do
+    /// not contain. Without a `cause` it does not count as a failed exit.
+    fn note_failure(&mut self, intent: &Intent, added: Total, cause: Option<Text>) {
+        // After a restore the bot may have canceled a restored stop, whose position is not its own yet.
+        let key = PositionKey::of(intent);
+        for key in [&key, &key.held_by(Holder::Restored)] {
+            let watch =
+                self.trading.protection.watches.get_mut(key).filter(|watch| watch.side == intent.side);
+            if let Some(stop) = watch.and_then(|watch| watch.ended_stop.as_mut())
+                && stop.end == StopEnd::ByBot
+            {
+                stop.end = StopEnd::NotReplaced;
+                self.trading_touched.records = true;
+            }
+        }
+
+        let Some(cause) = cause.filter(|_| self.is_needed_exit(&key, intent, added)) else { return };
+        let now = self.now;
+        self.change_watch(&key, |watch| {
+            let recent = watch
+                .failed_exits
+                .take()
+                .filter(|failed| now < failed.last_at.plus_ms(FAILED_EXITS_SHOWN_MS));
+            let are_stops =
+                intent.order_type.has_stop() && recent.as_ref().is_none_or(|failed| failed.are_stops);
+            let first_at = recent.map_or(now, |failed| failed.first_at);
+            watch.failed_exits = Some(FailedExits { first_at, last_at: now, are_stops, cause });
+        });
+    }
+
+    /// Returns whether an order would make a position smaller, or give it a stop that it lacks.
+    fn is_needed_exit(&self, key: &PositionKey, intent: &Intent, added: Total) -> bool {
+        if !self.is_under_protection(&key.account) || !self.is_closed_by(key, intent.side) {
+            return false;
+        }
+
+        let is_exit = self.desk().classify(intent, added).is_exit() || self.can_be_made_reducing(intent);
+        is_exit && !(intent.order_type.has_stop() && self.is_dust(key, self.cover(key).uncovered))
+    }
+
+    /// Ends the row of failed exits. A stop ends only one of stops: a bot whose sale fails places its stop again before each retry.
+    fn note_success(&mut self, intent: &Intent) {
+        let watch = self.trading.protection.watches.get_mut(&PositionKey::of(intent));
+        if let Some(watch) = watch.filter(|watch| watch.side == intent.side)
+            && (!intent.order_type.has_stop()
+                || watch.failed_exits.as_ref().is_some_and(|failed| failed.are_stops))
+        {
+            watch.failed_exits = None;
+        }
+    }
+}
+
+// Consequences.
+impl State {
+    /// Updates the watches after a position or one of its orders has changed.
+    pub(super) fn follow_watches(&mut self, position: &PositionKey) {
+        // A restored stop can cover any strategy in the symbol.
+        let watched =
+            PositionKey::rows_in(&self.trading.protection.watches, &position.account, &position.symbol);
+        let mut keys: Vec<_> = watched.map(|(key, _)| key.clone()).collect();
+
+        let is_followed = self.requires_stop(position) || self.trading.incidents.contains_key(position);
+        if is_followed && !keys.contains(position) && self.is_under_protection(&position.account) {
+            keys.push(position.clone());
+        }
+        for key in &keys {
+            self.update_watch(key);
+        }
+    }
+
+    /// Updates all watches, after a change of the desk.
+    pub(super) fn follow_all_watches(&mut self) {
+        let required = self.trading.counters.positions.keys().filter(|key| self.requires_stop(key));
+        let keys: Vec<_> = required.chain(self.trading.protection.watches.keys()).cloned().collect();
+        for key in &keys {
+            self.update_watch(key);
+        }
+    }
+
+    fn update_watch(&mut self, key: &PositionKey) {
+        let cover = self.cover(key);
+        let is_covered = self.is_dust(key, cover.uncovered);
+
+        // A stop is replaced when the position has as much cover as before, or has shrunk by as much.
+        let ended = self.trading.protection.watches.get(key).and_then(|watch| watch.ended_stop);
+        let is_replaced = is_covered
+            || ended.is_some_and(|stop| {
+                let missing = stop.covered.minus(cover.quantity).min(cover.uncovered.minus(stop.uncovered));
+                self.is_dust(key, missing)
+            });
+        if is_replaced {
+            self.drop_stop_incidents(key);
+        }
+
+        let lacks_required_stop = !is_covered && self.requires_stop(key);
+        let now = self.now;
+        self.change_watch(key, |watch| {
+            watch.ended_stop = watch.ended_stop.filter(|_| !is_replaced);
+            watch.acknowledged = watch.acknowledged.filter(|_| !is_covered);
+            watch.uncovered_since = lacks_required_stop.then(|| watch.uncovered_since.unwrap_or(now));
+        });
+    }
+
+    fn requires_stop(&self, key: &PositionKey) -> bool {
+        self.strategy_of(key).is_some_and(|strategy| strategy.stop_required)
+    }
+
+    /// Changes the watch of a position. One that is empty afterwards is dropped, and so is that of a closed position.
+    pub(super) fn change_watch(&mut self, key: &PositionKey, change: impl FnOnce(&mut Watch)) {
+        let side = self.desk().closing_side(key);
+        let is_open = self.is_under_protection(&key.account) && self.is_closed_by(key, side);
+
+        let watches = &mut self.trading.protection.watches;
+        let mut watch = watches.remove(key).filter(|watch| watch.side == side).unwrap_or(Watch::empty(side));
+        change(&mut watch);
+
+        if is_open && watch != Watch::empty(side) {
+            watches.insert(key.clone(), watch);
+        }
+        self.trading_touched.records = true;
+    }
+}
+
+/// Returns why an authorised order has done nothing for its position, or may have; `None` if it has not failed.
+fn failure_of(order: &Order, intent: &Intent, end: Option<Status>) -> Option<Text> {
+    let evidence = &order.venue;
+    if evidence.is_alive() {
+        let has_expired = end == Some(Status::Expired) && intent.order_type == OrderType::Market;
+        return has_expired.then(|| Text::new(Status::Expired.as_str()));
+    }
+
+    let status = end.or((!evidence.unknown.is_empty()).then_some(Status::SubmitUnknown))?;
+    let words = evidence.refused.as_ref().map(|rejection| &rejection.message).or(evidence.withheld.as_ref());
+    Some(words.cloned().unwrap_or_else(|| Text::new(status.as_str())))
+}
+
+/// Returns whether the exchange has just taken an order. A market order can still expire, so only its fill counts.
+fn has_succeeded(before: &Order, order: &Order, intent: &Intent) -> bool {
+    match intent.order_type {
+        OrderType::Market => order.end_at_venue() == Some(Status::Filled),
+        _ => order.venue.is_alive() && !before.venue.is_alive(),
+    }
+}

@@ -1,0 +1,108 @@
+//! Records that the protection of positions needs, and that the orders in memory do not show. They are empty below feature level 7.
+//!
+//! *Cover* is the part of a position that confirmed stop-loss orders would close.
+
+use std::collections::BTreeMap;
+
+use crate::digest::Hasher;
+use crate::orders::id::OrderId;
+use crate::orders::intent::Side;
+use crate::orders::report::Text;
+use crate::trading::scope::PositionKey;
+use crate::trading::total::Total;
+use crate::{LogTime, Serial, StrategyId};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Protection {
+    /// Only open positions have a watch, and never an empty one.
+    pub watches: BTreeMap<PositionKey, Watch>,
+    /// Clock of each strategy's allowance for exits, as that of a message rate.
+    pub exit_clocks: BTreeMap<StrategyId, LogTime>,
+    /// Fees in the base asset that a position's exits have taken from the holdings. Never zero.
+    pub old_fees: BTreeMap<PositionKey, Total>,
+}
+
+/// Recent history of the stops and exits of one open position.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Watch {
+    /// Side that closes the position. A position that has changed its side is a new one.
+    pub side: Side,
+    pub ended_stop: Option<EndedStop>,
+    /// Time since which a part of the position has no cover. Only kept with `stop_required`.
+    pub uncovered_since: Option<LogTime>,
+    /// Serial at which an operator has accepted that the position lacks cover.
+    pub acknowledged: Option<Serial>,
+    pub failed_exits: Option<FailedExits>,
+}
+
+/// Stop that has ended unfilled or is being canceled, and whose cover nothing has replaced yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EndedStop {
+    pub order: OrderId,
+    pub end: StopEnd,
+    /// Parts of the position with and without cover while the stop rested. A bot may cover only a part on purpose.
+    pub covered: Total,
+    pub uncovered: Total,
+}
+
+/// Way in which a stop has ended. Digests contain its position: add new ones at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StopEnd {
+    /// Its bot has canceled it, as bots do before the next stop or the sale. That alone is no problem.
+    ByBot,
+    /// Its bot has canceled it, and the next stop or exit has failed.
+    NotReplaced,
+    ByOperator,
+    ByCluster,
+    /// It has expired, or was canceled at the exchange without the cluster.
+    AtExchange,
+}
+
+/// Exits of a position that have failed in a row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailedExits {
+    pub first_at: LogTime,
+    pub last_at: LogTime,
+    /// Whether all of them were stops.
+    pub are_stops: bool,
+    /// Code of the last refusal, or the exchange's words for it.
+    pub cause: Text,
+}
+
+impl Protection {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        let Self { watches, exit_clocks, old_fees } = self;
+        for (key, watch) in watches {
+            key.feed(hasher.bytes(b"watch"));
+            watch.feed(hasher);
+        }
+        for (strategy, clock) in exit_clocks {
+            hasher.bytes(b"exit clock").bytes(strategy.as_str().as_bytes()).u64(clock.as_ns());
+        }
+        for (key, fees) in old_fees {
+            key.feed(hasher.bytes(b"old fees"));
+            fees.feed(hasher);
+        }
+    }
+}
+
+impl Watch {
+    pub fn empty(side: Side) -> Self {
+        Self { side, ended_stop: None, uncovered_since: None, acknowledged: None, failed_exits: None }
+    }
+
+    fn feed(&self, hasher: &mut Hasher) {
+        let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits } = self;
+        hasher.u64(*side as u64).option(uncovered_since.map(LogTime::as_ns));
+        hasher.option(acknowledged.map(|serial| serial.0));
+
+        if let Some(EndedStop { order, end, covered, uncovered }) = ended_stop {
+            covered.feed(hasher.bytes(b"ended stop").u64(order.0.0).u64(*end as u64));
+            uncovered.feed(hasher);
+        }
+        if let Some(FailedExits { first_at, last_at, are_stops, cause }) = failed_exits {
+            hasher.bytes(b"failed exits").u64(first_at.as_ns()).u64(last_at.as_ns());
+            hasher.u64((*are_stops).into()).bytes(cause.as_str().as_bytes());
+        }
+    }
+}
