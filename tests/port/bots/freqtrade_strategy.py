@@ -60,3 +60,24 @@ class OnCommandWithLeverage(OnCommand):
         if not Path("wallet.json").exists():
             self.wallets.update()
             Path("wallet.json").write_text(json.dumps(self.wallets.get_total("USDT")))
+
+
+class Trailing(OnCommand):
+    """The stop follows 2 % below the highest price. Each turn of the main loop creates the file `turn`."""
+
+    stoploss = -0.02
+    trailing_stop = True
+    order_types = {**OnCommand.order_types, "stoploss_on_exchange_interval": 1}
+
+    def bot_loop_start(self, current_time: datetime, **_: object) -> None:
+        Path("turn").touch()
+
+
+class TrailingWithLeverage(Trailing):
+    """The same on futures, where Freqtrade divides `stoploss` by the leverage."""
+
+    stoploss = -0.1
+    order_types = {**Trailing.order_types, "stoploss": "market", "stoploss_price_type": "mark"}
+
+    def leverage(self, *_: object, **__: object) -> float:
+        return 5
