@@ -2,7 +2,7 @@
 //!
 //! Read [`suite`] first: it decides when a test runs and what it may assume. The other modules by purpose:
 //! - processes: [`desk`] (nodes and an exchange that trade), [`cluster`] (`tenure dev`), [`node`], [`exchange`], [`redis_server`],
-//!   [`monitoring`], [`webhook`], [`process`] (signals), [`ports`];
+//!   [`setup_folder`], [`monitoring`], [`webhook`], [`process`] (signals), [`ports`];
 //! - clients: [`cli`], [`resp`], [`grpc`], [`http`], and [`authority`] for their certificates; [`drivers`] (Tenure's own clients);
 //! - load: [`load`] with the checks of [`ledger`], [`idle_clients`] (idle clients), [`differential`] (comparison with
 //!   redis-server);
@@ -52,6 +52,7 @@ pub mod replay;
 pub mod resp;
 pub mod rng;
 pub mod self_checked;
+pub mod setup_folder;
 pub mod stall;
 pub mod suite;
 pub mod trader;

@@ -12,7 +12,7 @@ use tests::trading::{LogClock, TEST_STOPWATCH};
 use tests::{grpc, suite, wait};
 use wire::v1::StatusRequest;
 
-use super::{fixture_books, fixture_desk, fixture_gateway, fixture_users};
+use super::{fixture_books, fixture_desk, fixture_futures, fixture_gateway, fixture_users};
 use crate::parallel::interfaces::formats::{
     self, Counter, DATA, EXPECTED, Expected, Key, Lease, RecordedReply,
 };
@@ -119,7 +119,7 @@ const QUESTIONS: &str = "
 const WRITTEN_WITHIN: Duration = Duration::from_secs(20);
 
 /// Strong, because the archive is written once and unpacked by every run of the tests.
-const COMPRESSION: i32 = 19;
+pub(super) const COMPRESSION: i32 = 19;
 
 #[test]
 fn fixture_of_present_format_is_written() {
@@ -142,7 +142,8 @@ fn fixture_of_present_format_is_written() {
 async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     let days = LogClock::new(place)?;
     let setup = Setup {
-        desk_file: Some(fixture_desk::desk_file()),
+        desk_file: None,
+        exchange_flags: fixture_futures::exchange_flags(),
         node_count: 1,
         settings: format!("{SNAPSHOT_SOON}{SETTINGS}"),
         environment: vec![(TEST_STOPWATCH.into(), days.file().into())],
@@ -150,6 +151,7 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
         ..Setup::example()
     };
     let mut desk = Desk::start(setup).await?;
+    let [hedge, first, second] = fixture_futures::open(&mut desk, &fixture_desk::desk_file().await?).await?;
     let cli = desk.cli();
     let mut trader = desk.trader();
     let node = desk.nodes.remove(0);
@@ -169,6 +171,9 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     fixture_desk::set_switches(&cli).await?;
     let mut closed = fixture_desk::trade(&cli, "first", token).await?;
     closed.extend(fixture_gateway::trade(&trader).await?);
+    fixture_gateway::trade_lists(&trader).await?;
+    fixture_futures::trade(&hedge, &first).await?;
+    fixture_futures::flatten(&first).await?;
     fixture_books::rest_as(&mut trader, "bob").await?;
     fixture_books::cancel_all(&trader, node.file.http_port(), "bob", "canceled").await?;
     fixture_books::keep(&trader, node.file.http_port(), "USDT").await?;
@@ -208,6 +213,8 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     everything(&mut redis, &mut expected, "second").await?;
     fixture_desk::trade(&cli, "second", token).await?;
     fixture_gateway::trade(&trader).await?;
+    fixture_gateway::trade_lists(&trader).await?;
+    fixture_futures::trade(&hedge, &second).await?;
     fixture_books::rest_as(&mut trader, "carol").await?;
     fixture_books::keep(&trader, node.file.http_port(), "ETH").await?;
     expected.logins.extend(fixture_users::add(&cli, node.file.http_port(), "second").await?);
@@ -218,6 +225,7 @@ async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
     let history = cli.json(&["history"]).await?;
     expected.tenures = history.as_array().context("a history is a list")?.clone();
     fixture_gateway::lose_order(&trader, "SUBMIT_UNKNOWN").await?;
+    fixture_futures::begin_flatten(&second, node.file.http_port()).await?;
     fixture_books::lose_cancels(&trader).await?;
     fixture_books::cancel_all(&trader, node.file.http_port(), "carol", "drained").await?;
     for number in 0..UNFINISHED {

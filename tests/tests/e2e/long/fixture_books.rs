@@ -60,7 +60,7 @@ pub(crate) async fn lose_cancels(trader: &Trader) -> Result<()> {
     trader.control("/faults", &json!({ "faults": [fault] })).await
 }
 
-async fn post(http_port: u16, path: &str, body: Value) -> Result<()> {
+pub(crate) async fn post(http_port: u16, path: &str, body: Value) -> Result<()> {
     let response = http::post(http_port, &format!("/api/v1/{path}"), &body).await?;
     ensure!(response.code == 200, "{path}: {}", response.body);
     Ok(())

@@ -6,9 +6,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tests::cli::Cli;
-use tests::desk::EXAMPLE;
 use tests::node::NodeFile;
-use tests::wait;
+use tests::{suite, wait};
 
 use crate::parallel::interfaces::formats::{self, Expected, Fetched, Printed, TradingDay};
 
@@ -51,18 +50,19 @@ const REPORTS: [(&str, &str, &str); 11] = [
 const CLOSED: [&str; 5] = ["filled", "canceled", "expired", "rejected", "never-sent"];
 
 /// Commands whose output is recorded.
-const QUESTIONS: [&str; 13] = [
+const QUESTIONS: [&str; 14] = [
     "config show",
     "kill-switch show",
     "mode show",
     "breaker list",
-    "order list",
+    "order list --limit 1000",
     "order unresolved",
     "breaker history sim",
     "user list",
     "token list",
     "position list",
     "balance list",
+    "balance margin",
     "balance transfers",
     "reconcile findings",
 ];
@@ -76,11 +76,18 @@ const LAST_ENTRY_AGE_S_MAX: u64 = 5;
 const ARCHIVED_WITHIN: Duration = Duration::from_secs(60);
 
 /// Returns the example desk with further limits.
-pub(crate) fn desk_file() -> String {
-    let example = EXAMPLE
+pub(crate) async fn desk_file() -> Result<String> {
+    let example = example_of(&suite::binary())
+        .await?
+        .replace("# keep_stops", "keep_stops")
         .replace("# daily_loss_max", "daily_loss_max")
         .replace("# cancel_after_lease_loss_ms", "cancel_after_lease_loss_ms");
-    example + LIMITS
+    Ok(example + LIMITS)
+}
+
+/// Returns the example desk of a build. That of the present sources can have keys that a release refuses.
+pub(crate) async fn example_of(program: &Path) -> Result<String> {
+    Ok(Cli::new(&[]).with_binary(program).run(&["desk", "schema"]).await?.expect(0, "")?.stdout)
 }
 
 /// Stops one trader, one symbol and, for a while, one venue.
@@ -158,7 +165,11 @@ pub(crate) async fn record_output(file: NodeFile, cli: &Cli, expected: &mut Expe
     for question in QUESTIONS {
         expected.commands.push(ask(question).await?.without_use_of_limits());
     }
-    expected.day = Some(TradingDay { wall_s, positions: ask("position list").await? });
+
+    let mut overview = Fetched::get(&node.file, "/api/v1/overview".into()).await?;
+    keep_day_figures(&mut overview.json);
+    expected.day =
+        Some(TradingDay { wall_s, positions: ask("position list").await?, routes: vec![overview] });
 
     // The period ends before the last kill: the outage that follows lasts until the directory is opened.
     let past = format!("/api/v1/availability?from_ms=0&to_ms={}", (wall_s - LAST_ENTRY_AGE_S_MAX) * 1000);
@@ -166,6 +177,18 @@ pub(crate) async fn record_output(file: NodeFile, cli: &Cli, expected: &mut Expe
 
     node.kill().await?;
     Ok(())
+}
+
+/// Removes the parts of an overview that depend on the time of the request.
+fn keep_day_figures(json: &mut Value) {
+    match json {
+        Value::Array(rows) => rows.iter_mut().for_each(keep_day_figures),
+        Value::Object(fields) => {
+            fields.retain(|key, _| !key.ends_with("_ms") && !key.ends_with("_at") && key != "outdated");
+            fields.values_mut().for_each(keep_day_figures);
+        }
+        _ => {}
+    }
 }
 
 pub(crate) async fn run(cli: &Cli, words: &str) -> Result<Value> {

@@ -92,10 +92,10 @@ fn leases() -> Vec<HttpExchange> {
 }
 
 /// Longer than a test, so that an order without a report stays SUBMITTING.
-const WINDOW_MS: u64 = 60_000;
+pub(super) const WINDOW_MS: u64 = 60_000;
 
 /// Returns the desk of all orders: a direct account whose bots are trusted, and one with limits.
-fn desk() -> Value {
+pub(super) fn desk() -> Value {
     let symbol = json!({
         "base": "BTC", "quote": "USDT", "tick": "0.01", "step": "0.001", "quantity_min": "0.001", "quantity_max": "1000",
         "notional_min": "5", "order_types": ["LIMIT", "MARKET", "STOP_LOSS_LIMIT"], "reference_price": "100",
@@ -147,7 +147,7 @@ fn config() -> Vec<HttpExchange> {
 }
 
 /// Returns an order of one BTCUSDT at 100, with other fields added or replaced. Null removes one.
-fn order(key: &str, other: Value) -> Value {
+pub(super) fn order(key: &str, other: Value) -> Value {
     let mut order = json!({
         "key": key, "account": "bots", "strategy": "mm", "algorithm": "maker", "trader": "ann", "symbol": "BTCUSDT",
         "side": "BUY", "type": "LIMIT", "quantity": "1", "price": "100", "lease": "desk", "token": "$token",
@@ -160,7 +160,7 @@ fn order(key: &str, other: Value) -> Value {
     order
 }
 
-fn authorize(key: &str, other: Value) -> HttpExchange {
+pub(super) fn authorize(key: &str, other: Value) -> HttpExchange {
     post("orders/authorize", order(key, other))
 }
 

@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tests::cli::Cli;
@@ -74,6 +74,19 @@ pub(crate) struct TradingDay {
     pub(crate) wall_s: u64,
     /// Positions with the use of their limits.
     pub(crate) positions: Printed,
+    /// Responses with the day's profit. Formats before 6 have none.
+    #[serde(default)]
+    pub(crate) routes: Vec<Fetched>,
+}
+
+impl TradingDay {
+    async fn check(&self, node: &NodeFile) -> Result<()> {
+        self.positions.check(&Cli::of_files([node])).await?;
+        for route in &self.routes {
+            route.check(node).await?;
+        }
+        Ok(())
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -87,6 +100,12 @@ impl Fetched {
         let response = http::get(node.http_port(), &path).await?;
         ensure!(response.code == 200, "{path}: {}", response.body);
         Ok(Self { path, json: serde_json::from_str(&response.body)? })
+    }
+
+    /// Fails unless the route still returns all of this.
+    async fn check(&self, node: &NodeFile) -> Result<()> {
+        let found = Self::get(node, self.path.clone()).await?.json;
+        missing(&found, &self.json).map_or(Ok(()), |what| bail!("{}: {what}", self.path))
     }
 }
 
@@ -152,8 +171,7 @@ impl Printed {
     async fn check(&self, cli: &Cli) -> Result<()> {
         let Self { command, json } = self;
         let found = Self::run(cli, command.clone()).await?.json;
-        ensure!(holds_all(&found, json), "{command:?} prints {found} instead of {json}");
-        Ok(())
+        missing(&found, json).map_or(Ok(()), |what| bail!("{command:?}: {what}"))
     }
 }
 
@@ -286,14 +304,14 @@ async fn keeps_day(format: &Path, day: &TradingDay, faketime: OsString) -> Resul
 
     let node = file.start().await?;
     active(&cli).await?;
-    day.positions.check(&cli).await?;
+    day.check(&node.file).await?;
 
     finish_upgrade(&node).await?;
-    day.positions.check(&cli).await.context("at the newest feature level")?;
+    day.check(&node.file).await.context("at the newest feature level")?;
 
     let node = node.kill().await?.start().await?;
     active(&cli).await?;
-    day.positions.check(&cli).await.context("after a restart at the newest feature level")?;
+    day.check(&node.file).await.context("after a restart at the newest feature level")?;
 
     drop(node);
     suite::keep_on_failure(place);
@@ -349,9 +367,8 @@ async fn holds(node: &Node, expected: &mut Expected) -> Result<()> {
     for printed in &expected.commands {
         printed.check(&cli).await?;
     }
-    for Fetched { path, json } in &expected.routes {
-        let found = Fetched::get(&node.file, path.clone()).await?.json;
-        ensure!(holds_all(&found, json), "{path} returns {found} instead of {json}");
+    for route in &expected.routes {
+        route.check(&node.file).await?;
     }
     for login in &expected.logins {
         ensure!(login.works(&node.file).await? == login.is_valid, "{login:?} no longer holds");
@@ -364,7 +381,7 @@ async fn holds(node: &Node, expected: &mut Expected) -> Result<()> {
     let history = cli.json(&["history"]).await?;
     let history = history.as_array().context("a history is a list")?;
     let tells_all = history.len() > expected.tenures.len()
-        && expected.tenures.iter().zip(history).all(|(recorded, told)| holds_all(told, recorded));
+        && expected.tenures.iter().zip(history).all(|(recorded, told)| missing(told, recorded).is_none());
     ensure!(tells_all, "{history:?} does not begin with {:?} and end with the present", expected.tenures);
     Ok(())
 }
@@ -378,13 +395,13 @@ fn as_json(reply: &Reply) -> Result<Value> {
     })
 }
 
-/// Whether an output still has everything that was recorded. Later builds may add fields.
-fn holds_all(found: &Value, recorded: &Value) -> bool {
+/// Returns the first recorded value that an output no longer has. Later builds may add fields.
+fn missing(found: &Value, recorded: &Value) -> Option<String> {
     let rule = |object: &Value, key: &str| match key {
         "reason" => Rule::of_reason(object),
         _ => Rule::Equal,
     };
-    difference(found, recorded, &rule).is_none()
+    difference(found, recorded, &rule)
 }
 
 fn read_all(data: &Path, names: &[String]) -> Result<Vec<Vec<u8>>> {

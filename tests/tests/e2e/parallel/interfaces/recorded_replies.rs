@@ -26,10 +26,10 @@ const MEASURED_WITHIN: Duration = Duration::from_secs(20);
 const LAST_METRIC: &str = "tenure_cluster_failure_tolerance ";
 
 /// Keys and headers whose values differ in each run or build: ids, tokens, times, addresses and texts for people.
-const VARYING: &str = "api applied at authorized_serial changes client_order_id cluster_id commands_waiting committed http id issued_at \
-     last_log level log_bytes message newest_level next order_id peer pid proof purged_index redis remaining_ms retry-after \
-     retry_after_ms revision sentinel serial snapshot_index stage submitted_at tenure-cluster-id tenure-log-index tenure-serial tenure-term \
-     term timestamp_ms token updated_at version";
+const VARYING: &str = "api applied at authorized_serial changes client_order_id cluster_id commands_waiting committed day http id issued_at \
+     last_log level list_id log_bytes message newest_level next not_canceled_orders order_id other_leg_id peer pid proof \
+     purged_index redis remaining_ms retry-after retry_after_ms revision sentinel serial snapshot_index stage submitted_at \
+     tenure-cluster-id tenure-log-index tenure-serial tenure-term term timestamp_ms token updated_at version";
 
 /// Redis commands whose replies contain times, tokens or addresses.
 const MEASURING: &str = "CLIENT EXPIRETIME HELLO LEASE.ACQUIRE LEASE.INFO LEASE.LEADER LEASE.RENEW LEASE.TOKEN PEXPIRETIME PTTL TTL";
@@ -166,6 +166,8 @@ fn comparable_checks(text: &str) -> Value {
 fn http_rule(object: &Value, key: &str) -> Rule {
     match key {
         "reason" => Rule::of_reason(object),
+        // A text for people, about a position that a flatten leaves.
+        "cause" if object["quantity"].is_string() => Rule::Type,
         // Null until the first checkpoint.
         "digest" | "digest_index" => Rule::Present,
         _ if has(VARYING, key) => Rule::Type,

@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod access_redis;
 mod contexts;
 mod first_admins;
+pub(crate) mod released_setup;
 mod secrets;
 mod setup;
 mod setup_bot;
