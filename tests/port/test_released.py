@@ -1,7 +1,4 @@
-"""This build's port in front of nodes of the last release, which TENURE_RELEASED names. `cargo xtask upgrade` runs it.
-
-Those nodes skip a field that they do not know, and would place another order.
-"""
+"""This build's port in front of nodes of the last release, which TENURE_RELEASED names. `cargo xtask upgrade` runs it."""
 
 import os
 import unittest
@@ -16,21 +13,19 @@ class ReleasedNodes(DeskTest):
     def setUpClass(cls) -> None:
         cls.desk = Desk(cls, os.environ["TENURE_RELEASED"])
 
-    def test_newer_orders_are_refused_by_name(self) -> None:
-        port, before = Port(self, self.desk), self.desk.orders()
-        stop = {**MARKET, "type": "STOP_LOSS", "stopPrice": 61000}
-        for name, value in {"trailingDelta": 100, "selfTradePreventionMode": "EXPIRE_BOTH", "strategyId": 1, "strategyType": 1_000_000}.items():
-            self.assert_refused(port.send("POST order", stop, **{name: value}), -1020, f"{name} needs feature level 6")
-        self.assert_refused(port.send("POST order/oco", OCO), -1020, "(OCO) needs feature level 6")
-        self.assert_refused(port.send("POST order/test", RESTING), -1020, "order/test needs feature level 6")
-        self.assert_refused(port.send("GET /sapi/v1/account/status"), -1020, "upgrade the nodes")
-        self.assertEqual(port.ok("GET openOrderList"), [])
-        self.assertTrue(port.ok("GET /sapi/v1/account/apiRestrictions")["enableSpotAndMarginTrading"])
-        self.assertEqual(self.desk.orders(), before)
+    def test_options_and_lists_reach_the_exchange(self) -> None:
+        port = Port(self, self.desk)
+        port.ok("POST order/test", RESTING)
+        port.ok("POST order", MARKET, type="STOP_LOSS", stopPrice=61000, trailingDelta=100)
+        port.ok("POST order/oco", OCO)
+        self.assertEqual(len(port.ok("GET openOrderList")), 1)
 
-    def test_amount_is_converted(self) -> None:
+        port.ok("DELETE openOrders", symbol="BTCUSDT")
+        self.assertEqual([order["status"] for order in self.desk.placed() if order["type"] != "MARKET"], ["CANCELED"] * 3)
+
+    def test_amount_is_spent(self) -> None:
         order = Port(self, self.desk).ok("POST order", symbol="BTCUSDT", side="BUY", type="MARKET", quoteOrderQty=100)
-        self.assertEqual([Decimal(order[name]) for name in ("executedQty", "origQuoteOrderQty")], [Decimal("0.00166"), 0])
+        self.assertEqual([Decimal(order[name]) for name in ("executedQty", "origQuoteOrderQty")], [Decimal("0.00166"), 100])
 
     def test_refusals_keep_their_codes(self) -> None:
         port = Port(self, self.desk, strategy="other")

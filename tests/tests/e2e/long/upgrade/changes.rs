@@ -1,6 +1,6 @@
 //! Causes many kinds of entries, so that both builds must apply them alike. The caller then compares the digests.
 //!
-//! The cases of this file end alike at both levels, whichever build leads. `controls.rs` has those that the newest level changes.
+//! The cases of this file end alike at both levels, whichever build leads. `protection.rs` has those that the newest level changes.
 
 use std::time::Duration;
 
@@ -26,7 +26,6 @@ pub(super) struct Round<'a> {
     pub(super) accounts: &'a GatewayAccounts,
     /// Counts from 1.
     pub(super) number: usize,
-    pub(super) is_raised: bool,
 }
 
 impl Round<'_> {

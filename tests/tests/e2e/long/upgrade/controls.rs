@@ -1,6 +1,4 @@
-//! Causes what the risk controls of the newest feature level treat differently (`domain/src/level.rs`).
-//!
-//! Below the level each case must end as in the last release, whichever build leads. The caller then compares the digests.
+//! Causes the entries of the risk controls. Each case ends alike whichever build leads. The caller then compares the digests.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -21,7 +19,7 @@ impl Round<'_> {
         let trader = &self.accounts.trader;
         let order = trader.place(RESTING, "OPEN").await?;
         let reported = trader.attempt(&format!("order report {order} --acknowledged")).await?;
-        ensure!(reported.stderr.contains("ACCOUNT_MODE") == self.is_raised, "{reported:?}");
+        ensure!(reported.stderr.contains("ACCOUNT_MODE"), "{reported:?}");
 
         trader.cancel(order).await?;
         trader.wait_status(order, "CANCELED").await.map(drop)

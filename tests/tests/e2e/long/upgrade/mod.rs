@@ -1,18 +1,21 @@
 //! Rolling upgrade as an operator does it: `cargo xtask upgrade`. Nodes of the last release are replaced one by one, then
 //! rolled back, then upgraded again, and the feature level is raised. Then TLS is switched on and rights are enforced.
 //!
-//! The cluster trades on a gateway account all the while, and meets each change of the new level under leaders of both builds.
+//! The cluster trades on a gateway account all the while, and writes many kinds of entries under leaders of both builds.
 
 mod accounts;
 mod changes;
+mod clients;
 mod controls;
 mod elections;
 mod load;
 mod manual;
 mod order_options;
 mod port;
+mod protection;
 mod refusals;
 mod securing;
+mod setup;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -104,14 +107,13 @@ fn nodes_upgrade_one_by_one_under_load() {
             group.lead(leader).await?;
             let port = group.desk.nodes[0].file.first_port;
             refusals::refuse_everything(&group.cli, port, group.accounts.token, round).await?;
-            let (new, old) = (&group.desk.nodes[0], &group.desk.nodes[1]);
-            order_options::refuse_by_name(new, old, group.accounts.token).await?;
             group.agree().await.context("after refusals")?;
             group.meet_changes(1).await?;
         }
+        order_options::authorize_all(&group.desk.nodes[0], group.accounts.token).await?;
         let refused = group.cli.run_json(&["upgrade", "finish", "--reason", "too early", "--yes"]).await?;
         let why = refused.expect(6, "REFUSED")?.stderr;
-        ensure!(why.contains("node 2") && why.contains("runs 0.3.0"), "{why}");
+        ensure!(why.contains("node 2") && why.contains("runs 0.4.0"), "{why}");
         let diagnosis = tests::http::get(group.desk.nodes[0].file.http_port(), "/api/v1/cluster").await?.body;
         ensure!(
             diagnosis.contains("versions_differ") && !diagnosis.contains("node_unreachable"),
@@ -145,7 +147,6 @@ fn nodes_upgrade_one_by_one_under_load() {
         refusals::remove_gateway_account(group.desk.nodes[0].file.first_port).await?;
         let finished = group.cli.json(&["upgrade", "finish", "--reason", "all is well", "--yes"]).await?;
         ensure!(finished == json!({ "level": wire::FORMAT_VERSION }), "{finished}");
-        order_options::authorize_all(&group.desk.nodes[0], group.accounts.token).await?;
         group.meet_changes(1).await?;
         group.accounts.settle_problems(group.rounds).await?;
         group.run_released_commands().await?;
@@ -185,17 +186,16 @@ impl Group {
         Ok(Self { cli: desk.cli(), desk, load, accounts, settings, rounds: 0, released })
     }
 
-    /// Causes each change of the newest level through a node, and compares the digests.
+    /// Causes many kinds of entries through a node, and compares the digests.
     async fn meet_changes(&mut self, through: usize) -> Result<()> {
         self.rounds += 1;
         self.accounts.turn_to(&self.desk.nodes[through - 1].file);
         let before = self.cli.json(&["status"]).await?;
         let leader =
             self.desk.nodes.iter().find(|node| before["leader"] == node.file.id).context("a leader")?;
-        let is_raised = before["level"] == wire::FORMAT_VERSION;
         let what = format!("changes at level {} under {}", before["level"], leader.file.binary.display());
         eprintln!("{what}");
-        let round = Round { accounts: &self.accounts, number: self.rounds, is_raised };
+        let round = Round { accounts: &self.accounts, number: self.rounds };
         round.run().await.context(what)?;
         let after = self.agree().await?;
         ensure!(after.leader == Some(leader.file.id), "another node has taken the lead: {after:?}");
@@ -275,20 +275,9 @@ impl Group {
         Ok(())
     }
 
-    /// Waits until all nodes have the same digest at a new checkpoint.
+    /// Waits until all nodes have the same digest at a new checkpoint, and checks the load.
     async fn agree(&self) -> Result<Status> {
-        let index = |status: &Status| status.nodes.iter().filter_map(|node| node.digest_index).max();
-        let before = index(&self.cli.status().await?);
-        let status = wait::until(SETTLED_WITHIN, "equal digests of a new checkpoint", || async {
-            let status = self.cli.status().await?;
-            let mut digests: Vec<_> =
-                status.nodes.iter().map(|node| (node.digest_index, node.digest.clone())).collect();
-            digests.dedup();
-            let out_of_service = status.nodes.iter().any(|node| node.out_of_service == Some(true));
-            ensure!(!out_of_service, "a node is out of service: {status:?}");
-            Ok((index(&status) > before && digests.len() == 1 && status.active.is_some()).then_some(status))
-        })
-        .await?;
+        let status = equal_digests(&self.cli).await?;
         self.load.check()?;
         Ok(status)
     }
@@ -313,6 +302,22 @@ impl Group {
         }
         Ok(())
     }
+}
+
+/// Waits until all nodes have the same digest at a new checkpoint.
+async fn equal_digests(cli: &Cli) -> Result<Status> {
+    let index = |status: &Status| status.nodes.iter().filter_map(|node| node.digest_index).max();
+    let before = index(&cli.status().await?);
+    wait::until(SETTLED_WITHIN, "equal digests of a new checkpoint", || async {
+        let status = cli.status().await?;
+        let mut digests: Vec<_> =
+            status.nodes.iter().map(|node| (node.digest_index, node.digest.clone())).collect();
+        digests.dedup();
+        let out_of_service = status.nodes.iter().any(|node| node.out_of_service == Some(true));
+        ensure!(!out_of_service, "a node is out of service: {status:?}");
+        Ok((index(&status) > before && digests.len() == 1 && status.active.is_some()).then_some(status))
+    })
+    .await
 }
 
 /// Returns the gRPC and the Redis port of each node.

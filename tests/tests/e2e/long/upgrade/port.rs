@@ -5,6 +5,6 @@ use tests::suite;
 use crate::parallel::trading::port;
 
 #[test]
-fn port_refuses_newer_orders_by_name() {
+fn port_works_with_released_nodes() {
     suite::long("upgrade_port", "TENURE_RELEASED", |_| port::run("released", &[]));
 }
