@@ -34,6 +34,7 @@ mod countdown;
 mod gate;
 mod in_flight;
 mod keys;
+mod lifted_stops;
 pub mod limits;
 mod lost_leases;
 mod mass_cancel;

@@ -204,6 +204,12 @@ pub const CLOSING_PARTS_MAX: usize = 64;
 /// Pause after the first round for a position that is still open. It doubles each time, so five rounds outlast a fault of 15 s.
 pub const FLATTEN_ROUND_PAUSE: Duration = Duration::from_secs(1);
 
+/// Time after which a Spot stop is placed again if its flatten has sent no sale. It outlasts the read lag of the balance.
+pub const LIFTED_TIME_MAX: Duration = Duration::from_secs(15);
+
+/// Time after which a stop that is still open has survived a flatten's cancel. A comparison with the exchange has run by then.
+pub const LIFT_DOUBT: Duration = Duration::from_secs(45);
+
 /// Time for which a new leader's flatten waits for the rules of the symbols, which have the largest market order.
 pub const FLATTEN_RULES_WAIT: Duration = Duration::from_secs(5);
 

@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 
 use domain::trading::account::AccountMode;
+use domain::trading::flatten::{Rest, RestKind};
 use domain::trading::venue::Venue;
 use domain::trading::{BlockCause, Holder};
 use domain::{AccountId, VenueKind, level};
@@ -70,6 +71,9 @@ pub enum NoteKind {
     /// A kill switch with `--flatten` has not finished on an account.
     /// * Next: Remove the obstacle that it names. See docs/stopping.md#close-all-positions.
     FlattenWaits,
+    /// A kill switch with `--flatten` has left a position that is more than dust.
+    /// * Next: Repeat the command, or close the position at the exchange. See docs/stopping.md#positions-that-remain.
+    FlattenIncomplete,
     /// The leader sends no orders of an account, and the feature level is too low to record why.
     /// * Next: `tenure venue check`
     NotSent,
@@ -83,7 +87,7 @@ pub enum NoteKind {
 }
 
 impl NoteKind {
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::UnknownVenueKind,
         Self::LossLimit,
         Self::RestoredOrders,
@@ -96,6 +100,7 @@ impl NoteKind {
         Self::CountdownFailed,
         Self::Overloaded,
         Self::FlattenWaits,
+        Self::FlattenIncomplete,
         Self::NotSent,
         Self::AssetsDiffer,
         Self::RulesDiffer,
@@ -121,6 +126,7 @@ impl NoteKind {
             Self::CountdownFailed => "countdown_failed",
             Self::Overloaded => "exchange_overloaded",
             Self::FlattenWaits => "flatten_waiting",
+            Self::FlattenIncomplete => "flatten_incomplete",
             Self::NotSent => "orders_not_sent",
             Self::AssetsDiffer => "assets_differ",
             Self::RulesDiffer => "rules_differ",
@@ -151,6 +157,7 @@ impl Controller {
         }
         notes.extend(self.desk_warnings());
         notes.extend(self.unfinished_flattens());
+        notes.extend(self.incomplete_flattens());
 
         for exchange in &self.exchanges() {
             // The gateway accounts of a venue on another market already have a trading block.
@@ -267,6 +274,35 @@ impl Controller {
             let note =
                 NoteKind::FlattenWaits.note(what, "wait; if it lasts, close the positions at the exchange");
             notes.push(Note { subject: format!("{subject} {account}"), account: Some(account), ..note });
+        }
+        notes
+    }
+
+    /// Warns of each position that a flatten has left.
+    fn incomplete_flattens(&self) -> Vec<Note> {
+        let state = self.0.replica.local();
+        let mut notes = Vec::new();
+        for subject in state.trading().switches.mass_cancels.keys() {
+            for (account, Rest { symbol, position_side, quantity, cause, kind }) in state.open_rests(subject)
+            {
+                let what = format!(
+                    "the flatten of {subject} has left {quantity} {symbol} on account {account}: {cause}"
+                );
+                let next = match kind {
+                    RestKind::Retried => {
+                        "the leader keeps trying; if it lasts, close the position at the exchange"
+                    }
+                    RestKind::Final | RestKind::Dust => {
+                        "remove the cause and repeat the flatten, or close the position at the exchange"
+                    }
+                };
+
+                notes.push(Note {
+                    subject: format!("{subject} {account} {symbol} {position_side}"),
+                    account: Some(account.clone()),
+                    ..NoteKind::FlattenIncomplete.note(what, next)
+                });
+            }
         }
         notes
     }

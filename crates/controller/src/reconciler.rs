@@ -34,6 +34,7 @@ mod opening;
 mod order_limits;
 mod positions;
 mod prompts;
+mod selling;
 mod settings;
 mod statement;
 mod symbols;
@@ -155,6 +156,7 @@ impl Controller {
                 () = reconciler.follow_margins(), if is_futures => {}
                 () = reconciler.keep_opening(), if is_gateway => {}
                 () = reconciler.keep_flattening(), if is_gateway => {}
+                () = self.keep_reinstating(handle, term), if is_gateway && !is_futures => {}
                 () = reconciler.until_unwatched(), if !is_gateway => {}
             }
         }

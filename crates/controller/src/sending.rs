@@ -129,6 +129,10 @@ impl Controller {
             None => None,
         };
 
+        if let Err(reason) = self.make_way(term, &order).await {
+            return self.record_placement(&order, Outcome::NotSent(reason)).await;
+        }
+
         let probe = handle.wait_for_order_probe().await;
         let gate = || self.pass_gate(term, &order, handle);
         let began = Instant::now();
@@ -203,7 +207,7 @@ impl Controller {
     }
 
     /// Sends a cancel, and records its outcome. `attempt` is the serial under which this cancel was authorised.
-    async fn cancel(&self, term: u64, id: OrderId, attempt: Serial, _guard: InFlightGuard) {
+    pub(crate) async fn cancel(&self, term: u64, id: OrderId, attempt: Serial, _guard: InFlightGuard) {
         // A cancel that overtook its order would find nothing to cancel.
         self.0.placing.answered(id).await;
 

@@ -196,6 +196,7 @@ codes! {
         OrdersNotSent => "orders_not_sent",
         AssetsDiffer => "assets_differ",
         FlattenWaiting => "flatten_waiting",
+        FlattenIncomplete => "flatten_incomplete",
         CountdownFailed => "countdown_failed",
         ExchangeOverloaded => "exchange_overloaded",
         IncomeUnread => "income_unread",

@@ -474,5 +474,8 @@ pub const INCOME_KEPT: usize = 2 * INSTRUMENTS_MAX;
 /// Time for which a stop that has failed at its trigger is a problem, even if it protected no position.
 pub const FAILED_STOP_SHOWN_MS: u64 = 15 * 60 * 1000;
 
-/// Rounds of closing orders for one position. What is left after them needs a person.
+/// Rounds of closing orders for one position. The remainder is reported as a rest.
 pub const FLATTEN_ROUNDS_MAX: u32 = 5;
+
+/// Attempts to place a stop again that a flatten has canceled. With their backoff they outlast a fault of ten minutes.
+pub const REINSTATEMENTS_MAX: u32 = 50;

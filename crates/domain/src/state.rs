@@ -12,11 +12,13 @@ mod cover;
 mod exits;
 mod failures;
 mod flatten;
+mod flatten_sale;
 mod futures;
 mod gateway;
 mod incidents;
 mod key_store;
 mod lease_loss;
+mod lifted_stops;
 mod lost_stops;
 mod mass_cancel;
 mod obstacles;
@@ -29,6 +31,7 @@ mod reliability;
 mod replace;
 mod reports;
 mod resolve;
+mod rests;
 mod sending;
 mod snapshot;
 mod stops;
@@ -64,6 +67,7 @@ use crate::{
 
 pub use advice::Advice;
 pub use cover::Cover;
+pub use flatten_sale::FlattenSale;
 pub use gateway::GatewayAccount;
 pub use lost_stops::LostStop;
 pub use problems::{RiskProblem, Stranded};
@@ -331,6 +335,7 @@ impl State {
             OrderAction::Replace(replace) => self.replace_order(at, replace),
             OrderAction::Amend(amend) => self.amend_order(at, amend),
             OrderAction::Close(close) => self.close_position(at, close),
+            OrderAction::StopStep(step) => self.step_stop(at, step),
             OrderAction::Report(report) => self.report_order(&report),
             OrderAction::Resolve { order, audit } => self.resolve_order(at, order, *audit),
         }

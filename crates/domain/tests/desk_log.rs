@@ -40,7 +40,7 @@ use std::fmt::Write as _;
 use domain::Audit;
 use domain::orders::PositionSide;
 use domain::orders::command::{
-    Amend, Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit, SubmitOco,
+    Amend, Authority, Cancel, OrderAction, OrderAnswer, Replace, StopStep, Submit, SubmitOco,
 };
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::oco::{Oco, Target};
@@ -48,6 +48,7 @@ use domain::orders::order::{Denial, Sender};
 use domain::orders::reason::{Mode, Reason};
 use domain::orders::report::{OrderName, ReportSource};
 use domain::orders::{Fact, Order, OrderId, Report, TimeInForce};
+use domain::trading::Subject;
 use domain::trading::account::AccountMode;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{
@@ -95,6 +96,9 @@ scripts! { Script, "tests/desk_log",
     finding_in_foreign_asset
     flatten_futures
     flatten_half_open
+    flatten_lifts_stop
+    flatten_nets_account
+    flatten_retries_rest
     flatten_spot
     flatten_two_symbols
     found_covered_sale
@@ -153,6 +157,7 @@ scripts! { Script, "tests/desk_log",
     resolve_forgotten
     resolve_quarantined
     resolve_unknown
+    restore_ends_flatten
     restored
     restored_stop_is_kept
     rounded_amounts
@@ -409,6 +414,17 @@ impl Script {
             "cancel" => Action::Order(Box::new(OrderAction::Cancel(self.cancel(args)?))),
             "amend" => Action::Order(Box::new(OrderAction::Amend(self.amend(args)?))),
             "close" => Action::Order(Box::new(OrderAction::Close(desk_futures::close(args)?))),
+            "lift" | "reinstate" => {
+                let stop = self.order(args)?;
+                let position = self.state.orders().get(stop).ok_or("no such order")?.position_key();
+                let lift_for = (command == "lift").then_some(Subject::All);
+                Action::Order(Box::new(OrderAction::StopStep(StopStep {
+                    stop,
+                    position,
+                    lift_for,
+                    wall_ms: None,
+                })))
+            }
             "resolve" => {
                 let order = self.order(args)?;
                 let audit = audit("ann", command, &order.to_string(), "checked");

@@ -56,9 +56,9 @@ async function flattenPlan(scope) {
   if (failure) return `The orders cannot be listed: ${printable(failure.message)}.`;
 
   /** @type {FlattenPlan} */
-  const { orders, left } = body;
+  const { orders, left, warnings = [] } = body;
   const sent = orders.map((order) => printable(`${order.side} ${order.quantity} ${positionName(order)} on ${order.account}`));
-  return `It sends: ${[sent.join(", ") || "no order", ...left.map(leftOpen)].join("; ")}.`;
+  return `It sends: ${[sent.join(", ") || "no order", ...left.map(leftOpen), ...warnings.map(printable)].join("; ")}.`;
 }
 
 /** @param {LeftPosition} position */

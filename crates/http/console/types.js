@@ -287,6 +287,7 @@
  * @typedef {{
  *   left: Array<LeftPosition>,
  *   orders: Array<PlannedClose>,
+ *   warnings: Array<string>,
  * }} FlattenPlan
  */
 

@@ -103,6 +103,8 @@ record! {
 pub struct FlattenPlan {
     pub orders: Vec<PlannedClose>,
     pub left: Vec<LeftPosition>,
+    /// Known obstacles that would delay the orders, and sales that take an account further from zero.
+    pub warnings: Vec<String>,
 }
 
 record! {
@@ -121,8 +123,8 @@ record! {
 }
 
 impl From<v1::PlanFlattenResponse> for FlattenPlan {
-    fn from(v1::PlanFlattenResponse { header: _, orders, left }: v1::PlanFlattenResponse) -> Self {
-        Self { orders: list(orders), left: list(left) }
+    fn from(v1::PlanFlattenResponse { header: _, orders, left, warnings }: v1::PlanFlattenResponse) -> Self {
+        Self { orders: list(orders), left: list(left), warnings }
     }
 }
 

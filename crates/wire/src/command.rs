@@ -272,6 +272,7 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::CancelOrder(cancel) => order(OrderAction::Cancel(cancel.try_into()?)),
             kind::Action::ReplaceOrder(replace) => order(OrderAction::Replace(replace.try_into()?)),
             kind::Action::AmendOrder(amend) => order(OrderAction::Amend(amend.try_into()?)),
+            kind::Action::StopStep(step) => order(OrderAction::StopStep(step.try_into()?)),
             kind::Action::ClosePosition(close) => order(OrderAction::Close(close.try_into()?)),
             kind::Action::ReportOrder(report) => order(OrderAction::Report(report.try_into()?)),
             kind::Action::ResolveOrder(resolve) => order(resolve.try_into()?),
@@ -395,6 +396,7 @@ fn order_kind(action: &OrderAction) -> kind::Action {
         OrderAction::Cancel(cancel) => kind::Action::CancelOrder(cancel.into()),
         OrderAction::Replace(replace) => kind::Action::ReplaceOrder(replace.into()),
         OrderAction::Amend(amend) => kind::Action::AmendOrder(amend.into()),
+        OrderAction::StopStep(step) => kind::Action::StopStep(step.into()),
         OrderAction::Close(close) => kind::Action::ClosePosition(close.into()),
         OrderAction::Report(report) => kind::Action::ReportOrder(report.into()),
         OrderAction::Resolve { order, audit } => {

@@ -10,6 +10,7 @@ use domain::trading::BlockCause;
 use domain::trading::Draft;
 use domain::trading::account::OnDifference;
 use domain::trading::command::TradingAction;
+use domain::trading::flatten::RestKind;
 use domain::trading::limits::Limits;
 use domain::{Action, Command, FeatureLevel, IdempotencyKey, LogTime, Stamp};
 use prost::Message;
@@ -95,6 +96,7 @@ fn is_order_of_level_5(action: &OrderAction) -> bool {
         | OrderAction::Cancel(_)
         | OrderAction::Replace(_)
         | OrderAction::Amend(_)
+        | OrderAction::StopStep(_)
         | OrderAction::Close(_) => false,
     }
 }
@@ -165,6 +167,7 @@ fn is_of_level_6(action: &TradingAction) -> bool {
 
 fn is_of_level_7(action: &TradingAction) -> bool {
     match action {
+        TradingAction::EndFlatten { rests, .. } => rests.iter().any(|rest| rest.kind != RestKind::Final),
         TradingAction::Configure { draft, .. } => {
             draft.strategies.iter().any(|strategy| strategy.protect_positions || strategy.stop_required)
         }
@@ -190,6 +193,7 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         Action::Order(order) if matches!(&**order, OrderAction::Report(report) if report.has_conditions()) => {
             7
         }
+        Action::Order(order) if matches!(**order, OrderAction::StopStep(_)) => 7,
         Action::Trading(trading) if is_of_level_7(trading) => 7,
         Action::Release { is_failure: true, .. }
         | Action::MoveElement { .. }

@@ -2,10 +2,14 @@
 //!
 //! The list is a forecast from the log. The leader decides on each order after the cancels, by what the exchange shows then.
 
-use domain::orders::Side;
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::orders::id::OrderId;
+use domain::orders::order::TermAndTime;
+use domain::orders::{Side, Status as OrderStatus};
 use domain::trading::account::AccountMode;
 use domain::trading::flatten::{Flatten, Rest};
-use domain::trading::venue::{Instrument, Market};
+use domain::trading::venue::Market;
 use domain::trading::{PositionKey, Subject, Total};
 use domain::{AccountId, State, level};
 use tonic::Status;
@@ -17,6 +21,8 @@ use crate::order::enums::{position_side_to_wire, side_to_wire};
 use crate::refusal::Reason;
 
 const DIRECT: &str = "the account is direct, so only its bot can close it";
+const REMOVED: &str = "the desk no longer has the account";
+const DUST: &str = "dust, below the exchange's minimum or step";
 
 /// Refuses a kill switch that could not close the positions of its scope. To engage it without that would look like a success.
 pub(super) fn check(state: &State, subject: &Subject, keep_stops: bool) -> Result<(), Status> {
@@ -35,7 +41,11 @@ pub(super) fn check(state: &State, subject: &Subject, keep_stops: bool) -> Resul
 }
 
 /// Returns the market orders that would close the positions of a scope, and what they would leave.
-pub(super) fn plan(state: &State, subject: &Subject) -> Result<v1::PlanFlattenResponse, Status> {
+pub(super) fn plan(
+    state: &State,
+    subject: &Subject,
+    present: TermAndTime,
+) -> Result<v1::PlanFlattenResponse, Status> {
     // An empty list for a misspelled name would look like a flat desk.
     let keys = state.positions_to_flatten(subject);
     if keys.is_empty() && !state.trading().configuration.has_subject(subject) {
@@ -43,53 +53,109 @@ pub(super) fn plan(state: &State, subject: &Subject) -> Result<v1::PlanFlattenRe
     }
 
     let mut plan = v1::PlanFlattenResponse::default();
+    let stops = state.protective_stops_in(subject);
+    let mut planned = BTreeMap::new();
     for key in keys {
-        let held = state.trading().quantity(&key);
-        let (closed, cause) = closable(state, &key, held);
+        let held = state.trading().held(&key);
+        let (closed, cause) = closable(state, subject, &key, &stops, &planned);
 
-        if !closed.is_zero() {
-            plan.orders.push(closing_order(&key, closed));
-        }
         if closed != held {
             plan.left.push(left(&key, held.minus(closed), cause));
         }
+        if !closed.is_zero() {
+            plan.orders.push(closing_order(&key, closed));
+            planned.insert(key, closed);
+        }
     }
+
+    let obstacles: BTreeSet<_> = planned.keys().flat_map(|key| obstacles(state, key, present)).collect();
+    plan.warnings = overshoots(state, subject);
+    plan.warnings.extend(obstacles);
     Ok(plan)
 }
 
-/// Returns the part of a position that a market order would close, and the cause of any rest.
-fn closable(state: &State, key: &PositionKey, held: Total) -> (Total, &'static str) {
-    if is_direct(state, &key.account) {
-        return (Total::ZERO, DIRECT);
+/// Returns the part of a position that a market order would close, and the cause of any rest. `stops` are the protective stops of the
+/// scope, and `planned` the orders for earlier positions.
+fn closable(
+    state: &State,
+    subject: &Subject,
+    key: &PositionKey,
+    stops: &BTreeSet<OrderId>,
+    planned: &BTreeMap<PositionKey, Total>,
+) -> (Total, &'static str) {
+    let configuration = &state.trading().configuration;
+    let held = state.trading().held(key);
+    match configuration.account(&key.account) {
+        None => return (Total::ZERO, REMOVED),
+        Some(account) if account.mode == AccountMode::Direct => return (Total::ZERO, DIRECT),
+        // The exchange waives its minimum for an order that it knows to reduce.
+        Some(account) if account.market() == Market::Linear => return (held, ""),
+        Some(_) => {}
     }
-    let Some(instrument) = state.trading().configuration.instrument_of(&key.account, &key.symbol) else {
+
+    let Some(instrument) = configuration.instrument_of(&key.account, &key.symbol) else {
         return (Total::ZERO, "the desk no longer has the symbol");
     };
+    let is_dust = |quantity: Total| state.is_dust(key, quantity.absolute());
 
-    // The exchange waives its minimum for an order that it knows to reduce.
-    if instrument.market == Market::Linear {
-        return (held, "");
-    }
-    if held < Total::ZERO {
-        return (Total::ZERO, "a short position on Spot is not bought back");
-    }
-
-    // The open sales are canceled first.
-    let sellable = state.flattenable(key).plus(state.exposures().own(key).sell).min(held);
+    let own = state.forecast_sale(key, stops.iter().copied()).min(held);
+    let sellable =
+        state.sale_limit(subject, key, planned).map_or(own, |limit| limit.min(own)).max(Total::ZERO);
     let rounded = Total::from(sellable.decimal().rounded_down_to(instrument.step));
-    let cause = if sellable < held {
-        "sales by hand have taken it"
+    let closed = if is_dust(rounded) { Total::ZERO } else { rounded };
+
+    let cause = if is_dust(held.minus(closed)) {
+        DUST
+    } else if held < Total::ZERO {
+        "a short position on Spot is not bought back"
+    } else if sellable < own {
+        "short positions on the account offset it"
     } else {
-        "it is below the exchange's minimum or step"
+        "sales by hand have taken it, or restored orders lock it"
     };
-    (if is_too_small(state, key, instrument, rounded) { Total::ZERO } else { rounded }, cause)
+    (closed, cause)
 }
 
-fn is_too_small(state: &State, key: &PositionKey, instrument: &Instrument, quantity: Total) -> bool {
-    let price = state.trading().account_price(&key.account, &key.symbol, state.wall_ms().unwrap_or_default());
-    let notional = price.map(|market| quantity.times(market.price).times(instrument.contract_size));
-    quantity < instrument.quantity_min.into()
-        || notional.is_some_and(|notional| notional < instrument.notional_min.into())
+/// Describes everything in the log that would delay the order for a position.
+fn obstacles(state: &State, key: &PositionKey, present: TermAndTime) -> Vec<String> {
+    let PositionKey { account, symbol, .. } = key;
+    let mut causes: Vec<_> =
+        state.obstacles_to_closing(key, present).iter().map(ToString::to_string).collect();
+
+    let mut open = state.orders().open_in(account, symbol).into_iter();
+    let unknown =
+        open.find(|order| order.status(present) == OrderStatus::SubmitUnknown && state.delays_closing(order));
+    causes.extend(unknown.map(|order| format!("the outcome of order {} is unknown", order.id)));
+
+    causes
+        .iter()
+        .map(|cause| format!("{symbol} on account {account} cannot be closed now: {cause}"))
+        .collect()
+}
+
+/// Warns of each order that takes its account further from zero. Only the flatten of one strategy sends such orders.
+pub(super) fn overshoots(state: &State, subject: &Subject) -> Vec<String> {
+    if !matches!(subject, Subject::Strategy(_)) {
+        return Vec::new();
+    }
+
+    let stops = state.protective_stops_in(subject);
+    let closed = |key: &PositionKey| closable(state, subject, key, &stops, &BTreeMap::new()).0;
+    state.positions_to_flatten(subject).iter().filter_map(|key| overshoot(state, key, closed(key))).collect()
+}
+
+fn overshoot(state: &State, key: &PositionKey, closed: Total) -> Option<String> {
+    let PositionKey { account, symbol, .. } = key;
+    let holders = PositionKey::rows_in(&state.trading().counters.positions, account, symbol);
+    let before: Total = holders
+        .filter(|(other, _)| other.position_side == key.position_side)
+        .map(|(other, _)| state.trading().held(other))
+        .sum();
+    let after = before.minus(closed);
+
+    (after.absolute() > before.absolute()).then(|| {
+        format!("this takes account {account} further from zero, from {before} to {after} {symbol}, because other positions offset this one")
+    })
 }
 
 fn closing_order(key: &PositionKey, position: Total) -> v1::PlannedClose {
@@ -110,8 +176,16 @@ pub(super) fn progress(state: &State, subject: &Subject, flatten: &Flatten) -> v
         .rests
         .iter()
         .flat_map(|(account, rests)| rests.iter().map(move |rest| rest_to_wire(account, rest)));
-    let direct = state.positions_to_flatten(subject).into_iter().filter(|key| is_direct(state, &key.account));
-    let direct = direct.map(|key| left(&key, state.trading().quantity(&key), DIRECT));
+    let positions = state.positions_to_flatten(subject);
+    let direct = positions.iter().filter(|key| is_direct(state, &key.account));
+    let direct = direct.map(|key| left(key, state.trading().held(key), DIRECT));
+
+    // No leader reports the rests of an account that has left the desk.
+    let removed = positions.iter().filter(|key| {
+        state.trading().configuration.account(&key.account).is_none()
+            && !flatten.rests.contains_key(&key.account)
+    });
+    let rests = rests.chain(removed.map(|key| left(key, state.trading().held(key), REMOVED)));
 
     v1::Flatten {
         pending_accounts: flatten.pending.iter().map(ToString::to_string).collect(),

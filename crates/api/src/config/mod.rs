@@ -6,6 +6,7 @@ use consensus::{AuditPage, AuditQuery, Replica};
 use domain::Audit;
 use domain::limits::TEXT_BYTES_MAX;
 use domain::orders::id::Tag;
+use domain::orders::order::TermAndTime;
 use domain::orders::reason::Mode;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{Configuration, Problem, Revision, SwitchResult};
@@ -192,8 +193,10 @@ impl ConfigService for Config {
                 Reason::Invalid.status(format!("{field}: must not be true when the kill switch is released"))
             );
         }
+        let mut overshoots = String::new();
         if flatten {
             flatten::check(&self.replica.local(), &subject, keep_stops)?;
+            overshoots = flatten::overshoots(&self.replica.local(), &subject).join("; ");
         }
 
         let reason = if engaged { cut(reason) } else { require_reason(reason)? };
@@ -215,6 +218,8 @@ impl ConfigService for Config {
         };
         let warning = if engaged && self.is_taken_back(&header, &subject).await {
             "this request_id has run before, and the kill switch was released since; to engage it again, use a new one".into()
+        } else if flatten {
+            overshoots
         } else if engaged {
             switch::unknown_trader_warning(&self.replica.local(), &subject)
         } else {
@@ -233,10 +238,11 @@ impl ConfigService for Config {
         request: Request<v1::PlanFlattenRequest>,
     ) -> Result<Response<v1::PlanFlattenResponse>, Status> {
         let subject = switch::subject(request.into_inner().subject)?;
-        let plan = |state: &State| {
-            flatten::check(state, &subject, false).and_then(|()| flatten::plan(state, &subject))
-        };
-        let (header, plan) = self.read(plan).await?;
+        let reading = self.replica.read().await.map_err(from_read)?;
+        let (header, plan) = read_state(&self.replica, &reading, |state, now| {
+            let present = TermAndTime { term: reading.term, now };
+            flatten::check(state, &subject, false).and_then(|()| flatten::plan(state, &subject, present))
+        });
         Ok(Response::new(v1::PlanFlattenResponse { header: Some(header), ..plan? }))
     }
 

@@ -129,3 +129,15 @@ async fn progress_shows_rests_and_direct_accounts() {
         (Short, "-1", "halted")
     );
 }
+
+#[tokio::test]
+async fn plan_names_a_tripped_breaker() {
+    let fixture = Fixture::new().await;
+    fixture.assign("desk", PositionSide::Both, "1").await;
+    fixture
+        .trading(TradingAction::SetBreaker { venue: name("sim"), forced_open: true, audit: audit() })
+        .await;
+
+    let warnings = fixture.plan("all").await.unwrap().warnings;
+    assert!(warnings.iter().any(|warning| warning.contains("circuit breaker")), "{warnings:?}");
+}

@@ -63,7 +63,8 @@ impl Drop for HoldGuard<'_> {
     }
 }
 
-/// Returns whether a command has a new order. A replacement, an amendment and a closing order are new orders; a cancel is none.
+/// Returns whether a command has a new order. A replacement, an amendment and each step of a flatten count as one; a cancel
+/// does not.
 pub(crate) fn has_new_order(commands: &[Command]) -> bool {
     commands.iter().any(|command| any_new_order(&command.action, &|_| true))
 }
@@ -72,8 +73,11 @@ pub(crate) fn has_new_order(commands: &[Command]) -> bool {
 pub(crate) fn any_new_order(action: &Action, matches: &impl Fn(&OrderAction) -> bool) -> bool {
     match action {
         Action::Order(order) => {
-            let is_new =
-                order.submit().is_some() || matches!(**order, OrderAction::Amend(_) | OrderAction::Close(_));
+            let is_new = order.submit().is_some()
+                || matches!(
+                    **order,
+                    OrderAction::Amend(_) | OrderAction::Close(_) | OrderAction::StopStep(_)
+                );
             is_new && matches(order)
         }
         Action::Transaction { actions, .. } => actions.iter().any(|action| any_new_order(action, matches)),
@@ -88,6 +92,7 @@ fn place_of<'a>(order: &'a OrderAction, state: &'a State) -> Option<(&'a Account
             state.orders().get(amend.order).map(|order| (order.account(), order.symbol()))
         }
         OrderAction::Close(close) => Some((&close.position.account, &close.position.symbol)),
+        OrderAction::StopStep(step) => Some((&step.position.account, &step.position.symbol)),
         _ => order.submit().map(|submit| (&submit.intent.account, &submit.intent.symbol)),
     }
 }

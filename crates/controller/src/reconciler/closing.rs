@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::limits::FLATTEN_ROUNDS_MAX;
-use domain::orders::command::Close;
+use domain::orders::command::{Close, StopStep};
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, TermAndTime};
 use domain::orders::report::Text;
@@ -16,14 +16,14 @@ use domain::trading::flatten::{Rest, RestKind};
 use domain::trading::futures::PositionName;
 use domain::trading::venue::{Instrument, Market};
 use domain::trading::{BlockCause, PositionKey, Subject, Total, TradingBlock};
-use domain::{AccountId, Asset, Decimal, State, StrategyId, Symbol};
+use domain::{AccountId, Asset, Decimal, State, StrategyId, Symbol, level};
 use venue::Holdings;
 
 use super::inquiry::needs_operator;
 use crate::limits::{CLOSING_ORDERS_PER_PASS, CLOSING_PARTS_MAX};
 use crate::rules::Rules;
 
-const UNOWNED: &str = "no strategy has the position";
+pub(super) const UNOWNED: &str = "no strategy has the position";
 
 /// The log and the exchange, as one pass sees them.
 pub(super) struct Pass<'a> {
@@ -33,6 +33,9 @@ pub(super) struct Pass<'a> {
     pub(super) account: &'a AccountId,
     pub(super) holdings: &'a Holdings,
     pub(super) rules: &'a Rules,
+    pub(super) read_lag_ms: u64,
+    /// Whether the flatten has ended on the account, so that only its rests are left to close.
+    pub(super) has_ended: bool,
     /// See [`awaited_orders`].
     pub(super) awaited: BTreeMap<Symbol, OrderId>,
     /// Positions on which the exchange has disagreed for longer than its read lag, each with its quantity in the log.
@@ -44,6 +47,9 @@ pub(super) struct Pass<'a> {
 #[derive(Default)]
 pub(super) struct Plan {
     pub(super) orders: Vec<Close>,
+    /// Orders for futures positions that have used up their rounds. The flatten does not wait for them.
+    pub(super) retries: Vec<Close>,
+    pub(super) stop_steps: BTreeMap<OrderId, StopStep>,
     pub(super) rests: Vec<Rest>,
     /// The first reason why the flatten cannot end yet.
     pub(super) waits_for: Option<String>,
@@ -52,11 +58,11 @@ pub(super) struct Plan {
 }
 
 /// Reason why a pass sends no order for a position.
-enum Hindrance {
+pub(super) enum Hindrance {
     /// A later pass may.
     Wait(String),
     /// The position remains.
-    Rest(String),
+    Rest(String, RestKind),
 }
 
 impl Pass<'_> {
@@ -70,6 +76,17 @@ impl Pass<'_> {
         // An open order can still make a position. One in a halted symbol cannot, and could not be canceled either.
         let mut awaited = self.awaited.iter().filter(|(symbol, _)| self.halt(symbol).is_none());
         plan.waits_for = awaited.next().map(|(symbol, order)| awaiting(symbol, *order)).or(plan.waits_for);
+
+        if self.state.level() < level::PROTECTION {
+            plan.retries.clear();
+            plan.rests.iter_mut().for_each(|rest| rest.kind = RestKind::Final);
+        }
+
+        // Retries that overlap could keep the flatten from ever ending.
+        let mut awaited = self.awaited.values().filter_map(|id| self.state.orders().get(*id));
+        if !self.has_ended && awaited.any(|order| order.is_closing) {
+            plan.retries.clear();
+        }
         plan
     }
 
@@ -97,7 +114,7 @@ impl Pass<'_> {
     /// Returns the orders that close a futures position, of which the exchange shows this quantity.
     fn reduce(&self, key: &PositionKey, shown: Total, plan: &mut Plan) -> Result<Vec<Close>, Hindrance> {
         let logged = self.state.trading().account_position(self.account, &key.symbol, key.position_side);
-        let instrument = self.check_symbol(&key.symbol)?;
+        self.check_symbol(&key.symbol, RestKind::Retried)?;
 
         // While the query may lag, only the part on which both agree is closed. An order for more would be refused.
         let mut quantity = shown;
@@ -107,87 +124,43 @@ impl Pass<'_> {
                 return wait(format!("the exchange shows {shown} in {}, and the log {logged}", key.symbol));
             }
         }
-        if quantity.is_zero() {
+
+        let side = if quantity > Total::ZERO { Side::Sell } else { Side::Buy };
+        let mut size = quantity.absolute();
+        if self.has_ended {
+            size = size.min(self.state.retry_room(self.subject, key, side));
+        }
+        if size <= Total::ZERO {
             return Ok(Vec::new());
         }
 
-        let side = if quantity > Total::ZERO { Side::Sell } else { Side::Buy };
-        let parts = self.parts(&key.symbol, instrument, quantity.decimal().absolute())?;
-        self.next_round(key, side, parts)
-    }
-
-    /// Plans a sale for each long position of a strategy. They share the free balances.
-    fn plan_sales(&self, plan: &mut Plan) {
-        let trading = self.state.trading();
-        let mut free = self.holdings.free.clone();
-        for key in self.logged_positions() {
-            let orders = self.sell(&key, &mut free, plan);
-            plan.add(&key.symbol, key.position_side, trading.quantity(&key), orders);
-        }
-
-        for key in trading.counters.positions.keys() {
-            let is_unowned = key.account == *self.account && key.holder.strategy().is_none();
-            let quantity = trading.quantity(key);
-            if is_unowned && quantity > Total::ZERO && is_in_scope(self.subject, &key.symbol, None) {
-                plan.add(&key.symbol, key.position_side, quantity, rest(UNOWNED));
-            }
-        }
-    }
-
-    /// Returns the orders that sell a Spot position, and takes their quantity from the `free` balances.
-    fn sell(
-        &self,
-        key: &PositionKey,
-        free: &mut BTreeMap<Asset, Decimal>,
-        plan: &mut Plan,
-    ) -> Result<Vec<Close>, Hindrance> {
-        let logged = self.state.trading().quantity(key);
-        let instrument = self.check_symbol(&key.symbol)?;
-        if logged < Total::ZERO {
-            return rest("the position is short, and on Spot a flatten only sells");
-        }
-
-        let wanted = self.state.flattenable(key).decimal();
-        if !wanted.is_positive() {
-            return rest("open or unassigned sales, or trades in another symbol, cover the position");
-        }
-        self.sale_parts(key, instrument, wanted)?;
-
-        // A balance that differs can mean a sale that the log lacks. One that is not free can be from before the cancels.
-        let base = &instrument.base;
-        let available = free.entry(base.clone()).or_default();
-        if (!self.is_balance_as_logged(base) || *available < wanted) && !self.has_lasted(key, logged, plan) {
-            return wait(format!(
-                "the balance of {base} does not confirm the position in {} yet",
-                key.symbol
-            ));
-        }
-
-        let Ok(parts) = self.sale_parts(key, instrument, wanted.min(*available)) else {
-            return rest(format!("only {} {base} are free", Total::from(*available)));
+        // A position is a multiple of the step, so it can be closed although the desk has lost its symbol.
+        let parts = match self.state.trading().configuration.instrument_of(self.account, &key.symbol) {
+            Some(instrument) => self.parts(&key.symbol, instrument, size.decimal())?,
+            None => vec![size.decimal()],
         };
-        let orders = self.next_round(key, Side::Sell, parts)?;
-        *available = orders.iter().fold(*available, |left, order| left.saturating_minus(order.quantity));
-        Ok(orders)
+
+        let is_exhausted = self.state.flatten_rounds(self.subject, key) >= FLATTEN_ROUNDS_MAX;
+        if is_exhausted && plan.retries.len() < CLOSING_ORDERS_PER_PASS {
+            plan.retries.extend(self.round(key, side, parts.clone(), FLATTEN_ROUNDS_MAX).unwrap_or_default());
+        }
+        self.next_round(key, side, parts, RestKind::Retried)
     }
 
     /// Returns the positions of the account that the log has for strategies in the scope.
-    fn logged_positions(&self) -> impl Iterator<Item = PositionKey> {
+    pub(super) fn logged_positions(&self) -> impl Iterator<Item = PositionKey> {
         self.state.positions_to_flatten(self.subject).into_iter().filter(|key| key.account == *self.account)
     }
 
-    /// Returns the instrument of a symbol whose positions can be judged now.
-    fn check_symbol(&self, symbol: &Symbol) -> Result<&Instrument, Hindrance> {
-        let Some(instrument) = self.state.trading().configuration.instrument_of(self.account, symbol) else {
-            return rest("the desk does not have the symbol");
-        };
+    /// Fails unless the positions in a symbol can be judged now. A halt makes them rests of this kind.
+    pub(super) fn check_symbol(&self, symbol: &Symbol, kind: RestKind) -> Result<(), Hindrance> {
         if let Some(block) = self.halt(symbol) {
-            return rest(block.to_string());
+            return Err(Hindrance::Rest(block.to_string(), kind));
         }
 
-        match self.awaited.get(symbol) {
-            Some(order) => wait(awaiting(symbol, *order)),
-            None => Ok(instrument),
+        match self.awaited.get(symbol).and_then(|id| self.state.orders().get(*id)) {
+            Some(order) if delays_round(self.state, order) => wait(awaiting(symbol, order.id)),
+            _ => Ok(()),
         }
     }
 
@@ -198,41 +171,13 @@ impl Pass<'_> {
     }
 
     /// Notes that the exchange disagrees about a position. Returns whether it has done so for longer than its read lag.
-    fn has_lasted(&self, key: &PositionKey, logged: Total, plan: &mut Plan) -> bool {
+    pub(super) fn has_lasted(&self, key: &PositionKey, logged: Total, plan: &mut Plan) -> bool {
         plan.doubted.insert(key.clone(), logged);
         self.settled.get(key) == Some(&logged)
     }
 
-    /// Returns whether the exchange shows the expected balance. One with a finding does not count: that can be an unseen sale.
-    fn is_balance_as_logged(&self, asset: &Asset) -> bool {
-        let expected =
-            self.state.trading().balances.get(self.account).map(|logged| logged.of(asset).expected());
-        expected == self.holdings.balances.get(asset).map(|actual| Total::from(*actual))
-    }
-
-    /// Splits a sale into orders. Unlike a reducing order of futures, it must reach the minimum notional.
-    fn sale_parts(
-        &self,
-        key: &PositionKey,
-        instrument: &Instrument,
-        quantity: Decimal,
-    ) -> Result<Vec<Decimal>, Hindrance> {
-        let parts = self.parts(&key.symbol, instrument, quantity)?;
-
-        let minimum = self.listed(&key.symbol, instrument).notional_min;
-        let price = self.state.trading().market_price(
-            self.account,
-            &key.symbol,
-            self.state.wall_ms().unwrap_or_default(),
-        );
-        if price.is_some_and(|price| instrument.valuation(price).notional(parts[0]) < minimum.into()) {
-            return rest(format!("below the minimum order of {minimum} {}", instrument.quote));
-        }
-        Ok(parts)
-    }
-
     /// Splits a quantity into market orders that the exchange accepts. There is at least one.
-    fn parts(
+    pub(super) fn parts(
         &self,
         symbol: &Symbol,
         instrument: &Instrument,
@@ -244,35 +189,41 @@ impl Pass<'_> {
 
         let parts = split(quantity, step, largest);
         if parts.first().is_none_or(|smallest| *smallest < quantity_min) {
-            return rest(format!(
-                "below the minimum order of {} {}",
-                quantity_min.max(step),
-                instrument.base
-            ));
+            return dust(quantity_min.max(step), &instrument.base);
         }
         Ok(parts)
     }
 
     /// Returns the exchange's rules of a symbol, or else those of the `desk`. A coarser step in the desk must not leave a rest.
-    fn listed<'a>(&'a self, symbol: &Symbol, desk: &'a Instrument) -> &'a Instrument {
+    pub(super) fn listed<'a>(&'a self, symbol: &Symbol, desk: &'a Instrument) -> &'a Instrument {
         self.rules.get(symbol).and_then(|rules| rules.as_ref()?.instrument.as_ref()).unwrap_or(desk)
     }
 
-    /// Returns the orders of a position's next round, if it has one left and may begin it now.
-    fn next_round(
+    /// Returns the orders of a position's next round. Without a round left, the position is a rest of this kind.
+    pub(super) fn next_round(
         &self,
         key: &PositionKey,
         side: Side,
         parts: Vec<Decimal>,
+        kind: RestKind,
     ) -> Result<Vec<Close>, Hindrance> {
-        let mass_cancel = self.state.trading().switches.mass_cancels.get(self.subject);
-        let rounds =
-            mass_cancel.and_then(|mass_cancel| mass_cancel.flatten.as_ref()?.rounds.get(key).copied());
-        let round = rounds.unwrap_or(0) + 1;
+        let round = self.state.flatten_rounds(self.subject, key) + 1;
         if round > FLATTEN_ROUNDS_MAX {
-            return rest(format!("still open after {FLATTEN_ROUNDS_MAX} rounds{}", self.last_failure(key)));
+            let cause = format!("still open after {FLATTEN_ROUNDS_MAX} rounds{}", self.last_failure(key));
+            return Err(Hindrance::Rest(cause, kind));
         }
-        if self.pausing.contains(key) {
+        self.round(key, side, parts, round)
+    }
+
+    /// Returns the orders of a round, if it may begin now.
+    fn round(
+        &self,
+        key: &PositionKey,
+        side: Side,
+        parts: Vec<Decimal>,
+        round: u32,
+    ) -> Result<Vec<Close>, Hindrance> {
+        if round > 1 && self.pausing.contains(key) {
             return wait(format!(
                 "{} is still open after round {}{}",
                 key.symbol,
@@ -296,19 +247,26 @@ impl Pass<'_> {
     }
 
     /// Describes the exchange's refusal of a position's last closing order, after a colon. Empty if there was none.
-    fn last_failure(&self, key: &PositionKey) -> String {
-        let last =
-            self.state.orders().iter().rev().find(|order| order.is_closing && order.position_key() == *key);
-        match last.and_then(|order| order.venue.refused.as_ref()) {
+    pub(super) fn last_failure(&self, key: &PositionKey) -> String {
+        match self.last_closing_order(key).and_then(|order| order.venue.refused.as_ref()) {
             Some(rejection) => format!(": {} ({})", rejection.message, rejection.code),
             None => String::new(),
         }
     }
+
+    pub(super) fn last_closing_order(&self, key: &PositionKey) -> Option<&Order> {
+        let mut newest_first = self.state.orders().iter().rev().map(|row| &**row);
+        newest_first.find(|order| order.is_closing && !order.is_stop() && order.position_key() == *key)
+    }
 }
 
 impl Plan {
+    pub(super) fn has_room(&self) -> bool {
+        self.orders.len() + self.stop_steps.len() < CLOSING_ORDERS_PER_PASS
+    }
+
     /// Adds the decision about a position of this quantity.
-    fn add(
+    pub(super) fn add(
         &mut self,
         symbol: &Symbol,
         position_side: PositionSide,
@@ -317,17 +275,17 @@ impl Plan {
     ) {
         match orders {
             // The next pass takes the positions for which this one has no room.
-            Ok(orders) if self.orders.len() < CLOSING_ORDERS_PER_PASS => self.orders.extend(orders),
+            Ok(orders) if self.has_room() => self.orders.extend(orders),
             Ok(_) => {}
             Err(Hindrance::Wait(reason)) => _ = self.waits_for.get_or_insert(reason),
-            Err(Hindrance::Rest(_)) if quantity.is_zero() => {}
-            Err(Hindrance::Rest(cause)) => {
+            Err(Hindrance::Rest(..)) if quantity.is_zero() => {}
+            Err(Hindrance::Rest(cause, kind)) => {
                 self.rests.push(Rest {
                     symbol: symbol.clone(),
                     position_side,
                     quantity,
                     cause: Text::new(&cause),
-                    kind: RestKind::Final,
+                    kind,
                 });
             }
         }
@@ -342,7 +300,7 @@ pub(super) fn awaited_orders(
     account: &AccountId,
 ) -> BTreeMap<Symbol, OrderId> {
     let orders = state.orders();
-    let is_closing = |order: &Order| order.is_closing && order.end_at_venue().is_none();
+    let is_closing = |order: &Order| order.is_closing && !order.is_stop() && order.end_at_venue().is_none();
     let lacks_fills = |order: &Order| order.flags().fills_pending && !needs_operator(order);
 
     let resting = orders.symbols_in_use(account).flat_map(|(symbol, _)| orders.resting(account, symbol));
@@ -359,15 +317,20 @@ pub(super) fn awaited_orders(
     let uncanceled = open.into_iter().flatten().filter_map(|id| orders.get(*id));
 
     // An order that the exchange has forgotten needs an operator, and must not keep a position open.
-    uncanceled
-        .chain(unfinished)
-        .filter(|order| !order.flags().forgotten)
-        .map(|order| (order.symbol().clone(), order.id))
-        .collect()
+    let mut awaited: Vec<_> = uncanceled.chain(unfinished).filter(|order| !order.flags().forgotten).collect();
+
+    // The last order of a symbol is the one that stays in the map.
+    awaited.sort_by_key(|order| delays_round(state, order));
+    awaited.into_iter().map(|order| (order.symbol().clone(), order.id)).collect()
+}
+
+/// Returns whether an awaited order delays the next round in its symbol, and not only the end of the flatten.
+pub(super) fn delays_round(state: &State, order: &Order) -> bool {
+    order.is_closing || order.end_at_venue().is_some() || state.delays_closing(order)
 }
 
 /// Returns whether a kill switch covers a position, given that it covers the account.
-fn is_in_scope(subject: &Subject, symbol: &Symbol, holder: Option<&StrategyId>) -> bool {
+pub(super) fn is_in_scope(subject: &Subject, symbol: &Symbol, holder: Option<&StrategyId>) -> bool {
     match subject {
         Subject::All | Subject::Venue(_) | Subject::Account(_) => true,
         Subject::Strategy(strategy) => holder == Some(strategy),
@@ -396,16 +359,20 @@ fn split(quantity: Decimal, step: Decimal, largest: Decimal) -> Vec<Decimal> {
     parts
 }
 
-fn awaiting(symbol: &Symbol, order: OrderId) -> String {
+pub(super) fn awaiting(symbol: &Symbol, order: OrderId) -> String {
     format!("order {order} in {symbol} is open, unknown, or lacks fills")
 }
 
-fn wait<T>(reason: String) -> Result<T, Hindrance> {
+pub(super) fn wait<T>(reason: String) -> Result<T, Hindrance> {
     Err(Hindrance::Wait(reason))
 }
 
-fn rest<T>(cause: impl Into<String>) -> Result<T, Hindrance> {
-    Err(Hindrance::Rest(cause.into()))
+pub(super) fn rest<T>(cause: impl Into<String>) -> Result<T, Hindrance> {
+    Err(Hindrance::Rest(cause.into(), RestKind::Final))
+}
+
+pub(super) fn dust<T>(minimum: Decimal, asset: &Asset) -> Result<T, Hindrance> {
+    Err(Hindrance::Rest(format!("dust, below the minimum order of {minimum} {asset}"), RestKind::Dust))
 }
 
 #[cfg(test)]

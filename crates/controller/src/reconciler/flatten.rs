@@ -2,23 +2,23 @@
 //!
 //! Each *pass* reads the account at the exchange, and proposes the market orders of its [plan](super::closing). The flatten ends when
 //! a pass finds nothing to close and nothing to wait for, and then logs the *rests*: the positions that it had to leave. Until then
-//! `tenure status` shows why it waits.
+//! `tenure status` shows why it waits. On futures the passes go on afterwards, for as long as a rest can still be closed.
 //!
 //! The log has the orders and the rounds, so the next leader continues. Only timers begin anew.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use domain::orders::command::{Close, OrderAction};
+use domain::orders::command::{Close, OrderAction, StopStep};
 use domain::orders::id::OrderId;
 use domain::trading::command::TradingAction;
 use domain::trading::flatten::Rest;
 use domain::trading::{PositionKey, Subject, Total};
-use domain::{Action, Symbol};
+use domain::{Action, Symbol, level};
 use tokio::time::Instant;
 use venue::{Holdings, Purpose, ReadError, ReadKind};
 
-use super::closing::{Pass, Plan, awaited_orders};
+use super::closing::{Pass, Plan, awaited_orders, delays_round};
 use super::{Reconciler, backoff};
 use crate::budget::Priority;
 use crate::limits::{FLATTEN_ROUND_PAUSE, FLATTEN_RULES_WAIT, RETRY_PAUSE, RETRY_PAUSE_MAX};
@@ -30,8 +30,12 @@ struct Timers {
     passed_at: Option<Instant>,
     /// Pause after it, which grows while nothing happens.
     pause: Duration,
-    /// The symbols that had open orders or missing fills then.
-    awaited: BTreeSet<Symbol>,
+    /// The symbols that had open orders or missing fills then, and whether that delayed their next round.
+    awaited: BTreeMap<Symbol, bool>,
+    /// The lifted and reinstated stops that were resting then.
+    resting_stops: BTreeSet<OrderId>,
+    /// Whether only retries are left.
+    has_ended: bool,
     /// Earliest time of each position's next round.
     next_rounds: BTreeMap<PositionKey, Instant>,
     doubts: BTreeMap<PositionKey, Doubt>,
@@ -54,16 +58,16 @@ impl Reconciler<'_> {
         loop {
             rounds.next().await;
 
-            let pending = self.controller.pending_flattens().into_iter();
-            let subjects: Vec<Subject> = pending
-                .filter(|(_, account)| *account == self.handle.account)
-                .map(|(subject, _)| subject)
-                .collect();
-            flattens.retain(|subject, _| subjects.contains(subject));
-            self.handle.faults.lock().flattens.retain(|subject, _| subjects.contains(subject));
+            // A repeated command begins with new timers.
+            let subjects = self.active_flattens();
+            flattens.retain(|subject, timers| {
+                subjects.get(subject).is_some_and(|has_ended| *has_ended || !timers.has_ended)
+            });
+            self.handle.faults.lock().flattens.retain(|subject, _| subjects.contains_key(subject));
 
-            for subject in subjects {
+            for (subject, has_ended) in subjects {
                 let timers = flattens.entry(subject.clone()).or_default();
+                timers.has_ended = has_ended;
                 let reason = match self.check_may_close(began) {
                     Ok(()) if !self.is_pass_due(&subject, timers) => continue,
                     Ok(()) => self.make_pass(&subject, timers).await,
@@ -74,11 +78,28 @@ impl Reconciler<'_> {
         }
     }
 
+    /// Returns the flattens that have work on this account, and whether only their retries are left.
+    fn active_flattens(&self) -> BTreeMap<Subject, bool> {
+        let account = &self.handle.account;
+        let mut active = BTreeMap::new();
+        for (subject, mass_cancel) in &self.state().trading().switches.mass_cancels {
+            let Some(flatten) = &mass_cancel.flatten else { continue };
+            let has_ended = !flatten.pending.contains(account);
+            if !has_ended || flatten.retries(account) {
+                active.insert(subject.clone(), has_ended);
+            }
+        }
+        active
+    }
+
     /// Returns the reason why no closing order could leave now. One that is not sent would use up a round.
     fn check_may_close(&self, leading_since: Instant) -> Result<(), String> {
         let exchange = self.handle.exchange();
         self.controller.check_sender(self.term, self.handle).map_err(|reason| reason.0)?;
-        exchange.admit(Purpose::Order).map_err(|reason| reason.0)?;
+        let passes_breaker = self.is_futures && self.has_level(level::PROTECTION);
+        exchange
+            .admit(if passes_breaker { Purpose::Exit } else { Purpose::Order })
+            .map_err(|reason| reason.0)?;
 
         if exchange.rules.borrow().is_empty() && leading_since.elapsed() < FLATTEN_RULES_WAIT {
             return Err("the rules of the symbols are not read yet".into());
@@ -88,8 +109,19 @@ impl Reconciler<'_> {
 
     /// Returns whether to make a pass now: soon after a symbol has become ready, and otherwise with a growing pause.
     fn is_pass_due(&self, subject: &Subject, timers: &mut Timers) -> bool {
-        let awaited = awaited_orders(&self.state(), subject, &self.handle.account);
-        if !awaited.keys().eq(&timers.awaited) {
+        let state = self.state();
+        let orders = state.orders();
+        let awaited = awaited_orders(&state, subject, &self.handle.account);
+        let delays = |id: &OrderId| orders.get(*id).is_some_and(|order| delays_round(&state, order));
+        let symbols: BTreeMap<_, _> =
+            awaited.iter().map(|(symbol, id)| (symbol.clone(), delays(id))).collect();
+
+        let lifted = state.trading().switches.lifted_stops.keys().filter_map(|id| orders.get(*id));
+        let resting_stops: BTreeSet<_> =
+            lifted.filter(|stop| orders.is_resting(stop)).map(|stop| stop.id).collect();
+        drop(state);
+
+        if symbols != timers.awaited || resting_stops != timers.resting_stops {
             timers.pause = Duration::ZERO;
         }
         if timers.passed_at.is_some_and(|at| at.elapsed() < timers.pause.max(RETRY_PAUSE)) {
@@ -99,7 +131,8 @@ impl Reconciler<'_> {
         self.query_closing_orders(awaited.values().copied());
         timers.passed_at = Some(Instant::now());
         timers.pause = backoff(timers.pause, RETRY_PAUSE_MAX);
-        timers.awaited = awaited.into_keys().collect();
+        timers.awaited = symbols;
+        timers.resting_stops = resting_stops;
         true
     }
 
@@ -120,15 +153,21 @@ impl Reconciler<'_> {
             Err(error) => return format!("the account cannot be read: {error}"),
         };
 
-        let Plan { orders, rests, waits_for, doubted } = self.plan(subject, &holdings, settled, timers);
+        let Plan { mut orders, retries, stop_steps, rests, waits_for, doubted } =
+            self.plan(subject, &holdings, settled, timers);
         self.note_doubts(timers, doubted);
+        self.propose_stop_steps(stop_steps, timers).await;
 
+        if timers.has_ended || waits_for.is_some() {
+            orders.extend(retries);
+        }
         if !orders.is_empty() {
             self.propose_closing(orders, timers).await;
             return "closing orders are being sent".into();
         }
         match waits_for {
             Some(reason) => reason,
+            None if timers.has_ended => "its rests are retried".into(),
             None => self.end_flatten(subject, rests).await,
         }
     }
@@ -161,6 +200,8 @@ impl Reconciler<'_> {
             account,
             holdings,
             rules: &rules,
+            read_lag_ms: self.handle.adapter.read_lag().as_millis() as u64,
+            has_ended: timers.has_ended,
             awaited,
             settled,
             pausing,
@@ -193,6 +234,23 @@ impl Reconciler<'_> {
         for (key, logged) in doubted {
             timers.doubts.entry(key).or_insert(Doubt { logged, visible_at });
         }
+    }
+
+    /// Proposes to lift or to reinstate stops, except those whose cancel is in flight.
+    async fn propose_stop_steps(&self, mut steps: BTreeMap<OrderId, StopStep>, timers: &mut Timers) {
+        let in_flight = self.controller.0.canceling.orders();
+        steps.retain(|stop, _| !in_flight.contains(stop));
+        if steps.is_empty() {
+            return;
+        }
+
+        // The sale must follow the cancel at once. Only a cancel that has failed is repeated with the backoff.
+        if steps.values().any(|step| step.lift_for.is_some()) {
+            timers.resting_stops.extend(steps.keys());
+        }
+
+        let actions = steps.into_values().map(|step| Action::Order(Box::new(OrderAction::StopStep(step))));
+        self.controller.0.replica.propose(actions.collect()).await;
     }
 
     /// Proposes closing orders once. The next pass sees in the log which of them were authorised.

@@ -19,7 +19,7 @@ use crate::harness::{Harness, authorized, name};
 use crate::symbols::{symbol, within};
 
 impl Harness {
-    async fn flatten(&self, subject: Subject) {
+    pub(crate) async fn flatten(&self, subject: Subject) {
         let engage = TradingAction::KillAndCancel {
             subject,
             audit: Box::new(audit()),
@@ -30,7 +30,7 @@ impl Harness {
     }
 
     /// Waits until the only flatten has finished, and returns its rests, each as symbol, quantity and cause.
-    async fn rests(&self) -> Vec<String> {
+    pub(crate) async fn rests(&self) -> Vec<String> {
         let only =
             async || self.leading().await.local().trading().switches.mass_cancels.values().next().cloned();
         within(120, "the end", async || {
@@ -52,7 +52,7 @@ impl Harness {
     }
 
     /// Buys on Spot. The fee is paid in the coins bought.
-    async fn buy_spot(&mut self, symbol: &str, quantity: &str) {
+    pub(crate) async fn buy_spot(&mut self, symbol: &str, quantity: &str) {
         let order = authorized(&self.submit(symbol, Side::Buy, quantity).await);
         self.until(order, &[Status::Open]).await;
         self.end("/fill", symbol, order).await;
@@ -60,7 +60,7 @@ impl Harness {
     }
 
     /// Returns the balance of an asset, as the exchange's trades and these `holdings` give it.
-    async fn spot_balance(&self, symbol: &str, holdings: &str) -> Total {
+    pub(crate) async fn spot_balance(&self, symbol: &str, holdings: &str) -> Total {
         let mut balance: Total = name(holdings);
         for trade in own_rows(&self.operate("GET", "/ledger", Value::Null).await["trades"]) {
             if trade["symbol"] == symbol {
@@ -196,7 +196,7 @@ async fn position_that_the_log_lacks_closes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rest_after_five_rounds_keeps_stop() {
+async fn rest_keeps_stop_and_is_retried() {
     let mut harness = Harness::one_way().await;
     harness.trade(|_| ()).await;
     let stop = harness.rest_futures(stop_loss).await;
@@ -214,6 +214,39 @@ async fn rest_after_five_rounds_keeps_stop() {
     sleep(Duration::from_secs(5)).await;
     assert_eq!((closing_orders(&harness.mass_cancel().await), harness.status(stop).await), (5, Status::Open));
     assert_eq!(harness.note_text(NoteKind::FlattenWaits).await, None);
+    assert!(harness.note_text(NoteKind::FlattenIncomplete).await.is_some_and(|note| note.contains("-4131")));
+
+    // The next leader goes on, and leaves what was bought after the report.
+    harness.fail_over().await;
+    harness.buy_futures_by_hand(SYMBOL).await;
+    harness.quote("futures", SYMBOL, "BUY", "10", "97").await;
+    harness.operate("DELETE", "/faults", Value::Null).await;
+    within(30, "the retry", async || harness.note_text(NoteKind::FlattenIncomplete).await.is_none()).await;
+
+    sleep(Duration::from_secs(25)).await;
+    assert_eq!(harness.futures_position(SYMBOL, PositionSide::Both).await, name("1"));
+    assert_eq!(harness.status(stop).await, Status::Open);
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_entries_delay_no_futures_flatten() {
+    for failures in [1, 5] {
+        let mut harness = Harness::one_way().await;
+        harness.trade(|_| ()).await;
+        harness.quote("futures", SYMBOL, "BUY", "10", "98").await;
+        for _ in 0..failures {
+            harness
+                .fault_of("POST", ORDER, json!({"answer": {"signal": "unknown_error", "executed": false}}))
+                .await;
+            let entry = authorized(&harness.submit_futures(|_| ()).await);
+            harness.until(entry, &[Status::SubmitUnknown]).await;
+        }
+
+        harness.flatten(Subject::All).await;
+        within(3, "the close", async || harness.futures_position(SYMBOL, PositionSide::Both).await.is_zero())
+            .await;
+        assert!(!has_ended(&harness.mass_cancel().await), "an unknown entry can still open a position");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -315,7 +348,7 @@ async fn spot_rests_are_reported_with_causes() {
 
     harness.flatten(Subject::All).await;
     let rests = [
-        "A0003USDT 0.000899: below the minimum order of 0.001 A0003",
+        "A0003USDT 0.000899: dust, below the minimum order of 0.001 A0003",
         "A0004USDT 0.999: the exchange has halted the symbol (HALT)",
         "A0005USDT 0.599: only 0 A0005 are free",
         "A0007USDT 0.999: no strategy has the position",

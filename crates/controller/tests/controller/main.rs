@@ -12,6 +12,7 @@ mod events;
 mod failing_orders;
 mod failover;
 mod flatten;
+mod flatten_stops;
 mod futures;
 mod harness;
 mod keys;

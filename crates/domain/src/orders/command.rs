@@ -28,6 +28,7 @@ pub enum OrderAction {
     Replace(Replace),
     Amend(Amend),
     Close(Close),
+    StopStep(StopStep),
     /// Adds a report to the evidence of an order. A repetition is harmless.
     Report(Report),
     /// Applies an operator's decision about an order that the reports leave unresolved.
@@ -130,6 +131,18 @@ pub struct Close {
     pub wall_ms: Option<i64>,
 }
 
+/// Cancels a spot stop for the sale of a flatten, or places it again. Sent by the elected node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StopStep {
+    pub stop: OrderId,
+    /// Position to sell, or to protect again.
+    pub position: PositionKey,
+    /// Scope of the flatten that cancels the stop; `None`: the stop is placed again.
+    pub lift_for: Option<Subject>,
+    /// Same as in [`Submit`].
+    pub wall_ms: Option<i64>,
+}
+
 /// Answer to a command on an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OrderAnswer {
@@ -172,9 +185,12 @@ impl OrderAction {
             Self::Submit(submit)
             | Self::SubmitOco(SubmitOco { stop: submit, .. })
             | Self::Replace(Replace { submit, .. }) => Some(submit),
-            Self::Cancel(_) | Self::Amend(_) | Self::Close(_) | Self::Report(_) | Self::Resolve { .. } => {
-                None
-            }
+            Self::Cancel(_)
+            | Self::Amend(_)
+            | Self::Close(_)
+            | Self::StopStep(_)
+            | Self::Report(_)
+            | Self::Resolve { .. } => None,
         }
     }
 
@@ -186,6 +202,7 @@ impl OrderAction {
             | Self::Cancel(Cancel { wall_ms, .. })
             | Self::Amend(Amend { wall_ms, .. })
             | Self::Close(Close { wall_ms, .. })
+            | Self::StopStep(StopStep { wall_ms, .. })
             | Self::Replace(Replace { submit: Submit { wall_ms, .. }, .. }) => *wall_ms = Some(now_ms),
             Self::Report(_) | Self::Resolve { .. } => {}
         }
@@ -207,6 +224,7 @@ impl OrderAction {
         match self {
             Self::Amend(amend) => Some(&amend.account),
             Self::Close(close) => Some(&close.position.account),
+            Self::StopStep(step) => Some(&step.position.account),
             _ => self
                 .submit()
                 .filter(|submit| submit.sender == Sender::Cluster)
@@ -237,7 +255,7 @@ impl OrderAction {
             }
             Self::Cancel(Cancel { by: Authority::Cluster, .. }) => FIXED_BYTES,
             Self::Amend(amend) => amend.lease.as_str().len() + NAME_BYTES_MAX + FIXED_BYTES,
-            Self::Close(_) => 4 * NAME_BYTES_MAX + FIXED_BYTES,
+            Self::Close(_) | Self::StopStep(_) => 4 * NAME_BYTES_MAX + FIXED_BYTES,
             Self::Report(report) => report.bytes(),
         }
     }
@@ -245,9 +263,12 @@ impl OrderAction {
     /// Returns an upper bound of the memory that the stored answer takes.
     pub(crate) fn answer_bytes_max(&self) -> usize {
         match self {
-            Self::Submit(_) | Self::Cancel(_) | Self::Replace(_) | Self::Amend(_) | Self::Close(_) => {
-                ORDER_ANSWER_BYTES_MAX
-            }
+            Self::Submit(_)
+            | Self::Cancel(_)
+            | Self::Replace(_)
+            | Self::Amend(_)
+            | Self::Close(_)
+            | Self::StopStep(_) => ORDER_ANSWER_BYTES_MAX,
             Self::SubmitOco(_) => 2 * ORDER_ANSWER_BYTES_MAX,
             Self::Report(_) | Self::Resolve { .. } => REPORT_ANSWER_BYTES_MAX,
         }
@@ -255,7 +276,10 @@ impl OrderAction {
 
     /// Returns whether the command runs even if disk space is low: it frees space, or closes a position for a kill switch.
     pub fn frees_space(&self) -> bool {
-        matches!(self, Self::Cancel(_) | Self::Close(_) | Self::Report(_) | Self::Resolve { .. })
+        matches!(
+            self,
+            Self::Cancel(_) | Self::Close(_) | Self::StopStep(_) | Self::Report(_) | Self::Resolve { .. }
+        )
     }
 }
 

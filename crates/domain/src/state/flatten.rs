@@ -9,7 +9,7 @@ use super::State;
 use super::mass_cancel::give_up_stop;
 use super::orders::refused;
 use crate::limits::FLATTEN_ROUNDS_MAX;
-use crate::orders::command::Close;
+use crate::orders::command::{Close, OrderAnswer};
 use crate::orders::intent::{Intent, OrderType, PositionSide, Side};
 use crate::orders::options::Options;
 use crate::orders::order::{Order, Sender, TermAndTime};
@@ -20,7 +20,7 @@ use crate::trading::flatten::{Flatten, Rest};
 use crate::trading::mass_cancel::{MassCancel, Stage};
 use crate::trading::switch::SwitchResult;
 use crate::trading::{Configuration, Market, PositionKey, Subject, Total};
-use crate::{AccountId, Answer, Audit, Decimal, LeaseName, Position, Refusal, Symbol, Token};
+use crate::{AccountId, Answer, Audit, Decimal, LeaseName, Position, Refusal, Symbol, Token, level};
 
 /// Names with which closing orders are recorded, in the place of those that a bot gives.
 const ALGORITHM: &str = "flatten";
@@ -31,8 +31,13 @@ impl State {
     /// Returns the progress of a flatten that has just begun.
     pub(super) fn new_flatten(&self, subject: &Subject) -> Flatten {
         let configuration = &self.trading.configuration;
+        // A position outlasts the permission to trade it.
+        let positions =
+            if self.level >= level::PROTECTION { self.positions_to_flatten(subject) } else { Vec::new() };
         let is_covered = |account: &&Account| {
-            account.mode == AccountMode::Gateway && covers_account(configuration, subject, account)
+            let has_position = positions.iter().any(|key| key.account == account.id);
+            account.mode == AccountMode::Gateway
+                && (has_position || covers_account(configuration, subject, account))
         };
 
         let pending = configuration.accounts().filter(is_covered).map(|account| account.id.clone()).collect();
@@ -48,22 +53,17 @@ impl State {
 
         let mut reasons = self.reasons_against_closing(&subject, &position, self.present(at));
         reasons.extend(intent.faults());
-        reasons.extend(self.check_reduces(&intent, quantity.into()));
+        reasons.extend(self.check_reduces(&subject, &intent, quantity.into()));
         reasons.extend(
             self.known(&intent).map(|known| known.map_or_else(|reason| reason, Reason::DuplicateKey)),
         );
 
-        let last_round = self.flatten_of(&subject).and_then(|flatten| flatten.rounds.get(&position).copied());
-        if !(last_round.unwrap_or(1)..=FLATTEN_ROUNDS_MAX).contains(&round) {
+        if !(self.flatten_rounds(&subject, &position).max(1)..=FLATTEN_ROUNDS_MAX).contains(&round) {
             reasons.push(Reason::NotInState);
         }
         if !reasons.is_empty() {
             return Ok(refused(reasons));
         }
-
-        let instrument = self.trading.configuration.instrument_of(&position.account, &position.symbol);
-        let market = self.trading.account_price(&position.account, &position.symbol, wall_ms);
-        let valuation = instrument.zip(market).map(|(instrument, market)| instrument.valuation(market.price));
 
         let mass_cancel = self.trading.switches.mass_cancels.get_mut(&subject);
         let flatten =
@@ -71,8 +71,27 @@ impl State {
         flatten.rounds.insert(position, round);
         flatten.orders += 1;
 
+        Ok(Answer::Order(Box::new(self.authorize_closing(at, intent, wall_ms))))
+    }
+
+    /// Records and authorises an order that the cluster has made itself.
+    pub(super) fn authorize_closing(&mut self, at: Position, intent: Intent, wall_ms: i64) -> OrderAnswer {
+        let instrument = self.trading.configuration.instrument_of(&intent.account, &intent.symbol);
+        let market = self.trading.account_price(&intent.account, &intent.symbol, wall_ms);
+        let valuation = instrument.zip(market).map(|(instrument, market)| instrument.valuation(market.price));
+
         let order = Order { is_closing: true, ..self.new_order(intent, wall_ms) };
-        Ok(Answer::Order(Box::new(self.authorize(at, order, Sender::Cluster, wall_ms, valuation))))
+        self.authorize(at, order, Sender::Cluster, wall_ms, valuation)
+    }
+
+    /// Makes the flattens that are under way give a position up.
+    pub(super) fn use_up_rounds(&mut self, key: &PositionKey) {
+        let subjects: Vec<_> = self.flattens_of(key).cloned().collect();
+        for (subject, mass_cancel) in &mut self.trading.switches.mass_cancels {
+            if let Some(flatten) = mass_cancel.flatten.as_mut().filter(|_| subjects.contains(subject)) {
+                flatten.rounds.insert(key.clone(), FLATTEN_ROUNDS_MAX);
+            }
+        }
     }
 
     /// Ends the flatten of an account. Its kept stops are canceled now, except those that still have a position to protect.
@@ -84,6 +103,7 @@ impl State {
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
         audit.check()?;
+        let mut left = self.positions_beyond(subject, &account);
         let Some(mass_cancel) = self.trading.switches.mass_cancels.get_mut(subject) else {
             return Ok(TradingAnswer::Stale);
         };
@@ -92,7 +112,7 @@ impl State {
             return Ok(TradingAnswer::Stale);
         };
 
-        let left: BTreeSet<_> = rests.iter().map(|rest| (rest.symbol.clone(), rest.position_side)).collect();
+        left.extend(rests.iter().map(|rest| (rest.symbol.clone(), rest.position_side)));
         flatten.pending.remove(&account);
         if !rests.is_empty() {
             flatten.rests.insert(account.clone(), rests);
@@ -100,7 +120,11 @@ impl State {
 
         for id in mass_cancel.kept_stops.clone() {
             let stop = self.orders.get(id).expect("a kept stop is open");
-            if *stop.account() == account && !left.contains(&(stop.symbol().clone(), stop.position_side())) {
+
+            // A spot stop is kept only while it fits a position.
+            let has_position = stop.market == Market::Spot && self.level >= level::PROTECTION
+                || left.contains(&(stop.symbol().clone(), stop.position_side()));
+            if *stop.account() == account && !has_position {
                 give_up_stop(mass_cancel, &self.orders, id);
             }
         }
@@ -133,7 +157,7 @@ impl State {
     /// Returns the strategies' open positions in a scope, also those on direct accounts, which the cluster cannot close.
     pub fn positions_to_flatten(&self, subject: &Subject) -> Vec<PositionKey> {
         let keys = self.trading.counters.positions.keys();
-        keys.filter(|key| self.covers_position(subject, key) && !self.trading.quantity(key).is_zero())
+        keys.filter(|key| self.covers_position(subject, key) && !self.trading.held(key).is_zero())
             .cloned()
             .collect()
     }
@@ -155,10 +179,18 @@ impl State {
         candidates.find(|key| self.covers_position(subject, key)).cloned()
     }
 
-    /// Returns the quantity that a flatten may sell of a spot position: what the strategy holds after fees, less its open and
-    /// unknown sales, the sales that nobody has assigned, and the coins that have left through another symbol.
-    pub fn flattenable(&self, key: &PositionKey) -> Total {
-        self.desk().certainly_held(key).max(Total::ZERO)
+    /// Returns the open positions of an account that a scope does not cover. A futures symbol can have got another owner, whose
+    /// position the stops of the former one still protect.
+    fn positions_beyond(&self, subject: &Subject, account: &AccountId) -> BTreeSet<(Symbol, PositionSide)> {
+        if self.level < level::PROTECTION {
+            return BTreeSet::new();
+        }
+
+        let keys = self.trading.counters.positions.keys().filter(|key| key.account == *account);
+        keys.filter(|key| !self.covers_position(subject, key))
+            .filter(|key| !self.trading.account_position(account, &key.symbol, key.position_side).is_zero())
+            .map(|key| (key.symbol.clone(), key.position_side))
+            .collect()
     }
 
     /// Returns the reasons why a position cannot get a closing order now.
@@ -169,17 +201,28 @@ impl State {
         present: TermAndTime,
     ) -> Vec<Reason> {
         let mass_cancel = self.trading.switches.mass_cancels.get(subject);
-        let mass_cancel = mass_cancel.filter(|mass_cancel| self.is_flattening(subject, mass_cancel, key));
-        let intent = self.closing_intent(key, self.desk().closing_side(key), Decimal::ZERO, 0);
-        let Some((mass_cancel, intent)) = mass_cancel.zip(intent) else {
+        let Some(mass_cancel) = mass_cancel.filter(|_| self.is_flattening(subject, key)) else {
             return vec![Reason::NotPermitted(Field::Order)];
         };
 
-        let request = self.request(present, Sender::Cluster, None, 0);
-        let mut reasons = self.desk().close(&intent, &request);
+        let mut reasons = self.check_venue_of(key, present);
         reasons.extend(self.awaits_cancels(mass_cancel, key).then_some(Reason::NotInState));
         reasons.extend(self.disagreement());
         reasons
+    }
+
+    /// Returns the reasons why the cluster can send no order of its own for a position, whichever flatten asks for it.
+    pub fn obstacles_to_closing(&self, key: &PositionKey, present: TermAndTime) -> Vec<Reason> {
+        let mut reasons = self.check_venue_of(key, present);
+        reasons.extend(self.disagreement());
+        reasons
+    }
+
+    fn check_venue_of(&self, key: &PositionKey, present: TermAndTime) -> Vec<Reason> {
+        match self.closing_intent(key, self.desk().closing_side(key), Decimal::ZERO, 0) {
+            Some(intent) => self.desk().close(&intent, &self.request(present, Sender::Cluster, None, 0)),
+            None => vec![Reason::NotPermitted(Field::Order)],
+        }
     }
 
     /// Returns the reasons against an authorised closing order that have come up since, such as the release of its kill switch.
@@ -190,49 +233,82 @@ impl State {
         present: TermAndTime,
     ) -> Vec<Reason> {
         let key = order.position_key();
-        let mut mass_cancels = self.trading.switches.mass_cancels.iter();
-        if !mass_cancels.any(|(subject, mass_cancel)| self.is_flattening(subject, mass_cancel, &key)) {
-            return vec![Reason::NotPermitted(Field::Order)];
+        if order.is_stop() {
+            return self.obstacles_to_closing(&key, present);
         }
+
+        // The open orders already contain the order. One flatten that allows it is enough.
+        let faults = self.flattens_of(&key).map(|subject| self.check_reduces(subject, intent, Total::ZERO));
+        let Some(fault) = faults.min_by_key(Option::is_some) else {
+            return vec![Reason::NotPermitted(Field::Order)];
+        };
 
         let request = self.request(present, Sender::Cluster, None, 0);
         let mut reasons = self.desk().close(intent, &request);
-
-        // The open sales already contain the order.
-        reasons.extend(self.check_reduces(intent, Total::ZERO));
+        reasons.extend(fault);
         reasons.extend(self.disagreement());
         reasons
     }
 
     /// Returns a reason unless a closing order can only make its position smaller. `added` is the part of its quantity that the
     /// open orders do not contain yet.
-    fn check_reduces(&self, intent: &Intent, added: Total) -> Option<Reason> {
+    fn check_reduces(&self, subject: &Subject, intent: &Intent, added: Total) -> Option<Reason> {
+        let key = PositionKey::of(intent);
         let reduces = match self.trading.configuration.market_of(&intent.account) {
             Market::Spot => {
-                intent.side == Side::Sell && added <= self.desk().certainly_held(&PositionKey::of(intent))
+                intent.side == Side::Sell
+                    && added <= self.unlocked(&key)
+                    && self.sale_limit(subject, &key, &[].into()).is_none_or(|limit| added <= limit)
             }
-            Market::Linear => intent.is_reducing(Market::Linear),
+            Market::Linear => {
+                let is_retry =
+                    self.flatten_of(subject).is_some_and(|flatten| flatten.retried_rest_of(&key).is_some());
+                intent.is_reducing(Market::Linear)
+                    && (!is_retry || added <= self.retry_room(subject, &key, intent.side))
+            }
         };
         (!reduces).then_some(Reason::Invalid(Field::ReduceOnly, Fault::WouldNotReduce))
     }
 
-    /// Returns whether an order in the position's symbol can still fill before it is canceled. One that the venue has forgotten
-    /// needs an operator, and must not keep the position open.
+    /// Returns whether a position must wait for the cancels in its symbol.
     fn awaits_cancels(&self, mass_cancel: &MassCancel, key: &PositionKey) -> bool {
         let mut open =
             mass_cancel.open.get(&key.account).into_iter().flatten().filter_map(|id| self.orders.get(*id));
-        mass_cancel.stage == Stage::Engaged
-            || open.any(|order| *order.symbol() == key.symbol && !order.flags().forgotten)
+        mass_cancel.stage == Stage::Engaged && self.awaits_unknown_orders(&key.account)
+            || open.any(|order| *order.symbol() == key.symbol && self.delays_closing(order))
     }
 
-    fn flatten_of(&self, subject: &Subject) -> Option<&Flatten> {
+    /// Returns whether closing orders wait for the cancel of an open order. One that the venue has forgotten needs an operator, and
+    /// must not keep the position open.
+    pub fn delays_closing(&self, order: &Order) -> bool {
+        !order.flags().forgotten
+            && (self.orders.is_resting(order) || self.awaits_unknown_orders(order.account()))
+    }
+
+    /// Returns false for futures: a reducing order cannot reverse a position, and a later round closes what an unknown order adds.
+    fn awaits_unknown_orders(&self, account: &AccountId) -> bool {
+        self.level < level::PROTECTION || self.trading.configuration.market_of(account) == Market::Spot
+    }
+
+    pub fn flatten_of(&self, subject: &Subject) -> Option<&Flatten> {
         self.trading.switches.mass_cancels.get(subject)?.flatten.as_ref()
     }
 
-    fn is_flattening(&self, subject: &Subject, mass_cancel: &MassCancel, key: &PositionKey) -> bool {
-        let is_pending =
-            mass_cancel.flatten.as_ref().is_some_and(|flatten| flatten.pending.contains(&key.account));
-        is_pending && self.covers_position(subject, key)
+    /// Returns the number of rounds that a position has had.
+    pub fn flatten_rounds(&self, subject: &Subject, key: &PositionKey) -> u32 {
+        self.flatten_of(subject).and_then(|flatten| flatten.rounds.get(key).copied()).unwrap_or(0)
+    }
+
+    /// Returns the scopes of the flattens that are still closing a position.
+    pub fn flattens_of(&self, key: &PositionKey) -> impl Iterator<Item = &Subject> {
+        self.trading.switches.mass_cancels.keys().filter(|subject| self.is_flattening(subject, key))
+    }
+
+    fn is_flattening(&self, subject: &Subject, key: &PositionKey) -> bool {
+        let is_under_way = |flatten: &Flatten| {
+            flatten.pending.contains(&key.account) || flatten.retried_rest_of(key).is_some()
+        };
+        self.flatten_of(subject).is_some_and(is_under_way) && self.covers_position(subject, key)
     }
 
     /// Returns whether a position is a strategy's, and in a scope. No position belongs to a trader.
@@ -251,7 +327,7 @@ impl State {
     }
 
     /// Returns the market order that closes a part of a strategy's position; `None` for a position of another holder.
-    fn closing_intent(
+    pub(super) fn closing_intent(
         &self,
         key: &PositionKey,
         side: Side,

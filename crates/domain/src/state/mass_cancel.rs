@@ -22,12 +22,30 @@ impl State {
     /// Begins the mass cancel of an engaged kill switch. One that is under way goes on with its counts, and loses the spot stops that
     /// it has kept unless `keep_stops` is given again. A flatten begins anew.
     pub(super) fn begin_mass_cancel(&mut self, subject: Subject, keep_stops: bool, flatten: bool) {
-        // A flatten sells the coins that a spot stop would lock.
-        let keep_stops = keep_stops && !flatten;
+        let of_lists = self.unsettled_in(&subject).filter(|order| order.list().is_some());
+        let symbols: BTreeSet<_> =
+            of_lists.map(|order| (order.account().clone(), order.symbol().clone())).collect();
+
+        self.list_orders_to_cancel(subject, keep_stops, flatten);
+        for (account, symbol) in &symbols {
+            self.keep_restored_lists_whole(account, symbol);
+        }
+    }
+
+    fn list_orders_to_cancel(&mut self, subject: Subject, keep_stops: bool, flatten: bool) {
+        // A flatten lifts each stop right before its sale. Below this level it cancels them all first.
+        let keep_stops = if flatten { self.level >= level::PROTECTION } else { keep_stops };
         let keeps_stops = keep_stops && self.level >= level::PROTECTION;
         let flatten = flatten.then(|| self.new_flatten(&subject));
 
         let orders = &self.orders;
+        if !keep_stops {
+            let configuration = &self.trading.configuration;
+            let is_covered =
+                |stop: OrderId| orders.get(stop).is_some_and(|stop| covers(configuration, &subject, stop));
+            self.trading.switches.lifted_stops.retain(|stop, _| !is_covered(*stop));
+        }
+
         let is_canceled =
             |stop: &OrderId| orders.get(*stop).is_some_and(|stop| cancels_stop(stop, keep_stops));
 
@@ -40,6 +58,10 @@ impl State {
             running.flatten = flatten.or(running.flatten.take());
             return;
         }
+
+        // The rests of an earlier flatten stay a problem, and their retries go on.
+        let has_rests = self.level >= level::PROTECTION && !self.open_rests(&subject).is_empty();
+        let flatten = flatten.or_else(|| self.flatten_of(&subject).filter(|_| has_rests).cloned());
 
         let (canceled, kept_stops): (BTreeSet<_>, _) =
             self.protective_stops_in(&subject).into_iter().partition(is_canceled);
@@ -97,11 +119,19 @@ impl State {
             return;
         }
 
+        self.reduce_rests(order);
+
+        let has_made_room = self.is_lifted(order) && order.end_at_venue().is_some();
         let is_gateway_order = self.is_gateway_order(order);
         let is_open_stop =
             self.level >= level::PROTECTION && order.is_stop() && order.end_at_venue().is_none();
         let configuration = &self.trading.configuration;
         for (subject, mass_cancel) in &mut self.trading.switches.mass_cancels {
+            // A lifted stop counts as kept until the venue has canceled it.
+            if has_made_room && mass_cancel.kept_stops.contains(&order.id) {
+                give_up_stop(mass_cancel, &self.orders, order.id);
+            }
+
             let is_listed = mass_cancel.contains(order.account(), order.id)
                 || mass_cancel.kept_stops.contains(&order.stop_leg());
             let is_added = !is_listed && is_gateway_order && covers(configuration, subject, order);
@@ -126,14 +156,38 @@ impl State {
             let positions: BTreeSet<_> = kept.iter().map(|stop| stop.position_key()).collect();
             let fitting: BTreeSet<_> =
                 positions.iter().flat_map(|position| self.stops_to_keep(subject, position)).collect();
-            surplus.extend(
-                kept.iter().filter(|stop| !fitting.contains(&stop.id)).map(|stop| (subject.clone(), stop.id)),
-            );
+            let is_needed =
+                |stop: &Order| fitting.contains(&stop.id) && !self.has_outlived_rest(mass_cancel, stop);
+            surplus
+                .extend(kept.iter().filter(|stop| !is_needed(stop)).map(|stop| (subject.clone(), stop.id)));
         }
 
         for (subject, stop) in surplus {
             let mass_cancel = self.trading.switches.mass_cancels.get_mut(&subject).expect("it was just read");
             give_up_stop(mass_cancel, &self.orders, stop);
+        }
+        self.keep_restored_lists_whole(account, symbol);
+    }
+
+    /// Lets the target of a restored list stay for as long as its stop is kept, because the venue cancels both for either. The reports
+    /// that link the legs arrive in any order.
+    fn keep_restored_lists_whole(&mut self, account: &AccountId, symbol: &Symbol) {
+        if self.trading.switches.mass_cancels.is_empty() || !self.is_under_protection(account) {
+            return;
+        }
+
+        let configuration = &self.trading.configuration;
+        for leg in
+            self.orders.resting(account, symbol).filter(|leg| leg.list().is_some() && !leg.is_stop_loss())
+        {
+            let stop = self.orders.stop_leg_of(leg);
+            for (subject, mass_cancel) in &mut self.trading.switches.mass_cancels {
+                if mass_cancel.kept_stops.contains(&stop) && leg.cancels.is_empty() {
+                    mass_cancel.spare(account, leg.id);
+                } else if covers(configuration, subject, leg) {
+                    mass_cancel.note(account, leg.id, None);
+                }
+            }
         }
     }
 
@@ -155,10 +209,11 @@ impl State {
         self.trading.switches.mass_cancels.values().any(|it| it.contains(order.account(), order.id))
     }
 
-    /// Returns whether a scope can have a kill switch: the desk has its name, or orders are left under it.
+    /// Returns whether a scope can have a kill switch: the desk has its name, or orders or positions are left under it.
     pub(super) fn is_known_subject(&self, subject: &Subject) -> bool {
         self.trading.configuration.has_subject(subject)
             || self.level >= level::RISK_RULES && self.unsettled_in(subject).next().is_some()
+            || self.level >= level::PROTECTION && !self.positions_to_flatten(subject).is_empty()
     }
 
     fn unsettled_in(&self, subject: &Subject) -> impl Iterator<Item = &Row> {
@@ -200,10 +255,10 @@ fn note_other_leg(mass_cancel: &mut MassCancel, orders: &Orders, stop: &Order) {
 }
 
 /// Returns whether an order is of this cluster and in a scope. A restored order is of no trader, and on a spot account of no
-/// strategy. A closing order is in no scope: it is what a kill switch has asked for.
+/// strategy. The market order of a flatten is in no scope, because a kill switch has asked for it.
 fn covers(configuration: &Configuration, subject: &Subject, order: &Order) -> bool {
     (order.authorization.is_some() || order.restored_id().is_some())
-        && !order.is_closing
+        && (!order.is_closing || order.is_stop())
         && match subject {
             Subject::All => true,
             Subject::Venue(id) => configuration.account(order.account()).is_some_and(|it| it.venue == *id),

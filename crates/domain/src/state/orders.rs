@@ -262,6 +262,7 @@ impl State {
     pub(super) fn follow_position(&mut self, position: &PositionKey) {
         self.note_position(position);
         self.follow_watches(position);
+        self.follow_lifted_stops(position);
         self.judge_kept_stops(&position.account, &position.symbol);
     }
 

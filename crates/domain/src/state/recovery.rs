@@ -24,6 +24,7 @@ impl State {
         switches.mass_cancels.clear();
         self.trading.reconciled.terms.clear();
         self.trading_touched.records = true;
+        self.end_lifts();
 
         let unsettled = self.orders.before(OrderId(Serial(u64::MAX)), |stage| !stage.is_settled);
         let spared: Vec<_> =
@@ -65,7 +66,7 @@ impl State {
             Market::Linear => order.is_reducing(),
         };
         self.trading.switches.is_recovering
-            && (order.is_stop() || order.is_target())
+            && (order.is_stop() || order.is_target() || order.list().is_some())
             && self.is_gateway_order(order)
             && can_protect()
     }

@@ -157,7 +157,7 @@ impl State {
     }
 
     /// Returns whether an order has a cancel that must be repeated until the order is closed. The cancel of a conditional
-    /// replacement is none until the venue shows the new order.
+    /// replacement is none until the venue shows the new order, nor is one that lifts a stop.
     pub fn has_firm_cancel(&self, order: &Order) -> bool {
         // A replacement and its cancel are authorised under one serial.
         let is_conditional = |cancel: &Serial| {
@@ -165,6 +165,6 @@ impl State {
             replacement
                 .is_some_and(|replacement| replacement.is_conditional() && !replacement.venue.is_alive())
         };
-        !order.cancels.iter().all(is_conditional)
+        !order.cancels.iter().all(is_conditional) && !self.is_lifted(order)
     }
 }

@@ -67,11 +67,12 @@ impl State {
         }
 
         let submission = self.prepared(self.present(at), Submission { legs, sender: submit.sender, wall_ms });
-        let answer = match self.known_legs(&submission.legs) {
+        let stops = self.stops_in_the_way(&submission.legs[0]);
+        let answer = self.submit_past_stops(at, stops, |state| match state.known_legs(&submission.legs) {
             Err(reason) => OrderAnswer::Refused { reasons: vec![reason] },
-            Ok(ids) if ids.is_empty() => self.submit_new(at, submission, submit.hold_ms),
-            Ok(ids) => self.submit_again(at, &ids, submission),
-        };
+            Ok(ids) if ids.is_empty() => state.submit_new(at, submission, submit.hold_ms),
+            Ok(ids) => state.submit_again(at, &ids, submission),
+        });
         Ok(Answer::Order(Box::new(answer)))
     }
 

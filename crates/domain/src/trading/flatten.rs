@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::digest::Hasher;
 use crate::limits::NAME_BYTES_MAX;
-use crate::orders::intent::PositionSide;
+use crate::orders::intent::{PositionSide, Side};
 use crate::orders::report::Text;
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
@@ -62,6 +62,19 @@ pub struct LiftedStop {
 }
 
 impl Flatten {
+    /// Returns whether the leader keeps trying to close a rest of an account.
+    pub fn retries(&self, account: &AccountId) -> bool {
+        self.rests.get(account).into_iter().flatten().any(|rest| rest.kind == RestKind::Retried)
+    }
+
+    pub(crate) fn rest_of(&self, key: &PositionKey) -> Option<&Rest> {
+        self.rests.get(&key.account)?.iter().find(|rest| rest.is_of(key))
+    }
+
+    pub(crate) fn retried_rest_of(&self, key: &PositionKey) -> Option<&Rest> {
+        self.rest_of(key).filter(|rest| rest.kind == RestKind::Retried)
+    }
+
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { pending, rounds, orders, rests } = self;
         hasher.bytes(b"flatten").u64(*orders);
@@ -91,6 +104,17 @@ impl Flatten {
 }
 
 impl Rest {
+    /// Returns whether it has the symbol and the side of a position.
+    pub(crate) fn is_of(&self, key: &PositionKey) -> bool {
+        self.symbol == key.symbol && self.position_side == key.position_side
+    }
+
+    /// Returns its size if orders on this side close it, and otherwise zero.
+    pub(crate) fn closable_by(&self, side: Side) -> Total {
+        let size = if side == Side::Sell { self.quantity } else { self.quantity.negated() };
+        size.max(Total::ZERO)
+    }
+
     /// Returns an upper bound of the encoded size.
     pub(crate) fn bytes(&self) -> usize {
         // A sum as text, and the framing.

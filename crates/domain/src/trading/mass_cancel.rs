@@ -6,7 +6,7 @@
 //!
 //! The elected node logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends with the release of
 //! the kill switch. The operator can keep *protective stops*: stop orders that make a position smaller. Those of futures
-//! accounts always stay, until a [`Flatten`] has closed their positions.
+//! accounts always stay, until a [`Flatten`] has closed their positions. On Spot a flatten cancels each right before its sale.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -94,6 +94,13 @@ impl MassCancel {
             Status::Canceled | Status::Expired => self.canceled += 1,
             Status::Filled => self.filled += 1,
             _ => self.never_placed += 1,
+        }
+    }
+
+    /// Removes an order from those to cancel, without counting it.
+    pub(crate) fn spare(&mut self, account: &AccountId, order: OrderId) {
+        if self.open.get_mut(account).is_some_and(|open| open.remove(&order)) {
+            self.open.retain(|_, open| !open.is_empty());
         }
     }
 

@@ -254,7 +254,7 @@ async fn futures_keys_are_applied_and_shown() {
     assert_eq!(node.get("/api/v1/margins").await.json(), json!([]));
     assert_eq!(
         node.get("/api/v1/kill-switches/all/flatten-plan").await.json(),
-        json!({"orders": [], "left": []})
+        json!({"orders": [], "left": [], "warnings": []})
     );
 }
 

@@ -31,7 +31,7 @@ pub(super) async fn question(client: &Client, scope: &Scope) -> Result<String, F
     ))
 }
 
-fn describe(FlattenPlan { orders, left }: &FlattenPlan) -> String {
+fn describe(FlattenPlan { orders, left, warnings }: &FlattenPlan) -> String {
     let mut table = Table::with_head(&["account", "strategy", "symbol", "market_order"]);
     for PlannedClose { account, strategy, symbol, position_side, side, quantity } in orders {
         table.row([
@@ -44,7 +44,9 @@ fn describe(FlattenPlan { orders, left }: &FlattenPlan) -> String {
 
     let orders =
         if orders.is_empty() { "The log has no position to close.\n".into() } else { table.to_string() };
-    left.iter().fold(orders, |text, position| format!("{text}{}\n", left_line(position)))
+    let lines =
+        left.iter().map(left_line).chain(warnings.iter().map(|warning| format!("warning: {warning}")));
+    lines.fold(orders, |text, line| format!("{text}{line}\n"))
 }
 
 /// Returns a line for each position that is still open.
@@ -89,7 +91,7 @@ mod tests {
             ..Default::default()
         };
         let text = describe(
-            &v1::PlanFlattenResponse { header: None, orders: vec![close], left: vec![dust()] }.into(),
+            &v1::PlanFlattenResponse { orders: vec![close], left: vec![dust()], ..Default::default() }.into(),
         );
 
         assert!(text.contains("ETHUSDT SHORT") && text.contains("BUY 2\n"), "{text}");

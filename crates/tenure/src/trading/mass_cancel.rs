@@ -85,6 +85,7 @@ pub(super) async fn follow(
     client: &Client,
     scope: &Scope,
     mut switched: SwitchedKillSwitch,
+    flattens: bool,
     format: Format,
 ) -> Result<()> {
     let Some(progress) = &mut switched.mass_cancel else {
@@ -97,8 +98,12 @@ pub(super) async fn follow(
         )
         .into());
     };
+
+    // The rests of an earlier flatten are no failure of a mass cancel.
+    let follows_flatten =
+        flattens || progress.flatten.as_ref().is_some_and(|flatten| !flatten.pending_accounts.is_empty());
     let waited = wait(client, &switched.scope, progress).await;
-    let positions = progress.flatten.as_ref();
+    let positions = progress.flatten.as_ref().filter(|_| follows_flatten);
     let outcome = waited
         .and_then(|()| positions.map_or(Ok(()), flatten::all_closed))
         .and_then(|()| all_canceled(progress));
@@ -173,7 +178,7 @@ fn all_canceled(MassCancel { not_canceled, not_canceled_orders, .. }: &MassCance
         Exit::Refused,
         "ACCOUNT_MODE",
         message,
-        "let their bots cancel them, or run `tenure venue cancel-all --break-glass`",
+        "let their bots cancel them, or run `tenure venue cancel-all --break-glass --keep-stops`",
     ))
 }
 

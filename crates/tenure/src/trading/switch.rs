@@ -194,7 +194,7 @@ pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Fo
         warn(&switched.warning);
     }
     if request.cancel || request.cancel_except_stops {
-        return mass_cancel::follow(client, &scope, switched, format).await;
+        return mass_cancel::follow(client, &scope, switched, request.flatten, format).await;
     }
     let state = if request.engaged { "engaged" } else { "released" };
     print(format, &switched, &switched.scope, state, switched.changed)

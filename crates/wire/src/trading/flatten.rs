@@ -3,7 +3,7 @@
 //! Invalid data is a [`DecodeError`].
 
 use domain::Serial;
-use domain::orders::command::Close;
+use domain::orders::command::{Close, StopStep};
 use domain::orders::id::OrderId;
 use domain::orders::report::Text;
 use domain::trading::command::TradingAction;
@@ -44,6 +44,32 @@ impl TryFrom<log::ClosePosition> for Close {
             side: enum_of::<log::OrderSide>("ClosePosition.side", side)?.try_into()?,
             quantity: decimal_of("ClosePosition.quantity", &quantity)?,
             round,
+            wall_ms,
+        })
+    }
+}
+
+impl From<&StopStep> for log::StopStep {
+    fn from(step: &StopStep) -> Self {
+        let StopStep { stop, position, lift_for, wall_ms } = step;
+        Self {
+            stop: stop.0.0,
+            position: Some(key_row(position)),
+            lift_for: lift_for.as_ref().map(Into::into),
+            wall_ms: *wall_ms,
+        }
+    }
+}
+
+impl TryFrom<log::StopStep> for StopStep {
+    type Error = DecodeError;
+
+    fn try_from(step: log::StopStep) -> Result<Self, DecodeError> {
+        let log::StopStep { stop, position, lift_for, wall_ms } = step;
+        Ok(Self {
+            stop: order_of(stop),
+            position: key_of(&required_field("StopStep.position", position)?)?,
+            lift_for: lift_for.map(|subject| subject_of("StopStep.lift_for", Some(subject))).transpose()?,
             wall_ms,
         })
     }

@@ -2,7 +2,7 @@
 
 use domain::Action;
 use domain::orders::amendment::{AmendOutcome, Amendment, Size};
-use domain::orders::command::{Amend, Close, OrderAction};
+use domain::orders::command::{Amend, Close, OrderAction, StopStep};
 use domain::orders::external::ForcedCause;
 use domain::orders::options::{Options, WorkingType};
 use domain::orders::report::{OrderName, ReportSource};
@@ -205,6 +205,27 @@ pub(super) fn flatten() -> BoxedStrategy<Flatten> {
     )
         .prop_map(|(pending, rounds, orders, rests)| Flatten { pending, rounds, orders, rests })
         .boxed()
+}
+
+/// Returns the commands of a flatten that need format 7.
+pub(crate) fn protecting_action() -> BoxedStrategy<Action> {
+    let step = (order_id(), position_key(), option::of(subject()), any::<Option<i64>>()).prop_map(
+        |(stop, position, lift_for, wall_ms)| {
+            Action::Order(Box::new(OrderAction::StopStep(StopStep { stop, position, lift_for, wall_ms })))
+        },
+    );
+    let end = (subject(), name(), rest(), select(&[RestKind::Dust, RestKind::Retried])).prop_map(
+        |(subject, account, rest, kind)| {
+            let rests = vec![Rest { kind, ..rest }];
+            Action::Trading(Box::new(TradingAction::EndFlatten {
+                subject,
+                account,
+                rests,
+                audit: desk::audit(),
+            }))
+        },
+    );
+    prop_oneof![step, end].boxed()
 }
 
 pub(super) fn lifted_stop() -> BoxedStrategy<LiftedStop> {

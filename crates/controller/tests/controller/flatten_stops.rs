@@ -1,0 +1,199 @@
+//! A flatten on Spot either sells a position, or leaves it with a stop. The exchange's ledger decides.
+
+use std::time::Duration;
+
+use controller::NoteKind;
+use domain::Action;
+use domain::orders::{OrderType, Side, Status};
+use domain::trading::command::TradingAction;
+use domain::trading::{Draft, Subject};
+use serde_json::{Value, json};
+use testing::cluster::audit;
+use tokio::time::sleep;
+
+use crate::futures::harness::{SYMBOL, exit, own_rows, stop_loss, total};
+use crate::harness::{Harness, authorized, name};
+use crate::symbols::within;
+
+const ORDER: &str = "/api/v3/order";
+
+/// Quantity that a purchase of 2 leaves after its fee.
+const HELD: &str = "1.998";
+
+/// Allows stops, and adds a second strategy.
+fn extend(desk: &mut Draft) {
+    for instrument in desk.venues[0].symbols.values_mut() {
+        instrument.order_types.insert(OrderType::StopLoss);
+    }
+    desk.strategies.push(desk.strategies[0].clone());
+    desk.strategies[1].id = name("grid");
+}
+
+/// Returns a desk with a position, a stop for each of these quantities, and a buyer.
+async fn protected(quantities: &[&str]) -> Harness {
+    let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;
+    harness.configure(extend).await;
+    harness.buy_spot(SYMBOL, "2").await;
+    for quantity in quantities {
+        harness
+            .rest_futures(|intent| {
+                stop_loss(intent);
+                intent.quantity = name(quantity);
+            })
+            .await;
+    }
+    harness.quote("spot", SYMBOL, "BUY", "20", "98").await;
+    harness
+}
+
+/// Returns a desk whose flatten has placed the stop again, and is released.
+async fn reinstated() -> Harness {
+    let harness = protected(&[HELD]).await;
+    refuse(&harness, "POST", Some(1)).await;
+    harness.flatten(Subject::All).await;
+
+    assert_eq!(
+        harness.rests().await,
+        ["A0003USDT 1.998: it was not sold, and has its stop again: no (-2010)"]
+    );
+    assert_eq!(stops(&harness).await, ["1.998 at 90"]);
+    assert!(harness.note_text(NoteKind::FlattenIncomplete).await.is_some());
+    release(&harness).await;
+    harness
+}
+
+async fn stops(harness: &Harness) -> Vec<String> {
+    let orders = own_rows(&harness.operate("GET", "/ledger", Value::Null).await["orders"]);
+    let open = orders.iter().filter(|order| order["type"] == "STOP_LOSS" && order["status"] == "NEW");
+    open.map(|stop| format!("{} at {}", total(&stop["origQty"]), total(&stop["stopPrice"]))).collect()
+}
+
+async fn until_stop(harness: &Harness, stop: &str) {
+    within(30, stop, async || stops(harness).await == [stop]).await;
+}
+
+async fn refuse(harness: &Harness, method: &str, count: Option<u32>) {
+    let refusal = json!({"answer": {"status": 400, "code": -2010, "msg": "no", "executed": false}});
+    let fault =
+        json!({"on": "request", "match": {"method": method, "path": ORDER}, "count": count, "do": refusal});
+    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+}
+
+async fn release(harness: &Harness) {
+    let release =
+        TradingAction::SetKillSwitch { subject: Subject::All, engaged: false, audit: Box::new(audit()) };
+    harness.propose(Action::Trading(Box::new(release))).await;
+}
+
+async fn set_breaker(harness: &Harness, forced_open: bool) {
+    let set = TradingAction::SetBreaker { venue: name("sim"), forced_open, audit: Box::new(audit()) };
+    harness.propose(Action::Trading(Box::new(set))).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn stops_stay_while_breaker_is_open() {
+    let harness = protected(&["1", "0.5"]).await;
+    refuse(&harness, "DELETE", None).await;
+    harness.flatten(Subject::All).await;
+    within(10, "the cancels", async || {
+        !harness.leading().await.local().trading().switches.lifted_stops.is_empty()
+    })
+    .await;
+
+    // Not even a cancel that has failed is repeated.
+    set_breaker(&harness, true).await;
+    sleep(Duration::from_secs(1)).await;
+    harness.operate("DELETE", "/faults", Value::Null).await;
+    sleep(Duration::from_secs(20)).await;
+    assert_eq!(stops(&harness).await.len(), 2);
+
+    set_breaker(&harness, false).await;
+    assert_eq!(harness.rests().await, [""; 0]);
+    assert_eq!(harness.spot_balance(SYMBOL, "0").await, name("0"));
+    assert_eq!(harness.mass_cancel().await.canceled_stops, 2);
+    assert!(harness.leading().await.local().trading().switches.lifted_stops.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn release_before_sale_returns_the_stop() {
+    let mut harness = protected(&[HELD]).await;
+    harness.flatten(Subject::All).await;
+    within(10, "the cancel", async || stops(&harness).await.is_empty()).await;
+
+    release(&harness).await;
+    harness.fail_over().await;
+    until_stop(&harness, "1.998 at 90").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn refused_stop_is_placed_later() {
+    let harness = protected(&[HELD]).await;
+    refuse(&harness, "POST", None).await;
+    harness.flatten(Subject::All).await;
+    assert_eq!(harness.rests().await.len(), 1);
+
+    harness.operate("DELETE", "/faults", Value::Null).await;
+    until_stop(&harness, "1.998 at 90").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn reinstated_stop_gives_way() {
+    let mut harness = reinstated().await;
+
+    // The exit is not sent beside the stop, and the stop returns after a refused exit.
+    for method in ["DELETE", "POST"] {
+        refuse(&harness, method, Some(1)).await;
+        let failed = authorized(&harness.submit_futures(exit).await);
+        within(5, "the failure", async || harness.status(failed).await.is_terminal()).await;
+        until_stop(&harness, "1.998 at 90").await;
+    }
+
+    harness.rest_futures(exit).await;
+    until_stop(&harness, "0.998 at 90").await;
+
+    harness
+        .rest_futures(|intent| {
+            stop_loss(intent);
+            (intent.quantity, intent.stop_price) = (name("0.8"), Some(name("95")));
+        })
+        .await;
+    sleep(Duration::from_secs(5)).await;
+    assert_eq!(stops(&harness).await, ["0.8 at 95"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn next_flatten_lifts_reinstated_stop() {
+    let harness = reinstated().await;
+    harness.flatten(Subject::All).await;
+    assert_eq!(harness.rests().await, [""; 0]);
+    assert_eq!(harness.spot_balance(SYMBOL, "0").await, name("0"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn offset_part_keeps_a_stop() {
+    let mut harness = protected(&[HELD]).await;
+    harness.deposit("A0003", "7").await;
+    let short =
+        harness.rest_futures(|intent| (intent.strategy, intent.side) = (name("grid"), Side::Sell)).await;
+    harness.end("/fill", SYMBOL, short).await;
+    harness.until(short, &[Status::Filled]).await;
+
+    harness.flatten(Subject::All).await;
+    assert_eq!(harness.rests().await.len(), 2);
+    assert_eq!(harness.spot_balance(SYMBOL, "7").await, name("7"));
+    assert_eq!(stops(&harness).await, ["1 at 90"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn position_outlasts_the_desk_file() {
+    let harness = protected(&[HELD]).await;
+    harness.configure(|desk| _ = desk.venues[0].symbols.remove(&name(SYMBOL))).await;
+    harness.flatten(Subject::Symbol(name(SYMBOL))).await;
+    assert_eq!(harness.rests().await, ["A0003USDT 1.998: the desk does not have the symbol; add it again"]);
+    assert_eq!(stops(&harness).await, ["1.998 at 90"]);
+
+    harness.configure(|desk| desk.strategies[0].id = name("other")).await;
+    harness.flatten(Subject::Symbol(name(SYMBOL))).await;
+    assert_eq!(harness.rests().await, [""; 0]);
+    assert_eq!(harness.spot_balance(SYMBOL, "0").await, name("0"));
+}

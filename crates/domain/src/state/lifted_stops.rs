@@ -1,0 +1,323 @@
+//! Spot stops that make room for a sale. A stop locks its coins, so it must be canceled before they can be sold.
+//!
+//! ```text
+//! kept ──the sale can be sent──▶ lifted ──the position remains──▶ reinstated
+//!                                   ▲──the strategy's next stop or exit──┘
+//! ```
+//!
+//! The cancel that lifts a stop must never be repeated without a new check: by then the sale may be impossible.
+
+use super::State;
+use super::orders::refused;
+use crate::limits::{FLATTEN_ROUNDS_MAX, REINSTATEMENTS_MAX};
+use crate::orders::command::{OrderAnswer, StopStep};
+use crate::orders::id::OrderId;
+use crate::orders::intent::{Intent, OrderType, Side};
+use crate::orders::options::Options;
+use crate::orders::order::{Order, TermAndTime};
+use crate::orders::reason::{Field, Reason};
+use crate::orders::status::Status;
+use crate::orders::table::Row;
+use crate::trading::flatten::LiftedStop;
+use crate::trading::protection::StopEnd;
+use crate::trading::{PositionKey, Subject, Total};
+use crate::{Answer, Position, Refusal, Serial};
+
+// Commands.
+impl State {
+    pub(super) fn step_stop(&mut self, at: Position, step: StopStep) -> Result<Answer, Refusal> {
+        let StopStep { stop, position, lift_for, wall_ms } = step;
+        let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
+        let Some(stop) = self.orders.get(stop).cloned() else {
+            self.forget_lifted_stop(stop);
+            return Ok(refused(vec![Reason::Unknown(Field::Order)]));
+        };
+
+        let answer = match lift_for {
+            Some(subject) => self.lift_for_sale(at, &stop, (&subject, &position), wall_ms),
+            None => self.reinstate(at, &stop, &position, wall_ms),
+        };
+        Ok(answer.map_or_else(refused, |answer| Answer::Order(Box::new(answer))))
+    }
+
+    /// Authorises one cancel of a stop, if the flatten could send the position's sale now.
+    fn lift_for_sale(
+        &mut self,
+        at: Position,
+        stop: &Order,
+        (subject, key): (&Subject, &PositionKey),
+        wall_ms: i64,
+    ) -> Result<OrderAnswer, Vec<Reason>> {
+        let mut sale = self.flatten_sale(subject, key);
+        let protected =
+            sale.stops.remove(&stop.id).ok_or_else(|| vec![Reason::NotPermitted(Field::Order)])?;
+        let quantity =
+            self.sale_limit(subject, key, &[].into()).map_or(sale.held, |limit| limit.min(sale.held));
+
+        let mut reasons = self.reasons_against_closing(subject, key, self.present(at));
+        let is_needed = quantity > sale.unlocked.max(Total::ZERO);
+        if !is_needed
+            || !self.orders.is_resting(stop)
+            || self.flatten_rounds(subject, key) >= FLATTEN_ROUNDS_MAX
+        {
+            reasons.push(Reason::NotInState);
+        }
+        if !reasons.is_empty() {
+            return Err(reasons);
+        }
+
+        self.note_lifted(stop.id, protected);
+        self.cancel_with_other_leg(at, stop.clone(), StopEnd::ByCluster);
+        Ok(OrderAnswer::Canceling {
+            order: stop.id,
+            attempt: self.serial,
+            signing: self.signing(stop, wall_ms),
+        })
+    }
+
+    /// Places a lifted stop again, for what is left of its position. One whose cancel has failed stays as it is.
+    fn reinstate(
+        &mut self,
+        at: Position,
+        stop: &Order,
+        key: &PositionKey,
+        wall_ms: i64,
+    ) -> Result<OrderAnswer, Vec<Reason>> {
+        let lifted =
+            self.trading.switches.lifted_stops.get(&stop.id).filter(|lifted| lifted.position == *key);
+        let attempts = lifted.ok_or_else(|| vec![Reason::NotPermitted(Field::Order)])?.attempts;
+        let reasons = self.reasons_against_reinstating(key, self.present(at));
+        if !reasons.is_empty() {
+            return Err(reasons);
+        }
+
+        if stop.end_at_venue().is_none() {
+            self.leave_in_place(stop);
+            return Ok(OrderAnswer::Existing { order: stop.id });
+        }
+
+        self.forget_lifted_stop(stop.id);
+        let Some(intent) = self.reinstated_intent(stop, key, wall_ms) else {
+            return Ok(OrderAnswer::Existing { order: stop.id });
+        };
+
+        let reinstated = LiftedStop { position: key.clone(), cancel: None, attempts: attempts + 1 };
+        self.trading.switches.lifted_stops.insert(OrderId(self.serial), reinstated);
+        Ok(self.authorize_closing(at, intent, wall_ms))
+    }
+
+    /// Takes back the cancel of a lifted stop that is still open. A reinstated one keeps its record, so that it gives way later.
+    fn leave_in_place(&mut self, stop: &Order) {
+        if stop.is_closing {
+            self.trading.switches.lifted_stops.entry(stop.id).and_modify(|lifted| lifted.cancel = None);
+        } else {
+            self.forget_lifted_stop(stop.id);
+        }
+
+        for leg in std::iter::once(stop.id).chain(stop.other_leg()) {
+            self.take_back_cancels(leg);
+        }
+    }
+
+    /// Ends every lift after a restore, because the lost part of the log may have its sale.
+    pub(super) fn end_lifts(&mut self) {
+        for id in self.trading.switches.lifted_stops.clone().into_keys() {
+            match self.orders.get(id).filter(|stop| self.orders.is_resting(stop)).cloned() {
+                Some(stop) => self.leave_in_place(&stop),
+                None => self.forget_lifted_stop(id),
+            }
+        }
+    }
+
+    /// Returns the order that replaces a lifted stop; `None` if too little is left to protect.
+    fn reinstated_intent(&self, stop: &Order, key: &PositionKey, wall_ms: i64) -> Option<Intent> {
+        let unfilled = stop.quantity(&stop.venue)?.saturating_minus(stop.filled_quantity());
+        let mut quantity = unfilled.min(self.unlocked(key).max(Total::ZERO).decimal());
+        if let Some(instrument) = self.trading.configuration.instrument_of(&key.account, &key.symbol) {
+            quantity = quantity.rounded_down_to(instrument.step);
+        }
+        if self.is_dust(key, quantity.into()) {
+            return None;
+        }
+
+        let sale = self.closing_intent(key, Side::Sell, quantity, wall_ms)?;
+        let intent = match stop.intent() {
+            Some(original) => Intent {
+                order_type: original.order_type,
+                time_in_force: original.time_in_force,
+                price: original.price,
+                stop_price: original.stop_price,
+                options: Options { list_name: None, ..original.options.clone() },
+                ..sale
+            },
+            None => {
+                let (_, terms) = stop.venue.terms.as_ref()?;
+                Intent {
+                    order_type: terms.order_type?,
+                    time_in_force: terms.time_in_force.filter(|_| terms.price.is_some()),
+                    price: terms.price,
+                    stop_price: terms.conditions.stop_price,
+                    options: Options {
+                        trailing_delta_bps: terms.conditions.trailing_delta_bps,
+                        ..Options::default()
+                    },
+                    ..sale
+                }
+            }
+        };
+        (intent.faults().is_empty() && self.known(&intent).is_none()).then_some(intent)
+    }
+
+    /// Runs `submit` for a strategy's order. If the order is an exit that needs the coins of reinstated stops, it is checked without
+    /// them, and its authorisation lifts them. The bot has not placed these stops, so it would never cancel them.
+    pub(super) fn submit_past_stops(
+        &mut self,
+        at: Position,
+        stops: Vec<Row>,
+        submit: impl FnOnce(&mut Self) -> OrderAnswer,
+    ) -> OrderAnswer {
+        for stop in &stops {
+            self.exposures.remove_order(stop);
+        }
+        let answer = submit(self);
+        for stop in &stops {
+            self.exposures.add_order(stop);
+        }
+
+        if matches!(answer, OrderAnswer::Authorized { .. }) {
+            for stop in stops {
+                self.note_lifted(stop.id, stop.position_key());
+                self.cancel_with_other_leg(at, (*stop).clone(), StopEnd::ByBot);
+            }
+        }
+        answer
+    }
+
+    /// Drops the records in a position's symbol that have lost their purpose. A flatten gives up once its stop is back.
+    pub(super) fn follow_lifted_stops(&mut self, changed: &PositionKey) {
+        let lifted_stops = self.trading.switches.lifted_stops.iter();
+        let in_symbol = lifted_stops.filter(|(_, lifted)| lifted.position.symbol == changed.symbol);
+        let in_symbol: Vec<_> = in_symbol.map(|(id, lifted)| (*id, lifted.clone())).collect();
+
+        for (id, lifted) in in_symbol {
+            let Some(stop) = self.orders.get(id).filter(|stop| self.is_still_lifted(stop, &lifted)) else {
+                self.forget_lifted_stop(id);
+                continue;
+            };
+
+            if lifted.attempts > 0 && stop.venue.is_alive() {
+                self.use_up_rounds(&lifted.position);
+                self.trading.switches.lifted_stops.insert(id, LiftedStop { attempts: 0, ..lifted });
+            }
+        }
+    }
+
+    fn note_lifted(&mut self, stop: OrderId, position: PositionKey) {
+        let lifted = LiftedStop { position, cancel: Some(self.serial), attempts: 0 };
+        self.trading.switches.lifted_stops.insert(stop, lifted);
+    }
+
+    fn forget_lifted_stop(&mut self, stop: OrderId) {
+        self.trading.switches.lifted_stops.remove(&stop);
+        self.trading_touched.records = true;
+    }
+}
+
+// Reads.
+impl State {
+    /// Returns the lifted and the reinstated stops of a position.
+    pub fn lifted_stops_of(&self, key: &PositionKey) -> Vec<(&Row, &LiftedStop)> {
+        let of_position =
+            self.trading.switches.lifted_stops.iter().filter(|(_, lifted)| lifted.position == *key);
+        of_position.filter_map(|(id, lifted)| Some((self.orders.get(*id)?, lifted))).collect()
+    }
+
+    /// Returns whether the last cancel of an order lifts it, or the stop leg of its list.
+    pub(super) fn is_lifted(&self, order: &Order) -> bool {
+        let cancel =
+            self.trading.switches.lifted_stops.get(&order.stop_leg()).and_then(|lifted| lifted.cancel);
+        cancel.is_some() && order.cancels.last() == cancel.as_ref()
+    }
+
+    /// Returns the reasons why a position cannot get its stop back now.
+    pub fn reasons_against_reinstating(&self, key: &PositionKey, present: TermAndTime) -> Vec<Reason> {
+        // Until a sale has its outcome, it is unknown what the stop must cover.
+        let is_undecided = |order: &&Row| {
+            let is_market = order.intent().is_some_and(|intent| intent.order_type == OrderType::Market);
+            order.position_key() == *key
+                && order.side() == Some(Side::Sell)
+                && order.authorization.is_some()
+                && !order.flags().forgotten
+                && (is_market || !self.orders.is_resting(order))
+        };
+
+        let mut reasons = self.obstacles_to_closing(key, present);
+        let is_selling = self.orders.open_in(&key.account, &key.symbol).iter().any(is_undecided);
+        reasons.extend(is_selling.then_some(Reason::NotInState));
+        reasons
+    }
+
+    /// Returns the reinstated stops without which a new order is an exit.
+    pub(super) fn stops_in_the_way(&self, intent: &Intent) -> Vec<Row> {
+        if self.trading.switches.lifted_stops.is_empty() || intent.side != Side::Sell {
+            return Vec::new();
+        }
+
+        let mut stops: Vec<Row> = self
+            .lifted_stops_of(&PositionKey::of(intent))
+            .into_iter()
+            .map(|(stop, _)| stop.clone())
+            .collect();
+        stops.retain(|stop| stop.is_closing && stop.end_at_venue().is_none() && self.is_gateway_order(stop));
+        let locked: Total = stops.iter().filter_map(|stop| stop.open_quantity()).map(Total::from).sum();
+
+        let is_exit =
+            |freed| self.desk().classify(intent, Total::from(intent.quantity).minus(freed)).is_exit();
+        if is_exit(locked) && !is_exit(Total::ZERO) { stops } else { Vec::new() }
+    }
+
+    /// Returns the stops that must be canceled before a strategy's order is sent, each with the serial of its cancel.
+    pub fn stops_giving_way(&self, order: &Order) -> Vec<(OrderId, Serial)> {
+        if self.trading.switches.lifted_stops.is_empty()
+            || order.is_closing
+            || order.side() != Some(Side::Sell)
+        {
+            return Vec::new();
+        }
+
+        let lifted = self.lifted_stops_of(&order.position_key()).into_iter();
+        let open = lifted.filter(|(stop, _)| stop.is_closing && stop.end_at_venue().is_none());
+        let cancels = open.filter_map(|(stop, lifted)| Some((stop.id, lifted.cancel?)));
+        cancels
+            .filter(|(_, cancel)| {
+                order.authorization.is_some_and(|authorization| authorization.serial <= *cancel)
+            })
+            .collect()
+    }
+
+    /// Returns whether the cluster is still responsible for a stop.
+    fn is_still_lifted(&self, stop: &Order, lifted: &LiftedStop) -> bool {
+        // A later cancel is the decision of a bot or an operator.
+        if stop.cancels.last() != lifted.cancel.as_ref() {
+            return false;
+        }
+        let Some(end) = stop.end_at_venue() else { return true };
+
+        let is_missing = match lifted.cancel {
+            Some(_) => end != Status::Filled,
+            None => !stop.venue.is_alive() && lifted.attempts < REINSTATEMENTS_MAX,
+        };
+
+        // The strategy's next stop replaces a reinstated one, whatever its size.
+        let key = &lifted.position;
+        let is_successor = |order: &Row| {
+            order.id > stop.id
+                && order.is_stop()
+                && !order.is_closing
+                && order.side() == stop.side()
+                && order.position_key() == *key
+        };
+        let is_replaced = stop.is_closing && self.orders.resting(&key.account, &key.symbol).any(is_successor);
+        is_missing && !is_replaced && self.is_closed_by(key, Side::Sell)
+    }
+}
