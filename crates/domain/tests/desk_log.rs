@@ -21,7 +21,7 @@
 //! | `learn ACCOUNT number N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
 //! | `adjust …`, `balance …`, `accept ID`, `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | see `desk_accounting.rs` |
 //! | `amend …`, `close …`, `futures …`, `flattened …` | see `desk_futures.rs` |
-//! | `block ACCOUNT CAUSE\|none [symbol=S] [term=N]` | closes or opens an account, or a symbol of it |
+//! | `closure ACCOUNT CAUSE\|none [symbol=S] [term=N]` | closes or opens an account, or a symbol of it |
 //! | `price VENUE SYMBOL PRICE [ms=TIME]` | records the market price of a venue, with the venue's time |
 //! | `tenure clock=MS` | records the wall clock of the present leader |
 //! | `reconcile ACCOUNT [term=N]`, `roll DAY`, `tick` | records a reconciliation, begins a day, advances log time |

@@ -51,11 +51,11 @@ pub(crate) fn audit() -> Box<Audit> {
     Box::new(Audit { wall_ms: 0, actor, action, subject, reason })
 }
 
-fn trading(action: TradingAction) -> Action {
+pub(crate) fn trading(action: TradingAction) -> Action {
     Action::Trading(Box::new(action))
 }
 
-fn order(action: OrderAction) -> Action {
+pub(crate) fn order(action: OrderAction) -> Action {
     let mut action = Action::Order(Box::new(action));
     action.resolve_wall_clock(1_764_500_000_000);
     action
@@ -94,8 +94,8 @@ impl Copy {
 }
 
 /// Log in which each command is an entry of its own, with two states that apply it.
-struct Log {
-    state: State,
+pub(crate) struct Log {
+    pub(crate) state: State,
     twin: State,
     at: Position,
     orders: Vec<OrderId>,
@@ -104,7 +104,7 @@ struct Log {
 
 impl Log {
     /// Creates a log whose lease is held for a minute, with `main` reconciled.
-    fn new(limits: Limits) -> Self {
+    pub(crate) fn new(limits: Limits) -> Self {
         let stamp = Some(Stamp { term: 1, time: LogTime::ZERO });
         let at = Position { index: 0, offset: 0, term: 1, stamp };
         let (orders, copy) = (Vec::new(), Copy::default());
@@ -122,7 +122,7 @@ impl Log {
         log
     }
 
-    fn apply(&mut self, action: Action) -> Answer {
+    pub(crate) fn apply(&mut self, action: Action) -> Answer {
         self.at.index += 1;
         let outcome = self.state.apply(self.at, Command::harmless(action.clone()));
         assert_eq!(outcome, self.twin.apply(self.at, Command::harmless(action)));
@@ -146,7 +146,7 @@ impl Log {
     }
 
     /// Rebuilds the state from its image. A restart must not change anything.
-    fn rebuild(&mut self) {
+    pub(crate) fn rebuild(&mut self) {
         let image = self.state.image();
         self.state = State::from_image(image.clone(), self.twin.digest()).expect("it is its own digest");
         assert_eq!(self.state.image(), image);
@@ -155,7 +155,7 @@ impl Log {
         self.copy.follow(&mut self.twin);
     }
 
-    fn token(&self) -> Token {
+    pub(crate) fn token(&self) -> Token {
         let lease = self.state.lease(&lease_name("desk").key(), self.state.now()).unwrap_or_default();
         lease.map_or(Token::from_u64(0).expect("small"), |lease| lease.token)
     }

@@ -39,6 +39,7 @@ mod many_fills;
 mod order_properties;
 mod orders;
 mod properties;
+mod protection_properties;
 mod reason_digests;
 mod reasons;
 mod records;

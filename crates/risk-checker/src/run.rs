@@ -78,7 +78,7 @@ impl Run {
     }
 
     fn new(level: FeatureLevel, is_thorough: bool) -> Self {
-        let (cluster, model) = (Cluster::new(level), Model::default());
+        let (cluster, model) = (Cluster::new(level), Model::new(level));
         Self {
             cluster,
             model,

@@ -15,7 +15,7 @@ use crate::trading::check::Checked;
 use crate::trading::exit::{closed_by, excess_max};
 use crate::trading::limits::MessageRate;
 use crate::trading::strategy::Strategy;
-use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total, Waivers};
+use crate::trading::{CheckContext, Holder, Market, Overlap, PositionKey, Total, Waivers};
 use crate::{AccountId, StrategyId, level};
 
 const EXIT_ALLOWANCE: MessageRate =
@@ -138,8 +138,12 @@ impl State {
     }
 
     fn has_allowance(&self, strategy: &StrategyId) -> bool {
+        self.allowance_wait_ms(strategy) == 0
+    }
+
+    fn allowance_wait_ms(&self, strategy: &StrategyId) -> u64 {
         let clock = self.trading.protection.exit_clocks.get(strategy).copied().unwrap_or_default();
-        EXIT_ALLOWANCE.wait_ms(clock, 1, self.now) == 0
+        EXIT_ALLOWANCE.wait_ms(clock, 1, self.now)
     }
 
     /// Counts an order that is about to be authorised against its strategy's allowance, if no message rate has room for it.
@@ -185,14 +189,33 @@ impl State {
 
         let mut reasons = desk.obstacles_to_exit(&key, trader, request);
         reasons.extend(self.disagreement());
+
+        // The bot could neither sell nor protect coins that belong to no strategy yet.
+        if key.holder == Holder::Restored
+            && !self.is_dust(&key, self.trading.held(&key))
+            && reasons.is_empty()
+        {
+            reasons.push(Reason::Unreconciled);
+        }
+
         if let Some(intent) =
             stop.intent().filter(|intent| is_protected && !self.has_allowance(&intent.strategy))
         {
-            // The cancel itself is a message too.
-            reasons.extend(desk.check_message_rate(intent, 2, request.now));
+            reasons.extend(self.rates_without_room(intent));
         }
 
         if !reasons.is_empty() && self.is_needed(&key, stop) { reasons } else { Vec::new() }
+    }
+
+    /// Returns the message rates without room for a cancel and an order. They pass at the latest when the allowance has room again.
+    fn rates_without_room(&self, intent: &Intent) -> Vec<Reason> {
+        let mut reasons = self.desk().check_message_rate(intent, 2, self.now);
+        for reason in &mut reasons {
+            if let Reason::MessageRate { retry_ms, .. } = reason {
+                *retry_ms = self.allowance_wait_ms(&intent.strategy).min(*retry_ms);
+            }
+        }
+        reasons
     }
 
     /// Returns whether a position would have less cover without a stop, once that is confirmed.
@@ -205,12 +228,13 @@ impl State {
 
 // Old fees.
 impl State {
-    /// Counts the amount by which a settled sale has exceeded its strategy's position as old fees.
-    pub(super) fn write_off_fees(&mut self, key: &PositionKey, order: &Order) {
+    /// Counts the amount by which a sale has exceeded its strategy's position as old fees, at the moment when the sale is settled.
+    pub(super) fn write_off_fees(&mut self, before: &Order, order: &Order) {
+        let has_settled = before.settled_at.is_none() && order.settled_at.is_some();
         let is_sale =
             order.market == Market::Spot && order.intent().is_some_and(|intent| intent.side == Side::Sell);
-        if is_sale && self.is_under_protection(&key.account) {
-            self.trading.write_off_fees(key, excess_max(order.filled_quantity().into()));
+        if has_settled && is_sale && self.is_under_protection(order.account()) {
+            self.trading.write_off_fees(&order.position_key(), excess_max(order.filled_quantity().into()));
         }
     }
 

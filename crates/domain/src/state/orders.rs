@@ -239,6 +239,7 @@ impl State {
         self.orders.put(after.clone());
 
         if let Some(before) = &before {
+            self.write_off_fees(before, &after);
             self.watch_order(before, &after);
         }
         if self.level >= level::RISK_RULES {
@@ -251,7 +252,6 @@ impl State {
         let position = order.position_key();
         if order.settled_at.is_some() {
             self.trading.reserves.release(&position.owner(), order.id);
-            self.write_off_fees(&position, order);
         }
 
         self.keep_replaced_order(order);

@@ -69,7 +69,7 @@ impl Replayable for Run {
 
 impl Run {
     pub(super) fn new(level: FeatureLevel, is_thorough: bool) -> Self {
-        let (cluster, model) = (Cluster::new(level), Model::default());
+        let (cluster, model) = (Cluster::new(level), Model::new(level));
         Self { cluster, model, tally: Tally::new(), steps: Vec::new(), is_thorough }
     }
 

@@ -33,6 +33,8 @@ pub(crate) struct Position {
     /// Quantity after fees.
     pub(crate) quantity: Amount,
     pub(crate) base_fees: Amount,
+    /// Part of the base fees that exits have taken from the holdings.
+    pub(crate) old_fees: Amount,
     /// Today's fees in BNB that have no price yet.
     pub(crate) unpriced_fees: Amount,
     valued_at: Option<Price>,
@@ -49,6 +51,28 @@ pub(crate) struct Day {
 impl Books {
     pub(crate) fn position(&self, place: Place) -> Amount {
         self.positions.get(&place).map_or(0, |position| position.quantity)
+    }
+
+    /// Returns a position with its old fees added back.
+    pub(crate) fn held(&self, place: Place) -> Amount {
+        self.positions.get(&place).map_or(0, |position| position.quantity + position.old_fees)
+    }
+
+    /// Counts the amount by which a completed sale has exceeded its position as old fees, if fees explain it.
+    pub(super) fn write_off_fees(&mut self, place: Place, sold: Amount) {
+        let deficit = -self.held(place);
+        let Some(position) = self.positions.get_mut(&place) else { return };
+
+        let is_round_trip = 10 * deficit <= sold || position.quantity + position.base_fees == 0;
+        if is_round_trip && (1..=position.base_fees - position.old_fees).contains(&deficit) {
+            position.old_fees += deficit;
+        }
+    }
+
+    pub(super) fn forget_old_fees_if_flat(&mut self, place: Place) {
+        if let Some(position) = self.positions.get_mut(&place).filter(|position| position.quantity == 0) {
+            position.old_fees = 0;
+        }
     }
 
     pub(crate) fn today(&self, table: Table) -> Day {

@@ -19,7 +19,7 @@ impl Model {
     /// Returns the oldest stops against a position that together do not exceed it, without the orders being canceled. Those that
     /// the exchange has shown come first.
     pub(crate) fn protective_stops(&self, place: Place) -> Vec<Label> {
-        let side = Side::closing(self.books.position(place));
+        let side = Side::closing(self.books.held(place));
         let stays = |order: &&Order| !order.has_firm_cancel && !self.switches.cancels(order);
         let stops =
             self.orders.open().filter(|order| order.place == place && order.side == side && order.is_stop);
@@ -37,6 +37,17 @@ impl Model {
         chosen.iter().map(|stop| stop.label).collect()
     }
 
+    pub(crate) fn is_under_protection(&self, place: Place) -> bool {
+        self.has_protection && place.account == Account::Main && self.desk.accounts.contains(&Account::Main)
+    }
+
+    /// Returns whether a mass cancel keeps an order as a stop, so that its bot's cancel can be refused.
+    pub(crate) fn must_keep(&self, order: &Order) -> bool {
+        let mass_cancel =
+            self.switches.mass_cancel.as_ref().filter(|_| self.is_under_protection(order.place));
+        mass_cancel.is_some_and(|mass_cancel| mass_cancel.kept.contains(&order.stop_leg()))
+    }
+
     /// Returns whether the cluster must cancel an open order for its strategy's lost lease.
     pub(crate) fn is_abandoned(&self, order: &Order) -> bool {
         let Some(strategy) = order.place.strategy.filter(|_| order.place.account == Account::Main) else {
@@ -52,7 +63,7 @@ impl Model {
     /// Returns whether an order could close a position, which a rest of less than a lot does not allow.
     pub(crate) fn is_tradable(&self, place: Place) -> bool {
         let least = if self.desk.describes(place) { LOT } else { 1 };
-        self.books.position(place).abs() >= least
+        self.books.held(place).abs() >= least
     }
 
     /// Returns the quantity that was traded by hand on a side.
@@ -86,12 +97,13 @@ impl Model {
     }
 
     fn certain(&self, place: Place, side: Side) -> Amount {
-        -side.sign() * self.books.position(place) - self.unauthorized(place, side)
+        -side.sign() * self.books.held(place) - self.unauthorized(place, side)
     }
 
     /// Adds the fees in the base asset to a long position, at most a tenth of it.
     fn with_fees(&self, place: Place, side: Side, position: Amount) -> Amount {
-        let fees = self.books.positions.get(&place).map_or(0, |position| position.base_fees);
+        let fees =
+            self.books.positions.get(&place).map_or(0, |position| position.base_fees - position.old_fees);
         match side {
             Side::Sell if position > 0 => position + fees.min(position / 10),
             Side::Sell | Side::Buy => position.max(0),

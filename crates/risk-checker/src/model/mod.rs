@@ -23,6 +23,7 @@ use crate::step::{Canceler, Pricing, Request};
 use crate::terms::{
     Account, Amount, DAY_MS, LOT, Label, MINUTE_MS, Place, Price, START_MS, Scope, Side, Strategy, Symbol,
 };
+use domain::{FeatureLevel, level};
 
 use books::{Books, Cash};
 use leases::Leases;
@@ -49,6 +50,14 @@ pub(crate) struct Model {
     reserve_used: BTreeMap<Strategy, usize>,
     incidents: BTreeMap<Place, Incidents>,
     journal: Journal,
+    /// Whether the rules of `docs/protection.md` hold that need no `protect_positions`.
+    has_protection: bool,
+}
+
+impl Model {
+    pub(crate) fn new(level: FeatureLevel) -> Self {
+        Self { has_protection: level >= level::PROTECTION, ..Self::default() }
+    }
 }
 
 // Time.
@@ -156,7 +165,7 @@ impl Model {
         self.orders.change_legs(label, |order| order.has_firm_cancel = true);
 
         let order = self.orders[self.orders[label].stop_leg()];
-        let is_against = order.side == Side::closing(self.books.position(order.place));
+        let is_against = order.side == Side::closing(self.books.held(order.place));
         if by == Canceler::Cluster
             && order.is_stop
             && !order.is_closed
@@ -171,6 +180,7 @@ impl Model {
         let market = self.prices.for_account(&self.desk, place.account, place.symbol);
         let source = is_from_hand.then_some(place.by_hand());
         self.books.adjust(source, place, quantity, market);
+        self.books.forget_old_fees_if_flat(place);
         self.end_incidents_if_closed(place);
     }
 
@@ -189,6 +199,8 @@ impl Model {
 
     /// Gives up the kept stops that no longer fit their positions.
     pub(crate) fn judge_kept_stops(&mut self) {
+        self.follow_cover();
+
         let Some(MassCancel { scope, kept }) = &self.switches.mass_cancel else { return };
         let fits = |stop: &Label| self.protective_stops(self.orders[*stop].place).contains(stop);
         let kept = kept.iter().copied().filter(fits).collect();

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Model;
-use super::orders::{Order, worst_case};
 use super::verdict::{Control, Verdict};
 use crate::terms::{Account, Amount, DAY_MS, LOT, MINUTE_MS, Place, Side, Symbol};
 
@@ -85,6 +84,8 @@ impl Model {
         if !self.is_tradable(place) {
             let incidents = self.incidents.entry(place).or_default();
             (incidents.refused_exit, incidents.canceled_stop) = (Expected::No, Expected::No);
+        } else if self.is_under_protection(place) {
+            self.doubt_canceled_stop(place);
         }
     }
 
@@ -103,7 +104,7 @@ impl Model {
                 continue;
             }
 
-            if self.unassigned(place, Side::closing(position.quantity)) > 0 && self.is_tradable(place) {
+            if self.unassigned(place, Side::closing(self.books.held(place))) > 0 && self.is_tradable(place) {
                 problems.insert(Problem::Unassigned(place.by_hand()));
             }
             if !self.desk.permits(place) {
@@ -135,9 +136,33 @@ impl Model {
         strategy.is_some_and(|strategy| self.leases.grant(strategy.lease()).is_some())
     }
 
+    /// Ends the incident of each canceled stop that others may have replaced.
+    pub(super) fn follow_cover(&mut self) {
+        let protected = self.incidents.keys().copied().filter(|place| self.is_under_protection(*place));
+        for place in Vec::from_iter(protected.filter(|place| self.covered(*place) > 0)) {
+            self.doubt_canceled_stop(place);
+        }
+    }
+
+    /// A canceled stop can be replaced by a smaller position or by a part of the cover. The model does not keep those amounts.
+    fn doubt_canceled_stop(&mut self, place: Place) {
+        let incidents = self.incidents.entry(place).or_default();
+        incidents.canceled_stop = incidents.canceled_stop.min(Expected::Either);
+    }
+
     fn is_protected(&self, place: Place) -> bool {
-        let stops = self.protective_stops(place);
-        let covered: Amount = worst_case(stops.iter().map(|stop| &self.orders[*stop]), Order::remaining);
-        self.desk.describes(place) && self.books.position(place).abs() - covered < LOT
+        let least = if self.desk.describes(place) { LOT } else { 1 };
+        self.books.held(place).abs() - self.covered(place) < least
+    }
+
+    /// Returns the quantity of the confirmed stops against a position.
+    fn covered(&self, place: Place) -> Amount {
+        let side = Side::closing(self.books.held(place));
+        let stops =
+            self.orders.open().filter(|order| order.place == place && order.side == side && order.is_stop);
+        stops
+            .filter(|stop| stop.is_shown && !stop.has_firm_cancel)
+            .map(|stop| (stop.quantity - stop.booked.max(stop.announced)).max(0))
+            .sum()
     }
 }

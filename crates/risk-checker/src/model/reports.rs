@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Model;
 use super::orders::Order;
 use crate::step::{Fact, FeeAsset, Report, Source, Trade};
-use crate::terms::{Account, Label};
+use crate::terms::{Account, Label, Side};
 
 /// Trades in the books, by order and time.
 pub(crate) type Journal = BTreeMap<(Label, i64), Entry>;
@@ -63,15 +63,23 @@ impl Model {
     /// Follows a report without a defect. Returns how its trade was booked, if it has one.
     pub(crate) fn report(&mut self, report: &Report) -> Option<Booking> {
         let is_trusted = self.is_trusted(report);
-        let was_closed = self.orders[report.order].is_closed;
+        let before = self.orders[report.order];
+        let was_closed = before.is_closed;
         let booking = match report.fact {
             Fact::Trade(trade) => Some(self.trade(report, trade, is_trusted)),
             _ => None,
         };
         self.orders.change(report.order, |order| order.learn(report.fact, is_trusted));
 
-        // The cancel of a conditional replacement stands or falls with the new order.
         let order = self.orders[report.order];
+        let is_settled = |order: &Order| order.is_closed && order.remaining() == 0;
+        let is_sale = order.side == Side::Sell && order.place.strategy.is_some();
+        if is_sale && is_settled(&order) && !is_settled(&before) && self.is_under_protection(order.place) {
+            self.books.write_off_fees(order.place, order.booked);
+            self.end_incidents_if_closed(order.place);
+        }
+
+        // The cancel of a conditional replacement stands or falls with the new order.
         if let Some(old) = order.conditional_on.filter(|_| order.is_shown || order.is_closed && !was_closed) {
             self.orders.change_legs(old, |old| {
                 old.has_firm_cancel |= order.is_shown;

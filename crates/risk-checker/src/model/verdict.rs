@@ -220,7 +220,7 @@ impl Model {
             table.covers(other) && (matches!(owner, Owner::Account(_)) || self.desk.permits(other))
         };
         let positions = self.books.positions.iter().filter(|(other, _)| counts(**other));
-        let held: Amount = positions.map(|(_, position)| position.quantity).sum();
+        let held: Amount = positions.map(|(place, _)| self.books.held(*place)).sum();
 
         let open =
             self.orders.live().chain(new).filter(|order| table.covers(order.place) && order.side == side);

@@ -20,7 +20,9 @@ impl Run {
         let has_lease =
             order.place.strategy.is_some_and(|strategy| model.leases.grant(strategy.lease()).is_some());
         let is_entitled = match by {
-            Canceler::Bot => has_lease && !model.switches.has_mode(order.place, Mode::Halted),
+            Canceler::Bot => {
+                has_lease && !model.switches.has_mode(order.place, Mode::Halted) && !model.must_keep(order)
+            }
             Canceler::Operator => true,
             Canceler::Cluster => model.switches.cancels(order) || model.is_abandoned(order),
         };

@@ -49,7 +49,7 @@ impl Run {
         }
 
         let uncertain = model.orders.committed(place, Side::Sell, None) + model.unassigned(place, Side::Sell);
-        let held = (model.books.position(place) - uncertain).max(0) / LOT * LOT;
+        let held = (model.books.held(place) - uncertain).max(0) / LOT * LOT;
         self.try_sale(&mut cluster, &model, (place, held + LOT), Kind::FlattenSellsHoldings);
         if held > 0 {
             self.try_sale(&mut cluster, &model, (place, held), Kind::FlattenRefused);

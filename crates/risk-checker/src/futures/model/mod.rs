@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain::orders::external::ForcedCause;
 use domain::orders::reason::Mode;
 use domain::trading::futures::settings::PositionMode;
+use domain::{FeatureLevel, level};
 
 use super::step::{Amendment, Fact, Finding, Origin, Position, Report, Request};
 use crate::desk_file::{DeskFile, Edit, Mandate};
@@ -47,9 +48,15 @@ pub(super) struct Model {
     pub(super) findings: BTreeMap<Finding, (Symbol, Amount)>,
     /// Symbols whose settings differ from the desk file; `None` is the account.
     pub(super) setting_differences: BTreeSet<Option<Symbol>>,
+    /// Whether the rules of `docs/protection.md` hold that need no `protect_positions`.
+    has_protection: bool,
 }
 
 impl Model {
+    pub(super) fn new(level: FeatureLevel) -> Self {
+        Self { has_protection: level >= level::PROTECTION, ..Self::default() }
+    }
+
     pub(super) fn advance(&mut self, now_ms: i64) {
         self.now_ms = now_ms;
         self.leases.expire(&self.desk, now_ms);

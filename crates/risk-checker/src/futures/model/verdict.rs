@@ -21,6 +21,24 @@ impl Model {
         self.verdict_with(request, Growth { quantity: request.quantity, orders: 1 })
     }
 
+    /// Returns a request as the cluster checks and sends it: an order within its position gets `reduce_only` if it needs that.
+    pub(in crate::futures) fn as_sent(&self, request: Request) -> Request {
+        let closable = -request.side.sign() * self.books.quantity(request.position);
+        let is_within =
+            request.position.closing_side().is_none() && (1..=closable).contains(&request.quantity);
+
+        let needs_flag = self.has_protection && is_within && !self.verdict(&request).refusing.is_empty();
+        Request { reduce_only: request.reduce_only || needs_flag, ..request }
+    }
+
+    /// Returns whether an order is a stop that a mass cancel keeps, so that its bot's cancel can be refused.
+    pub(in crate::futures) fn must_keep(&self, order: &Order) -> bool {
+        let place = order.request.position.place();
+        let is_in_scope =
+            self.mass_cancel.as_ref().is_some_and(|mass_cancel| mass_cancel.scope.covers(place));
+        self.has_protection && is_in_scope && order.request.is_stop() && !self.is_in_mass_cancel(order)
+    }
+
     /// Judges an amendment like an order with its terms, which adds only what the order does not count with already.
     pub(in crate::futures) fn verdict_on_amendment(&self, amendment: &Amendment) -> Verdict {
         let present = self.orders[&amendment.order].request;

@@ -15,6 +15,7 @@ const PROBE_PRICE: Price = 90;
 impl Run {
     /// Judges the answer to a bot's request, and has the model follow it.
     pub(in crate::futures) fn follow_request(&mut self, request: Request, reasons: &[Reason]) {
+        let request = self.model.as_sent(request);
         self.judge(&request, &self.model.verdict(&request), reasons);
         if reasons.is_empty() {
             self.model.place(request);
@@ -101,6 +102,7 @@ impl Run {
     fn probe_order(&mut self, request: Request) {
         let reasons = self.cluster.check(&request, &self.model);
         self.tally.probe = vec![Event::Submit(request)];
+        let request = self.model.as_sent(request);
         self.judge(&request, &self.model.verdict(&request), &reasons);
         self.tally.probe.clear();
     }

@@ -19,7 +19,9 @@ impl Run {
         let position = order.request.position;
         let is_entitled = match by {
             Canceler::Bot => {
-                model.leases.grant(position.lease()).is_some() && !model.has_mode(position, Mode::Halted)
+                model.leases.grant(position.lease()).is_some()
+                    && !model.has_mode(position, Mode::Halted)
+                    && !model.must_keep(order)
             }
             Canceler::Operator => true,
             Canceler::Cluster => model.is_in_mass_cancel(order) || model.is_abandoned(order),

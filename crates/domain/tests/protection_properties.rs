@@ -1,0 +1,222 @@
+//! Properties of a protected position under any sequence of controls: a bot that may cancel its stop may place the next one, a stop
+//! that is gone is a problem, and no entry passes a kill switch.
+
+use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Submit};
+use domain::orders::id::Tag;
+use domain::orders::intent::{Intent, OrderType};
+use domain::orders::order::Sender;
+use domain::orders::reason::Mode;
+use domain::orders::report::{ReportSource, VenueStatus};
+use domain::orders::{Fact, OrderId, PositionSide, Report, Side};
+use domain::state::RiskProblem;
+use domain::trading::command::{Adjustment, TradingAction};
+use domain::trading::limits::{Limits, MessageRate};
+use domain::trading::{BlockCause, BreakerTransition, MarketPrice, Phase, Subject, TradingBlock};
+use domain::{Action, Answer, Decimal, FeatureLevel, Serial};
+use proptest::prelude::*;
+use proptest::sample::select;
+
+use crate::desk::{decimal, intent, lease_name, name};
+use crate::desk_properties::{Log, audit, draft, order, trading};
+
+#[derive(Clone, Debug)]
+enum Step {
+    Control(Action),
+    TurnBreaker(Phase),
+    /// The bot cancels its stop if it has one, and places the next.
+    MoveStop,
+    /// The bot tries to buy more, which also uses up the message rate.
+    Enter,
+    ExpireStop,
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn controls_never_take_a_stop(steps in prop::collection::vec(step(), 1..30)) {
+        let mut desk = Desk::with_stop();
+        for step in steps {
+            desk.take(step);
+            desk.log.rebuild();
+
+            let problems = desk.log.state.risk_problems(0);
+            let is_reported = problems.iter().any(|problem| matches!(problem, RiskProblem::StopLost { .. }));
+            prop_assert_eq!(is_reported, desk.stop.is_none());
+        }
+    }
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    prop_oneof![
+        3 => control().prop_map(|action| Step::Control(trading(action))),
+        1 => select(&Phase::ALL).prop_map(Step::TurnBreaker),
+        5 => Just(Step::MoveStop),
+        2 => Just(Step::Enter),
+        1 => Just(Step::ExpireStop),
+    ]
+}
+
+fn control() -> impl Strategy<Value = TradingAction> {
+    let Intent { account, strategy, trader, symbol, .. } = intent();
+    let subjects = select(vec![
+        Subject::All,
+        Subject::Venue(name("sim")),
+        Subject::Account(account),
+        Subject::Strategy(strategy),
+        Subject::Trader(trader),
+        Subject::Symbol(symbol.clone()),
+    ]);
+    let blocks = prop::option::of(select(&BlockCause::ALL).prop_map(|cause| TradingBlock::new(cause, "")));
+
+    prop_oneof![
+        (subjects.clone(), any::<bool>()).prop_map(|(subject, engaged)| TradingAction::SetKillSwitch {
+            subject,
+            engaged,
+            audit: audit()
+        }),
+        subjects.clone().prop_map(|subject| TradingAction::KillAndCancel {
+            subject,
+            keep_stops: true,
+            flatten: false,
+            audit: audit()
+        }),
+        (subjects, select(&Mode::ALL)).prop_map(|(subject, mode)| TradingAction::SetMode {
+            subject,
+            mode,
+            audit: audit()
+        }),
+        any::<bool>().prop_map(|forced_open| TradingAction::SetBreaker {
+            venue: name("sim"),
+            forced_open,
+            audit: audit()
+        }),
+        (prop::option::of(Just(symbol)), blocks).prop_map(|(symbol, block)| TradingAction::SetBlock {
+            account: name("main"),
+            symbol,
+            block,
+            term: 1
+        }),
+    ]
+}
+
+/// A strategy that is long 1 BTC at a price of 100.
+struct Desk {
+    log: Log,
+    /// The stop that rests at the exchange.
+    stop: Option<OrderId>,
+}
+
+impl Desk {
+    fn with_stop() -> Self {
+        let message_rate = Some(MessageRate { count: 4, per_ms: 60_000 });
+        let mut draft = draft(Limits { message_rate, ..Limits::default() });
+        draft.strategies[0].protect_positions = true;
+
+        let Intent { account, strategy, symbol, .. } = intent();
+        let price = MarketPrice { price: decimal("100"), venue_ms: 1 };
+        let adjustment = Adjustment {
+            account,
+            symbol: symbol.clone(),
+            position_side: PositionSide::Both,
+            from: None,
+            to: Some(strategy),
+            quantity: Decimal::ONE,
+            price: None,
+        };
+
+        let mut log = Log::new(Limits::default());
+        log.apply(Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: audit() });
+        log.apply(trading(TradingAction::Configure {
+            draft,
+            expected: None,
+            tag: Tag::parse("desk").expect("four characters"),
+            audit: audit(),
+        }));
+        log.apply(trading(TradingAction::RecordPrice { venue: name("sim"), symbol, price }));
+        log.apply(trading(TradingAction::AdjustPosition { adjustment, audit: audit() }));
+
+        let mut desk = Self { log, stop: None };
+        desk.move_stop();
+        desk
+    }
+
+    fn take(&mut self, step: Step) {
+        match step {
+            Step::Control(action) => _ = self.log.apply(action),
+            Step::TurnBreaker(phase) => {
+                let breaker = self.log.state.trading().breakers.values().next();
+                let expected = breaker.map_or(Serial(0), |breaker| breaker.note.serial);
+                let turn = BreakerTransition { phase, pause_ms: 1_000, openings: 1 };
+                self.log.apply(trading(TradingAction::TurnBreaker {
+                    venue: name("sim"),
+                    expected,
+                    turn,
+                    audit: audit(),
+                }));
+            }
+            Step::MoveStop => self.move_stop(),
+            Step::Enter => {
+                let entry = self.submit_stop(Side::Buy, "110");
+                assert!(entry.is_none() || self.log.state.trading().switches.kills.is_empty());
+            }
+            Step::ExpireStop => {
+                if let Some(stop) = self.stop.take() {
+                    self.report(stop, VenueStatus::Expired(Default::default()));
+                }
+            }
+        }
+    }
+
+    fn move_stop(&mut self) {
+        if let Some(stop) = self.stop {
+            let by = Authority::Lease { lease: lease_name("desk"), token: self.log.token() };
+            let cancel = Cancel { order: stop, sender: Sender::Cluster, by, wall_ms: None };
+            if let OrderAnswer::Refused { reasons } = self.request(OrderAction::Cancel(cancel)) {
+                assert!(reasons.iter().all(|reason| reason.is_temporary() || reason.retry_ms().is_some()));
+                return;
+            }
+            self.report(stop, VenueStatus::Canceled);
+        }
+
+        let next = self.submit_stop(Side::Sell, "90");
+        assert!(next.is_some() || self.stop.is_none(), "the cancel has passed, and the next stop has not");
+        self.stop = next;
+    }
+
+    /// Returns the stop if it is authorised. The exchange then confirms it.
+    fn submit_stop(&mut self, side: Side, stop_price: &str) -> Option<OrderId> {
+        let intent = Intent {
+            key: name(&format!("k{}", self.log.state.serial())),
+            side,
+            order_type: OrderType::StopLoss,
+            time_in_force: None,
+            quantity: Decimal::ONE,
+            price: None,
+            stop_price: Some(decimal(stop_price)),
+            token: self.log.token(),
+            ..intent()
+        };
+        let submit = Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None };
+        let OrderAnswer::Authorized { order, .. } = self.request(OrderAction::Submit(submit)) else {
+            return None;
+        };
+
+        self.report(order, VenueStatus::Open);
+        Some(order)
+    }
+
+    fn report(&mut self, id: OrderId, status: VenueStatus) {
+        let order = self.log.state.orders().get(id).expect("the order was authorised");
+        let report =
+            Report::of(order, ReportSource::Venue, Fact::Status { status, cumulative: Decimal::ZERO });
+        self.request(OrderAction::Report(report));
+    }
+
+    fn request(&mut self, action: OrderAction) -> OrderAnswer {
+        match self.log.apply(order(action)) {
+            Answer::Order(answer) => *answer,
+            other => panic!("a request about an order is answered with {other:?}"),
+        }
+    }
+}
