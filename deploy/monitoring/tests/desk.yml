@@ -167,7 +167,7 @@ tests:
         eval_time: 2m
         exp_alerts:
           - exp_labels: { cluster: a, code: stop_failed, severity: critical, team: desk }
-            exp_annotations: { summary: "The exchange has refused a stop at its trigger.", runbook: "docs/runbooks.md#tenurestopfailed" }
+            exp_annotations: { summary: "A position has lost its stop: stop_failed.", runbook: "docs/runbooks.md#tenurestopfailed" }
       - { alertname: TenureSymbolRestricted, eval_time: 165s, exp_alerts: [] }
       - alertname: TenureSymbolRestricted
         eval_time: 3m

@@ -24,7 +24,7 @@ const RUNBOOKS = Object.entries({
   "TenureBalanceUnexplained": ["balance_differs"],
   "TenureLiquidationNear": ["liquidation_near"],
   "TenureSymbolRestricted": ["position_liquidated", "position_differs"],
-  "TenureStopFailed": ["stop_failed"],
+  "TenureStopFailed": ["stop_failed", "stop_lost", "stop_canceled"],
   "TenureKillSwitchEngaged": ["kill_switch_engaged"],
   "TenureDeskProblem": ["symbols_closed", "mode_restricted", "loss_limit_reached", "events_interrupted", "comparison_failed", "settings_differ"],
 });
