@@ -609,6 +609,7 @@
  *   account: string,
  *   by_hand: string,
  *   cost: string | null,
+ *   covered_quantity: string | null,
  *   fees: Record<string, string>,
  *   funding: string | null,
  *   limits: Array<LimitUsage>,
@@ -620,6 +621,7 @@
  *   profit: string | null,
  *   quantity: string,
  *   restored: string,
+ *   stop_price: string | null,
  *   strategy: string | null,
  *   symbol: string,
  * }} Position

@@ -150,3 +150,22 @@ pub(crate) fn cut(text: &str, limit: usize, size: fn(char) -> usize) -> String {
     });
     kept.chain(['…']).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn danger_to_position_is_critical() {
+        let warning = |code: &str| v1::Problem {
+            code: code.into(),
+            severity: v1::Severity::Warning.into(),
+            ..Default::default()
+        };
+        for code in ["stop_lost", "stop_failed", "stop_canceled", "liquidation_near"] {
+            let problems = Problems::of(vec![&warning("day_ahead"), &warning(code)]).unwrap();
+            assert!(problems.first.code == code && problems.first.is_critical);
+            assert!(!problems.others[0].is_critical);
+        }
+    }
+}

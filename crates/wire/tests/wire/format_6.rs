@@ -10,7 +10,7 @@ use wire::{Payload, encode_payload, log, required_level, required_level_of_comma
 
 use crate::desk::{audit, draft};
 
-fn configure(change: fn(&mut Draft)) -> Action {
+pub(crate) fn configure(change: fn(&mut Draft)) -> Action {
     let mut draft = draft();
     change(&mut draft);
     let tag = Tag::parse("desk").expect("four characters");

@@ -11,6 +11,6 @@ mod format_4;
 mod format_5_orders;
 mod format_5_reliability;
 mod format_6;
-mod format_7_flatten;
+mod format_7;
 mod long_rows;
 mod round_trips;

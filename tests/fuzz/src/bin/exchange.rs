@@ -283,7 +283,14 @@ fn placement() -> Placement {
         token: Token::from_u64(1).expect("a valid token"),
     };
     let client_order_id = ClientOrderId::parse(CLIENT_ID).expect("a valid id");
-    Placement { client_order_id, intent, only_if_unfilled: false, purpose: venue::Purpose::Order, timestamp_ms: NOW_MS, window_ms: 2_000 }
+    Placement {
+        client_order_id,
+        intent,
+        only_if_unfilled: false,
+        purpose: venue::Purpose::Order,
+        timestamp_ms: NOW_MS,
+        window_ms: 2_000,
+    }
 }
 
 /// Returns one input for each paragraph of `exchange.txt`, after a measurement of the clock.

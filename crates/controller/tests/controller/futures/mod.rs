@@ -2,6 +2,7 @@
 
 mod amendments;
 mod countdown;
+mod exits;
 pub(crate) mod harness;
 mod income;
 mod orders;

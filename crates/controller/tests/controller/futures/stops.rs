@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use domain::orders::report::Text;
 use domain::orders::{OrderId, OrderType, PositionSide, Status, TimeInForce};
+use domain::state::{LostStop, RiskProblem};
 use domain::trading::futures::settings::PositionMode;
+use domain::trading::protection::StopEnd;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -93,6 +96,22 @@ async fn failed_trigger_expires_the_stop() {
         harness.until(stop, &[Status::Expired]).await;
         harness.assert_log_equals_ledger().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn expired_trigger_is_a_lost_stop() {
+    let mut harness = Harness::one_way().await;
+    harness.trade(|_| ()).await;
+    let stop = harness.rest_futures(stop_loss).await;
+
+    // The book has no bid.
+    trigger(&harness, stop, false).await;
+    harness.until(stop, &[Status::Expired]).await;
+    assert_eq!(harness.order(stop).await.venue.ends.expired, Some(Text::new("INSUFFICIENT_LIQUIDITY")));
+
+    let position = harness.order(stop).await.position_key();
+    let lost = RiskProblem::StopLost { position, cause: LostStop::Ended(stop, StopEnd::AtExchange) };
+    assert!(harness.leading().await.local().risk_problems(0).contains(&lost));
 }
 
 #[tokio::test(start_paused = true)]

@@ -19,7 +19,8 @@ use domain::orders::reason::{
     Fault, Field, Limit, LimitScope, Mode, PriceSource, Reason, ReferencePrice, Scope,
 };
 use domain::orders::report::{
-    CancelOutcome, Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, UnknownCause, VenueStatus,
+    CancelOutcome, Conditions, Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, UnknownCause,
+    VenueStatus,
 };
 use domain::orders::resolution::{Presence, Resolution};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
@@ -213,15 +214,23 @@ fn report() -> BoxedStrategy<Report> {
 
 fn terms() -> BoxedStrategy<Terms> {
     let numbers = (option::of(decimal()), option::of(decimal()));
-    (side(), option::of(order_type()), time_in_force(), numbers, futures::position_side())
-        .prop_map(|(side, order_type, time_in_force, (quantity, price), position_side)| Terms {
+    let conditions = (option::of(decimal()), any::<(Option<u32>, bool, bool)>()).prop_map(
+        |(stop_price, (trailing_delta_bps, reduce_only, close_position))| Conditions {
+            stop_price,
+            trailing_delta_bps,
+            reduce_only,
+            close_position,
+        },
+    );
+    (side(), option::of(order_type()), time_in_force(), numbers, futures::position_side(), conditions)
+        .prop_map(|(side, order_type, time_in_force, (quantity, price), position_side, conditions)| Terms {
             side,
             order_type,
             time_in_force,
             quantity,
             price,
             position_side,
-            conditions: Default::default(),
+            conditions,
         })
         .boxed()
 }

@@ -80,6 +80,38 @@ fn kill_switch_counts_and_keeps_stops() {
 }
 
 #[test]
+fn only_force_cancels_a_needed_stop() {
+    suite::parallel("needed_stop", async {
+        let (_desk, trader) = open().await?;
+        let (bid, stop) = (trader.place(BID, "OPEN").await?, trader.place(STOP, "OPEN").await?);
+        trader.run("kill-switch engage --yes").await?;
+
+        // The stop is the newer order, so its refusal comes first.
+        let cancel_all = format!("order cancel --all --strategy manual {}", trader.lease());
+        let refused = trader.attempt(&cancel_all).await?;
+        ensure!(refused.stderr.contains(&format!("order cancel {stop} --force")), "{refused:?}");
+        trader.wait_status(bid, "CANCELED").await?;
+
+        let positions = trader.run("position list --strategy manual").await?;
+        ensure!(
+            positions[0]["covered_quantity"] == "0.01" && positions[0]["stop_price"] == "50000",
+            "{positions}"
+        );
+
+        trader.attempt(&format!("order cancel {stop} --force")).await?.expect(2, "USAGE")?;
+        trader.run(&format!("order cancel {stop} --force --reason test")).await?;
+        trader.wait_status(stop, "CANCELED").await?;
+        trader.wait_for("status", |status| problem(status, "stop_lost").is_some()).await?;
+
+        let acknowledge =
+            "position acknowledge --account main --strategy manual --symbol BTCUSDT --reason test";
+        trader.run(acknowledge).await?;
+        trader.wait_for("status", |status| problem(status, "stop_lost").is_none()).await?;
+        trader.attempt(acknowledge).await?.expect(3, "NOT_FOUND").map(drop)
+    });
+}
+
+#[test]
 fn stranded_position_ends_by_named_commands() {
     suite::parallel("stranded", async {
         let (_desk, trader) = open().await?;

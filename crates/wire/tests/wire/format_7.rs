@@ -1,0 +1,48 @@
+//! Tests of what needs format version 7.
+
+use domain::orders::command::OrderAction;
+use domain::orders::report::{Fact, Report, ReportSource};
+use domain::trading::command::TradingAction;
+use domain::{Action, Command, FeatureLevel, LogTime, Stamp};
+use proptest::prelude::*;
+use wire::{Payload, decode_payload, encode_payload, required_level};
+
+use crate::desk::{audit, order, terms};
+use crate::format_6::configure;
+
+#[test]
+fn new_fields_need_level_7() {
+    let acknowledge = TradingAction::AcknowledgeLostStop { position: order().position_key(), audit: audit() };
+    for action in [
+        configure(|draft| draft.strategies[0].protect_positions = true),
+        configure(|draft| draft.strategies[0].stop_required = true),
+        Action::Trading(Box::new(acknowledge)),
+    ] {
+        assert_eq!(required_level(&action), FeatureLevel(7), "{action:?}");
+    }
+}
+
+#[test]
+fn report_drops_conditions_below_level_7() {
+    let level_of =
+        |report: &Report| required_level(&Action::Order(Box::new(OrderAction::Report(report.clone()))));
+    let mut terms = terms();
+    terms.conditions.reduce_only = true;
+    let mut report =
+        Report { terms: Some(terms), ..Report::of(&order(), ReportSource::Venue, Fact::Acknowledged) };
+    assert_eq!(level_of(&report), FeatureLevel(7));
+
+    report.fit_to(FeatureLevel(6));
+    assert!(level_of(&report) <= FeatureLevel(6));
+}
+
+proptest! {
+    #[test]
+    fn flatten_commands_round_trip(action in crate::any::futures::protecting_action()) {
+        prop_assert_eq!(required_level(&action), FeatureLevel(7));
+
+        let stamp = Stamp { term: 1, time: LogTime::ZERO };
+        let batch = Payload::Batch { stamp, commands: vec![Command::harmless(action)] };
+        prop_assert_eq!(decode_payload(&encode_payload(&batch)).expect("it was just encoded"), batch);
+    }
+}
