@@ -88,10 +88,15 @@ fn unassigned(state: &State, account: &AccountId) -> Vec<v1::Discrepancy> {
     let open = open
         .flat_map(|key| state.orders().resting(account, &key.symbol))
         .filter(|it| it.restored_id().is_some());
-    let open = named(open.map(|it| it.id)).map(|orders| {
-        let next = format!("tenure kill-switch engage --scope account:{account} --cancel");
-        line("restored_orders", format!("open orders from after the backup: {orders}"), &next)
-    });
+    let (stops, others): (Vec<_>, Vec<_>) = open.partition(|order| state.is_protective_stop(order));
+    let next = if others.is_empty() {
+        "these stops protect a position: leave them until its bot is ready to place its own, see docs/positions.md#restored-orders".into()
+    } else {
+        format!("tenure kill-switch engage --scope account:{account} --cancel --keep-stops")
+    };
+    let open = named(others.iter().chain(&stops).map(|order| order.id))
+        .map(|orders| line("restored_orders", format!("open orders from after the backup: {orders}"), &next));
+
     let held = trading.counters.positions.keys().filter(|key| key.account == *account).filter_map(|key| {
         let (code, source, from) = match key.holder {
             Holder::ByHand => ("by_hand", "trades by hand", "by-hand"),

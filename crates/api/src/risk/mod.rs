@@ -272,6 +272,10 @@ fn way_out(state: &State, Stranded { position, missing, quantity, open_orders }:
         return "keep it in the desk file until it is closed: a futures position stays open at the exchange, and needs its stops".into();
     }
 
+    if !quantity.is_zero() && !state.protective_stops(position).is_empty() {
+        return "keep it in the desk file until it is closed: a cancel of its orders would take its stops away".into();
+    }
+
     if *open_orders == 0 {
         let by = Total::ZERO.minus(*quantity);
         return format!(

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::Config;
+use consensus::Timeouts;
 use domain::Action;
-use domain::limits::CLIENT_OUTCOME_MS;
+use domain::limits::{CLIENT_OUTCOME_MS, VALID_MS};
 use domain::orders::Tag;
 use domain::trading::command::TradingAction;
 use testing::cluster::Cluster;
@@ -27,7 +28,11 @@ struct Partition {
 
 impl Partition {
     async fn begin() -> Self {
-        let cluster = Cluster::founded(3).await;
+        // Heartbeats are most of the cost of a long partition.
+        let mut cluster = Cluster::new();
+        cluster.timeouts = Timeouts::from_ms(500, 2_000, 4_000);
+        cluster.found(3).await;
+
         let leader = cluster.leader().await;
         let configure = TradingAction::Configure {
             draft: draft("desk"),
@@ -59,9 +64,9 @@ impl Partition {
         self.send(self.leader, &release(scope)).await.unwrap();
     }
 
-    /// Connects the node when an ordinary id has expired. Returns whether a switch is engaged then, and whether it cancels.
-    async fn heal(&self) -> (bool, bool) {
-        sleep(Duration::from_millis(CLIENT_OUTCOME_MS + 5_000)).await;
+    /// Connects the node after this time. Returns whether a switch is engaged then, and whether it cancels.
+    async fn heal_after(&self, ms: u64) -> (bool, bool) {
+        sleep(Duration::from_millis(ms)).await;
         self.cluster.heal();
         let logged = async {
             while self.cluster.replica(self.alone).is_trading_stopped() {
@@ -99,7 +104,7 @@ async fn released_switch_stays_released() {
         partition.send(partition.leader, request).await.unwrap();
         partition.release(SCOPE).await;
     }
-    assert_eq!(partition.heal().await, (false, false));
+    assert_eq!(partition.heal_after(CLIENT_OUTCOME_MS + 5_000).await, (false, false));
 
     // A frozen node reads its copy only now.
     for request in &requests {
@@ -120,6 +125,6 @@ async fn delayed_switch_cancels_unless_released() {
         let request = SetKillSwitchRequest { engaged: true, cancel: true, flatten, ..release(SCOPE) };
         partition.send(partition.alone, &request).await.unwrap_err();
         partition.release(released).await;
-        assert_eq!(partition.heal().await, (true, cancels), "{released}, flatten: {flatten}");
+        assert_eq!(partition.heal_after(VALID_MS).await, (true, cancels), "{released}, flatten: {flatten}");
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use domain::limits::{FAILURES_KEPT_MS, ORDERS_FAILING_MS};
-use domain::orders::Side;
+use domain::orders::{OrderType, Side};
 use domain::trading::{Phase, StopCause};
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -104,6 +104,27 @@ async fn futures_have_their_own_codes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn limit_orders_hide_no_expired_market_orders() {
+    let mut harness = Harness::one_way().await;
+    for _ in 0..3 {
+        // Nobody sells at this exchange.
+        harness
+            .submit_futures(|intent| {
+                (intent.order_type, intent.price, intent.time_in_force) = (OrderType::Market, None, None)
+            })
+            .await;
+        sleep(PACE).await;
+        harness.rest_futures(|_| ()).await;
+    }
+
+    let stops = failing(&harness).await;
+    assert!(
+        matches!(&stops[..], [stop] if stop.starts_with("BTCUSDT: the market order expired")),
+        "{stops:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn other_symbol_hides_no_failures() {
     let mut harness = Harness::with_symbols(5).await;
     for _ in 0..3 {
@@ -119,7 +140,7 @@ async fn streak_survives_failover_until_explained() {
     reject(&mut harness, 2, UNHEARD_OF).await;
     harness.kill_leader().await;
     harness.reconciled().await;
-    reject(&mut harness, 1, UNHEARD_OF).await;
+    reject(&mut harness, 2, UNHEARD_OF).await;
     assert_eq!(failing(&harness).await.len(), 1);
 
     harness.set_lines(1..=3, Line::Refuses).await;

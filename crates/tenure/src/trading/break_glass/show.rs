@@ -61,6 +61,9 @@ struct Order {
     filled_quantity: String,
     price: Option<String>,
     stop_price: Option<String>,
+    trailing_delta_bps: Option<u32>,
+    reduce_only: bool,
+    close_position: bool,
     list: Option<String>,
     /// Tag of the cluster that has placed it; `None` for an order that was placed by hand.
     tag: Option<String>,
@@ -158,7 +161,7 @@ impl Account {
 fn table(rows: Option<&[impl Serialize]>, fields: &[&str]) -> Option<String> {
     let mut table = Table::with_head(fields);
     for row in rows.filter(|rows| !rows.is_empty())? {
-        let row = serde_json::to_value(row).expect("a row has only texts");
+        let row = serde_json::to_value(row).expect("a row has only plain fields");
         table.row(fields.iter().map(|field| or_dash(row[field].as_str())));
     }
     Some(table.to_string().trim_end().to_owned())
@@ -193,6 +196,7 @@ fn positions(holdings: &Holdings) -> Vec<Position> {
 fn order(Open { order, terms, filled, list }: &Open) -> Order {
     let (symbol, id) = name_of(order);
     let terms = terms.as_ref();
+    let conditions = terms.map(|terms| terms.conditions).unwrap_or_default();
     Order {
         symbol: symbol.to_string(),
         venue_order_id: id.map(|id| id.to_string()),
@@ -202,7 +206,10 @@ fn order(Open { order, terms, filled, list }: &Open) -> Order {
         quantity: terms.and_then(|terms| terms.quantity).map(plain),
         filled_quantity: plain(*filled),
         price: terms.and_then(|terms| terms.price).map(plain),
-        stop_price: None,
+        stop_price: conditions.stop_price.map(plain),
+        trailing_delta_bps: conditions.trailing_delta_bps,
+        reduce_only: conditions.reduce_only,
+        close_position: conditions.close_position,
         list: list.as_ref().map(ToString::to_string),
         tag: order.client_order_id.map(|id| id.tag.to_string()),
     }

@@ -7,7 +7,7 @@ use tests::desk::{Desk, Setup};
 use tests::gateway::ACCOUNT;
 use tests::node::Node;
 use tests::suite;
-use tests::trader::{RESTING, Trader};
+use tests::trader::{MARKET, RESTING, Trader};
 
 /// More than one, so that a command that stops early is noticed.
 const ORDERS: usize = 3;
@@ -72,11 +72,38 @@ fn kill_switch_cancels_without_lease() {
 fn break_glass_cancels_without_cluster() {
     suite::parallel("break_glass", async {
         let (desk, trader, _, by_hand) = open().await?;
+        let stop = "--symbol BTCUSDT --side sell --type stop_loss --quantity 0.0004 --stop-price 58000";
+        trader.place(MARKET, "FILLED").await?;
+        trader.place(stop, "OPEN").await?;
+        let names = format!("--account {ACCOUNT} --strategy manual --trader ann {}", trader.lease());
+        let target = "--key stop --target-key target --target-price 62000 --wait acknowledged";
+        trader.run(&format!("order submit-oco {names} {stop} {target}")).await?;
+
         let frozen = desk.nodes.iter().map(Node::freeze).collect::<Result<Vec<_>>>()?;
-        let file = desk.nodes[0].file.path().display().to_string();
-        let canceled =
-            trader.cli.json(&["venue", "cancel-all", "--break-glass", "--config", &file, "--yes"]).await?;
-        ensure!(canceled[0]["canceled"] == ORDERS && canceled[0]["by_hand"] == 1, "{canceled}");
+        let bypass = format!("--break-glass --config {}", desk.nodes[0].file.path().display());
+        let counts = |result: &Value| {
+            json!(["canceled", "stops_canceled", "stops_kept", "by_hand"].map(|name| &result[0][name]))
+        };
+        let kept = trader.run(&format!("venue cancel-all {bypass} --keep-stops --yes")).await?;
+        ensure!(counts(&kept) == json!([ORDERS, 0, 2, 1]), "{kept}");
+
+        // Two stops, the target of one, and the order by hand.
+        let shown = trader.run(&format!("venue show {bypass}")).await?;
+        let orders = Vec::from_iter(shown[0]["orders"].as_array().into_iter().flatten());
+        let stops = orders.iter().filter(|order| order["stop_price"] == "58000").count();
+        ensure!((orders.len(), stops) == (4, 2) && shown[0]["balances"][0]["total"].is_string(), "{shown}");
+
+        let canceled = trader.run(&format!("venue cancel-all {bypass} --yes")).await?;
+        ensure!(counts(&canceled) == json!([3, 2, 0, 1]), "{canceled}");
+
+        let answer = json!({"answer": {"signal": "internal_error", "executed": false}});
+        let fault =
+            json!({"on": "request", "match": {"path": "/api/v3/account"}, "count": null, "do": answer});
+        trader.control("/faults", &json!({"faults": [fault]})).await?;
+        let shown =
+            trader.attempt(&format!("venue show {bypass}")).await?.expect(1, "CHECK_FAILED")?.json()?;
+        ensure!(shown[0]["balances"].is_null() && shown[0]["orders"][0]["price"] == "56000", "{shown}");
+
         drop(frozen);
         only_rests(&trader, &by_hand).await
     });

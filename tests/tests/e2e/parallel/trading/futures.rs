@@ -155,6 +155,12 @@ fn operator_sets_up_and_configures_account() {
         let break_glass = format!("venue cancel-all --break-glass --yes --config {}", config.display());
         let canceled = trader.run(&break_glass).await?;
         ensure!(canceled[0]["canceled"] == 1 && canceled[0]["stops_kept"] == 1, "{canceled}");
+        let shown = trader.run(&format!("venue show --break-glass --config {}", config.display())).await?;
+        ensure!(
+            shown[0]["positions"][0]["quantity"] == "0.001"
+                && shown[0]["orders"][0]["stop_price"].is_string(),
+            "{shown}"
+        );
         ensure!(trader.run(&format!("{break_glass} --all-stops")).await?[0]["stops_canceled"] == 1);
         trader.wait_status_soon(stop, "CANCELED").await
     });
