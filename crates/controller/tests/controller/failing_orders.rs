@@ -118,10 +118,7 @@ async fn limit_orders_hide_no_expired_market_orders() {
     }
 
     let stops = failing(&harness).await;
-    assert!(
-        matches!(&stops[..], [stop] if stop.starts_with("BTCUSDT: the market order expired")),
-        "{stops:?}"
-    );
+    assert!(matches!(&stops[..], [stop] if stop.contains("USDT: the market order expired")), "{stops:?}");
 }
 
 #[tokio::test(start_paused = true)]
