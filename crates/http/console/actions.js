@@ -19,23 +19,28 @@ const MODES = {
 
 const KILL_EFFECTS = {
   engage: "Open orders stay at the exchange, and can still be filled.",
-  cancel: "The cluster cancels the open orders of gateway accounts; those of direct accounts stay. Positions stay.",
+  cancel: "The cluster cancels the open orders of gateway accounts; those of direct accounts stay. Positions stay, and on Spot lose their stops.",
+  keepStops: "The cluster cancels the open orders of gateway accounts; those of direct accounts stay. Positions stay, with their stops.",
   flatten: "The cluster cancels the open orders of gateway accounts, and then closes their positions with market orders.",
 };
 
 export function engageKillSwitch() {
   const cancel = h("label.check", {}, h("input", { type: "checkbox", name: "cancel" }), "Also cancel the open orders");
+  const keepStops = h("label.check", {}, h("input", { type: "checkbox", name: "keepStops", checked: true }), "Leave the protective stops");
   const flatten = h("label.check", {}, h("input", { type: "checkbox", name: "flatten" }), "Cancel them, and close the positions at the market");
   confirm({
     title: "Kill switch",
     verb: "Stop trading",
     isUrgent: true,
-    fields: [scopeField(), cancel, flatten],
-    effect: ({ scope, cancel, flatten }) =>
+    fields: [scopeField(), cancel, keepStops, flatten],
+    effect: ({ scope, cancel, keepStops, flatten }) =>
       `Refuses all new orders for ${named(scope)}, until an operator releases the switch. ` +
-      KILL_EFFECTS[flatten ? "flatten" : cancel ? "cancel" : "engage"],
+      KILL_EFFECTS[flatten ? "flatten" : !cancel ? "engage" : keepStops ? "keepStops" : "cancel"],
     preview: ({ scope, flatten }) => (flatten ? flattenPlan(scope) : null),
-    request: ({ scope, cancel, flatten }) => [`kill-switches/${segment(scope)}/engage`, { cancel: Boolean(cancel), ...(flatten && { flatten: true }) }],
+    request: ({ scope, cancel, keepStops, flatten }) => [
+      `kill-switches/${segment(scope)}/engage`,
+      { cancel: Boolean(cancel), ...(flatten ? { flatten: true } : cancel && keepStops && { keep_stops: true }) },
+    ],
     done: ({ scope, changed, stage, warning }) =>
       [
         `The kill switch of ${scope} ${changed ? "is engaged" : "was engaged already"}.`,
