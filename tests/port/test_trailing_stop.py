@@ -62,6 +62,7 @@ class Spot(unittest.TestCase):
 
         self.bot = TrailingBot(self)
         self.bot.buy()
+        self.bot.finish_turn()
         first = eventually(lambda: self.market.stops()[0])
 
         self.market.move_to(int(self.market.price * RISE))
@@ -114,13 +115,14 @@ class Spot(unittest.TestCase):
         self.fall("restore")
 
     def let_bot_try(self) -> None:
-        """Makes the bot move its stop, and then exit. Returns when it has tried both."""
-        moves = self.bot.count(MOVES_STOP)
-        self.market.move_to(int(self.market.price * RISE))
-        eventually(lambda: self.bot.count(MOVES_STOP) > moves)
-
+        """Makes the bot exit, and move its stop. Returns when it has tried both, or has no stop to move."""
+        # The exit comes first: Freqtrade reads no signal in a turn in which it fails to move its stop.
         self.bot.want(exits=1)
         eventually(lambda: self.bot.count(GOT_SIGNAL) > 0)
+
+        moves = self.bot.count(MOVES_STOP)
+        self.market.move_to(int(self.market.price * RISE))
+        eventually(lambda: self.bot.count(MOVES_STOP) > moves or not self.market.stops())
         self.bot.finish_turn()
 
     def reopen(self) -> None:
