@@ -131,6 +131,16 @@ bugs! {
     FundingCountedTwice = "funding-counted-twice",
     /// The order that a stop has triggered is booked as an external order beside the stop.
     TriggeredStopBookedTwice = "triggered-stop-booked-twice",
+
+    // Protection of positions, one for each outcome.
+    /// A bot can cancel a stop that it cannot replace.
+    LastStopCanceled = "last-stop-canceled",
+    /// A stop that the exchange has expired is no problem.
+    ExpiredStopUnreported = "expired-stop-unreported",
+    /// A mass cancel is shown as finished while its cancels are under way.
+    DrainedIsCanceled = "drained-is-canceled",
+    /// A node without a quorum keeps a kill switch under an id of its own, so that it runs a second time.
+    LateSwitchUnderNewId = "late-switch-under-new-id",
     ;
 
     // Risk rules, one for each section of docs/risk.md.
@@ -150,6 +160,16 @@ bugs! {
     KeptListLosesTarget = "kept-list-loses-target",
     /// Balances count quantity × price, although the exchange has reported its amount.
     QuoteAmountIgnored = "quote-amount-ignored",
+}
+
+impl Bug {
+    /// The bugs among [`Bug::ALL`] that the judge of the outcomes for positions must find.
+    pub const OF_PROTECTION: [Self; 4] = [
+        Self::LastStopCanceled,
+        Self::ExpiredStopUnreported,
+        Self::DrainedIsCanceled,
+        Self::LateSwitchUnderNewId,
+    ];
 }
 
 /// Whether this bug is the active one.

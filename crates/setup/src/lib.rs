@@ -17,6 +17,7 @@ mod complete;
 mod create;
 pub mod desk_file;
 pub mod disk;
+mod first_desk;
 pub mod folder;
 pub mod install;
 pub mod manifest;
@@ -34,6 +35,7 @@ use anyhow::Result;
 use clap::Subcommand;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::Format;
+pub use first_desk::first_desk;
 
 #[derive(Subcommand, Debug)]
 pub enum SetupCommand {

@@ -14,6 +14,7 @@ use venue_sim::{Connection, FuturesAccount, Options, Quoting};
 use crate::clock::true_ms;
 use crate::gateway::IDENTITY;
 use crate::nodes::{accept, listen, place};
+use crate::plan::protection::{Market, Protection};
 use crate::plan::{Exchange, Futures, Plan};
 
 pub(crate) const HOST: &str = "exchange";
@@ -39,15 +40,23 @@ pub(crate) fn symbols(plan: &Exchange) -> Vec<Symbol> {
     [Symbol::many(plan.symbols), vec![Symbol::ethbtc()]].concat()
 }
 
+/// Returns the symbols of a run that is judged by the outcomes for positions.
+pub(crate) fn protected_symbols(market: Market) -> Vec<Symbol> {
+    let many = if market == Market::Spot { Symbol::many } else { Symbol::many_futures };
+    // The numbered symbols follow BTCUSDT and ETHUSDT.
+    many(2 + Protection::SYMBOLS.len()).split_off(2)
+}
+
 /// Adds a host for the exchange and starts it, in a run that trades.
 pub(crate) fn install(sim: &mut Sim<'_>, plan: &Plan) {
     let quoting = Some(Quoting { levels: 3, step: PRICE_STEP, ..Quoting::default() });
     let options = Options { seed: plan.seed, quoting, ..Options::default() };
 
-    let options = match (plan.trading, plan.futures) {
-        (Some(trading), _) => with_spot(options, &trading.exchange),
-        (None, Some(futures)) => with_futures(options, &futures),
-        (None, None) => return,
+    let options = match (plan.trading, plan.futures, &plan.protection) {
+        (Some(trading), ..) => with_spot(options, &trading.exchange),
+        (_, Some(futures), _) => with_futures(options, &futures),
+        (.., Some(protection)) => with_protection(options, protection.market),
+        (None, None, None) => return,
     };
     sim.host(HOST, move || live(options.clone()));
 }
@@ -69,6 +78,21 @@ fn with_futures(mut options: Options, plan: &Futures) -> Options {
 
     let margin_type = if plan.is_isolated { MarginType::Isolated } else { MarginType::Crossed };
     let account = FuturesAccount { hedge_mode: plan.is_hedge, leverage: LEVERAGE, margin_type };
+    options.futures_accounts.insert(IDENTITY.account.into(), account);
+    options
+}
+
+fn with_protection(mut options: Options, market: Market) -> Options {
+    // Only the run moves the price, so that its bots know it.
+    options.quoting = Some(Quoting { levels: 1, step: 0, interval_ms: 60_000, ..Quoting::default() });
+    options.spot.symbols = protected_symbols(Market::Spot);
+    options.futures.symbols = protected_symbols(Market::OneWay);
+
+    let account = FuturesAccount {
+        hedge_mode: market == Market::Hedge,
+        leverage: LEVERAGE,
+        margin_type: MarginType::Crossed,
+    };
     options.futures_accounts.insert(IDENTITY.account.into(), account);
     options
 }

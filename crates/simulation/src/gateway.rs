@@ -9,14 +9,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
+use api::cluster::LocalFacts;
 use consensus::Replica;
 use consensus::environment::{BoxFuture, Clock, Spawn};
-use controller::{Account, Accounts, Controller};
+use controller::{Account, Accounts, Controller, Note, ReachabilityStatus};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::net::TcpStream;
 use venue::{Adapter, ApiKey, Connect, Endpoint, Endpoints, Socket};
 use venue_sim::identity::{ACCOUNTS, Identity};
+use wire::v1;
 
 use crate::exchange::{FALLBACK_PORT, HOST, PORT};
 use crate::nodes::Node;
@@ -48,7 +50,7 @@ pub(crate) fn control(node: &Arc<Node>, replica: &Replica, spawn: Arc<dyn Spawn>
     let endpoints = Endpoints { primary: at(PORT), fallbacks, events: None };
     let steady = node.clone();
     let steady_ms = Arc::new(move || steady.clock.monotonic_ns() / 1_000_000);
-    let adapter = if node.plan.futures.is_some() { Adapter::BinanceUsdm } else { Adapter::BinanceSpot };
+    let adapter = if node.plan.has_futures() { Adapter::BinanceUsdm } else { Adapter::BinanceSpot };
     let venue = adapter.open(endpoints, Arc::new(Network(node.trap.clone())), steady_ms);
     let key = ApiKey::new(IDENTITY.api_key, IDENTITY.secret).expect("the exchange's own key is valid");
     let id: domain::AccountId = IDENTITY.account.parse().expect("the name is valid");
@@ -61,6 +63,32 @@ pub(crate) fn control(node: &Arc<Node>, replica: &Replica, spawn: Arc<dyn Spawn>
         Accounts::from([(id, account)]),
         Arc::new(|_| ()),
     )
+}
+
+/// Returns the controller's part of a node's status.
+pub(crate) fn facts(controller: &Controller) -> LocalFacts {
+    let route = |route: ReachabilityStatus| v1::Way {
+        venue: route.venue.to_string(),
+        fault: route.fault,
+        ..Default::default()
+    };
+    let note = |Note { kind, what, next, account, subject }| {
+        let account = account.map(|account| account.to_string());
+        v1::TradingNote {
+            is_warning: kind.is_warning(),
+            code: kind.code().into(),
+            what,
+            next,
+            account,
+            subject,
+        }
+    };
+
+    LocalFacts {
+        ways: controller.reachability().into_iter().map(route).collect(),
+        notes: controller.notes().into_iter().map(note).collect(),
+        ..LocalFacts::default()
+    }
 }
 
 /// Point at which a process stops while it sends an order.

@@ -1,11 +1,13 @@
 //! Runs one seed of the simulation: `simulation --seed S`. With `--planted NAME` the cluster has this planted bug,
 //! which needs a build with the feature `planted`. `simulation --futures-from S COUNT` only lists seeds that have a futures account.
+//! A leading `--protection` runs the plan that is judged by the outcomes for positions, at the newest feature level or at `--level N`.
 //!
 //! Exit codes: 0 if no promise was broken, 1 if one was or the run failed, 3 if too little happened for a verdict, 2 if
 //! the arguments are wrong or the build has no planted bugs.
 
 use std::process::ExitCode;
 
+use domain::{FeatureLevel, level};
 use mimalloc::MiMalloc;
 use simulation::plan::{Futures, Plan};
 use simulation::run;
@@ -14,12 +16,25 @@ use simulation::run;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-const USAGE: &str = "usage: simulation --seed S [--planted NAME] | --futures-from S COUNT";
+const USAGE: &str =
+    "usage: simulation [--protection [--level N]] --seed S [--planted NAME] | --futures-from S COUNT";
 
 fn main() -> ExitCode {
     consensus::abort_on_panic();
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    let (protection_level, arguments) = match &arguments[..] {
+        ["--protection", "--level", level, rest @ ..] => match level.parse() {
+            Ok(level) if (level::FUTURES.0..=FeatureLevel::NEWEST.0).contains(&level) => (Some(level), rest),
+            _ => {
+                eprintln!("--level {level} must be from {} to {}", level::FUTURES, FeatureLevel::NEWEST);
+                return ExitCode::from(2);
+            }
+        },
+        ["--protection", rest @ ..] => (Some(FeatureLevel::NEWEST.0), rest),
+        rest => (None, rest),
+    };
+
     let (seed, bug) = match arguments[..] {
         ["--seed", seed] => (seed.parse().ok(), None),
         ["--seed", seed, "--planted", bug] => (seed.parse().ok(), Some(bug)),
@@ -35,7 +50,10 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     }
     log();
-    match run::run(Plan::from_seed(seed)) {
+
+    let plan =
+        protection_level.map_or_else(|| Plan::from_seed(seed), |level| Plan::of_protection(seed, level));
+    match run::run(plan) {
         Ok(report) => {
             println!("{}", report.summary);
             for violation in &report.violations {

@@ -4,6 +4,7 @@
 //! corrupts disks. Every fault has an end that is fixed when it begins, and [`Nemesis::heal`] ends all at once. A node
 //! that ends itself or refuses to start without a fault that explains it is a violation.
 
+mod outage;
 mod sending;
 mod stale_follower;
 mod strike;

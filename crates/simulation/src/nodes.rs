@@ -10,9 +10,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use consensus::environment::{Accepted, BoxFuture, Clock, Random, Spawn};
-use consensus::{Change, Contact, Environment, Member, Options, Replica, Start, Timeouts};
+use consensus::{Change, Contact, Environment, Member, Options, Replica, Restoration, Start, Timeouts};
 use domain::Audit;
-use domain::{FeatureLevel, NodeId};
+use domain::{Digest, FeatureLevel, Image, NodeId};
 use futures_util::{Stream, StreamExt, stream};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
@@ -36,6 +36,9 @@ pub(crate) const REDIS_PORT: u16 = 7179;
 
 /// Time that a stopping node gives the connections of others to close, as in the real binary.
 const STOP_GRACE: Duration = Duration::from_secs(5);
+
+/// Timeouts of a run that lasts minutes. Heartbeats would otherwise take most of its CPU time.
+const SLOW_TIMEOUTS: Timeouts = Timeouts::from_ms(400, 1600, 3200);
 
 /// Maximum number of pending operator requests at a node.
 const ORDERS_WAITING_MAX: usize = 16;
@@ -78,12 +81,19 @@ pub(crate) enum ExitReason {
 }
 
 /// Request of an operator to one node.
-#[derive(Debug)]
 pub(crate) enum NodeRequest {
+    Restore(Box<Backup>),
     Found(Vec<Member>),
     Change(Change),
     /// Drains the node and stops it.
     Stop,
+}
+
+/// State of a cluster, with the group that is to be founded from it.
+pub(crate) struct Backup {
+    pub(crate) restoration: Restoration,
+    pub(crate) image: Image,
+    pub(crate) digest: Digest,
 }
 
 impl Node {
@@ -176,7 +186,9 @@ impl Node {
         let clients = listen(REDIS_PORT).await?;
         let replica = Replica::start(self.start(id)).await?;
         self.life.lock().replica = Some(replica.clone());
-        tokio::spawn(coverage::count_commands(replica.clone()));
+        if self.plan.protection.is_none() {
+            tokio::spawn(coverage::count_commands(replica.clone()));
+        }
         let spawn = Arc::new(Tasks(self.sync_time.clone()));
         let controller = self.plan.has_gateway().then(|| gateway::control(self, &replica, spawn));
 
@@ -191,7 +203,10 @@ impl Node {
             move || node.clock.wall_ms()
         });
         let incoming = accept(api).map(any);
-        let local = Arc::new(api::cluster::LocalFacts::default);
+        let local = Arc::new({
+            let controller = controller.clone();
+            move || controller.as_ref().map(gateway::facts).unwrap_or_default()
+        });
         let api = tokio::spawn(api::serve(replica.clone(), wall_ms.clone(), local, incoming, until(stopped)));
         let redis = redis::Server::new(
             replica.clone(),
@@ -218,6 +233,9 @@ impl Node {
                     if let Err(error) = replica.init(&members).await {
                         tracing::info!(%error, "cannot found the cluster");
                     }
+                }
+                NodeRequest::Restore(backup) => {
+                    replica.restore(backup.restoration, backup.image, backup.digest).await?;
                 }
                 NodeRequest::Change(change) => {
                     let replica = replica.clone();
@@ -276,11 +294,14 @@ impl Node {
             // Rebuilt at every start, as after a crash that lost it.
             history_index: Some(Box::<MemoryIndex>::default()),
             options: Options {
-                timeouts: Timeouts::LAN,
+                timeouts: if plan.protection.is_some() { SLOW_TIMEOUTS } else { Timeouts::LAN },
                 snapshot_entries: plan.snapshot_entries,
                 snapshot_bytes: 1 << 20,
                 version: "simulation".into(),
-                newest_level: FeatureLevel::NEWEST,
+                newest_level: plan
+                    .protection
+                    .as_ref()
+                    .map_or(FeatureLevel::NEWEST, |plan| FeatureLevel(plan.level)),
                 first_admins: consensus::FirstAdmins::default(),
                 pid: 0,
             },
@@ -390,7 +411,7 @@ pub(crate) fn founder(place: Place) -> Member {
     contact(place).member(NodeId(place), true)
 }
 
-fn audit(wall_ms: i64) -> Audit {
+pub(crate) fn audit(wall_ms: i64) -> Audit {
     let text = |text: &str| text.to_owned();
     Audit {
         wall_ms,

@@ -2,12 +2,16 @@
 //!
 //! [`Plan::from_seed`] is deterministic. A new field must be drawn after all others, so that old seeds keep their plan.
 
+pub mod protection;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
+
+use self::protection::{Market, Protection};
 
 /// Kind of fault that the nemesis injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,6 +125,8 @@ pub struct Plan {
     pub trading: Option<Trading>,
     /// Trading load on a futures account, in a quarter of the runs.
     pub futures: Option<Futures>,
+    /// Replaces all other load and faults, in a plan of [`Plan::of_protection`].
+    pub protection: Option<Protection>,
 }
 
 /// Futures gateway account, its load, and its exchange.
@@ -229,6 +235,9 @@ impl Plan {
     /// Returns the length of a step, which is also the minimum latency of a message. Each step costs CPU time on every host, and
     /// a slow network needs no fine ones.
     pub fn tick(&self) -> Duration {
+        if self.protection.is_some() {
+            return protection::TICK;
+        }
         Duration::from_millis(match self.latency_max.as_millis() {
             ..=2 => 1,
             3..=5 => 2,
@@ -238,7 +247,19 @@ impl Plan {
 
     /// Whether the elected node sends orders.
     pub fn has_gateway(&self) -> bool {
-        self.futures.is_some() || self.trading.is_some_and(|trading| trading.has_gateway)
+        self.protection.is_some()
+            || self.futures.is_some()
+            || self.trading.is_some_and(|trading| trading.has_gateway)
+    }
+
+    /// Whether the gateway account trades futures.
+    pub fn has_futures(&self) -> bool {
+        self.futures.is_some() || self.protection.as_ref().is_some_and(|plan| plan.market != Market::Spot)
+    }
+
+    /// Returns the number of hosts for nodes. A restore needs a second set.
+    pub fn hosts(&self) -> u64 {
+        self.nodes + if self.protection.is_some() { self.nodes } else { SPARES }
     }
 
     pub fn evicts_keys(&self) -> bool {
@@ -276,6 +297,7 @@ impl Plan {
             // New fields are drawn last, so that a seed keeps its old values.
             trading: Trading::draw(&mut random),
             futures: Futures::draw(seed),
+            protection: None,
         };
         plan.faults.extend(Fault::MISLEADING.into_iter().filter(|_| random.random()));
         plan.faults.extend(Fault::OCCASIONAL.into_iter().filter(|_| random.random_ratio(1, 3)));

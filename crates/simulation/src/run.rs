@@ -4,6 +4,8 @@
 //! called once a process, by `main`. Broken promises are listed in the [`Report`]; an error means that the cluster
 //! could not be founded or the simulation itself failed.
 
+mod protection;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +26,7 @@ use crate::judge::{futures, judge, messages};
 use crate::nemesis::Nemesis;
 use crate::nodes::{Node, NodeRequest, Place, founder, host};
 use crate::openings::Openings;
-use crate::plan::{Plan, SPARES};
+use crate::plan::Plan;
 use crate::{coverage, exchange};
 
 /// Interval between two checks of the invariants: a multiple of every [`Plan::tick`].
@@ -92,7 +94,7 @@ pub fn run(plan: Plan) -> Result<Report> {
         .rng_seed(random.random())
         .build();
     let nodes: BTreeMap<Place, Arc<Node>> =
-        (1..=plan.nodes + SPARES).map(|place| (place, Node::new(place, &plan, &mut random))).collect();
+        (1..=plan.hosts()).map(|place| (place, Node::new(place, &plan, &mut random))).collect();
     for node in nodes.values().filter(|node| node.id().is_some()) {
         node.install(&mut sim);
     }
@@ -101,7 +103,7 @@ pub fn run(plan: Plan) -> Result<Report> {
     exchange::install(&mut sim, &plan);
     let openings = plan.trading.filter(|it| it.has_gateway).map(|it| Openings::new(&it));
     let invariants = Invariants::default();
-    Run {
+    let run = Run {
         plan,
         sim,
         nodes,
@@ -112,8 +114,11 @@ pub fn run(plan: Plan) -> Result<Report> {
         openings,
         watches_openings: true,
         looked: Duration::ZERO,
+    };
+    match run.clients.protected_desk() {
+        Some(desk) => run.protect(&desk),
+        None => run.go(),
     }
-    .go()
 }
 
 impl Run {
@@ -210,16 +215,21 @@ impl Run {
     /// Steps the simulation until `holds` returns true. Returns false if `time` passes first.
     fn steps_until(&mut self, time: Duration, mut holds: impl FnMut(&Self) -> bool) -> Result<bool> {
         let end = self.sim.elapsed() + time;
+        let look_every = if self.plan.protection.is_some() { protection::TURN } else { LOOK_EVERY };
         while self.sim.elapsed() < end {
             self.sim.step().map_err(|error| anyhow!("{error}"))?;
             if self.nemesis.awaits_election() {
                 self.look();
             }
-            self.nemesis.turn(&mut self.sim, self.clients.shown_serial());
+            let is_look_due = self.sim.elapsed() >= self.looked + look_every;
+            // Faults of seconds and minutes need no turn at every step.
+            if is_look_due || self.plan.protection.is_none() {
+                self.nemesis.turn(&mut self.sim, self.clients.shown_serial());
+            }
             for place in self.nemesis.take_buried() {
                 self.invariants.forget(place);
             }
-            if self.sim.elapsed() >= self.looked + LOOK_EVERY {
+            if is_look_due {
                 self.looked = self.sim.elapsed();
                 self.look();
                 self.steer_clients();

@@ -137,7 +137,7 @@
 //!  "chance": "0.5", "do": "drop_response"}
 //! ```
 //! `on` is `request` or `event` (of the user data stream). `match` lists the conditions: `method` and `path`, or `ws_method`;
-//! `symbol`, `client_order_id`, `account`, `address`, `parameter` (a name that the request has); for an event `event`,
+//! `symbol`, `client_order_id`, `account`, `address`, `parameter` (a name that the request has, or `name=value`); for an event `event`,
 //! `execution`, `symbol`, `client_order_id`. A new list matches by its own client id and by those of its legs, a batch by any of
 //! its client ids. For `ALGO_UPDATE`, `execution` is the status.
 //! The fault affects matches from the `nth` (default 1) on, `count` of them (default 1, null for all), each with probability

@@ -234,6 +234,12 @@ pub(crate) struct Sim {
     /// Run only seeds that have a futures account, and none of those that once failed
     #[arg(long, requires = "seeds")]
     pub(crate) futures: bool,
+    /// Judge what becomes of positions and their stops, under an operator, long faults and restores; seeds begin at 1
+    #[arg(long, conflicts_with_all = ["futures", "planted"])]
+    pub(crate) protection: bool,
+    /// Feature level; by default the newest. Level 6 lists the harm that the rules of release 0.4.0 do
+    #[arg(long, requires = "protection")]
+    pub(crate) level: Option<u32>,
     /// Run one seed and show its output
     #[arg(long)]
     pub(crate) seed: Option<u64>,

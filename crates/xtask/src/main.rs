@@ -74,6 +74,12 @@ fn dispatch(task: Task) -> Result<bool> {
         }
         Task::Soak { minutes, seed, kind: None } => on_request::soak(minutes, seed),
         Task::Soak { minutes, kind: Some(Soak::Stalls), .. } => on_request::soak_stalls(minutes),
+        Task::Sim(Sim { protection: true, seed: Some(seed), level, .. }) => {
+            sim::protection::one(&sim::build()?, seed, level)
+        }
+        Task::Sim(Sim { protection: true, seeds: Some(count), from, level, .. }) => {
+            sim::protection::many(&sim::build()?, count, from, level)
+        }
         Task::Sim(Sim { seed: Some(seed), .. }) => sim::one(seed),
         Task::Sim(Sim { seeds: Some(count), from, futures: true, .. }) => {
             sim::futures(&sim::build()?, count, from)

@@ -26,7 +26,7 @@ const PLANTED_SEEDS_MAX: u64 = 200;
 
 /// Bugs that every test run searches for, from all subsystems. Many seeds find each of them. Any change of timing can make a
 /// known seed miss its bug; the search then goes on with the next seeds.
-const COMMON: [Bug; 10] = [
+const COMMON: [Bug; 11] = [
     Bug::AckBeforeSync,
     Bug::StateStoreTrusted,
     Bug::OwnTimeBase,
@@ -37,6 +37,7 @@ const COMMON: [Bug; 10] = [
     Bug::RepeatedAtFallback,
     Bug::FeeLeftOut,
     Bug::FillCountedTwice,
+    Bug::LastStopCanceled,
 ];
 
 /// Maximum length of the violation in the file.
@@ -73,10 +74,13 @@ fn look_for_all(program: &Path, bugs: &[Bug], first: impl Fn(Bug) -> u64 + Sync)
     let found = on_every_processor(bugs, |bug| look_for(program, *bug, first(*bug)))?;
     let found: Vec<FoundBug> = found.into_iter().flatten().collect();
     // A seed proves nothing if it also fails without the bug.
-    let seeds: BTreeSet<u64> = found.iter().map(|it| it.seed).collect();
-    on_every_processor(&Vec::from_iter(seeds), |seed| match broken(program, *seed, None)? {
+    let seeds: BTreeSet<_> = found.iter().map(|found| (flags(found.bug), found.seed)).collect();
+    on_every_processor(&Vec::from_iter(seeds), |(flags, seed)| match broken(program, flags, *seed, None)? {
         Some(rule) => {
-            bail!("seed {seed} fails without a planted bug; run `cargo xtask sim --seed {seed}`: {rule}")
+            let flags = flags.join(" ");
+            bail!(
+                "seed {seed} fails without a planted bug: {rule}; run: cargo xtask sim --seed {seed} {flags}"
+            )
         }
         None => Ok(()),
     })?;
@@ -86,7 +90,7 @@ fn look_for_all(program: &Path, bugs: &[Bug], first: impl Fn(Bug) -> u64 + Sync)
 /// Returns the smallest seed from `first` on that finds the bug.
 fn look_for(program: &Path, bug: Bug, first: u64) -> Result<Option<FoundBug>> {
     for seed in first..first + PLANTED_SEEDS_MAX {
-        if let Some(rule) = broken(program, seed, Some(bug))? {
+        if let Some(rule) = broken(program, &flags(bug), seed, Some(bug))? {
             println!("{:<26} {:>4} seeds, seed {seed:>4}: {rule}", bug.name(), seed - first + 1);
             return Ok(Some(FoundBug { bug, seed, rule }));
         }
@@ -94,9 +98,14 @@ fn look_for(program: &Path, bug: Bug, first: u64) -> Result<Option<FoundBug>> {
     Ok(None)
 }
 
+/// Returns the flags for the kind of run that finds a bug.
+fn flags(bug: Bug) -> Vec<String> {
+    Vec::from_iter(Bug::OF_PROTECTION.contains(&bug).then(|| sim::protection::FLAG.to_owned()))
+}
+
 /// Returns the first violation of one run, if there is any.
-fn broken(program: &Path, seed: u64, bug: Option<Bug>) -> Result<Option<String>> {
-    let run = sim::run(program, seed, bug)?;
+fn broken(program: &Path, flags: &[String], seed: u64, bug: Option<Bug>) -> Result<Option<String>> {
+    let run = sim::run(program, flags, seed, bug)?;
     if !run.failed() {
         return Ok(None);
     }

@@ -37,7 +37,7 @@ const OURS: [(&str, &[&str]); 38] = [
     // Simulates another party's system: it knows no other crate.
     ("venue-sim", &[]),
     ("redis", &["domain", "text", "observe", "consensus", "access", "lua"]),
-    ("api", &["domain", "observe", "wire", "consensus", "access", "diagnosis"]),
+    ("api", &["domain", "observe", "wire", "consensus", "access", "diagnosis", "planted"]),
     // Only tests use these two: no crate lists them here.
     ("testing", &["domain", "store", "consensus"]),
     ("venue-testing", &["venue", "venue-sim"]),
@@ -139,6 +139,7 @@ const OURS: [(&str, &[&str]); 38] = [
             "api",
             "venue-sim",
             "planted",
+            "setup",
         ],
     ),
     ("risk-checker", &["domain", "planted"]),

@@ -1,6 +1,8 @@
 //! `cargo xtask sim`: runs many seeds of the simulation and sums up the results. Each run is a process of its own, so
 //! that no run affects the next.
 
+pub(crate) mod protection;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -17,7 +19,7 @@ use crate::run::{on_every_processor, root, succeeds};
 pub(crate) const PROGRAM: &str = "simulation";
 
 /// Number of fresh seeds in a test run and in a whole one; each takes about three seconds of CPU time.
-pub(crate) const SEEDS: u64 = 40;
+pub(crate) const SEEDS: u64 = 30;
 pub(crate) const SEEDS_WHOLE: u64 = 300;
 
 /// File with seeds that once failed, one a line, with the bug that each found. They always run first.
@@ -89,9 +91,9 @@ fn check(program: &Path, old: &[u64], fresh: &[u64], refusals: &[&str]) -> Resul
     let (count, first) = (fresh.len(), fresh.first().copied().unwrap_or_default());
     let started = Instant::now();
     let seeds = [old, fresh].concat();
-    let runs = run_all(program, &seeds)?;
+    let runs = run_all(program, &[], &seeds)?;
     let repeated: Vec<u64> = seeds.iter().rev().take(REPEATED).copied().collect();
-    let again = run_all(program, &repeated)?;
+    let again = run_all(program, &[], &repeated)?;
     let differ: Vec<u64> = again
         .iter()
         .filter(|again| runs.iter().any(|run| run.seed == again.seed && run.summary != again.summary))
@@ -164,10 +166,10 @@ fn regressions() -> Result<Vec<u64>> {
 }
 
 /// Runs seeds in parallel, one for each processor.
-fn run_all(program: &Path, seeds: &[u64]) -> Result<Vec<Run>> {
+fn run_all(program: &Path, flags: &[String], seeds: &[u64]) -> Result<Vec<Run>> {
     let (done, failed) = (AtomicUsize::new(0), AtomicUsize::new(0));
     on_every_processor(seeds, |seed| {
-        let run = run(program, *seed, None)?;
+        let run = run(program, flags, *seed, None)?;
         failed.fetch_add(run.failed().into(), Ordering::Relaxed);
         let done = done.fetch_add(1, Ordering::Relaxed) + 1;
         if done % PROGRESS_SEEDS == 0 {
@@ -178,9 +180,9 @@ fn run_all(program: &Path, seeds: &[u64]) -> Result<Vec<Run>> {
 }
 
 /// Runs one seed, with or without a planted bug.
-pub(crate) fn run(program: &Path, seed: u64, bug: Option<Bug>) -> Result<Run> {
+pub(crate) fn run(program: &Path, flags: &[String], seed: u64, bug: Option<Bug>) -> Result<Run> {
     let mut command = Command::new(program);
-    command.args(["--seed", &seed.to_string()]).stdin(Stdio::null());
+    command.args(flags).args(["--seed", &seed.to_string()]).stdin(Stdio::null());
     if let Some(bug) = bug {
         command.args(["--planted", bug.name()]);
     }

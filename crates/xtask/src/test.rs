@@ -174,11 +174,17 @@ fn flood_scripts() -> Result<bool> {
     Ok(succeeds(&mut build)? && succeeds(&mut Command::new(Profile::Ci.directory().join("examples/limits")))?)
 }
 
-/// Runs the simulation. Returns whether the seeds passed, and whether the planted bugs were found.
+/// Runs the simulation. Returns whether the seeds of each kind passed, and whether the planted bugs were found.
 fn simulate(extent: Extent) -> Result<Vec<bool>> {
     let program = Profile::Ci.directory().join(sim::PROGRAM);
     let seeds = if extent == Extent::Whole { sim::SEEDS_WHOLE } else { sim::SEEDS };
-    Ok(vec![sim::sim(&program, seeds, None)?, planted::check_common_bugs(&program)?])
+    let protected =
+        if extent == Extent::Whole { sim::protection::SEEDS_WHOLE } else { sim::protection::SEEDS };
+    Ok(vec![
+        sim::sim(&program, seeds, None)?,
+        sim::protection::many(&program, protected, None, None)?,
+        planted::check_common_bugs(&program)?,
+    ])
 }
 
 fn cut_power(runner: &mut Runner) -> Result<()> {

@@ -21,6 +21,9 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         canceled_stops,
         ref flatten,
     } = *state.trading().switches.mass_cancels.get(subject)?;
+    let is_early = stage == Stage::Drained && planted::is_active(planted::Bug::DrainedIsCanceled);
+    let stage = if is_early { Stage::Canceled } else { stage };
+
     let orders = state.orders();
     let is_known = |id| orders.get(id).is_some_and(|it| orders.is_resting(it) && !it.flags().forgotten);
     let (resting, unknown): (Vec<_>, Vec<_>) = open.values().flatten().copied().partition(|id| is_known(*id));

@@ -183,7 +183,7 @@ impl State {
         let is_protected = self.protects(&key);
         let is_kept =
             desk.subjects_of(&key, trader).any(|subject| self.trading.switches.keeps_stops(&subject));
-        if !is_protected && !is_kept {
+        if (!is_protected && !is_kept) || planted::is_active(planted::Bug::LastStopCanceled) {
             return Vec::new();
         }
 

@@ -32,6 +32,7 @@ pub(crate) use self::orders::RESOLVED_WITHIN;
 use self::orders::SharedDesk;
 pub(crate) use self::orders::futures::FINISHED_WITHIN;
 use self::orders::futures::FuturesDesk;
+pub(crate) use self::orders::protection::ProtectedDesk;
 use self::pubsub::PubSubClients;
 use crate::clock::now_ns;
 use crate::judge::messages::MessageRecord;
@@ -40,6 +41,8 @@ use crate::judge::{Call, History, Operation, Outcome, Reply, futures};
 use crate::nodes::{Place, host};
 use crate::pace::Pace;
 use crate::plan::Plan;
+
+pub(crate) const HOST: &str = "clients";
 
 /// Timeout of a call. After it the client does not know the outcome.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
@@ -82,6 +85,7 @@ pub(crate) struct Clients {
     news: PubSubClients,
     desk: Option<Arc<SharedDesk>>,
     futures: Option<Arc<FuturesDesk>>,
+    protected: Option<Arc<ProtectedDesk>>,
     phase: watch::Sender<Phase>,
     /// Number of acknowledged operations when the faults ended.
     acknowledged_before: AtomicU64,
@@ -178,8 +182,15 @@ impl Clients {
         let trade = trade(desk.clone(), phases.clone(), StdRng::seed_from_u64(plan.seed ^ TRADING_SEED));
         let futures = plan.futures.map(|futures| FuturesDesk::new(futures, shared.clone()));
         let trade_futures = trade_futures(shared.clone(), futures.clone(), phases.clone());
+        let protected = plan.protection.clone().map(|plan| ProtectedDesk::new(plan, shared.clone()));
+        let only_load = protected.clone().map(|desk| (desk, StdRng::seed_from_u64(plan.seed ^ TRADING_SEED)));
         // One host for all clients: each host costs time at every step, and no fault affects this one.
-        sim.client("clients", async move {
+        sim.client(HOST, async move {
+            if let Some((desk, random)) = only_load {
+                Box::pin(desk.work(random)).await;
+                return Ok(());
+            }
+
             let work = all.into_iter().map(async |client| match client.id % 2 {
                 0 => client.work(phases.clone(), redis::Redis::new(Arc::clone(&loaded))).await,
                 _ => client.work(phases.clone(), lease::Leases::default()).await,
@@ -187,7 +198,7 @@ impl Clients {
             tokio::join!(join_all(work), people.work(phases.clone(), chance), trade, trade_futures);
             Ok(())
         });
-        Self { shared, news, desk, futures, phase, acknowledged_before: AtomicU64::new(0) }
+        Self { shared, news, desk, futures, protected, phase, acknowledged_before: AtomicU64::new(0) }
     }
 
     /// Sets the nodes that clients are configured with.
@@ -196,6 +207,10 @@ impl Clients {
         if !hosts.iter().map(|(place, _)| place).eq(places) {
             *hosts = places.iter().map(|place| (*place, host(*place))).collect();
         }
+    }
+
+    pub(crate) fn protected_desk(&self) -> Option<Arc<ProtectedDesk>> {
+        self.protected.clone()
     }
 
     pub(crate) fn pace(&self) -> &Pace {

@@ -4,7 +4,8 @@
 //! `domain`), `parts` (splits an operation into its effects). Then the checkers, each of which works alone: [`witness`]
 //! (replays operations in log order), `order` (whether that order is consistent), [`search`] (linearizability from
 //! times alone), [`leases`] and [`writes`] (named promises, without the model), [`messages`] (published and received
-//! messages), [`orders`] (trading), [`futures`] (a futures account). [`verdict`] collects and formats the violations.
+//! messages), [`orders`] (trading), [`futures`] (a futures account), [`protection`] (outcomes for positions and their stops).
+//! [`verdict`] collects and formats the violations.
 
 pub mod futures;
 pub mod history;
@@ -14,6 +15,7 @@ pub mod model;
 mod order;
 pub mod orders;
 mod parts;
+pub mod protection;
 pub mod search;
 pub mod verdict;
 pub mod witness;

@@ -8,21 +8,26 @@ use rand::seq::IndexedRandom;
 use turmoil::Sim;
 
 use super::{Nemesis, draw};
-use crate::exchange;
 use crate::gateway::Boundary;
 use crate::nodes::Place;
 use crate::plan::Fault;
+use crate::{clients, exchange};
 
 /// Interval between two traps. After a trap the account takes no order until the outcome of the last one is known,
 /// which takes up to 24 seconds. Orders must get through between two traps.
 const TRAP_PAUSE_MS: std::ops::Range<u64> = 8_000..30_000;
 
-/// Place of the exchange in lists of cut or held links. No node has it.
-const EXCHANGE: Place = 0;
+/// Places of the exchange and of the clients in lists of cut or held links. No node has them.
+pub(super) const EXCHANGE: Place = 0;
+pub(super) const CLIENTS: Place = Place::MAX;
 
 impl Nemesis {
     pub(super) fn host(&self, place: Place) -> String {
-        if place == EXCHANGE { exchange::HOST.to_owned() } else { self.nodes[&place].host() }
+        match place {
+            EXCHANGE => exchange::HOST.to_owned(),
+            CLIENTS => clients::HOST.to_owned(),
+            _ => self.nodes[&place].host(),
+        }
     }
 
     /// Returns the neighbors of a node whose links a fault affects: the other members, the exchange, or both.

@@ -255,6 +255,6 @@ fn others(of: &[Place], without: &[Place]) -> Vec<Place> {
     of.iter().filter(|id| !without.contains(id)).copied().collect()
 }
 
-fn both_ways(some: &[Place], others: &[Place]) -> Vec<(Place, Place)> {
+pub(super) fn both_ways(some: &[Place], others: &[Place]) -> Vec<(Place, Place)> {
     some.iter().flat_map(|a| others.iter().flat_map(|b| [(*a, *b), (*b, *a)])).collect()
 }

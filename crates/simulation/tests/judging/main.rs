@@ -5,6 +5,7 @@ mod build;
 mod desk;
 mod futures;
 mod orders;
+mod protection;
 mod random;
 mod right;
 mod sending;

@@ -139,7 +139,12 @@ impl RequestMatch {
     fn matches(&self, facts: &RequestFacts<'_>) -> bool {
         let names_order = is(&self.client_order_id, facts.client_order_id)
             || facts.leg_client_order_ids.iter().any(|id| is(&self.client_order_id, Some(id)));
-        let has_parameter = |name: &String| facts.params.is_some_and(|params| params.raw(name).is_some());
+        let has_parameter = |wanted: &String| {
+            facts.params.is_some_and(|params| match wanted.split_once('=') {
+                Some((name, value)) => params.raw(name) == Some(value),
+                None => params.raw(wanted).is_some(),
+            })
+        };
         is(&self.method, facts.method)
             && is(&self.path, facts.path)
             && is(&self.ws_method, facts.ws_method)

@@ -54,7 +54,7 @@ pub struct RequestMatch {
     /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel or a query; the id of a list or of either leg;
     /// `clientAlgoId`; any id in a batch.
     pub client_order_id: Option<String>,
-    /// The name of a parameter that the request has.
+    /// The name of a parameter that the request has, or its name and value, as in `type=MARKET`.
     pub parameter: Option<String>,
     /// The account of the API key.
     pub account: Option<String>,

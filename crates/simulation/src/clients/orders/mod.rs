@@ -14,6 +14,7 @@ mod incidents;
 mod mass_cancel;
 pub(super) mod old_keys;
 mod operator;
+pub(super) mod protection;
 mod settling;
 mod trader;
 

@@ -70,7 +70,7 @@ pub(super) fn configuration(plan: &Futures) -> v1::Configuration {
     }
 }
 
-fn instrument(symbol: Symbol) -> v1::Instrument {
+pub(in crate::clients::orders) fn instrument(symbol: Symbol) -> v1::Instrument {
     let order_types =
         [v1::OrderType::Limit, v1::OrderType::Market, v1::OrderType::StopLoss, v1::OrderType::StopLossLimit];
     v1::Instrument {

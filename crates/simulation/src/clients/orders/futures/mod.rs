@@ -4,7 +4,7 @@
 //! [`FuturesDesk`] is shared by all of them and keeps the record that `judge/futures` checks. [`reads`] fills it at the end.
 
 mod bot;
-mod configuration;
+pub(super) mod configuration;
 mod market;
 mod operator;
 mod reads;

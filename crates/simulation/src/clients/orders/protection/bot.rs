@@ -1,0 +1,204 @@
+//! Bots with the habits of real ones. They cancel a stop before they place the next one or sell, sell what they have bought
+//! whatever the fee was, omit `reduceOnly`, retry for ever, and run away. None of them reads `status`.
+
+use std::ops::Range;
+
+use rand::RngExt;
+use rand::rngs::StdRng;
+use rust_decimal::Decimal;
+use wire::v1;
+
+use super::session::Session;
+use super::{DUST, ProtectedDesk, QUOTER, now_ms, pause};
+use crate::judge::protection::record::Purpose;
+use crate::plan::protection::{Disturbance, Habits, Protection};
+
+/// Pause between two turns, between an entry and its stop, and between two requests of a bot that runs away.
+const TURN_PAUSE_MS: Range<u64> = 1_500..3_500;
+const FILL_PAUSE_MS: Range<u64> = 400..800;
+const RUNAWAY_PAUSE_MS: Range<u64> = 20..100;
+
+/// Quantity of an entry in thousandths.
+const LOTS: Range<i64> = 250..380;
+
+/// Quantity of the round trip that stands for a long history. Its fee is more than a tenth of any entry.
+const HISTORY_QUANTITY: i64 = 40;
+
+/// Distance of a stop and of its limit from the market, in basis points.
+const STOP_BPS: i64 = 200;
+const STOP_LIMIT_BPS: i64 = 300;
+
+/// Price of the quotes, which the market never reaches.
+const BID: &str = "97";
+
+/// Bot that holds one position at a time, and trails its stop.
+pub(super) struct Bot<'a> {
+    desk: &'a ProtectedDesk,
+    habits: Habits,
+    session: Session<'a>,
+    /// Quantity of the last entry.
+    entered: Decimal,
+    goal: Goal,
+}
+
+/// The next step of a bot, which it retries until it succeeds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Goal {
+    PlaceStop,
+    Hold,
+    MoveStop,
+    Exit,
+}
+
+impl<'a> Bot<'a> {
+    pub(super) fn new(desk: &'a ProtectedDesk, habits: Habits, random: StdRng) -> Self {
+        let session = Session::new(desk, habits.strategy, habits.symbol, random);
+        Self { desk, habits, session, entered: Decimal::ZERO, goal: Goal::PlaceStop }
+    }
+
+    pub(super) async fn work(mut self) {
+        if self.desk.plan.has_history {
+            self.make_history().await;
+        }
+
+        let is_first = self.habits.strategy == self.desk.plan.bots[0].strategy;
+        loop {
+            if !(is_first && self.desk.has(Disturbance::BotDown, now_ms())) {
+                self.turn().await;
+            }
+            pause(&mut self.session.nodes.random, TURN_PAUSE_MS).await;
+        }
+    }
+
+    async fn make_history(&mut self) {
+        self.session.hold_lease().await;
+        for (purpose, quantity) in [(Purpose::Entry, HISTORY_QUANTITY), (Purpose::Exit, -HISTORY_QUANTITY)] {
+            self.session.place(purpose, self.session.market_order(purpose, quantity.into())).await;
+            pause(&mut self.session.nodes.random, FILL_PAUSE_MS).await;
+        }
+    }
+
+    /// Takes one step. Returns `None` as soon as a call fails.
+    async fn turn(&mut self) -> Option<()> {
+        self.session.hold_lease().await?;
+        let mut orders = self.session.open_orders().await?;
+        orders.retain(|order| self.habits.repairs_stop || !order.flags.iter().any(|flag| flag == "closing"));
+        if orders.iter().any(|order| order.status() != v1::OrderStatus::Open) {
+            return None;
+        }
+
+        let Some(held) = self.held().await? else {
+            self.cancel_all(&orders).await?;
+            return self.enter().await;
+        };
+
+        self.goal = self.next_goal(!orders.is_empty());
+        match (self.goal, &orders[..]) {
+            (Goal::Hold, _) => {}
+            (Goal::MoveStop, [stop]) if self.habits.replaces => {
+                self.session.replace_stop(stop, self.stop(held)).await?;
+                self.goal = Goal::PlaceStop;
+            }
+            (Goal::PlaceStop | Goal::MoveStop, _) => {
+                self.cancel_all(&orders).await?;
+                self.goal = Goal::PlaceStop;
+                self.session.place(Purpose::Stop, self.stop(held)).await?;
+            }
+            (Goal::Exit, _) => {
+                self.cancel_all(&orders).await?;
+                let mut exit = self.session.market_order(Purpose::Exit, -held);
+                exit.reduce_only &= !self.habits.omits_reduce_only;
+                self.session.place(Purpose::Exit, exit).await?;
+            }
+        }
+        Some(())
+    }
+
+    fn next_goal(&mut self, has_stop: bool) -> Goal {
+        match (self.goal, has_stop, self.session.nodes.random.random_range(0..100)) {
+            (Goal::Exit, ..) | (.., ..8) => Goal::Exit,
+            (Goal::MoveStop, true, _) | (_, true, ..40) => Goal::MoveStop,
+            (_, true, _) => Goal::Hold,
+            (Goal::Hold, false, _) if !self.habits.repairs_stop => Goal::Hold,
+            (_, false, _) => Goal::PlaceStop,
+        }
+    }
+
+    /// Asks for the position. Returns the quantity that the bot takes for it, if that is more than dust.
+    async fn held(&mut self) -> Option<Option<Decimal>> {
+        let position = self.session.position().await?;
+        let differs_by_fees = self.desk.is_spot() && (position - self.entered).abs() < DUST;
+
+        let held = if differs_by_fees { self.entered } else { position.trunc_with_scale(3) };
+        Some((held.abs() > DUST).then_some(held))
+    }
+
+    async fn enter(&mut self) -> Option<()> {
+        let size = Decimal::new(self.session.nodes.random.random_range(LOTS), 3);
+        let quantity = if self.habits.is_short { -size } else { size };
+
+        self.goal = Goal::PlaceStop;
+        self.entered = Decimal::ZERO;
+        self.session.place(Purpose::Entry, self.session.market_order(Purpose::Entry, quantity)).await?;
+        self.entered = quantity;
+
+        pause(&mut self.session.nodes.random, FILL_PAUSE_MS).await;
+        let held = self.held().await??;
+        self.session.place(Purpose::Stop, self.stop(held)).await.map(drop)
+    }
+
+    async fn cancel_all(&mut self, orders: &[v1::Order]) -> Option<()> {
+        for order in orders {
+            self.session.cancel(order).await?;
+        }
+        Some(())
+    }
+
+    fn stop(&self, held: Decimal) -> v1::NewOrder {
+        let market = *self.desk.price.lock();
+        let direction = if held.is_sign_positive() { -1 } else { 1 };
+        let price = |bps: i64| (market * Decimal::new(10_000 + direction * bps, 4)).round_dp(2).to_string();
+
+        let mut stop = self.session.market_order(Purpose::Stop, -held);
+        stop.set_type(v1::OrderType::StopLoss);
+        stop.stop_price = Some(price(STOP_BPS));
+        if self.habits.uses_stop_limit {
+            stop.set_type(v1::OrderType::StopLossLimit);
+            stop.set_time_in_force(v1::TimeInForce::Gtc);
+            stop.price = Some(price(STOP_LIMIT_BPS));
+        }
+        stop
+    }
+}
+
+/// Keeps a bid in the book. While it runs away, it uses up the account's message rate and its open orders.
+pub(super) async fn quote(desk: &ProtectedDesk, random: StdRng) {
+    let mut session = Session::new(desk, QUOTER, Protection::SYMBOLS[2], random);
+    loop {
+        let runs_away = desk.has(Disturbance::Runaway, now_ms());
+        requote(&mut session, runs_away).await;
+        pause(&mut session.nodes.random, if runs_away { RUNAWAY_PAUSE_MS } else { TURN_PAUSE_MS }).await;
+    }
+}
+
+async fn requote(session: &mut Session<'_>, runs_away: bool) -> Option<()> {
+    session.hold_lease().await?;
+
+    if !runs_away && let [_, surplus @ ..] = &session.open_orders().await?[..] {
+        for order in surplus {
+            session.send_cancel(order).await?;
+        }
+        return Some(());
+    }
+
+    let mut bid = session.market_order(Purpose::Entry, Decimal::new(LOTS.start, 3));
+    bid.set_type(v1::OrderType::Limit);
+    bid.set_time_in_force(v1::TimeInForce::Gtc);
+    bid.price = Some(BID.into());
+
+    let placed = session.place(Purpose::Entry, bid).await?;
+    if runs_away && session.nodes.random.random() {
+        session.send_cancel(&placed).await?;
+    }
+    Some(())
+}

@@ -1,0 +1,59 @@
+//! The desk of a run: the one that `tenure setup` writes, with the few edits that its bots need.
+
+use domain::level;
+use wire::v1;
+
+use super::{ProtectedDesk, QUOTER};
+use crate::clients::orders::futures::configuration::instrument;
+use crate::exchange::{LEVERAGE, protected_symbols};
+use crate::gateway::{IDENTITY, VENUE};
+use crate::plan::protection::Market;
+
+pub(super) fn configuration(desk: &ProtectedDesk) -> v1::Configuration {
+    let plan = &desk.plan;
+    let mut configuration = of_setup(desk);
+
+    // Each symbol of a futures account has one owner.
+    if !desk.is_spot() {
+        let symbols = &desk.record.lock().symbols;
+        configuration.strategies.retain(|strategy| symbols.contains_key(&strategy.id));
+        for strategy in &mut configuration.strategies {
+            strategy.symbols = vec![symbols[&strategy.id].clone()];
+        }
+    }
+
+    // An earlier level refuses the key.
+    for strategy in &mut configuration.strategies {
+        strategy.protect_positions &= plan.level >= level::PROTECTION.0;
+    }
+
+    if plan.bots.iter().any(|bot| bot.is_short) {
+        configuration.accounts[0].limits.get_or_insert_default().long_only = false;
+    }
+    if plan.has_history {
+        for limits in symbol_limits(&mut configuration) {
+            limits.notional_max = Some("5000".into());
+            limits.daily_notional_max = Some("50000".into());
+        }
+    }
+    configuration
+}
+
+pub(super) fn symbol_limits(configuration: &mut v1::Configuration) -> impl Iterator<Item = &mut v1::Limits> {
+    configuration.accounts[0].symbol_limits.iter_mut().filter_map(|symbol| symbol.limits.as_mut())
+}
+
+fn of_setup(desk: &ProtectedDesk) -> v1::Configuration {
+    let settings =
+        |mode| format!("position_mode = \"{mode}\"\nleverage = {LEVERAGE}\nmargin_type = \"cross\"\n");
+    let futures = match desk.plan.market {
+        Market::Spot => None,
+        Market::OneWay => Some(settings("one-way")),
+        Market::Hedge => Some(settings("hedge")),
+    };
+
+    let symbols = Vec::from_iter(protected_symbols(desk.plan.market).into_iter().map(instrument));
+    let bots = Vec::from_iter(desk.plan.bots.iter().map(|bot| bot.strategy).chain([QUOTER]));
+    setup::first_desk(VENUE, &symbols, IDENTITY.account, futures.as_deref(), &bots)
+        .expect("the names are valid")
+}

@@ -1,0 +1,142 @@
+//! Market and faults of the exchange, through its control API.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rand::RngExt;
+use rand::rngs::StdRng;
+use rust_decimal::Decimal;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{ProtectedDesk, now_ms, pause, reads};
+use crate::clients::orders::exchange::{control, ledger};
+use crate::exchange::protected_symbols;
+use crate::gateway::IDENTITY;
+use crate::judge::protection::record::NEVER;
+use crate::plan::protection::{Disturbance, Protection};
+
+/// Coins of each symbol that the account has outside any position.
+const HOLDINGS: &str = "100";
+
+/// Pause between two ordinary moves of the market, and their greatest size in basis points. Two or three reach a stop.
+const MOVE_PAUSE_MS: Range<u64> = 4_000..12_000;
+const MOVE_BPS: i64 = 120;
+
+/// Size of a gap in basis points: beyond the limit of every stop.
+const GAP_BPS: i64 = 700;
+
+/// Lowest price of a run.
+const PRICE_MIN: i64 = 80;
+
+pub(super) async fn deposit_holdings(desk: &ProtectedDesk) {
+    for symbol in protected_symbols(desk.plan.market) {
+        let deposit = json!({"account": IDENTITY.account, "asset": symbol.base, "amount": HOLDINGS});
+        while desk.is_spot() && post("/deposit", &deposit).await.is_none() {}
+    }
+}
+
+pub(super) async fn work(desk: &ProtectedDesk, mut random: StdRng) {
+    let disturbances = desk.plan.disturbances.iter().map(async |(kind, time)| {
+        sleep_until(time.start).await;
+        disturb(desk, *kind, time.end).await;
+    });
+    let moves = async {
+        loop {
+            pause(&mut random, MOVE_PAUSE_MS).await;
+            move_price(desk, random.random_range(-MOVE_BPS..=MOVE_BPS)).await;
+        }
+    };
+    tokio::join!(join_all(disturbances), moves);
+}
+
+/// Runs a disturbance to its end, if it is one of the exchange.
+async fn disturb(desk: &ProtectedDesk, disturbance: Disturbance, end_ms: u64) {
+    let firewall = |block| json!({"block": block});
+    let status =
+        |status| json!({"product": product(desk), "symbol": Protection::SYMBOLS[0], "status": status});
+
+    let (path, begin, end) = match disturbance {
+        Disturbance::ExchangeDown => ("/firewall", firewall("connections"), firewall("nothing")),
+        Disturbance::EventsBlocked => ("/firewall", firewall("websockets"), firewall("nothing")),
+        Disturbance::SymbolHalted => ("/halt", status("HALT"), status("TRADING")),
+        Disturbance::StopsExpire => return expire_stops(desk).await,
+        Disturbance::Gap => {
+            desk.record.lock().gaps_ms.push(now_ms());
+            return move_price(desk, if desk.plan.bots[0].is_short { GAP_BPS } else { -GAP_BPS }).await;
+        }
+        _ => return fail_requests(disturbance, end_ms).await,
+    };
+
+    post(path, &begin).await.expect("the request is valid");
+    sleep_until(end_ms).await;
+    post(path, &end).await.expect("the request is valid");
+}
+
+async fn fail_requests(disturbance: Disturbance, end_ms: u64) {
+    let signal = |signal| json!({"answer": {"executed": false, "signal": signal}});
+    let refusal = json!({"answer": {"executed": false, "status": 400, "code": -2010, "msg": "This action is disabled on this account."}});
+
+    let paths = ["/api/v3/order", "/api/v3/order/cancelReplace", "/fapi/v1/order", "/fapi/v1/algoOrder"];
+    let of_method = |method| Vec::from(paths.map(|path| json!({"method": method, "path": path})));
+
+    let (requests, chance, act) = match disturbance {
+        Disturbance::OrdersFail => (of_method("POST"), "1", signal("unavailable")),
+        Disturbance::Throttled => (of_method("POST"), "1", signal("too_many_orders")),
+        Disturbance::AnswersLost => {
+            ([of_method("POST"), of_method("DELETE")].concat(), "0.5", json!("drop_response"))
+        }
+        Disturbance::StopsRefused => {
+            (vec![json!({"parameter": "stopPrice"}), json!({"parameter": "triggerPrice"})], "1", refusal)
+        }
+        Disturbance::MarketOrdersRefused => (vec![json!({"parameter": "type=MARKET"})], "1", refusal),
+        _ => return,
+    };
+
+    let name = format!("{disturbance:?}");
+    let fault = |request| json!({"name": name, "on": "request", "match": request, "count": null, "chance": chance, "do": act});
+    let faults = Value::from_iter(requests.into_iter().map(fault));
+
+    post("/faults", &json!({"faults": faults})).await.expect("the faults are valid");
+    sleep_until(end_ms).await;
+    control("DELETE", &format!("/faults?name={name}"), "").await.expect("the request is valid");
+}
+
+async fn expire_stops(desk: &ProtectedDesk) {
+    let orders = reads::orders(desk, &ledger().await);
+    for (symbol, stop) in orders.iter().filter(|(_, order)| order.is_stop && order.closed_ms == NEVER) {
+        let account = IDENTITY.account;
+        if desk.is_spot() {
+            post("/expire", &json!({"account": account, "symbol": symbol, "client_order_id": stop.id})).await;
+        } else {
+            post("/futures/trigger", &json!({"account": account, "client_algo_id": stop.id, "fail": true}))
+                .await;
+        }
+    }
+}
+
+/// Moves the symbols with positions. They move together, so both stand still while one is halted.
+async fn move_price(desk: &ProtectedDesk, bps: i64) {
+    let price = (*desk.price.lock() * Decimal::new(10_000 + bps, 4)).round_dp(2).max(PRICE_MIN.into());
+    for symbol in &Protection::SYMBOLS[..2] {
+        let body = json!({"product": product(desk), "symbol": symbol, "price": price.to_string()});
+        if post("/price", &body).await.is_none() {
+            return;
+        }
+        *desk.price.lock() = price;
+    }
+    tracing::info!("{} price {price}", now_ms());
+}
+
+fn product(desk: &ProtectedDesk) -> &'static str {
+    if desk.is_spot() { "spot" } else { "futures" }
+}
+
+async fn sleep_until(at_ms: u64) {
+    sleep(Duration::from_millis(at_ms.saturating_sub(now_ms()))).await;
+}
+
+async fn post(path: &str, body: &Value) -> Option<Value> {
+    control("POST", path, &body.to_string()).await
+}

@@ -1,0 +1,186 @@
+//! Load of a run that is judged by the outcomes for positions. Two [`bot`]s trade with stops and a third quotes, each in its
+//! [`session`]. The [`market`] moves and fails, the [`operator`] intervenes and follows the [`runbook`], and [`reads`] asks for
+//! `status` and the ledger. All reach the cluster through [`endpoints`].
+//!
+//! [`ProtectedDesk`] is shared by all of them and keeps the record that `judge/protection` checks.
+
+mod bot;
+mod configuration;
+mod endpoints;
+mod market;
+mod operator;
+mod reads;
+mod runbook;
+mod session;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use rust_decimal::Decimal;
+use tokio::sync::{Notify, watch};
+use tokio::time::{sleep, timeout};
+
+use self::bot::Bot;
+use self::operator::{Intervention, Operator};
+use crate::clients::Shared;
+use crate::clock::now_ns;
+use crate::judge::protection::Record;
+use crate::plan::protection::{Disturbance, Market, Protection};
+
+/// Strategy of the bot that only quotes.
+const QUOTER: &str = "grid";
+
+/// The smallest order of 5 USDT at the lowest price of a run, rounded up: 0.07.
+const DUST: Decimal = Decimal::from_parts(7, 0, 0, false, 2);
+
+/// Time between two backups.
+const BACKUP_PAUSE_MS: Range<u64> = 1_000..40_000;
+
+pub(crate) struct ProtectedDesk {
+    pub(crate) plan: Protection,
+    pub(crate) founded: Notify,
+    pub(crate) backup: Errand,
+    pub(crate) restore: Errand,
+    shared: Arc<Shared>,
+    record: Mutex<Record>,
+    /// Market price of the symbols with positions, which move together.
+    price: Mutex<Decimal>,
+    are_bots_stopped: AtomicBool,
+    /// The operator's interventions, with their times.
+    interventions: Mutex<Vec<(Intervention, u64)>>,
+}
+
+/// Work on the nodes' machines, which the run does for the operator between two steps.
+#[derive(Default)]
+pub(crate) struct Errand(watch::Sender<bool>);
+
+impl ProtectedDesk {
+    pub(in crate::clients) fn new(plan: Protection, shared: Arc<Shared>) -> Arc<Self> {
+        let symbols =
+            plan.bots.iter().map(|bot| (bot.strategy, bot.symbol)).chain([(QUOTER, Protection::SYMBOLS[2])]);
+        let outages = plan.disturbances.iter().filter(|(kind, _)| is_outage(*kind));
+        let record = Record {
+            is_futures: plan.market != Market::Spot,
+            dust: DUST,
+            symbols: symbols.map(|(strategy, symbol)| (strategy.into(), symbol.into())).collect(),
+            outages: outages.map(|(_, time)| time.clone()).collect(),
+            end_ms: plan.end_ms,
+            ..Record::default()
+        };
+
+        Arc::new(Self {
+            plan,
+            founded: Notify::new(),
+            backup: Errand::default(),
+            restore: Errand::default(),
+            shared,
+            record: Mutex::new(record),
+            price: Mutex::new(Decimal::ONE_HUNDRED),
+            are_bots_stopped: AtomicBool::new(false),
+            interventions: Mutex::default(),
+        })
+    }
+
+    pub(in crate::clients) async fn work(&self, mut random: StdRng) {
+        let mut fork = || StdRng::from_rng(&mut random);
+        tracing::info!("0 {:?}", self.plan);
+        market::deposit_holdings(self).await;
+        self.founded.notified().await;
+
+        let mut operator = Operator::new(self, fork());
+        operator.configure().await;
+
+        let bots = join_all(self.plan.bots.iter().map(|habits| Bot::new(self, *habits, fork()).work()));
+        let everybody = async {
+            tokio::join!(
+                bots,
+                bot::quote(self, fork()),
+                market::work(self, fork()),
+                operator.work(),
+                self.back_up(fork()),
+                reads::watch_status(self, fork()),
+            )
+        };
+        let _ = timeout(Duration::from_millis(self.plan.end_ms.saturating_sub(now_ms())), everybody).await;
+
+        reads::record_ledger(self, fork()).await;
+        self.shared.working.store(0, Ordering::Relaxed);
+    }
+
+    pub(crate) fn record(&self) -> Record {
+        self.record.lock().clone()
+    }
+
+    /// Returns how often each kind of intervention began during each kind of disturbance, also if it never did.
+    pub(crate) fn pairs(&self) -> BTreeMap<String, usize> {
+        let interventions = self.interventions.lock();
+
+        let mut pairs = BTreeMap::new();
+        for intervention in Intervention::ALL {
+            for disturbance in Disturbance::ALL {
+                let met = interventions
+                    .iter()
+                    .filter(|(kind, at_ms)| *kind == intervention && self.has(disturbance, *at_ms));
+                pairs.insert(format!("{intervention:?}/{disturbance:?}"), met.count());
+            }
+        }
+        pairs
+    }
+
+    fn has(&self, disturbance: Disturbance, at_ms: u64) -> bool {
+        self.plan.disturbances_at(at_ms).any(|present| present == disturbance)
+    }
+
+    fn is_spot(&self) -> bool {
+        self.plan.market == Market::Spot
+    }
+
+    fn can_restore(&self) -> bool {
+        self.plan.has_restore && self.record.lock().restored_ms.is_none()
+    }
+
+    async fn back_up(&self, mut random: StdRng) {
+        while self.can_restore() {
+            self.backup.ask().await;
+            tracing::info!("{} backup", now_ms());
+            pause(&mut random, BACKUP_PAUSE_MS).await;
+        }
+    }
+}
+
+impl Errand {
+    pub(crate) fn is_wanted(&self) -> bool {
+        *self.0.borrow()
+    }
+
+    pub(crate) fn finish(&self) {
+        self.0.send_replace(false);
+    }
+
+    async fn ask(&self) {
+        self.0.send_replace(true);
+        // The sender is in `self`.
+        let _ = self.0.subscribe().wait_for(|is_wanted| !is_wanted).await;
+    }
+}
+
+/// Returns whether a disturbance can keep both a sale and a stop from the exchange.
+fn is_outage(disturbance: Disturbance) -> bool {
+    use Disturbance::{BotDown, EventsBlocked, Gap, MarketOrdersRefused, Runaway, StopsExpire};
+    !matches!(disturbance, BotDown | EventsBlocked | Gap | MarketOrdersRefused | Runaway | StopsExpire)
+}
+
+fn now_ms() -> u64 {
+    now_ns() / 1_000_000
+}
+
+async fn pause(random: &mut StdRng, ms: Range<u64>) {
+    sleep(Duration::from_millis(random.random_range(ms))).await;
+}

@@ -1,0 +1,319 @@
+//! Operator of a run: makes one intervention or several, lets them stand for a while, and takes them back.
+//!
+//! Each command enters the record before it is sent.
+
+use std::ops::Range;
+
+use rand::RngExt;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use wire::switch::{Scope, scope_of};
+use wire::v1;
+use wire::v1::TradingMode;
+use wire::v1::config_service_client::ConfigServiceClient;
+use wire::v1::order_service_client::OrderServiceClient;
+
+use super::configuration::{configuration, symbol_limits};
+use super::endpoints::Endpoints;
+use super::{ProtectedDesk, now_ms, pause, reads};
+use crate::clients::orders::convert::number;
+use crate::clients::orders::operator::reason;
+use crate::gateway::{IDENTITY, VENUE};
+use crate::judge::protection::record::{Act, Answer, Command, Completion, Control, NEVER};
+
+/// Time without an intervention, between two that are combined, and for which the last one stands.
+const CALM_MS: Range<u64> = 5_000..12_000;
+const COMBINED_MS: Range<u64> = 0..5_000;
+const STANDING_MS: Range<u64> = 1_000..18_000;
+
+/// Time for which the operator follows a mass cancel or a flatten.
+const FOLLOWED_MS: Range<u64> = 5_000..40_000;
+
+/// Pause between two queries for progress, and between two attempts.
+pub(super) const POLL_PAUSE_MS: Range<u64> = 300..1_500;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Intervention {
+    KillSwitch,
+    MassCancel,
+    KeepStops,
+    Flatten,
+    ReduceOnly,
+    CancelOnly,
+    Halt,
+    Trip,
+    TightenLimits,
+    RemoveStrategy,
+    ForceCancel,
+    Restore,
+    TakeBack,
+}
+
+impl Intervention {
+    pub(super) const ALL: [Self; 13] = [
+        Self::KillSwitch,
+        Self::MassCancel,
+        Self::KeepStops,
+        Self::Flatten,
+        Self::ReduceOnly,
+        Self::CancelOnly,
+        Self::Halt,
+        Self::Trip,
+        Self::TightenLimits,
+        Self::RemoveStrategy,
+        Self::ForceCancel,
+        Self::Restore,
+        Self::TakeBack,
+    ];
+}
+
+pub(super) struct Operator<'a> {
+    pub(super) desk: &'a ProtectedDesk,
+    pub(super) nodes: Endpoints<'a>,
+    /// The controls to take back, with their scopes.
+    standing: Vec<(Control, String)>,
+    pub(super) has_edited_desk: bool,
+}
+
+impl<'a> Operator<'a> {
+    pub(super) fn new(desk: &'a ProtectedDesk, random: StdRng) -> Self {
+        Self { desk, nodes: Endpoints::new(desk, random), standing: Vec::new(), has_edited_desk: false }
+    }
+
+    /// Applies the desk, and waits until the account takes orders.
+    pub(super) async fn configure(&mut self) {
+        self.apply(configuration(self.desk)).await.expect("the desk is valid, and there is no fault yet");
+        self.reconcile().await;
+    }
+
+    pub(super) async fn work(&mut self) {
+        loop {
+            pause(&mut self.nodes.random, CALM_MS).await;
+            self.intervene_at_random().await;
+            while self.nodes.random.random_ratio(2, 5) {
+                pause(&mut self.nodes.random, COMBINED_MS).await;
+                self.intervene_at_random().await;
+            }
+
+            pause(&mut self.nodes.random, STANDING_MS).await;
+            self.intervene(Intervention::TakeBack).await;
+        }
+    }
+
+    async fn intervene_at_random(&mut self) {
+        let weight = |intervention: &Intervention| match intervention {
+            Intervention::Restore if !self.desk.can_restore() => 0,
+            Intervention::Flatten | Intervention::Restore => 4,
+            Intervention::KeepStops => 2,
+            _ => 1,
+        };
+        let chosen =
+            *Intervention::ALL.choose_weighted(&mut self.nodes.random, weight).expect("some have a weight");
+        self.intervene(chosen).await;
+    }
+
+    async fn intervene(&mut self, intervention: Intervention) {
+        tracing::info!("{} {intervention:?}", now_ms());
+        self.desk.interventions.lock().push((intervention, now_ms()));
+        let scope = self.any_scope(intervention);
+
+        match intervention {
+            Intervention::KillSwitch => _ = self.switch(Act::Restrict(Control::KillSwitch), &scope).await,
+            Intervention::MassCancel => self.cancel_all(Act::MassCancel { keeps_stops: false }, &scope).await,
+            Intervention::KeepStops => self.cancel_all(Act::MassCancel { keeps_stops: true }, &scope).await,
+            Intervention::Flatten => self.cancel_all(Act::Flatten, &scope).await,
+            Intervention::ReduceOnly => _ = self.set_mode(TradingMode::ReduceOnly, &scope).await,
+            Intervention::CancelOnly => _ = self.set_mode(TradingMode::CancelOnly, &scope).await,
+            Intervention::Halt => _ = self.set_mode(TradingMode::Halted, &scope).await,
+            Intervention::Trip => _ = self.set_breaker(true).await,
+            Intervention::TightenLimits | Intervention::RemoveStrategy => self.edit_desk(intervention).await,
+            Intervention::ForceCancel => _ = self.force_cancel().await,
+            Intervention::Restore => self.restore().await,
+            Intervention::TakeBack => self.take_back().await,
+        }
+    }
+
+    fn any_scope(&mut self, intervention: Intervention) -> String {
+        let bot = self.desk.plan.bots.choose(&mut self.nodes.random).expect("there are bots");
+        match self.nodes.random.random_range(0..7) {
+            0 => format!("venue:{VENUE}"),
+            1 => format!("account:{}", IDENTITY.account),
+            2 => format!("strategy:{}", bot.strategy),
+            3 => format!("symbol:{}", bot.symbol),
+            // A trader has no position.
+            4 if intervention != Intervention::Flatten => format!("trader:{}", bot.strategy),
+            _ => "all".into(),
+        }
+    }
+
+    async fn take_back(&mut self) {
+        while self.has_edited_desk && self.apply(configuration(self.desk)).await == Err(Answer::Unknown) {
+            pause(&mut self.nodes.random, POLL_PAUSE_MS).await;
+        }
+        self.has_edited_desk = false;
+
+        self.release_all().await;
+        self.follow_problems().await;
+
+        // Some hints engage a switch.
+        self.release_all().await;
+    }
+
+    async fn release_all(&mut self) {
+        while let Some((control, scope)) = self.standing.pop() {
+            while self.release(control, &scope).await == Err(Answer::Unknown) {
+                pause(&mut self.nodes.random, POLL_PAUSE_MS).await;
+            }
+        }
+    }
+
+    pub(super) async fn release(&mut self, control: Control, scope: &str) -> Result<(), Answer> {
+        match control {
+            Control::KillSwitch => self.switch(Act::Release(control), scope).await.map(drop),
+            Control::Mode => self.set_mode(TradingMode::Normal, scope).await,
+            Control::Breaker => self.set_breaker(false).await,
+        }
+    }
+
+    /// Begins a mass cancel or a flatten, and follows its progress as the command line does.
+    pub(super) async fn cancel_all(&mut self, act: Act, scope: &str) {
+        let Ok(mut progress) = self.switch(act.clone(), scope).await else { return };
+        let deadline_ms = now_ms() + self.nodes.random.random_range(FOLLOWED_MS);
+
+        while let Some(shown) =
+            progress.as_ref().filter(|shown| act != Act::Flatten || shown.flatten.is_some())
+        {
+            if let Some(completion) = completion(shown) {
+                tracing::info!("{} {shown:?}", now_ms());
+                return self.amend_last(|command| command.completion = Some(completion));
+            }
+            if now_ms() >= deadline_ms {
+                return;
+            }
+
+            pause(&mut self.nodes.random, POLL_PAUSE_MS).await;
+            let Ok(switches) = self.nodes.switches().await else { continue };
+            let switch = switches.kill_switches.into_iter().find(|switch| scope_of(switch) == scope);
+            progress = switch.and_then(|switch| switch.mass_cancel);
+        }
+    }
+
+    async fn switch(&mut self, act: Act, scope: &str) -> Result<Option<v1::MassCancel>, Answer> {
+        let request = v1::SetKillSwitchRequest {
+            subject: subject(scope),
+            engaged: act.control().is_some(),
+            cancel: act == Act::MassCancel { keeps_stops: false },
+            cancel_except_stops: act == Act::MassCancel { keeps_stops: true },
+            flatten: act == Act::Flatten,
+            reason: reason(),
+            request_id: self.nodes.request_id().into(),
+        };
+        let ask = async |node| ConfigServiceClient::new(node).set_kill_switch(request.clone()).await;
+        Ok(self.command(act, scope, ask).await?.mass_cancel)
+    }
+
+    async fn set_mode(&mut self, mode: TradingMode, scope: &str) -> Result<(), Answer> {
+        let request_id = self.nodes.request_id().into();
+        let request =
+            v1::SetModeRequest { subject: subject(scope), mode: mode.into(), reason: reason(), request_id };
+
+        let act = if mode == TradingMode::Normal { Act::Release } else { Act::Restrict };
+        let ask = async |node| ConfigServiceClient::new(node).set_mode(request.clone()).await;
+        self.command(act(Control::Mode), scope, ask).await.map(drop)
+    }
+
+    async fn set_breaker(&mut self, forced_open: bool) -> Result<(), Answer> {
+        let request_id = self.nodes.request_id().into();
+        let request =
+            v1::SetBreakerRequest { venue: VENUE.into(), forced_open, reason: reason(), request_id };
+
+        let act = if forced_open { Act::Restrict } else { Act::Release };
+        let ask = async |node| ConfigServiceClient::new(node).set_breaker(request.clone()).await;
+        self.command(act(Control::Breaker), &format!("venue:{VENUE}"), ask).await.map(drop)
+    }
+
+    async fn force_cancel(&mut self) -> Option<()> {
+        let order = reads::open_orders(&mut self.nodes, self.desk.plan.bots[0].symbol).await?.pop()?;
+        let request_id = self.nodes.request_id().into();
+        let request = v1::ForceCancelRequest { order_id: order.order_id, reason: reason(), request_id };
+
+        let ask = async |node| OrderServiceClient::new(node).force_cancel(request.clone()).await;
+        self.command(Act::ForceCancel(order.client_order_id), "all", ask).await.ok().map(drop)
+    }
+
+    async fn edit_desk(&mut self, edit: Intervention) {
+        let mut edited = configuration(self.desk);
+        if edit == Intervention::RemoveStrategy {
+            edited.strategies.retain(|strategy| strategy.id != self.desk.plan.bots[0].strategy);
+        } else {
+            // Less than the fee and the notional of any entry.
+            for limits in symbol_limits(&mut edited) {
+                limits.daily_loss_max = Some("0.001".into());
+                limits.notional_max = Some("10".into());
+            }
+        }
+
+        self.has_edited_desk = true;
+        let _ = self.apply(edited).await;
+    }
+
+    pub(super) async fn apply(&mut self, configuration: v1::Configuration) -> Result<(), Answer> {
+        let request = v1::ApplyRequest {
+            configuration: Some(configuration),
+            reason: reason(),
+            request_id: self.nodes.request_id().into(),
+            ..Default::default()
+        };
+        let ask = async |node| ConfigServiceClient::new(node).apply(request.clone()).await;
+        self.command(Act::ChangeDesk, "all", ask).await.map(drop)
+    }
+
+    /// Sends a command, and records it unless it is refused.
+    pub(super) async fn command<T>(
+        &mut self,
+        act: Act,
+        scope: &str,
+        ask: impl AsyncFn(tonic::transport::Channel) -> Result<tonic::Response<T>, tonic::Status>,
+    ) -> Result<T, Answer> {
+        let control = act.control();
+        self.standing.extend(control.map(|control| (control, scope.to_owned())));
+        let command =
+            Command { act, scope: scope.into(), sent_ms: now_ms(), confirmed_ms: NEVER, completion: None };
+        self.desk.record.lock().commands.push(command.clone());
+
+        // Each command is a new process, which begins at the first endpoint.
+        self.nodes.first = 0;
+        let answer =
+            if control.is_some() { self.nodes.hedged(ask).await } else { self.nodes.probed(ask).await };
+        tracing::info!("{} {:?} of {scope}: {:?}", now_ms(), command.act, answer.as_ref().map(drop));
+
+        match &answer {
+            Ok(_) => self.amend_last(|command| command.confirmed_ms = now_ms()),
+            Err(Answer::Refused(..)) => _ = self.desk.record.lock().commands.pop(),
+            Err(_) => {}
+        }
+        answer
+    }
+
+    fn amend_last(&self, amend: impl FnOnce(&mut Command)) {
+        amend(self.desk.record.lock().commands.last_mut().expect("a command was sent"));
+    }
+}
+
+fn subject(scope: &str) -> Option<v1::Subject> {
+    Some(scope.parse::<Scope>().expect("the scope is valid").0)
+}
+
+/// Returns the report of a mass cancel or a flatten, once it has finished.
+fn completion(progress: &v1::MassCancel) -> Option<Completion> {
+    let flatten = progress.flatten.clone().unwrap_or_default();
+    if progress.stage != "canceled" || !flatten.pending_accounts.is_empty() {
+        return None;
+    }
+
+    let mut completion = Completion { at_ms: now_ms(), ..Completion::default() };
+    for rest in flatten.rests {
+        *completion.rests.entry(rest.symbol).or_default() += number(&rest.quantity).abs();
+    }
+    Some(completion)
+}

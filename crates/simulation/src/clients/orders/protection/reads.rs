@@ -1,0 +1,196 @@
+//! Reads for the record: `status` throughout the run, and the exchange's ledger at its end.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use rand::rngs::StdRng;
+use rust_decimal::Decimal;
+use serde_json::Value;
+use wire::switch::scope_of;
+use wire::v1;
+use wire::v1::cluster_service_client::ClusterServiceClient;
+use wire::v1::order_service_client::OrderServiceClient;
+
+use super::endpoints::Endpoints;
+use super::{ProtectedDesk, now_ms, pause};
+use crate::clients::orders::convert::{number, text};
+use crate::clients::orders::exchange::ledger;
+use crate::clock::EPOCH_MS;
+use crate::gateway::IDENTITY;
+use crate::judge::protection::record::{Control, NEVER, Order, Status, Trade};
+
+/// Pause between two requests for the status.
+const STATUS_PAUSE_MS: Range<u64> = 1_000..2_500;
+
+pub(super) async fn watch_status(desk: &ProtectedDesk, random: StdRng) {
+    let mut nodes = Endpoints::new(desk, random);
+    loop {
+        pause(&mut nodes.random, STATUS_PAUSE_MS).await;
+        let asked_ms = now_ms();
+        let diagnosis = diagnose(&mut nodes).await.unwrap_or_default();
+
+        let switches = diagnosis.kill_switches.iter().map(|switch| (Control::KillSwitch, scope_of(switch)));
+        let modes = diagnosis.modes.iter().map(|switch| (Control::Mode, scope_of(switch)));
+        let tripped =
+            diagnosis.breakers.iter().filter(|breaker| breaker.state() == v1::BreakerState::ForcedOpen);
+        let breakers = tripped.map(|breaker| (Control::Breaker, format!("venue:{}", breaker.venue)));
+
+        let status = Status {
+            asked_ms,
+            answered_ms: now_ms(),
+            has_leader: diagnosis.leader.is_some(),
+            controls: switches.chain(modes).chain(breakers).collect(),
+            problems: diagnosis.problems.into_iter().map(|problem| (problem.code, problem.what)).collect(),
+        };
+        let statuses = &mut desk.record.lock().statuses;
+        if statuses.last().is_none_or(|last| last.problems != status.problems) {
+            tracing::info!("{asked_ms} status {:?}", status.problems);
+        }
+        statuses.push(status);
+    }
+}
+
+/// Returns the diagnosis of a node with a quorum.
+pub(super) async fn diagnose(nodes: &mut Endpoints<'_>) -> Option<v1::Diagnosis> {
+    let ask = async |node| {
+        let response = ClusterServiceClient::new(node).diagnose(v1::DiagnoseRequest {}).await?;
+        match response.get_ref().diagnosis.as_ref().and_then(|diagnosis| diagnosis.leader) {
+            Some(_) => Ok(response),
+            None => Err(tonic::Status::unavailable("this node has no quorum")),
+        }
+    };
+    nodes.hedged(ask).await.ok()?.diagnosis
+}
+
+/// Returns the orders in a symbol that the cluster does not show as closed.
+pub(super) async fn open_orders(nodes: &mut Endpoints<'_>, symbol: &str) -> Option<Vec<v1::Order>> {
+    use v1::OrderStatus::{Intent, Open, PartiallyFilled, PendingCancel, SubmitUnknown, Submitting};
+
+    let statuses =
+        [Intent, Submitting, SubmitUnknown, Open, PartiallyFilled, PendingCancel].map(Into::into).to_vec();
+    let request = v1::ListOrdersRequest { symbol: symbol.into(), statuses, ..Default::default() };
+    Some(list(nodes, &request).await?.orders)
+}
+
+async fn list(nodes: &mut Endpoints<'_>, request: &v1::ListOrdersRequest) -> Option<v1::ListOrdersResponse> {
+    nodes.hedged(async |node| OrderServiceClient::new(node).list(request.clone()).await).await.ok()
+}
+
+pub(super) async fn record_ledger(desk: &ProtectedDesk, random: StdRng) {
+    let ledger = ledger().await;
+    let listed = strategies_in_shared_symbol(desk, random).await;
+    let mut record = desk.record.lock();
+
+    for (symbol, mut order) in orders(desk, &ledger) {
+        let owner = record.symbols.iter().find(|(_, owned)| **owned == symbol).map(|(strategy, _)| strategy);
+        order.strategy = listed.get(&order.id).or(owner).expect("each traded symbol has a bot").clone();
+
+        tracing::info!("{} {order:?}", order.placed_ms);
+        record.trades.extend(trades(market(desk, &ledger), &order));
+        record.orders.push(order);
+    }
+}
+
+/// Returns the strategy of each order in a symbol with two bots, which the exchange cannot tell apart.
+async fn strategies_in_shared_symbol(desk: &ProtectedDesk, random: StdRng) -> BTreeMap<String, String> {
+    let mut strategies = BTreeMap::new();
+    let symbol = desk.plan.bots[0].symbol;
+    if desk.plan.bots[1].symbol != symbol {
+        return strategies;
+    }
+
+    let mut nodes = Endpoints::new(desk, random);
+    let mut request = v1::ListOrdersRequest { symbol: symbol.into(), ..Default::default() };
+    loop {
+        let Some(page) = list(&mut nodes, &request).await else { continue };
+        strategies.extend(page.orders.into_iter().map(|order| (order.client_order_id, order.strategy)));
+        if page.next_before == 0 {
+            return strategies;
+        }
+        request.before = page.next_before;
+    }
+}
+
+/// Returns the account's orders with their symbols, and without their strategies.
+pub(super) fn orders(desk: &ProtectedDesk, ledger: &Value) -> Vec<(String, Order)> {
+    let market = market(desk, ledger);
+    let mut orders = Vec::new();
+
+    for row in rows(&market["orders"]) {
+        let is_stop = text(&row["type"]).starts_with("STOP_LOSS");
+        let order = Order {
+            id: text(&row["clientOrderId"]),
+            strategy: String::new(),
+            quantity: signed(row, "origQty"),
+            is_stop,
+            placed_ms: time(&row["time"]),
+            triggered_ms: if is_stop { time(&row["workingTime"]) } else { NEVER },
+            closed_ms: closed_ms(row, "status"),
+            is_canceled: row["status"] == "CANCELED",
+        };
+        orders.push((text(&row["symbol"]), order));
+    }
+
+    for row in rows(&market["algo_orders"]) {
+        let stop = Order {
+            id: text(&row["clientAlgoId"]),
+            strategy: String::new(),
+            quantity: signed(row, "quantity"),
+            is_stop: true,
+            placed_ms: time(&row["createTime"]),
+            triggered_ms: NEVER,
+            closed_ms: closed_ms(row, "algoStatus"),
+            is_canceled: row["algoStatus"] == "CANCELED",
+        };
+        match orders.iter_mut().find(|(_, order)| order.id == stop.id) {
+            Some((_, triggered)) => {
+                let Order { placed_ms, closed_ms, is_canceled, .. } = *triggered;
+                *triggered = Order { triggered_ms: placed_ms, closed_ms, is_canceled, ..stop };
+            }
+            None => orders.push((text(&row["symbol"]), stop)),
+        }
+    }
+    orders
+}
+
+fn trades(market: &Value, order: &Order) -> Vec<Trade> {
+    let Some(row) = rows(&market["orders"]).find(|row| row["clientOrderId"] == order.id) else {
+        return Vec::new();
+    };
+    let trades = rows(&market["trades"])
+        .filter(|trade| trade["orderId"] == row["orderId"] && trade["symbol"] == row["symbol"]);
+
+    let trade = |trade: &Value| {
+        let mut quantity = number(&text(&trade["qty"]));
+        quantity.set_sign_negative(order.quantity.is_sign_negative());
+        Trade {
+            order: order.id.clone(),
+            strategy: order.strategy.clone(),
+            quantity,
+            at_ms: time(&trade["time"]),
+        }
+    };
+    trades.map(trade).collect()
+}
+
+fn market<'a>(desk: &ProtectedDesk, ledger: &'a Value) -> &'a Value {
+    if desk.is_spot() { ledger } else { &ledger["futures"] }
+}
+
+fn rows(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten().filter(|row| row["account"] == IDENTITY.account)
+}
+
+fn signed(row: &Value, field: &str) -> Decimal {
+    let quantity = number(&text(&row[field])).normalize();
+    if row["side"] == "BUY" { quantity } else { -quantity }
+}
+
+fn closed_ms(row: &Value, status: &str) -> u64 {
+    if row[status] == "NEW" || row[status] == "PARTIALLY_FILLED" { NEVER } else { time(&row["updateTime"]) }
+}
+
+/// Converts a time of the exchange, which is -1 for an event that has not happened.
+fn time(unix_ms: &Value) -> u64 {
+    u64::try_from(unix_ms.as_i64().expect("the ledger has this time") - EPOCH_MS).unwrap_or(NEVER)
+}

@@ -1,0 +1,153 @@
+//! The operator's procedures: the restore of `docs/backups.md`, and the commands that problems and reports give as `next`.
+
+use std::sync::atomic::Ordering;
+
+use rand::seq::IteratorRandom;
+use wire::v1;
+use wire::v1::account_service_client::AccountServiceClient;
+
+use super::configuration::configuration;
+use super::operator::{Operator, POLL_PAUSE_MS};
+use super::{now_ms, pause, reads};
+use crate::clients::orders::operator::reason;
+use crate::gateway::{IDENTITY, VENUE};
+use crate::judge::protection::record::{Act, Control};
+
+/// Lines of the reconciliation report that keep the operator from starting the bots.
+const UNFINISHED: [&str; 3] = ["closed", "unresolved", "restored_position"];
+
+impl Operator<'_> {
+    /// Stops the bots, restores the last backup on new nodes, and brings the account into agreement with its exchange. The kill
+    /// switch stays engaged.
+    pub(super) async fn restore(&mut self) {
+        self.desk.are_bots_stopped.store(true, Ordering::Relaxed);
+        self.desk.record.lock().restored_ms = Some(now_ms());
+        self.desk.restore.ask().await;
+
+        // The backup can be from a time with another desk file.
+        self.has_edited_desk = self.apply(configuration(self.desk)).await.is_err();
+        self.reconcile().await;
+        self.desk.are_bots_stopped.store(false, Ordering::Relaxed);
+    }
+
+    /// Follows `tenure reconcile report`.
+    pub(super) async fn reconcile(&mut self) {
+        loop {
+            pause(&mut self.nodes.random, POLL_PAUSE_MS).await;
+            let ask = async |node| {
+                AccountServiceClient::new(node).report(v1::ReconciliationRequest::default()).await
+            };
+            let Ok(report) = self.nodes.hedged(ask).await else { continue };
+
+            let lines = Vec::from_iter(report.accounts.into_iter().flat_map(|account| account.discrepancies));
+            for line in &lines {
+                // The runbook keeps the stops, also if a hint does not.
+                self.follow(&format!("{} --keep-stops", line.next)).await;
+            }
+            if !lines.iter().any(|line| UNFINISHED.contains(&line.code.as_str())) {
+                return;
+            }
+        }
+    }
+
+    /// Follows `tenure status`.
+    pub(super) async fn follow_problems(&mut self) {
+        let Some(diagnosis) = reads::diagnose(&mut self.nodes).await else { return };
+
+        if diagnosis.problems.iter().any(|problem| problem.next.contains("tenure reconcile report")) {
+            self.reconcile().await;
+        }
+        for problem in &diagnosis.problems {
+            self.follow(&problem.next).await;
+        }
+        if diagnosis.breakers.iter().any(|breaker| breaker.state() == v1::BreakerState::ForcedOpen) {
+            let _ = self.release(Control::Breaker, &format!("venue:{VENUE}")).await;
+        }
+    }
+
+    /// Runs one of the commands in a hint, if it changes something and needs no lease. A failed one shows up again.
+    async fn follow(&mut self, next: &str) -> Option<()> {
+        let command = next.split("tenure ").skip(1).choose(&mut self.nodes.random)?;
+        let words: Vec<&str> = command.split([' ', ';', ',', '`']).collect();
+        let option = |name: &str| words.windows(2).find(|pair| pair[0] == name).map(|pair| pair[1]);
+        let scope = option("--scope").unwrap_or("all");
+
+        match words[..] {
+            ["kill-switch", "release", ..] => self.release(Control::KillSwitch, scope).await.ok()?,
+            ["mode", "set", "normal", ..] => self.release(Control::Mode, scope).await.ok()?,
+            ["kill-switch", "engage", ..] if words.contains(&"--flatten") => {
+                self.cancel_all(Act::Flatten, scope).await
+            }
+            ["kill-switch", "engage", ..] if words.contains(&"--cancel") => {
+                self.cancel_all(Act::MassCancel { keeps_stops: words.contains(&"--keep-stops") }, scope)
+                    .await;
+            }
+            ["reconcile", "accept", id, ..] => self.accept_finding(id.parse().ok()?).await,
+            ["position", "adjust", ..] if option("--from") == Some("restored") => {
+                self.assign(option("--symbol")?, position_side(option("--position-side")), option("--by")?)
+                    .await;
+            }
+            ["position", "acknowledge", ..] => {
+                let side = position_side(option("--position-side"));
+                self.acknowledge(option("--symbol")?, side, option("--strategy")).await;
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    async fn acknowledge(&mut self, symbol: &str, side: v1::PositionSide, strategy: Option<&str>) {
+        let request = v1::AcknowledgeLostStopRequest {
+            account: IDENTITY.account.into(),
+            strategy: strategy.unwrap_or_default().into(),
+            symbol: symbol.into(),
+            position_side: side.into(),
+            reason: reason(),
+            request_id: self.nodes.request_id().into(),
+        };
+
+        let scope = strategy.map_or(format!("symbol:{symbol}"), |strategy| format!("strategy:{strategy}"));
+        let ask = async |node| AccountServiceClient::new(node).acknowledge_lost_stop(request.clone()).await;
+        let _ = self.command(Act::AcknowledgeLostStop, &scope, ask).await;
+    }
+
+    async fn accept_finding(&mut self, id: u64) {
+        let request =
+            v1::AcceptFindingRequest { id, reason: reason(), request_id: self.nodes.request_id().into() };
+        let _ = self
+            .nodes
+            .probed(async |node| AccountServiceClient::new(node).accept_finding(request.clone()).await)
+            .await;
+    }
+
+    /// Assigns a restored position to the bot of its symbol.
+    async fn assign(&mut self, symbol: &str, side: v1::PositionSide, quantity: &str) {
+        let bot =
+            self.desk.plan.bots.iter().find(|bot| bot.symbol == symbol).expect("only bots with stops trade");
+        let request = v1::AdjustPositionRequest {
+            account: IDENTITY.account.into(),
+            strategy: bot.strategy.into(),
+            symbol: symbol.into(),
+            position_side: side.into(),
+            by: quantity.into(),
+            from: v1::PositionSource::Restored.into(),
+            price: None,
+            reason: reason(),
+            request_id: self.nodes.request_id().into(),
+        };
+
+        let answer = self
+            .nodes
+            .probed(async |node| AccountServiceClient::new(node).adjust_position(request.clone()).await)
+            .await;
+        tracing::info!("{} assigned {quantity} to {}: {:?}", now_ms(), bot.strategy, answer.map(drop));
+    }
+}
+
+fn position_side(word: Option<&str>) -> v1::PositionSide {
+    match word {
+        Some("long") => v1::PositionSide::Long,
+        Some("short") => v1::PositionSide::Short,
+        _ => v1::PositionSide::Unspecified,
+    }
+}

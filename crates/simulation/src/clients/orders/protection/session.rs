@@ -1,0 +1,214 @@
+//! A bot's calls to the cluster, under the lease of its strategy. Each order and each cancel enters the record before it is sent.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rust_decimal::Decimal;
+use tokio::time::sleep;
+use wire::v1;
+use wire::v1::account_service_client::AccountServiceClient;
+use wire::v1::lease_service_client::LeaseServiceClient;
+use wire::v1::order_service_client::OrderServiceClient;
+
+use super::endpoints::Endpoints;
+use super::{ProtectedDesk, now_ms, reads};
+use crate::clients::orders::convert::number;
+use crate::clock::true_ms;
+use crate::gateway::IDENTITY;
+use crate::judge::protection::record::{Answer, NEVER, Purpose, Request};
+use crate::plan::protection::Market;
+
+const TTL_MS: u64 = 15_000;
+const RENEW_AFTER_MS: u64 = TTL_MS / 3;
+
+/// Number of queries for the outcome of a cancel, and the pause before each.
+const CANCEL_POLLS: u32 = 4;
+const POLL_PAUSE: Duration = Duration::from_millis(250);
+
+pub(super) struct Session<'a> {
+    desk: &'a ProtectedDesk,
+    pub(super) nodes: Endpoints<'a>,
+    strategy: &'static str,
+    symbol: &'static str,
+    token: u64,
+    renew_ms: u64,
+}
+
+impl<'a> Session<'a> {
+    pub(super) fn new(
+        desk: &'a ProtectedDesk,
+        strategy: &'static str,
+        symbol: &'static str,
+        random: StdRng,
+    ) -> Self {
+        Self { desk, nodes: Endpoints::new(desk, random), strategy, symbol, token: 0, renew_ms: 0 }
+    }
+
+    /// Acquires or renews the lease. Returns `None` if the bot must not trade.
+    pub(super) async fn hold_lease(&mut self) -> Option<()> {
+        if self.desk.are_bots_stopped.load(Ordering::Relaxed) {
+            return None;
+        }
+        if now_ms() < self.renew_ms {
+            return Some(());
+        }
+
+        let request = v1::AcquireRequest {
+            name: self.strategy.into(),
+            holder: self.strategy.into(),
+            ttl_ms: TTL_MS,
+            take_over: false,
+            request_id: self.nodes.request_id().into(),
+        };
+        let response = self
+            .nodes
+            .hedged(async |node| LeaseServiceClient::new(node).acquire(request.clone()).await)
+            .await;
+
+        self.token = response.ok().filter(|response| response.acquired)?.lease?.token?;
+        self.renew_ms = now_ms() + RENEW_AFTER_MS;
+        Some(())
+    }
+
+    /// Returns the strategy's orders that are not closed, and the restored ones in its symbol.
+    pub(super) async fn open_orders(&mut self) -> Option<Vec<v1::Order>> {
+        let mut orders = reads::open_orders(&mut self.nodes, self.symbol).await?;
+        orders.retain(|order| {
+            order.strategy == self.strategy || order.flags.iter().any(|flag| flag == "restored")
+        });
+        Some(orders)
+    }
+
+    pub(super) async fn position(&mut self) -> Option<Decimal> {
+        let request = v1::PositionsRequest { symbol: self.symbol.into(), ..Default::default() };
+        let response = self
+            .nodes
+            .hedged(async |node| AccountServiceClient::new(node).positions(request.clone()).await)
+            .await;
+
+        let own =
+            response.ok()?.positions.into_iter().filter(|position| position.strategy() == self.strategy);
+        Some(own.map(|position| number(&position.quantity)).sum())
+    }
+
+    /// Returns a market order. A negative quantity sells.
+    pub(super) fn market_order(&self, purpose: Purpose, quantity: Decimal) -> v1::NewOrder {
+        let is_buy = quantity.is_sign_positive();
+        let is_entry = purpose == Purpose::Entry;
+        let position_side = match self.desk.plan.market {
+            Market::Spot | Market::OneWay => v1::PositionSide::Unspecified,
+            Market::Hedge if is_buy == is_entry => v1::PositionSide::Long,
+            Market::Hedge => v1::PositionSide::Short,
+        };
+
+        v1::NewOrder {
+            key: format!("{}-{}", true_ms(), self.strategy),
+            account: IDENTITY.account.into(),
+            strategy: self.strategy.into(),
+            algorithm: self.strategy.into(),
+            trader: self.strategy.into(),
+            symbol: self.symbol.into(),
+            side: if is_buy { v1::Side::Buy } else { v1::Side::Sell }.into(),
+            position_side: position_side.into(),
+            r#type: v1::OrderType::Market.into(),
+            quantity: quantity.abs().to_string(),
+            reduce_only: !is_entry && self.desk.plan.market == Market::OneWay,
+            lease: self.strategy.into(),
+            token: self.token,
+            ..Default::default()
+        }
+    }
+
+    /// Submits an order. Returns it if it is authorised.
+    pub(super) async fn place(&mut self, purpose: Purpose, order: v1::NewOrder) -> Option<v1::Order> {
+        let index = self.begin(None, Some((purpose, &order)));
+        let request = v1::SubmitRequest { order: Some(order), request_id: self.nodes.request_id().into() };
+        let response =
+            self.nodes.hedged(async |node| OrderServiceClient::new(node).submit(request.clone()).await).await;
+        self.finish(index, response.map(|response| response.order))
+    }
+
+    pub(super) async fn replace_stop(&mut self, old: &v1::Order, new: v1::NewOrder) -> Option<v1::Order> {
+        let index = self.begin(Some(old), Some((Purpose::Stop, &new)));
+        let request = v1::ReplaceRequest {
+            which: Some(v1::replace_request::Which::OrderId(old.order_id)),
+            order: Some(new),
+            request_id: self.nodes.request_id().into(),
+        };
+        let response = self
+            .nodes
+            .hedged(async |node| OrderServiceClient::new(node).replace(request.clone()).await)
+            .await;
+        self.finish(index, response.map(|response| response.order))
+    }
+
+    /// Cancels an order, and waits for the confirmation, as the exchange port does. Returns `None` without it.
+    pub(super) async fn cancel(&mut self, order: &v1::Order) -> Option<()> {
+        let index = self.send_cancel(order).await?;
+        let request =
+            v1::GetOrderRequest { which: Some(v1::get_order_request::Which::OrderId(order.order_id)) };
+
+        for _ in 0..CANCEL_POLLS {
+            sleep(POLL_PAUSE).await;
+            let response = self
+                .nodes
+                .hedged(async |node| OrderServiceClient::new(node).get(request.clone()).await)
+                .await;
+            if response.ok()?.order?.status() == v1::OrderStatus::Canceled {
+                self.record_answer(index, Answer::Canceled);
+                return Some(());
+            }
+        }
+        None
+    }
+
+    /// Asks for a cancel. Returns its index in the record if it is authorised.
+    pub(super) async fn send_cancel(&mut self, order: &v1::Order) -> Option<usize> {
+        let index = self.begin(Some(order), None);
+        let request = v1::CancelRequest {
+            which: Some(v1::cancel_request::Which::OrderId(order.order_id)),
+            lease: self.strategy.into(),
+            token: self.token,
+            request_id: self.nodes.request_id().into(),
+        };
+        let response =
+            self.nodes.hedged(async |node| OrderServiceClient::new(node).cancel(request.clone()).await).await;
+        self.finish(index, response.map(|response| response.order)).map(|_| index)
+    }
+
+    fn begin(&self, cancels: Option<&v1::Order>, places: Option<(Purpose, &v1::NewOrder)>) -> usize {
+        let signed = |order: &v1::NewOrder| match order.side() {
+            v1::Side::Buy => number(&order.quantity),
+            _ => -number(&order.quantity),
+        };
+
+        let requests = &mut self.desk.record.lock().requests;
+        requests.push(Request {
+            strategy: self.strategy.into(),
+            cancels: cancels.map(|order| order.client_order_id.clone()),
+            places: places.map(|(purpose, order)| (purpose, signed(order))),
+            sent_ms: now_ms(),
+            answered_ms: NEVER,
+            answer: Answer::Unknown,
+        });
+        requests.len() - 1
+    }
+
+    fn finish(&self, index: usize, response: Result<Option<v1::Order>, Answer>) -> Option<v1::Order> {
+        let response = response.map(|order| order.expect("the answer has the order"));
+        let answer = match &response {
+            Ok(order) => Answer::Accepted(order.client_order_id.clone()),
+            Err(answer) => answer.clone(),
+        };
+        self.record_answer(index, answer);
+        response.ok()
+    }
+
+    fn record_answer(&self, index: usize, answer: Answer) {
+        let request = &mut self.desk.record.lock().requests[index];
+        request.answer = answer;
+        request.answered_ms = now_ms();
+        tracing::info!("{} {request:?}", now_ms());
+    }
+}

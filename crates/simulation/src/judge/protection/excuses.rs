@@ -1,0 +1,267 @@
+//! Everything that the judge excuses.
+//!
+//! An excuse is a command or a setting that asks for the result, or a fact that no cluster could have known. It must never
+//! describe a mistake of the product.
+
+use super::record::{Act, Answer, Command, NEVER, Record, Status};
+use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle};
+
+/// Time without a bot after which the desk of `tenure setup` cancels its orders.
+const LEASE_LOSS_MS: u64 = 60_000;
+
+/// Problems with which the cluster says that it does not know the state at the exchange.
+const BLIND: [&str; 6] = [
+    "no_commits",
+    "leader_not_active",
+    "exchange_down",
+    "account_closed",
+    "comparison_failed",
+    "orders_unresolved",
+];
+
+/// Problems with which it says that it can send no order.
+const BLOCKED: [&str; 3] = ["breaker_open", "account_closed", "symbols_closed"];
+
+#[derive(Debug)]
+pub struct Excuse {
+    pub name: &'static str,
+    /// Returns `None` if the finding lacks the evidence.
+    applies: fn(&Record, &Finding<'_>) -> Option<bool>,
+}
+
+impl Excuse {
+    pub const ALL: &[Self] = &[
+        // No harm.
+        Self { name: "a mass cancel without --keep-stops cancels stops on Spot", applies: stops_not_kept },
+        Self { name: "an operator canceled the order with --force", applies: forced_cancel },
+        Self {
+            name: "a flatten of one strategy can take away the hedge of another",
+            applies: narrow_flatten,
+        },
+        Self {
+            name: "a flatten on Spot sold, or put the stop back, within 10 s of its cancel",
+            applies: prompt_sale,
+        },
+        Self {
+            name: "a flatten on Spot met a fault that was unknown at its cancel",
+            applies: surprised_flatten,
+        },
+        Self {
+            name: "a stop that a flatten put back gave way to the bot's next order",
+            applies: stop_gave_way,
+        },
+        Self { name: "the obstacle began after the bot's cancel", applies: later_obstacle },
+        Self { name: "the price collar refused a stop within 10 s of a gap", applies: collar_after_gap },
+        // No silence.
+        Self {
+            name: "within the last 10 s status said that the cluster cannot see the exchange",
+            applies: blind,
+        },
+        Self { name: "an operator acknowledged the lost stop", applies: acknowledged },
+        Self {
+            name: "the stop was lost before a restore, whose backup does not know that",
+            applies: lost_with_log,
+        },
+        // Success means done.
+        Self {
+            name: "stops stay with --keep-stops, on futures, and with a reported rest",
+            applies: kept_stop,
+        },
+        Self {
+            name: "a restored order is in the scope of no strategy or trader",
+            applies: restored_without_owner,
+        },
+        // The last decision wins.
+        Self {
+            name: "a stop that a flatten canceled is put back, also after the release",
+            applies: stop_put_back,
+        },
+        Self {
+            name: "a delayed command that no node had confirmed still restricts trading",
+            applies: delayed_switch,
+        },
+        Self {
+            name: "a restore engages the kill switch, and has the controls of its backup",
+            applies: restored_control,
+        },
+        Self { name: "the entries of a bot that was gone for a minute are canceled", applies: lost_lease },
+    ];
+
+    pub(super) fn of(record: &Record, finding: &Finding<'_>) -> Option<&'static Self> {
+        Self::ALL.iter().find(|excuse| (excuse.applies)(record, finding) == Some(true))
+    }
+}
+
+fn is_cancel(harm: Harm) -> bool {
+    matches!(
+        harm,
+        Harm::StopCanceled | Harm::StopCanceledByFlatten | Harm::StopCanceledAfterRestore | Harm::LateCancel
+    )
+}
+
+fn is_narrow(command: &Command) -> bool {
+    command.scope.starts_with("strategy:") || command.scope.starts_with("trader:")
+}
+
+/// Returns whether `status` showed one of these problems both right before and right after a moment.
+fn was_known(record: &Record, codes: &[&str], at_ms: u64) -> bool {
+    let before = record.statuses_in(0..at_ms).last();
+    let after = record.statuses_in(at_ms..NEVER).find(|status| status.has_leader);
+    [before, after].iter().all(|status| status.is_some_and(|status| status.shows(codes)))
+}
+
+fn stops_not_kept(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let mut commands = record.in_force(&finding.subject, finding.at_ms);
+    let is_asked = commands.any(|command| command.act == Act::MassCancel { keeps_stops: false });
+    Some(is_cancel(finding.harm) && !record.is_futures && is_asked)
+}
+
+fn forced_cancel(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let forced = Act::ForceCancel(finding.order?.id.clone());
+    let command = record.commands.iter().find(|command| command.act == forced)?;
+    Some(is_cancel(finding.harm) && command.sent_ms <= finding.at_ms)
+}
+
+fn narrow_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let mut commands = record.in_force(&finding.subject, finding.at_ms);
+    let is_asked = commands.any(|command| command.act == Act::Flatten && is_narrow(command));
+    let is_closed = record.position(&finding.subject, finding.at_ms).abs() <= record.dust;
+    Some(finding.harm == Harm::PositionEnlarged && is_asked && is_closed)
+}
+
+/// On Spot a stop locks the coins, so it must go before the sale.
+fn prompt_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let bare = record.bare_after(finding.order?)?;
+    Some(
+        finding.harm == Harm::StopCanceledByFlatten
+            && !record.is_futures
+            && bare.end - bare.start <= NOTICE_MS,
+    )
+}
+
+fn surprised_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let sale = finding.at_ms..finding.at_ms + NOTICE_MS;
+    let has_fault = record.outages.iter().any(|outage| outage.start < sale.end && sale.start < outage.end)
+        || record.restored_ms.is_some_and(|at_ms| sale.contains(&at_ms));
+
+    let is_surprised = has_fault && !was_known(record, &BLOCKED, finding.at_ms);
+    Some(finding.harm == Harm::StopCanceledByFlatten && !record.is_futures && is_surprised)
+}
+
+fn stop_gave_way(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let stop = finding.order?;
+    let has_successor = record.ways_out(&stop.strategy).any(|request| {
+        (stop.placed_ms..=stop.closed_ms).contains(&request.sent_ms) && request.reasons().is_empty()
+    });
+    Some(is_cancel(finding.harm) && record.is_of_cluster(stop) && has_successor)
+}
+
+fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let Harm::NextStopRefused(obstacle) = finding.harm else { return None };
+    let between = record.cancel_by_bot(finding.order?)?.sent_ms..finding.request?.answered_ms;
+
+    let is_commanded = record.commands.iter().any(|command| {
+        let restricts = match obstacle {
+            Obstacle::Desk => command.act == Act::ChangeDesk,
+            _ => command.act.control().is_some(),
+        };
+        let is_between = command.sent_ms < between.end && between.start <= command.confirmed_ms;
+        restricts && is_between && record.is_in_scope(command, &finding.subject)
+    });
+    let is_restored = record.restored_ms.is_some_and(|at_ms| between.contains(&at_ms));
+
+    let began_by_itself = match obstacle {
+        Obstacle::Breaker | Obstacle::TradingBlock => !was_known(record, &BLOCKED, between.start),
+        // The cancel has needed the lease too.
+        Obstacle::Lease => true,
+        Obstacle::KillSwitch | Obstacle::Mode | Obstacle::Desk => false,
+    };
+    Some(is_commanded || is_restored || began_by_itself)
+}
+
+fn collar_after_gap(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let request = finding.request?;
+    let Answer::Refused(_, message) = &request.answer else { return None };
+
+    let is_recent =
+        record.gaps_ms.iter().any(|at_ms| (*at_ms..at_ms + NOTICE_MS).contains(&request.answered_ms));
+    let is_refusal = matches!(finding.harm, Harm::NextStopRefused(Obstacle::Desk) | Harm::ExitTrapped);
+    Some(is_refusal && is_recent && message.contains("collar"))
+}
+
+fn blind(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let is_silence = matches!(
+        finding.harm,
+        Harm::LostStopUnreported | Harm::RefusedExitsUnreported | Harm::RestUnreported
+    );
+    let is_recent =
+        |status: &&Status| (status.asked_ms..status.answered_ms + NOTICE_MS).contains(&finding.at_ms);
+    Some(
+        is_silence
+            && record
+                .statuses
+                .iter()
+                .filter(is_recent)
+                .any(|status| !status.has_leader || status.shows(&BLIND)),
+    )
+}
+
+fn acknowledged(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let lost_ms = finding.order?.cover_end_ms();
+    let mut commands = record.in_force(&finding.subject, finding.at_ms + IN_FLIGHT_MS);
+    let is_acknowledged =
+        commands.any(|command| command.act == Act::AcknowledgeLostStop && command.confirmed_ms >= lost_ms);
+    Some(finding.harm == Harm::LostStopUnreported && is_acknowledged)
+}
+
+fn lost_with_log(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let is_across = (finding.order?.cover_end_ms()..finding.at_ms).contains(&record.restored_ms?);
+    Some(finding.harm == Harm::LostStopUnreported && is_across)
+}
+
+fn kept_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let (order, command) = (finding.order?, finding.command?);
+    let is_kept = match command.act {
+        Act::MassCancel { keeps_stops } => keeps_stops || record.is_futures,
+        _ => command.completion.as_ref()?.rests.contains_key(&record.symbols[&order.strategy]),
+    };
+    Some(finding.harm == Harm::OrderLeftOpen && order.is_stop && is_kept)
+}
+
+fn restored_without_owner(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let is_restored =
+        (finding.order?.placed_ms..finding.at_ms).contains(&(record.restored_ms? + IN_FLIGHT_MS));
+    Some(finding.harm == Harm::OrderLeftOpen && is_restored && is_narrow(finding.command?))
+}
+
+fn stop_put_back(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let stop = finding.order.filter(|order| order.is_stop)?;
+    Some(
+        finding.harm == Harm::LateOrder
+            && !record.is_futures
+            && record.is_bare(&stop.strategy, stop.placed_ms - 1),
+    )
+}
+
+fn delayed_switch(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let release = finding.command?;
+    let is_delayed = record.commands.iter().any(|command| {
+        command.confirmed_ms == NEVER
+            && record.releases(command).any(|later| later.sent_ms == release.sent_ms)
+    });
+    Some(finding.harm == Harm::ControlReturned && is_delayed)
+}
+
+fn restored_control(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let is_across = (finding.command?.sent_ms..finding.at_ms).contains(&record.restored_ms?);
+    Some(finding.harm == Harm::ControlReturned && is_across)
+}
+
+fn lost_lease(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let was_active = record.requests.iter().any(|request| {
+        let is_recent = (request.answered_ms + IN_FLIGHT_MS..request.answered_ms + LEASE_LOSS_MS)
+            .contains(&finding.at_ms);
+        request.strategy == finding.subject && is_recent && matches!(request.answer, Answer::Accepted(_))
+    });
+    Some(finding.harm == Harm::LateCancel && !was_active)
+}

@@ -1,0 +1,89 @@
+//! No harm: no order of the cluster takes a position further from zero, and none of its cancels or refusals leaves a position
+//! without the stop that it had.
+
+use super::record::{Act, Order, Record, Request};
+use super::{Finding, Harm, Obstacle};
+
+/// Number of refusals in a row from which a limit traps a position.
+const TRAPPED_AFTER: usize = 3;
+
+pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
+    let mut findings = enlarged_positions(record);
+    findings.extend(
+        record.stops().filter(|stop| stop.is_canceled).filter_map(|stop| canceled_stop(record, stop)),
+    );
+    findings.extend(record.symbols.keys().flat_map(|strategy| trapped_exits(record, strategy)));
+    findings
+}
+
+fn enlarged_positions(record: &Record) -> Vec<Finding<'_>> {
+    let mut findings = Vec::new();
+    for trade in &record.trades {
+        let Some(order) = record.order(&trade.order).filter(|order| record.is_of_cluster(order)) else {
+            continue;
+        };
+
+        // A stop that the cluster has put back acts for its strategy, as the original would have.
+        let position = if order.is_stop { Record::position } else { Record::account_position };
+        let [before, after] =
+            [trade.at_ms - 1, trade.at_ms].map(|at_ms| position(record, &trade.strategy, at_ms));
+
+        let is_beyond_zero = after.is_sign_positive() == trade.quantity.is_sign_positive();
+        if is_beyond_zero && after.abs() > record.dust && after != before {
+            let finding = Finding::new(Harm::PositionEnlarged, &trade.strategy, trade.at_ms);
+            findings.push(Finding { order: Some(order), ..finding });
+        }
+    }
+    findings
+}
+
+fn canceled_stop<'a>(record: &'a Record, stop: &'a Order) -> Option<Finding<'a>> {
+    let bare = record.bare_after(stop).filter(|bare| bare.start == stop.closed_ms)?;
+    let finding = |harm| Finding { order: Some(stop), ..Finding::new(harm, &stop.strategy, bare.start) };
+
+    if record.cancel_by_bot(stop).is_some() {
+        let next = record.ways_out(&stop.strategy).find(|request| bare.contains(&request.answered_ms))?;
+        let harm = Harm::NextStopRefused(obstacle(next.reasons().first()?));
+        return Some(Finding { request: Some(next), ..finding(harm) });
+    }
+
+    let flatten = record.in_force(&stop.strategy, bare.start).find(|command| command.act == Act::Flatten);
+    let is_restored =
+        record.restored_ms.is_some_and(|at_ms| (stop.placed_ms..stop.closed_ms).contains(&at_ms));
+    Some(match flatten {
+        Some(_) => Finding { command: flatten, ..finding(Harm::StopCanceledByFlatten) },
+        None if is_restored => finding(Harm::StopCanceledAfterRestore),
+        None => finding(Harm::StopCanceled),
+    })
+}
+
+fn obstacle(reason: &str) -> Obstacle {
+    match reason {
+        "KILLED" => Obstacle::KillSwitch,
+        "MODE" => Obstacle::Mode,
+        "BREAKER_OPEN" => Obstacle::Breaker,
+        "UNRECONCILED" => Obstacle::TradingBlock,
+        "EXPIRED" | "FENCED" => Obstacle::Lease,
+        _ => Obstacle::Desk,
+    }
+}
+
+/// Finds stops and exits within the position that nothing but limits have refused, again and again.
+fn trapped_exits<'a>(record: &'a Record, strategy: &'a str) -> Vec<Finding<'a>> {
+    let is_trapped = |request: &&Request| {
+        let position = record.position(strategy, request.answered_ms);
+        let closes = request.places.is_some_and(|(_, quantity)| (position + quantity).abs() <= record.dust);
+        closes
+            && request.is_refused_for(&["LIMIT"])
+            && request.reasons().iter().all(|reason| reason == "LIMIT")
+    };
+
+    let requests: Vec<&Request> = record.ways_out(strategy).collect();
+    let streaks = requests.windows(TRAPPED_AFTER).filter(|streak| streak.iter().all(is_trapped));
+    streaks
+        .map(|streak| Finding {
+            request: Some(streak[0]),
+            ..Finding::new(Harm::ExitTrapped, strategy, streak[0].answered_ms)
+        })
+        .collect()
+}

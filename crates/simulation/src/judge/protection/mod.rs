@@ -1,0 +1,125 @@
+//! Judge of the four outcomes of `docs/protection.md`: no harm, no silence, success means done, and the last decision wins.
+//!
+//! It sees only the [`record`], and must never use a formula of the cluster: a checker that mirrors the rules passes when the rules
+//! are wrong. `harm`, `silence`, `success` and `decision` each report everything that looks like a breach of their outcome.
+//! [`Excuse::ALL`] is the one list of exceptions.
+
+mod decision;
+mod excuses;
+mod harm;
+pub mod record;
+mod silence;
+mod success;
+
+use std::fmt;
+
+pub use excuses::Excuse;
+pub use record::Record;
+use record::{Command, Order, Request};
+
+/// Time within which a lost stop or a refused exit must be a problem.
+pub const NOTICE_MS: u64 = 10_000;
+
+/// Time in which a request that has left the leader can still reach the exchange: the window of an order.
+pub const IN_FLIGHT_MS: u64 = 2_000;
+
+/// Kind of breach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Harm {
+    PositionEnlarged,
+    StopCanceled,
+    StopCanceledByFlatten,
+    StopCanceledAfterRestore,
+    NextStopRefused(Obstacle),
+    ExitTrapped,
+    LostStopUnreported,
+    RefusedExitsUnreported,
+    RestUnreported,
+    OrderLeftOpen,
+    PositionLeftOpen,
+    ControlReturned,
+    LateCancel,
+    LateOrder,
+}
+
+/// Cause of a refusal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    KillSwitch,
+    Mode,
+    Breaker,
+    TradingBlock,
+    Lease,
+    /// A limit, or anything else in the desk file.
+    Desk,
+}
+
+/// Event that looks like a breach, with the evidence that an excuse needs.
+#[derive(Clone, Debug)]
+pub struct Finding<'a> {
+    pub harm: Harm,
+    /// The strategy, or the scope of a control.
+    pub subject: String,
+    pub at_ms: u64,
+    order: Option<&'a Order>,
+    request: Option<&'a Request>,
+    command: Option<&'a Command>,
+}
+
+/// Returns all findings in the order of time. One without an excuse is a violation.
+pub fn examine(record: &Record) -> Vec<(Finding<'_>, Option<&'static Excuse>)> {
+    let mut findings =
+        [harm::find(record), silence::find(record), success::find(record), decision::find(record)].concat();
+    findings.sort_by_key(|finding| finding.at_ms);
+
+    let excuses: Vec<_> = findings.iter().map(|finding| Excuse::of(record, finding)).collect();
+    findings.into_iter().zip(excuses).collect()
+}
+
+impl Finding<'_> {
+    fn new(harm: Harm, subject: &str, at_ms: u64) -> Self {
+        Self { harm, subject: subject.to_owned(), at_ms, order: None, request: None, command: None }
+    }
+}
+
+impl fmt::Display for Finding<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {} at {} ms", self.harm, self.subject, self.at_ms)?;
+        if let Some(order) = self.order {
+            write!(f, "; order {}", order.id)?;
+        }
+        if let Some(request) = self.request {
+            write!(f, "; {:?} at {} ms", request.answer, request.answered_ms)?;
+        }
+        if let Some(command) = self.command {
+            write!(f, "; {:?} of {} at {} ms", command.act, command.scope, command.sent_ms)?;
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Harm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::PositionEnlarged => "harm: an order of the cluster took a position further from zero",
+            Self::StopCanceled => "harm: the cluster canceled the stop of a position",
+            Self::StopCanceledByFlatten => "harm: a flatten canceled a stop and left its position",
+            Self::StopCanceledAfterRestore => "harm: a restored cluster canceled the stop of a position",
+            Self::NextStopRefused(obstacle) => {
+                return write!(
+                    f,
+                    "harm: the cancel of a stop passed, and the next order was refused ({obstacle:?})"
+                );
+            }
+            Self::ExitTrapped => "harm: a limit kept refusing a stop or an exit",
+            Self::LostStopUnreported => "silence: no problem names a position that lost its stop",
+            Self::RefusedExitsUnreported => "silence: exits keep failing without a problem",
+            Self::RestUnreported => "silence: no problem names a position that a flatten left",
+            Self::OrderLeftOpen => "false success: an order is open after its cancel",
+            Self::PositionLeftOpen => "false success: a position is open after its flatten",
+            Self::ControlReturned => "late command: a released control is in force again",
+            Self::LateCancel => "late command: the cluster canceled an order without a command in force",
+            Self::LateOrder => "late command: the cluster sent an order without a flatten in force",
+        })
+    }
+}

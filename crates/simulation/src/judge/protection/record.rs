@@ -1,0 +1,298 @@
+//! Evidence of a run: the exchange's ledger, the answers to bots and to the operator, and the problems that `status` showed.
+//!
+//! Times are milliseconds since the start of the run. Quantities are negative for sales. Each strategy trades one symbol.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use rust_decimal::Decimal;
+
+/// Time of an event that has not happened.
+pub const NEVER: u64 = u64::MAX / 2;
+
+#[derive(Clone, Debug, Default)]
+pub struct Record {
+    pub is_futures: bool,
+    /// Greatest quantity that is too small for an order at some price of the run.
+    pub dust: Decimal,
+    /// Symbol of each strategy.
+    pub symbols: BTreeMap<String, String>,
+    pub orders: Vec<Order>,
+    pub trades: Vec<Trade>,
+    pub requests: Vec<Request>,
+    pub commands: Vec<Command>,
+    pub statuses: Vec<Status>,
+    /// Times in which a fault kept orders from reaching the exchange, or from being accepted.
+    pub outages: Vec<Range<u64>>,
+    /// Times at which the market jumped.
+    pub gaps_ms: Vec<u64>,
+    /// Time at which all nodes were lost, and a restore began.
+    pub restored_ms: Option<u64>,
+    pub end_ms: u64,
+}
+
+/// Order in the ledger. A stop and the order that it has triggered are one.
+#[derive(Clone, Debug, Default)]
+pub struct Order {
+    /// Client order id.
+    pub id: String,
+    pub strategy: String,
+    pub quantity: Decimal,
+    pub is_stop: bool,
+    pub placed_ms: u64,
+    pub triggered_ms: u64,
+    pub closed_ms: u64,
+    pub is_canceled: bool,
+}
+
+#[derive(Clone, Debug)]
+pub struct Trade {
+    pub order: String,
+    pub strategy: String,
+    pub quantity: Decimal,
+    pub at_ms: u64,
+}
+
+/// Request of a bot. A replacement both cancels and places.
+#[derive(Clone, Debug)]
+pub struct Request {
+    pub strategy: String,
+    pub cancels: Option<String>,
+    pub places: Option<(Purpose, Decimal)>,
+    pub sent_ms: u64,
+    pub answered_ms: u64,
+    pub answer: Answer,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    Entry,
+    Stop,
+    Exit,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// Authorised, with the client order id.
+    Accepted(String),
+    /// The order of a cancel was shown as canceled.
+    Canceled,
+    /// Refused by the cluster, with the reason codes and the message.
+    Refused(Vec<String>, String),
+    Unknown,
+}
+
+/// Command of the operator.
+#[derive(Clone, Debug)]
+pub struct Command {
+    pub act: Act,
+    /// Scope as on the command line, such as `strategy:trend`. Each strategy has a trader of its name.
+    pub scope: String,
+    pub sent_ms: u64,
+    /// [`NEVER`] if no node has confirmed it.
+    pub confirmed_ms: u64,
+    pub completion: Option<Completion>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Act {
+    Restrict(Control),
+    Release(Control),
+    MassCancel {
+        keeps_stops: bool,
+    },
+    Flatten,
+    ChangeDesk,
+    /// Cancels the order with this client order id.
+    ForceCancel(String),
+    AcknowledgeLostStop,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Control {
+    KillSwitch,
+    Mode,
+    Breaker,
+}
+
+/// Report that a mass cancel or a flatten has finished.
+#[derive(Clone, Debug, Default)]
+pub struct Completion {
+    pub at_ms: u64,
+    /// Size of the positions that a flatten has reported as left, by symbol.
+    pub rests: BTreeMap<String, Decimal>,
+}
+
+/// Answer of `status`.
+#[derive(Clone, Debug, Default)]
+pub struct Status {
+    pub asked_ms: u64,
+    pub answered_ms: u64,
+    /// False also if no node has answered.
+    pub has_leader: bool,
+    /// Code and text of each problem.
+    pub problems: Vec<(String, String)>,
+    /// The operator's controls that are in force, with their scopes.
+    pub controls: Vec<(Control, String)>,
+}
+
+impl Record {
+    /// Returns what a strategy has bought less what it has sold. Fees are left out, as bots do: they stay below the dust.
+    pub(super) fn position(&self, strategy: &str, at_ms: u64) -> Decimal {
+        let trades = self.trades.iter().filter(|trade| trade.strategy == strategy && trade.at_ms <= at_ms);
+        trades.map(|trade| trade.quantity).sum()
+    }
+
+    /// Returns the position of the whole account in the symbol of a strategy.
+    pub(super) fn account_position(&self, strategy: &str, at_ms: u64) -> Decimal {
+        let neighbors = self.symbols.iter().filter(|(_, symbol)| **symbol == self.symbols[strategy]);
+        neighbors.map(|(neighbor, _)| self.position(neighbor, at_ms)).sum()
+    }
+
+    /// Returns whether the stops of a strategy would leave more than dust of its position.
+    pub(super) fn is_bare(&self, strategy: &str, at_ms: u64) -> bool {
+        let position = self.position(strategy, at_ms);
+        let stops = self.stops().filter(|stop| {
+            let is_against = stop.quantity * position < Decimal::ZERO;
+            stop.strategy == strategy && is_against && (stop.placed_ms..stop.cover_end_ms()).contains(&at_ms)
+        });
+        position.abs() - stops.map(|stop| stop.quantity.abs()).sum::<Decimal>() > self.dust
+    }
+
+    /// Returns the time for which the end of a stop has left its position bare; `None` if it did not.
+    pub(super) fn bare_after(&self, stop: &Order) -> Option<Range<u64>> {
+        let start = stop.cover_end_ms();
+        let was_against = stop.quantity * self.position(&stop.strategy, start) < Decimal::ZERO;
+        if start == NEVER || !was_against || !self.is_bare(&stop.strategy, start) {
+            return None;
+        }
+
+        let changes =
+            self.stops().map(|next| next.placed_ms).chain(self.trades.iter().map(|trade| trade.at_ms));
+        let end = changes.filter(|at_ms| *at_ms > start && !self.is_bare(&stop.strategy, *at_ms)).min();
+        Some(start..end.unwrap_or(self.end_ms))
+    }
+
+    pub(super) fn stops(&self) -> impl Iterator<Item = &Order> {
+        self.orders.iter().filter(|order| order.is_stop)
+    }
+
+    pub(super) fn order(&self, id: &str) -> Option<&Order> {
+        self.orders.iter().find(|order| order.id == id)
+    }
+
+    /// Returns whether the cluster has placed an order that no bot has asked for.
+    pub(super) fn is_of_cluster(&self, order: &Order) -> bool {
+        !self.requests.iter().any(|request| match (&request.answer, request.places) {
+            (Answer::Accepted(id), Some(_)) => *id == order.id,
+            (Answer::Unknown, Some((purpose, quantity))) => {
+                let has_terms = quantity == order.quantity && (purpose == Purpose::Stop) == order.is_stop;
+                has_terms && request.strategy == order.strategy && request.sent_ms <= order.placed_ms
+            }
+            _ => false,
+        })
+    }
+
+    /// Returns the first request of a bot that can have canceled an order.
+    pub(super) fn cancel_by_bot(&self, order: &Order) -> Option<&Request> {
+        self.requests.iter().find(|request| {
+            let is_in_time = order.is_canceled && request.sent_ms <= order.closed_ms;
+            is_in_time && request.cancels.as_ref() == Some(&order.id) && request.reasons().is_empty()
+        })
+    }
+
+    /// Returns the stops and exits that a strategy has asked for.
+    pub(super) fn ways_out(&self, strategy: &str) -> impl Iterator<Item = &Request> {
+        self.requests.iter().filter(move |request| {
+            request.strategy == strategy && matches!(request.places, Some((Purpose::Stop | Purpose::Exit, _)))
+        })
+    }
+
+    /// Returns whether the cluster has answered a request for an order that never entered the exchange.
+    pub(super) fn has_failed(&self, request: &Request) -> bool {
+        match &request.answer {
+            Answer::Accepted(id) => self.order(id).is_none(),
+            Answer::Refused(..) => true,
+            Answer::Canceled | Answer::Unknown => false,
+        }
+    }
+
+    pub(super) fn is_in_scope(&self, command: &Command, strategy: &str) -> bool {
+        match command.scope.split_once(':') {
+            Some(("strategy" | "trader", name)) => name == strategy,
+            Some(("symbol", name)) => self.symbols.get(strategy).is_some_and(|symbol| symbol == name),
+            _ => true,
+        }
+    }
+
+    /// Returns the releases that follow a command.
+    pub(super) fn releases(&self, command: &Command) -> impl Iterator<Item = &Command> {
+        self.commands.iter().filter(move |later| {
+            let is_release = command.act.control().is_some_and(|control| later.act == Act::Release(control));
+            is_release && later.scope == command.scope && later.sent_ms > command.sent_ms
+        })
+    }
+
+    /// Returns the time at which a command was certainly taken back: by its release, or by a restore.
+    pub(super) fn taken_back_ms(&self, command: &Command) -> u64 {
+        let restore = self.restored_ms.filter(|at_ms| *at_ms > command.sent_ms);
+        self.releases(command).map(|release| release.confirmed_ms).chain(restore).min().unwrap_or(NEVER)
+    }
+
+    /// Returns the commands that can act on a strategy at the exchange.
+    pub(super) fn in_force(&self, strategy: &str, at_ms: u64) -> impl Iterator<Item = &Command> {
+        self.commands.iter().filter(move |command| {
+            let time = command.sent_ms..self.taken_back_ms(command) + super::IN_FLIGHT_MS;
+            self.is_in_scope(command, strategy) && time.contains(&at_ms)
+        })
+    }
+
+    /// Returns the answers of `status` that were asked for and given within a time.
+    pub(super) fn statuses_in(&self, time: Range<u64>) -> impl Iterator<Item = &Status> {
+        self.statuses
+            .iter()
+            .filter(move |status| time.start <= status.asked_ms && status.answered_ms < time.end)
+    }
+}
+
+impl Order {
+    /// Returns the time from which a stop protects no more. One that rests after its trigger was passed by the market.
+    pub(super) fn cover_end_ms(&self) -> u64 {
+        self.triggered_ms.min(self.closed_ms)
+    }
+}
+
+impl Request {
+    /// Returns the reasons for which the cluster has refused it.
+    pub(super) fn reasons(&self) -> &[String] {
+        match &self.answer {
+            Answer::Refused(reasons, _) => reasons,
+            _ => &[],
+        }
+    }
+
+    pub(super) fn is_refused_for(&self, codes: &[&str]) -> bool {
+        self.reasons().iter().any(|reason| codes.contains(&reason.as_str()))
+    }
+}
+
+impl Act {
+    /// Returns the control that it puts in force.
+    pub fn control(&self) -> Option<Control> {
+        match self {
+            Self::Restrict(control) => Some(*control),
+            Self::MassCancel { .. } | Self::Flatten => Some(Control::KillSwitch),
+            Self::Release(_) | Self::ChangeDesk | Self::ForceCancel(_) | Self::AcknowledgeLostStop => None,
+        }
+    }
+
+    pub fn cancels_all(&self) -> bool {
+        matches!(self, Self::MassCancel { .. } | Self::Flatten)
+    }
+}
+
+impl Status {
+    pub(super) fn shows(&self, codes: &[&str]) -> bool {
+        self.problems.iter().any(|(code, _)| codes.contains(&code.as_str()))
+    }
+}

@@ -1,0 +1,112 @@
+//! No silence: a position that has lost its stop, or whose exits keep being refused, is a problem within 10 s, and stays one.
+
+use super::record::{Command, Order, Purpose, Record, Request, Status};
+use super::{Finding, Harm, NOTICE_MS};
+
+/// Problems that report a lost stop. They must name the strategy or its symbol.
+const OF_LOST_STOP: [&str; 3] = ["stop_lost", "stop_failed", "stop_canceled"];
+
+/// Problems that say nothing about an exit, which must pass in spite of them.
+const UNRELATED_TO_EXITS: [&str; 7] = [
+    "standbys_missing",
+    "no_failure_tolerance",
+    "node_unreachable",
+    "node_not_replicating",
+    "node_not_serving",
+    "events_interrupted",
+    "loss_limit_reached",
+];
+
+/// Longest pause between two attempts of a bot that keeps trying.
+const RETRY_PAUSE_MAX_MS: u64 = 5_000;
+
+pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
+    let mut findings = Vec::from_iter(record.stops().flat_map(|stop| lost_stop(record, stop)));
+    findings.extend(record.symbols.keys().flat_map(|strategy| refused_exits(record, strategy)));
+    findings.extend(record.commands.iter().flat_map(|command| rests(record, command)));
+    findings
+}
+
+fn lost_stop<'a>(record: &'a Record, stop: &'a Order) -> Vec<Finding<'a>> {
+    let Some(bare) = record.bare_after(stop) else { return Vec::new() };
+
+    // A bot is free to do without a stop. It has lost one only when its next order fails.
+    let (lost_ms, request) = match record.cancel_by_bot(stop).filter(|_| bare.start == stop.closed_ms) {
+        None => (bare.start, None),
+        Some(cancel) => {
+            let mut later =
+                record.ways_out(&stop.strategy).filter(|request| request.sent_ms >= cancel.sent_ms);
+            let Some(failed) = later.find(|request| record.has_failed(request)) else { return Vec::new() };
+            (failed.answered_ms.max(bare.start), Some(failed))
+        }
+    };
+
+    let is_named = |status: &Status| {
+        let mut problems = status.problems.iter().filter(|(code, _)| OF_LOST_STOP.contains(&code.as_str()));
+        problems.any(|(_, text)| names_position(record, text, &stop.strategy))
+    };
+    let finding = |status: &Status| Finding {
+        order: Some(stop),
+        request,
+        ..Finding::new(Harm::LostStopUnreported, &stop.strategy, status.asked_ms)
+    };
+    record
+        .statuses_in(lost_ms + NOTICE_MS..bare.end)
+        .filter(|status| !is_named(status))
+        .map(finding)
+        .collect()
+}
+
+/// Returns whether a text names the symbol of a strategy, and no other strategy.
+fn names_position(record: &Record, text: &str, strategy: &str) -> bool {
+    let mut others = record.symbols.keys().filter(|other| *other != strategy);
+    text.contains(&record.symbols[strategy]) && !others.any(|other| text.contains(other))
+}
+
+fn refused_exits<'a>(record: &'a Record, strategy: &'a str) -> Vec<Finding<'a>> {
+    let is_exit = |request: &&Request| matches!(request.places, Some((Purpose::Exit, _)));
+    let exits: Vec<&Request> = record.ways_out(strategy).filter(is_exit).collect();
+    let is_retry = |one: &&Request, next: &&Request| {
+        let is_open = record.position(strategy, next.answered_ms).abs() > record.dust;
+        let is_soon = next.sent_ms <= one.answered_ms + RETRY_PAUSE_MAX_MS;
+        is_open && is_soon && record.has_failed(one) && record.has_failed(next)
+    };
+
+    let mut findings = Vec::new();
+    for streak in exits.chunk_by(is_retry) {
+        let (first, last) = (streak[0], streak[streak.len() - 1]);
+        for status in record.statuses_in(first.answered_ms + NOTICE_MS..last.sent_ms) {
+            if status.problems.iter().all(|(code, _)| UNRELATED_TO_EXITS.contains(&code.as_str())) {
+                let finding = Finding::new(Harm::RefusedExitsUnreported, strategy, status.asked_ms);
+                findings.push(Finding { request: Some(first), ..finding });
+            }
+        }
+    }
+    findings
+}
+
+/// Finds the positions that a flatten has given up, and that no problem names while it is the last command of its scope.
+fn rests<'a>(record: &'a Record, flatten: &'a Command) -> Vec<Finding<'a>> {
+    let Some(completion) = &flatten.completion else { return Vec::new() };
+    let next =
+        record.commands.iter().find(|next| next.scope == flatten.scope && next.sent_ms > flatten.sent_ms);
+    let end_ms = next.map_or(record.end_ms, |next| next.sent_ms).min(record.taken_back_ms(flatten));
+
+    let mut findings = Vec::new();
+    for (strategy, symbol) in
+        record.symbols.iter().filter(|(_, symbol)| completion.rests.contains_key(*symbol))
+    {
+        for status in record.statuses_in(completion.at_ms + NOTICE_MS..end_ms) {
+            let is_open = record.position(strategy, status.answered_ms).abs() > record.dust;
+            let is_named = status
+                .problems
+                .iter()
+                .any(|(code, text)| code.starts_with("flatten") && text.contains(symbol));
+            if is_open && !is_named && record.is_in_scope(flatten, strategy) {
+                let finding = Finding::new(Harm::RestUnreported, strategy, status.asked_ms);
+                findings.push(Finding { command: Some(flatten), ..finding });
+            }
+        }
+    }
+    findings
+}

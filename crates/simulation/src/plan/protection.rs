@@ -1,0 +1,226 @@
+//! Plan of a run that is judged by what becomes of positions and their stops: its desk, its bots, and its disturbances.
+//!
+//! Such a run needs minutes of simulated time and few requests. So it has coarse steps, and no load of leases or keys.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+
+use super::Plan;
+
+/// Length of a step, and latency of every message.
+pub(super) const TICK: Duration = Duration::from_millis(20);
+
+/// Time in which disturbances begin. Before it the cluster is founded, and the bots open their first positions.
+const DISTURBED_MS: Range<u64> = 12_000..80_000;
+
+/// Time from the start of one disturbance to that of the next. Some overlap.
+const INTERVAL_MS: Range<u64> = 6_000..36_000;
+
+/// Duration of most disturbances, of those that outlast a request id and a lease, and of the longest.
+const SHORT_MS: Range<u64> = 3_000..20_000;
+const LONG_MS: Range<u64> = 35_000..100_000;
+const LONGEST_MS: u64 = 600_000;
+
+/// Time after the last disturbance, in which late commands arrive and problems must show.
+const AFTERMATH_MS: u64 = 20_000;
+
+#[derive(Clone, Debug)]
+pub struct Protection {
+    /// Feature level of the cluster.
+    pub level: u32,
+    pub market: Market,
+    pub bots: Vec<Habits>,
+    /// Whether each bot begins with one large round trip, whose fee equals those of a hundred ordinary ones.
+    pub has_history: bool,
+    /// Whether the operator can restore a backup. Never with a shared symbol, whose restored position has no obvious owner, and
+    /// never with a history, which must not fall between the backup and the restore.
+    pub has_restore: bool,
+    pub disturbances: Vec<(Disturbance, Range<u64>)>,
+    pub end_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Market {
+    Spot,
+    OneWay,
+    Hedge,
+}
+
+/// Behaviour of a bot that holds one position at a time, with a stop.
+#[derive(Clone, Copy, Debug)]
+pub struct Habits {
+    pub strategy: &'static str,
+    pub symbol: &'static str,
+    pub is_short: bool,
+    /// Whether it moves its stop by a replacement. Otherwise it cancels, and then places.
+    pub replaces: bool,
+    pub uses_stop_limit: bool,
+    /// Whether its market exits lack `reduceOnly`.
+    pub omits_reduce_only: bool,
+    /// Whether it places a new stop when the old one has vanished, and takes over one that the cluster has put back.
+    pub repairs_stop: bool,
+}
+
+/// Fault of the cluster, of the exchange or of a bot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Disturbance {
+    LeaderDown,
+    QuorumLost,
+    /// The first of the clients' endpoints reaches no peer.
+    NodeCutOff,
+    /// All messages of that node, also those of clients, arrive at the end.
+    NodeFrozen,
+    LeaderWithoutExchange,
+    ExchangeDown,
+    EventsBlocked,
+    /// New orders get a server error.
+    OrdersFail,
+    /// Half of the orders and cancels are executed without an answer.
+    AnswersLost,
+    /// New orders get the error of a used-up order count.
+    Throttled,
+    StopsRefused,
+    MarketOrdersRefused,
+    /// The exchange expires all stops, or fails their triggers.
+    StopsExpire,
+    SymbolHalted,
+    /// The market jumps past the stops and their limits.
+    Gap,
+    /// A bot sends orders and cancels as fast as it can.
+    Runaway,
+    /// The first bot neither trades nor renews its lease.
+    BotDown,
+}
+
+impl Disturbance {
+    pub const ALL: [Self; 17] = [
+        Self::LeaderDown,
+        Self::QuorumLost,
+        Self::NodeCutOff,
+        Self::NodeFrozen,
+        Self::LeaderWithoutExchange,
+        Self::ExchangeDown,
+        Self::EventsBlocked,
+        Self::OrdersFail,
+        Self::AnswersLost,
+        Self::Throttled,
+        Self::StopsRefused,
+        Self::MarketOrdersRefused,
+        Self::StopsExpire,
+        Self::SymbolHalted,
+        Self::Gap,
+        Self::Runaway,
+        Self::BotDown,
+    ];
+
+    fn needs_peers(self) -> bool {
+        matches!(self, Self::LeaderDown | Self::NodeCutOff | Self::NodeFrozen | Self::LeaderWithoutExchange)
+    }
+
+    fn draw_duration_ms(self, random: &mut StdRng) -> u64 {
+        match (self, random.random_range(0..200)) {
+            (Self::Gap | Self::StopsExpire | Self::Runaway, _) => random.random_range(SHORT_MS),
+            (_, 0) => LONGEST_MS,
+            (Self::NodeCutOff | Self::NodeFrozen | Self::BotDown, ..140) | (_, ..16) => {
+                random.random_range(LONG_MS)
+            }
+            _ => random.random_range(SHORT_MS),
+        }
+    }
+}
+
+impl Plan {
+    /// Returns the plan of a run that is judged by the outcomes for positions. A seed has the same plan at every level.
+    pub fn of_protection(seed: u64, level: u32) -> Self {
+        let protection = Protection::draw(level, &mut StdRng::seed_from_u64(seed));
+
+        // Replication takes most of the CPU time, so a run has followers only if a fault involves them.
+        let needs_peers = protection.disturbances.iter().any(|(kind, _)| kind.needs_peers());
+        Self {
+            nodes: if needs_peers { 3 } else { 1 },
+            clients: 0,
+            faults: BTreeSet::new(),
+            latency_max: TICK,
+            sync_time: Duration::ZERO,
+            snapshot_entries: 500,
+            trading: None,
+            futures: None,
+            protection: Some(protection),
+            ..Self::from_seed(seed)
+        }
+    }
+}
+
+impl Protection {
+    /// The symbols of the desk. All open at 100. The last belongs to the bot that only quotes.
+    pub const SYMBOLS: [&str; 3] = ["A0003USDT", "A0004USDT", "A0005USDT"];
+
+    /// Returns the disturbances that are in progress.
+    pub fn disturbances_at(&self, at_ms: u64) -> impl Iterator<Item = Disturbance> {
+        self.disturbances.iter().filter(move |(_, time)| time.contains(&at_ms)).map(|(kind, _)| *kind)
+    }
+
+    fn draw(level: u32, random: &mut StdRng) -> Self {
+        let markets =
+            [Market::Spot, Market::Spot, Market::Spot, Market::OneWay, Market::OneWay, Market::Hedge];
+        let market = *markets.choose(random).expect("it is not empty");
+        let is_spot = market == Market::Spot;
+        let shares_symbol = is_spot && random.random_ratio(1, 3);
+
+        let bots = vec![
+            Habits::draw("trend", Self::SYMBOLS[0], !is_spot, random),
+            Habits::draw(
+                "swing",
+                Self::SYMBOLS[usize::from(!shares_symbol)],
+                !is_spot || shares_symbol,
+                random,
+            ),
+        ];
+
+        let disturbances = draw_disturbances(random);
+        let has_history = is_spot && !shares_symbol && random.random_ratio(1, 4);
+        let calm_ms = disturbances.iter().map(|(_, time)| time.end).fold(DISTURBED_MS.end, u64::max);
+        Self {
+            level,
+            market,
+            bots,
+            has_history,
+            has_restore: !shares_symbol && !has_history && random.random_ratio(1, 3),
+            disturbances,
+            end_ms: calm_ms + AFTERMATH_MS,
+        }
+    }
+}
+
+impl Habits {
+    fn draw(strategy: &'static str, symbol: &'static str, can_be_short: bool, random: &mut StdRng) -> Self {
+        Self {
+            strategy,
+            symbol,
+            is_short: can_be_short && random.random(),
+            replaces: random.random_ratio(1, 3),
+            uses_stop_limit: random.random(),
+            omits_reduce_only: random.random(),
+            repairs_stop: random.random(),
+        }
+    }
+}
+
+/// Draws each kind at most once, so that the end of one disturbance never ends another.
+fn draw_disturbances(random: &mut StdRng) -> Vec<(Disturbance, Range<u64>)> {
+    let mut kinds = Disturbance::ALL.to_vec();
+    let mut disturbances = Vec::new();
+
+    let mut start_ms = DISTURBED_MS.start + random.random_range(0..INTERVAL_MS.start);
+    while start_ms < DISTURBED_MS.end {
+        let kind = kinds.swap_remove(random.random_range(0..kinds.len()));
+        disturbances.push((kind, start_ms..start_ms + kind.draw_duration_ms(random)));
+        start_ms += random.random_range(INTERVAL_MS);
+    }
+    disturbances
+}

@@ -1,0 +1,133 @@
+//! Executes a plan that is judged by the outcomes for positions: begins its disturbances, takes backups, and restores one when the
+//! operator asks for it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use consensus::Restoration;
+use domain::{Epoch, NodeId, Serial};
+
+use super::{FOUNDED_WITHIN, Report, Run};
+use crate::clients::{ProtectedDesk, trace};
+use crate::clock::EPOCH_MS;
+use crate::judge::protection::{Excuse, Harm, examine};
+use crate::nodes::{Backup, NodeRequest, audit, contact};
+
+/// Interval between two looks at the plan, the operator's wishes and the invariants.
+pub(super) const TURN: Duration = Duration::from_millis(200);
+
+/// Timeout of the final reads.
+const FINISHED_WITHIN: Duration = Duration::from_secs(60);
+
+/// More serials than any run uses.
+const SERIALS_SKIPPED: u64 = 1_000_000;
+
+impl Run {
+    pub(super) fn protect(mut self, desk: &ProtectedDesk) -> Result<Report> {
+        self.found()?;
+        desk.founded.notify_one();
+
+        let deadline = Duration::from_millis(desk.plan.end_ms) + FINISHED_WITHIN;
+        let mut planned = desk.plan.disturbances.iter().peekable();
+        let mut backup = None;
+        while !self.clients.are_done() {
+            ensure!(self.sim.elapsed() < deadline, "the final reads got no answer: {}", self.summary());
+            self.steps(TURN)?;
+
+            let now_ms = self.sim.elapsed().as_millis() as u64;
+            if let Some((disturbance, time)) = planned.next_if(|(_, time)| time.start <= now_ms) {
+                tracing::info!("{now_ms} {disturbance:?} until {}", time.end);
+                self.nemesis.disturb(&mut self.sim, *disturbance, Duration::from_millis(time.end));
+            }
+
+            if desk.backup.is_wanted() {
+                backup = self.back_up().or(backup);
+                desk.backup.finish();
+            }
+            if desk.restore.is_wanted() {
+                self.restore(backup.take().expect("the operator begins with a backup"))?;
+                desk.restore.finish();
+            }
+        }
+        Ok(self.report_outcomes(desk))
+    }
+
+    /// Copies the state of the node that has applied the most.
+    fn back_up(&self) -> Option<Backup> {
+        let replica = self
+            .members()
+            .filter_map(|node| node.replica())
+            .max_by_key(|replica| replica.status().applied)?;
+        let status = replica.status();
+        let state = replica.local();
+
+        let restoration = Restoration {
+            cluster_id: [1; 16],
+            founders: Vec::new(),
+            term: status.term,
+            index: status.applied,
+            epoch: Epoch::new(state.epoch().get() + 1)?,
+            serials_above: Serial(state.serial().0 + SERIALS_SKIPPED),
+            audit: audit(EPOCH_MS),
+        };
+        Some(Backup { restoration, image: state.image(), digest: state.digest() })
+    }
+
+    fn restore(&mut self, mut backup: Backup) -> Result<()> {
+        self.nemesis.replace_all(&mut self.sim);
+        let lost = std::mem::take(&mut self.invariants);
+        self.invariants.violations = lost.violations;
+        self.steps_until(FOUNDED_WITHIN, |run| run.members().all(|node| node.replica().is_some()))?;
+
+        let members = self.nemesis.members();
+        backup.restoration.founders =
+            members.iter().zip(1..).map(|(place, id)| contact(*place).member(NodeId(id), true)).collect();
+        backup.restoration.audit.wall_ms += self.sim.elapsed().as_millis() as i64;
+        self.nodes[&members[0]].order(NodeRequest::Restore(Box::new(backup)));
+
+        ensure!(self.steps_until(FOUNDED_WITHIN, Self::is_whole)?, "the restore failed: {}", self.summary());
+        Ok(())
+    }
+
+    fn report_outcomes(mut self, desk: &ProtectedDesk) -> Report {
+        let record = desk.record();
+        let mut violations = self.nemesis.take_violations();
+        violations.append(&mut self.invariants.violations);
+
+        let mut harms: BTreeMap<String, u64> = BTreeMap::new();
+        let mut excuses: BTreeMap<&str, u64> = Excuse::ALL.iter().map(|excuse| (excuse.name, 0)).collect();
+        let mut reported: Vec<(Harm, String)> = Vec::new();
+        for (finding, excuse) in examine(&record) {
+            let kind = (finding.harm, finding.subject.clone());
+            if let Some(excuse) = excuse {
+                excuses.insert(excuse.name, 1);
+            } else if !reported.contains(&kind) {
+                reported.push(kind);
+                harms.insert(finding.harm.to_string(), 1);
+                violations.push(finding.to_string());
+            }
+        }
+
+        let stops = record.orders.iter().filter(|order| order.is_stop).count();
+        let is_conclusive = stops > 0 && !record.commands.is_empty();
+        let summary = serde_json::json!({
+            "seed": self.plan.seed,
+            "nodes": self.plan.nodes,
+            "market": format!("{:?}", desk.plan.market),
+            "simulated_ms": self.sim.elapsed().as_millis() as u64,
+            "counts": {
+                "requests": record.requests.len(),
+                "commands": record.commands.len(),
+                "stops": stops,
+                "trades": record.trades.len(),
+                "restores": record.restored_ms.iter().count(),
+            },
+            "harms": harms,
+            "excuses": excuses,
+            "pairs": desk.pairs(),
+            "trace": format!("{:016x}", trace(&record)),
+        });
+        Report { violations, summary, is_conclusive }
+    }
+}

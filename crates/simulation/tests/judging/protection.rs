@@ -1,0 +1,268 @@
+//! The judge of the four outcomes, on made-up records. Each test shows a breach, and the nearest record that is none.
+
+use rust_decimal::Decimal;
+use simulation::judge::protection::record::{
+    Act, Answer, Command, Completion, Control, NEVER, Order, Purpose, Request, Status, Trade,
+};
+use simulation::judge::protection::{Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, Record, examine};
+
+/// Time of the event that a test is about.
+const NOW: u64 = 20_000;
+
+const KEEP_STOPS: Act = Act::MassCancel { keeps_stops: true };
+const ENGAGE: Act = Act::Restrict(Control::KillSwitch);
+const RELEASE: Act = Act::Release(Control::KillSwitch);
+
+/// A record under construction.
+struct Story(Record);
+
+/// Returns a Spot account on which `trend` is long 10 with a stop.
+fn protected() -> Story {
+    let symbols = ["trend", "swing"].map(|strategy| (strategy.into(), "BTCUSDT".into())).into();
+    Story(Record { dust: Decimal::ONE, symbols, end_ms: 100_000, ..Record::default() })
+        .order("stop", "trend", -10, 2_000, NEVER)
+        .asks(Purpose::Stop, 1_900, Answer::Accepted("stop".into()))
+        .bot_trades("trend", 10)
+}
+
+fn refused(reason: &str) -> Answer {
+    Answer::Refused(vec![reason.into()], String::new())
+}
+
+impl Story {
+    fn order(mut self, id: &str, strategy: &str, quantity: i64, placed_ms: u64, closed_ms: u64) -> Self {
+        let order =
+            Order { id: id.into(), strategy: strategy.into(), quantity: quantity.into(), ..Order::default() };
+        self.0.orders.push(Order {
+            is_stop: closed_ms == NEVER,
+            placed_ms,
+            triggered_ms: NEVER,
+            closed_ms,
+            ..order
+        });
+        self
+    }
+
+    fn trade(mut self, id: &str, strategy: &str, quantity: i64, at_ms: u64) -> Self {
+        self.0.trades.push(Trade {
+            order: id.into(),
+            strategy: strategy.into(),
+            quantity: quantity.into(),
+            at_ms,
+        });
+        self.order(id, strategy, quantity, at_ms, at_ms)
+    }
+
+    fn bot_trades(self, strategy: &str, quantity: i64) -> Self {
+        self.trade(strategy, strategy, quantity, 1_000).asks(
+            Purpose::Entry,
+            900,
+            Answer::Accepted(strategy.into()),
+        )
+    }
+
+    fn cluster_sells(self, quantity: i64, at_ms: u64) -> Self {
+        self.trade("close", "trend", -quantity, at_ms)
+    }
+
+    fn request(
+        mut self,
+        cancels: Option<String>,
+        purpose: Option<Purpose>,
+        at_ms: u64,
+        answer: Answer,
+    ) -> Self {
+        let places = purpose.map(|purpose| (purpose, -Decimal::TEN));
+        self.0.requests.push(Request {
+            strategy: "trend".into(),
+            cancels,
+            places,
+            sent_ms: at_ms,
+            answered_ms: at_ms,
+            answer,
+        });
+        self
+    }
+
+    fn asks(self, purpose: Purpose, at_ms: u64, answer: Answer) -> Self {
+        self.request(None, Some(purpose), at_ms, answer)
+    }
+
+    fn bot_cancels(self) -> Self {
+        self.request(Some("stop".into()), None, NOW, Answer::Canceled)
+    }
+
+    fn stop_expires(self) -> Self {
+        self.with(|record| record.orders[0].closed_ms = NOW)
+    }
+
+    fn stop_is_canceled(self) -> Self {
+        self.stop_expires().with(|record| record.orders[0].is_canceled = true)
+    }
+
+    fn command(mut self, act: Act, scope: &str, at_ms: u64) -> Self {
+        self.0.commands.push(Command {
+            act,
+            scope: scope.into(),
+            sent_ms: at_ms,
+            confirmed_ms: at_ms,
+            completion: None,
+        });
+        self
+    }
+
+    fn completes(self, rest: Option<i64>) -> Self {
+        let rests = rest.iter().map(|rest| ("BTCUSDT".into(), Decimal::from(*rest))).collect();
+        self.with(|record| record.commands[0].completion = Some(Completion { at_ms: NOW, rests }))
+    }
+
+    fn status(mut self, at_ms: u64, code: &str, text: &str) -> Self {
+        let controls =
+            Vec::from_iter((code == "kill_switch_engaged").then(|| (Control::KillSwitch, "all".into())));
+        let problems = vec![(code.into(), text.into())];
+        self.0.statuses.push(Status {
+            asked_ms: at_ms,
+            answered_ms: at_ms,
+            has_leader: true,
+            problems,
+            controls,
+        });
+        self
+    }
+
+    fn with(mut self, change: impl FnOnce(&mut Record)) -> Self {
+        change(&mut self.0);
+        self
+    }
+
+    #[track_caller]
+    fn has(self, expected: &[Harm]) {
+        let violations = examine(&self.0).into_iter().filter(|(_, excuse)| excuse.is_none());
+        assert_eq!(Vec::from_iter(violations.map(|(finding, _)| finding.harm)), expected);
+    }
+}
+
+#[test]
+fn only_explicit_commands_cancel_stops() {
+    let canceled = |act, scope| protected().command(act, scope, NOW).stop_is_canceled();
+    let all_orders = || Act::MassCancel { keeps_stops: false };
+
+    canceled(all_orders(), "all").has(&[]);
+    canceled(Act::ForceCancel("stop".into()), "all").has(&[]);
+    canceled(KEEP_STOPS, "all").has(&[Harm::StopCanceled]);
+    canceled(all_orders(), "strategy:swing").has(&[Harm::StopCanceled, Harm::LateCancel]);
+    canceled(all_orders(), "all").with(|record| record.is_futures = true).has(&[Harm::StopCanceled]);
+    canceled(KEEP_STOPS, "all")
+        .with(|record| record.restored_ms = Some(5_000))
+        .has(&[Harm::StopCanceledAfterRestore]);
+}
+
+#[test]
+fn flatten_must_sell_after_its_cancel() {
+    let canceled = || protected().command(Act::Flatten, "all", NOW).stop_is_canceled();
+    canceled().cluster_sells(10, NOW + NOTICE_MS).has(&[]);
+    canceled().cluster_sells(10, NOW + NOTICE_MS + 1).has(&[Harm::StopCanceledByFlatten]);
+
+    let in_outage = || canceled().with(|record| record.outages.push(0..NEVER));
+    in_outage().has(&[]);
+    in_outage()
+        .status(NOW - 1, "breaker_open", "")
+        .status(NOW, "breaker_open", "")
+        .has(&[Harm::StopCanceledByFlatten]);
+}
+
+#[test]
+fn wide_flatten_never_passes_zero() {
+    let flatten = |scope| protected().command(Act::Flatten, scope, NOW);
+    flatten("all").cluster_sells(11, NOW).has(&[]);
+    flatten("strategy:trend").cluster_sells(12, NOW).has(&[Harm::PositionEnlarged]);
+
+    flatten("strategy:trend").bot_trades("swing", -10).cluster_sells(10, NOW).has(&[]);
+    flatten("all").bot_trades("swing", -10).cluster_sells(10, NOW).has(&[Harm::PositionEnlarged]);
+}
+
+#[test]
+fn earlier_obstacle_must_refuse_the_cancel() {
+    let moved =
+        |reason| protected().bot_cancels().stop_is_canceled().asks(Purpose::Stop, NOW + 500, refused(reason));
+    moved("KILLED").command(ENGAGE, "all", NOW).has(&[]);
+    moved("KILLED").command(ENGAGE, "all", NOW - 1).has(&[Harm::NextStopRefused(Obstacle::KillSwitch)]);
+
+    let breaker = |before| moved("BREAKER_OPEN").status(NOW - 1, before, "").status(NOW, "breaker_open", "");
+    breaker("standbys_missing").has(&[]);
+    breaker("breaker_open").has(&[Harm::NextStopRefused(Obstacle::Breaker)]);
+}
+
+#[test]
+fn third_refusal_by_limit_traps() {
+    let refusals = |count| {
+        (0..count).fold(protected(), |story, turn| story.asks(Purpose::Exit, NOW + turn, refused("LIMIT")))
+    };
+    refusals(2).has(&[]);
+    refusals(3).has(&[Harm::ExitTrapped]);
+}
+
+#[test]
+fn lost_stop_needs_its_own_problem() {
+    let losses: [fn() -> Story; 3] = [
+        || protected().stop_expires(),
+        || protected().with(|record| record.orders[0].triggered_ms = NOW),
+        || {
+            protected().bot_cancels().stop_is_canceled().asks(
+                Purpose::Stop,
+                NOW,
+                Answer::Accepted("rejected".into()),
+            )
+        },
+    ];
+    let due = NOW + NOTICE_MS;
+
+    for lost in losses {
+        lost().status(due - 1, "standbys_missing", "").has(&[]);
+        lost().status(due, "stop_lost", "trend in BTCUSDT").has(&[]);
+        lost().status(due, "exchange_down", "").has(&[]);
+        lost().command(Act::AcknowledgeLostStop, "strategy:trend", NOW).status(due, "", "").has(&[]);
+
+        lost().status(due, "stop_lost", "swing in BTCUSDT").has(&[Harm::LostStopUnreported]);
+        lost()
+            .status(NOW, "exchange_down", "")
+            .status(due, "breaker_open", "")
+            .has(&[Harm::LostStopUnreported]);
+    }
+    protected().bot_cancels().stop_is_canceled().status(due, "", "").has(&[]);
+}
+
+#[test]
+fn failing_exits_need_a_problem() {
+    let failing = || {
+        (0..4).fold(protected(), |story, turn| story.asks(Purpose::Exit, NOW + turn * 5_000, refused("NEW")))
+    };
+    failing().status(NOW + NOTICE_MS, "exit_refused", "").has(&[]);
+    failing().status(NOW + NOTICE_MS, "standbys_missing", "").has(&[Harm::RefusedExitsUnreported]);
+}
+
+#[test]
+fn success_must_show_at_the_exchange() {
+    let finished = |act, rest| protected().command(act, "all", NOW).completes(rest);
+    finished(KEEP_STOPS, None).has(&[]);
+    finished(Act::MassCancel { keeps_stops: false }, None).has(&[Harm::OrderLeftOpen]);
+    protected().bot_cancels().has(&[Harm::OrderLeftOpen]);
+
+    finished(Act::Flatten, Some(10)).has(&[]);
+    finished(Act::Flatten, Some(1)).has(&[Harm::PositionLeftOpen]);
+    finished(Act::Flatten, Some(10))
+        .status(NOW + NOTICE_MS, "kill_switch_engaged", "")
+        .has(&[Harm::RestUnreported]);
+}
+
+#[test]
+fn released_command_does_nothing() {
+    let released = || protected().command(Act::Flatten, "all", 5_000).command(RELEASE, "all", NOW);
+    released().cluster_sells(10, NOW + IN_FLIGHT_MS - 1).has(&[]);
+    released().cluster_sells(10, NOW + IN_FLIGHT_MS).has(&[Harm::LateOrder]);
+
+    let returned = || released().status(NOW + 1, "kill_switch_engaged", "");
+    returned().has(&[Harm::ControlReturned]);
+    returned().with(|record| record.commands[0].confirmed_ms = NEVER).has(&[]);
+    returned().with(|record| record.restored_ms = Some(NOW)).has(&[]);
+}

@@ -1,0 +1,82 @@
+//! `cargo xtask sim --protection`: runs seeds that are judged by what becomes of positions and their stops. It lists the kinds of harm,
+//! the excuses, and the pairs of an operator's action and a fault that no seed has reached.
+
+use std::path::Path;
+use std::process::Command;
+use std::time::Instant;
+
+use anyhow::Result;
+
+use super::{CONCLUSIVE_MIN, Run, run_all, sums, unreached};
+use crate::run::succeeds;
+
+/// Flag of the simulation for such a run.
+pub(crate) const FLAG: &str = "--protection";
+
+/// Number of seeds in a test run and in a whole one.
+pub(crate) const SEEDS: u64 = 12;
+pub(crate) const SEEDS_WHOLE: u64 = 300;
+
+/// Default of the first seed. It is fixed, so that two levels are compared on the same plans.
+const FIRST_SEED: u64 = 1;
+
+/// Maximum number of failed seeds whose violations are shown. At level 6 most seeds fail.
+const SHOWN_MAX: usize = 20;
+
+/// Runs `count` seeds, and the first one again. Returns whether none has found harm.
+pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option<u32>) -> Result<bool> {
+    let first = first.unwrap_or(FIRST_SEED);
+    let flags = flags(level);
+    let started = Instant::now();
+    let runs = run_all(program, &flags, &Vec::from_iter(first..first + count))?;
+
+    let again = super::run(program, &flags, first, None)?;
+    let is_deterministic = runs.iter().all(|run| run.seed != first || run.summary == again.summary);
+    if !is_deterministic {
+        println!("seed {first} is not deterministic: two runs gave different results");
+    }
+
+    let failed: Vec<&Run> = runs.iter().filter(|run| run.failed()).collect();
+    for Run { seed, said, .. } in failed.iter().take(SHOWN_MAX) {
+        println!(
+            "seed {seed} failed; repeat it with: cargo xtask sim {} --seed {seed}\n{said}",
+            flags.join(" ")
+        );
+    }
+    print_findings(&runs);
+
+    let conclusive = runs.iter().filter(|run| run.code != Some(3)).count();
+    let seconds = started.elapsed().as_secs();
+    println!(
+        "{count} seeds of protection from {first} in {seconds} s: {} failed, {conclusive} conclusive",
+        failed.len()
+    );
+    Ok(failed.is_empty() && is_deterministic && conclusive * 100 >= CONCLUSIVE_MIN * runs.len())
+}
+
+/// Runs one seed and shows its output.
+pub(crate) fn one(program: &Path, seed: u64, level: Option<u32>) -> Result<bool> {
+    succeeds(Command::new(program).args(flags(level)).args(["--seed", &seed.to_string()]))
+}
+
+fn flags(level: Option<u32>) -> Vec<String> {
+    let level = level.into_iter().flat_map(|level| ["--level".to_owned(), level.to_string()]);
+    [FLAG.to_owned()].into_iter().chain(level).collect()
+}
+
+fn print_findings(runs: &[Run]) {
+    println!("{}", serde_json::json!(sums(runs, "counts")));
+    println!("pairs of action and fault that no seed has reached: {}", unreached(runs, "pairs"));
+
+    println!("seeds with each excuse:");
+    for (excuse, count) in sums(runs, "excuses") {
+        println!("{count:>6}  {excuse}");
+    }
+
+    let harms = sums(runs, "harms");
+    println!("kinds of harm: {}", harms.len());
+    for (harm, count) in harms {
+        let seeds = runs.iter().filter(|run| run.summary["harms"].get(&harm).is_some()).map(|run| run.seed);
+        println!("{count:>6}  {harm}; first in seed {}", seeds.min().unwrap_or_default());
+    }
+}
