@@ -30,11 +30,12 @@ impl State {
     }
 
     /// Returns whether `protect_positions` holds for a position. That of restored orders can be any strategy's on its account.
+    /// A strategy that has left the desk took its key along, so there the others on the account decide too.
     pub(super) fn protects(&self, key: &PositionKey) -> bool {
         let asks =
             |strategy: &Strategy| strategy.protect_positions && strategy.accounts.contains(&key.account);
-        let is_asked = match key.holder.strategy() {
-            Some(_) => self.strategy_of(key).is_some_and(asks),
+        let is_asked = match self.strategy_of(key) {
+            Some(strategy) => asks(strategy),
             None => self.trading.configuration.strategies().any(asks),
         };
         is_asked && self.is_under_protection(&key.account)

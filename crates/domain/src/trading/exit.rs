@@ -165,7 +165,13 @@ impl DeskView<'_> {
             return Total::ZERO;
         }
 
-        let fees = closed_by(side, self.trading.recent_fees(key)).max(Total::ZERO);
+        // An operator assigns a restored purchase without its fee, which stays in the books of the restored trades.
+        let mut fees = self.trading.recent_fees(key);
+        if self.level >= level::PROTECTION && key.holder.strategy().is_some() {
+            fees = fees.plus(self.trading.base_fee(&key.held_by(Holder::Restored)));
+        }
+
+        let fees = closed_by(side, fees).max(Total::ZERO);
         position.plus(fees.min(excess_max(position)))
     }
 

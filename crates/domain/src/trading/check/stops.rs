@@ -54,6 +54,10 @@ impl DeskView<'_> {
                 &mut objections,
             );
         }
+
+        if key.holder.strategy().is_some_and(|id| self.trading.configuration.strategy(id).is_none()) {
+            objections.reasons.push(Reason::Unknown(Field::Strategy));
+        }
         objections.reasons
     }
 
