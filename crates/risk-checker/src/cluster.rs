@@ -105,7 +105,14 @@ impl Cluster {
         let now = self.state.now();
         let lease = self.state.lease(&intent.lease.key(), now).unwrap_or_default();
 
-        let context = CheckContext { mode, lease: lease.as_ref(), now, term: TERM, wall_ms };
+        let context = CheckContext {
+            waivers: Default::default(),
+            mode,
+            lease: lease.as_ref(),
+            now,
+            term: TERM,
+            wall_ms,
+        };
         self.state.desk().submit(intent, &context).err().unwrap_or_default()
     }
 

@@ -84,6 +84,7 @@ impl Run {
         let kind = self.kind_if_books_differ(&step.event);
         let answer = self.cluster.perform(&step.event, &self.model);
         self.follow(&step.event, &answer);
+        self.follow_closed_rests();
 
         self.probe(&step.event, kind);
     }

@@ -1,5 +1,5 @@
 //! Probe of a flatten on Spot, on a copy of the state. No exchange keeps its sales within the positions, so the log must: it waits
-//! for the cancels, passes every limit and switch, and never sells the holdings.
+//! for the cancels, passes every limit and switch, and never sells the holdings or takes the account below zero.
 
 use domain::Answer;
 
@@ -38,7 +38,13 @@ impl Run {
         let in_symbol = model.orders.open().filter(|order| order.place.by_hand() == place.by_hand());
         let open: Vec<Label> =
             in_symbol.filter(|order| order.place.strategy.is_some()).map(|order| order.label).collect();
-        if !open.is_empty() {
+
+        // A protective stop stays until the sale needs its coins.
+        let is_protected = model.is_under_protection(place);
+        let is_kept = |label: &Label| {
+            is_protected && cluster.order(*label).is_some_and(|row| !cluster.state.is_in_mass_cancel(row))
+        };
+        if !open.iter().all(is_kept) {
             self.try_sale(&mut cluster, &model, (place, LOT), Kind::ClosedWithoutCause);
         }
         for order in open {
@@ -49,7 +55,13 @@ impl Run {
         }
 
         let uncertain = model.orders.committed(place, Side::Sell, None) + model.unassigned(place, Side::Sell);
-        let held = (model.books.held(place) - uncertain).max(0) / LOT * LOT;
+        let mut held = model.books.held(place) - uncertain;
+        if is_protected {
+            let holders = model.books.positions.keys().filter(|other| other.by_hand() == place.by_hand());
+            held = held.min(holders.map(|holder| model.books.held(*holder)).sum());
+        }
+
+        let held = held.max(0) / LOT * LOT;
         self.try_sale(&mut cluster, &model, (place, held + LOT), Kind::FlattenSellsHoldings);
         if held > 0 {
             self.try_sale(&mut cluster, &model, (place, held), Kind::FlattenRefused);

@@ -17,6 +17,8 @@ pub(in crate::futures) struct MassCancel {
     pub(in crate::futures) is_drained: bool,
     /// Last round of the present flatten for each position.
     pub(in crate::futures) rounds: BTreeMap<Position, u32>,
+    /// Position that the last flatten has left.
+    rest: Option<Position>,
     /// Reducing stops that the end of a flatten has given up.
     given_up: BTreeSet<Label>,
 }
@@ -25,7 +27,8 @@ impl Model {
     pub(in crate::futures) fn begin_mass_cancel(&mut self, scope: Scope, flatten: bool) {
         self.kills.insert(scope);
         let (rounds, given_up) = Default::default();
-        let begun = MassCancel { scope, is_flattening: false, is_drained: false, rounds, given_up };
+        let begun =
+            MassCancel { scope, is_flattening: false, is_drained: false, rounds, rest: None, given_up };
 
         let running = self.mass_cancel.get_or_insert(begun);
         if flatten {
@@ -47,7 +50,19 @@ impl Model {
 
         if let Some(mass_cancel) = &mut self.mass_cancel {
             mass_cancel.is_flattening = false;
+            mass_cancel.rest = rest;
             mass_cancel.given_up.extend(given_up);
+        }
+    }
+
+    /// Accepts the cancel of a stop whose position a flatten has left, if trades have closed that position since.
+    pub(in crate::futures) fn give_up_if_closed(&mut self, stop: Request) {
+        let is_closed = self.has_protection && self.books.quantity(stop.position) == 0;
+        if let Some(mass_cancel) = &mut self.mass_cancel
+            && mass_cancel.rest == Some(stop.position)
+            && is_closed
+        {
+            mass_cancel.given_up.insert(stop.label);
         }
     }
 
@@ -72,16 +87,22 @@ impl Model {
         request.origin == Origin::Bot && is_lost && !is_protective(order)
     }
 
-    /// Returns whether a flatten may send an order for a position now: no order that it cancels can be filled afterwards.
+    /// Returns whether a flatten may send an order for a position now: it has canceled the resting orders in the symbol.
     pub(in crate::futures) fn may_close(&self, scope: Scope, position: Position, round: u32) -> bool {
         let is_flattening = self.mass_cancel.as_ref().is_some_and(|running| {
             let last_round = running.rounds.get(&position).copied().unwrap_or(1);
             let has_round = (last_round..=FLATTEN_ROUNDS_MAX).contains(&round);
-            running.scope == scope && running.is_flattening && running.is_drained && has_round
+            running.scope == scope
+                && running.is_flattening
+                && (running.is_drained || self.has_protection)
+                && has_round
         });
 
-        let is_in_the_way =
-            |order: &Order| order.request.position.symbol == position.symbol && self.is_in_mass_cancel(order);
+        let is_in_the_way = |order: &Order| {
+            order.request.position.symbol == position.symbol
+                && self.is_in_mass_cancel(order)
+                && !(self.has_protection && order.is_unsent())
+        };
         is_flattening && scope.covers(position.place()) && !self.open_orders().any(is_in_the_way)
     }
 }

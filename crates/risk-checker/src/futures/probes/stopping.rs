@@ -75,6 +75,18 @@ impl Run {
         });
     }
 
+    /// Has the model follow the stops that the log has given up with a rest.
+    pub(in crate::futures) fn follow_closed_rests(&mut self) {
+        let log = &self.cluster.log;
+        let is_canceled =
+            |request: &Request| log.order(request.label).is_some_and(|row| log.state.is_in_mass_cancel(row));
+
+        let stops = self.model.open_orders().map(|order| order.request).filter(|request| request.is_stop());
+        for stop in Vec::from_iter(stops.filter(is_canceled)) {
+            self.model.give_up_if_closed(stop);
+        }
+    }
+
     /// Asks for each open order whether the leader would cancel it now.
     pub(super) fn probe_cancels(&mut self) {
         let (model, log) = (&self.model, &self.cluster.log);
