@@ -43,7 +43,7 @@ impl Controller {
     /// Returns the lifted stops of an account that could be placed again now, each with its delay.
     fn ready_stops(&self, handle: &AccountHandle, term: u64) -> Vec<(OrderId, LiftedStop, Duration)> {
         let has_none = self.0.replica.local().trading().switches.lifted_stops.is_empty();
-        if has_none || handle.exchange().admit(Purpose::Order).is_err() {
+        if has_none || handle.exchange().admit(Purpose::Exit).is_err() {
             return Vec::new();
         }
         let Ok(present) = self.check_sender(term, handle) else { return Vec::new() };

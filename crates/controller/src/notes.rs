@@ -281,7 +281,7 @@ impl Controller {
     /// Warns of each position that a flatten has left.
     fn incomplete_flattens(&self) -> Vec<Note> {
         let state = self.0.replica.local();
-        let mut notes = Vec::new();
+        let mut notes: Vec<Note> = Vec::new();
         for subject in state.trading().switches.mass_cancels.keys() {
             for (account, Rest { symbol, position_side, quantity, cause, kind }) in state.open_rests(subject)
             {
@@ -297,8 +297,15 @@ impl Controller {
                     }
                 };
 
+                // Several strategies can have a rest in one symbol, and no two notes may have the same subject.
+                let subject = format!("{subject} {account} {symbol} {position_side}");
+                if let Some(earlier) = notes.iter_mut().find(|note| note.subject == subject) {
+                    earlier.what += &format!("; and {quantity}: {cause}");
+                    continue;
+                }
+
                 notes.push(Note {
-                    subject: format!("{subject} {account} {symbol} {position_side}"),
+                    subject,
                     account: Some(account.clone()),
                     ..NoteKind::FlattenIncomplete.note(what, next)
                 });

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain::orders::id::OrderId;
 use domain::orders::order::TermAndTime;
-use domain::orders::{Side, Status as OrderStatus};
+use domain::orders::{OrderType, Side, Status as OrderStatus};
 use domain::trading::account::AccountMode;
 use domain::trading::flatten::{Flatten, Rest};
 use domain::trading::venue::Market;
@@ -120,7 +120,7 @@ fn closable(
 fn obstacles(state: &State, key: &PositionKey, present: TermAndTime) -> Vec<String> {
     let PositionKey { account, symbol, .. } = key;
     let mut causes: Vec<_> =
-        state.obstacles_to_closing(key, present).iter().map(ToString::to_string).collect();
+        state.obstacles_to_closing(key, OrderType::Market, present).iter().map(ToString::to_string).collect();
 
     let mut open = state.orders().open_in(account, symbol).into_iter();
     let unknown =

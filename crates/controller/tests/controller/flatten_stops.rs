@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use controller::NoteKind;
-use domain::Action;
 use domain::orders::{OrderType, Side, Status};
 use domain::trading::command::TradingAction;
-use domain::trading::{Draft, Subject};
+use domain::trading::{BreakerTransition, Draft, Phase, Subject};
+use domain::{Action, Serial};
 use serde_json::{Value, json};
 use testing::cluster::audit;
 use tokio::time::sleep;
@@ -196,4 +196,21 @@ async fn position_outlasts_the_desk_file() {
     harness.flatten(Subject::Symbol(name(SYMBOL))).await;
     assert_eq!(harness.rests().await, [""; 0]);
     assert_eq!(harness.spot_balance(SYMBOL, "0").await, name("0"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn stop_returns_past_failed_breaker() {
+    let harness = protected(&[HELD]).await;
+    harness.flatten(Subject::All).await;
+    within(10, "the cancel", async || stops(&harness).await.is_empty()).await;
+
+    let turn = BreakerTransition { phase: Phase::Open, pause_ms: 300_000, openings: 5 };
+    let open = TradingAction::TurnBreaker {
+        venue: name("sim"),
+        expected: Serial(0),
+        turn,
+        audit: Box::new(audit()),
+    };
+    harness.propose(Action::Trading(Box::new(open))).await;
+    until_stop(&harness, "1.998 at 90").await;
 }

@@ -93,7 +93,7 @@ impl State {
     /// Returns whether an authorised order may be sent although failed requests have opened the venue's circuit breaker.
     pub fn passes_failed_breaker(&self, order: &Order) -> bool {
         if order.is_closing {
-            return self.level >= level::PROTECTION && order.market == Market::Linear;
+            return self.level >= level::PROTECTION && (order.market == Market::Linear || order.is_stop());
         }
         self.protects(&order.position_key()) && self.is_exit(order)
     }

@@ -205,22 +205,29 @@ impl State {
             return vec![Reason::NotPermitted(Field::Order)];
         };
 
-        let mut reasons = self.check_venue_of(key, present);
+        let mut reasons = self.check_venue_of(key, OrderType::Market, present);
         reasons.extend(self.awaits_cancels(mass_cancel, key).then_some(Reason::NotInState));
         reasons.extend(self.disagreement());
         reasons
     }
 
     /// Returns the reasons why the cluster can send no order of its own for a position, whichever flatten asks for it.
-    pub fn obstacles_to_closing(&self, key: &PositionKey, present: TermAndTime) -> Vec<Reason> {
-        let mut reasons = self.check_venue_of(key, present);
+    pub fn obstacles_to_closing(
+        &self,
+        key: &PositionKey,
+        order_type: OrderType,
+        present: TermAndTime,
+    ) -> Vec<Reason> {
+        let mut reasons = self.check_venue_of(key, order_type, present);
         reasons.extend(self.disagreement());
         reasons
     }
 
-    fn check_venue_of(&self, key: &PositionKey, present: TermAndTime) -> Vec<Reason> {
+    fn check_venue_of(&self, key: &PositionKey, order_type: OrderType, present: TermAndTime) -> Vec<Reason> {
         match self.closing_intent(key, self.desk().closing_side(key), Decimal::ZERO, 0) {
-            Some(intent) => self.desk().close(&intent, &self.request(present, Sender::Cluster, None, 0)),
+            Some(intent) => self
+                .desk()
+                .close(&Intent { order_type, ..intent }, &self.request(present, Sender::Cluster, None, 0)),
             None => vec![Reason::NotPermitted(Field::Order)],
         }
     }
@@ -234,7 +241,7 @@ impl State {
     ) -> Vec<Reason> {
         let key = order.position_key();
         if order.is_stop() {
-            return self.obstacles_to_closing(&key, present);
+            return self.obstacles_to_closing(&key, intent.order_type, present);
         }
 
         // The open orders already contain the order. One flatten that allows it is enough.

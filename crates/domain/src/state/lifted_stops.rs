@@ -251,7 +251,7 @@ impl State {
                 && (is_market || !self.orders.is_resting(order))
         };
 
-        let mut reasons = self.obstacles_to_closing(key, present);
+        let mut reasons = self.obstacles_to_closing(key, OrderType::StopLoss, present);
         let is_selling = self.orders.open_in(&key.account, &key.symbol).iter().any(is_undecided);
         reasons.extend(is_selling.then_some(Reason::NotInState));
         reasons

@@ -93,7 +93,8 @@ impl DeskView<'_> {
         };
 
         // On Spot the sale costs the position its stop first, so it waits for an exchange that works.
-        let failed_breaker = self.level >= level::PROTECTION && account.market() == Market::Linear;
+        let failed_breaker = self.level >= level::PROTECTION
+            && (account.market() == Market::Linear || intent.order_type.has_stop());
         let mut objections =
             Objections::against(Class::Exit, Waivers { failed_breaker, ..Waivers::default() });
         objections.add_faults(check_account_mode(Some(account), request));
