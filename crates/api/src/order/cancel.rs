@@ -2,7 +2,7 @@
 
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Signing};
 use domain::orders::order::{Order, Sender};
-use domain::orders::reason::Reason as OrderReason;
+use domain::orders::reason::{Field, Reason as OrderReason};
 use domain::{Answer, Audit};
 use tonic::Status;
 use wire::v1;
@@ -99,9 +99,12 @@ impl Orders {
 /// Explains why a control on new orders has refused the cancel of a stop.
 fn kept_stop_hint(order: &Order, sender: Sender, reasons: &[OrderReason]) -> Option<String> {
     let is_of_stop = order.is_stop_loss() || order.is_target() || order.list().is_some();
-    let is_temporary = reasons.iter().all(|reason| reason.is_temporary() || reason.retry_ms().is_some());
+    let is_obstacle = |reason: &OrderReason| match reason {
+        OrderReason::NotPermitted(field) => *field != Field::Order,
+        _ => reason.is_temporary() || reason.retry_ms().is_some(),
+    };
 
-    (is_of_stop && is_temporary && sender == Sender::Cluster).then(|| {
+    (is_of_stop && reasons.iter().all(is_obstacle) && sender == Sender::Cluster).then(|| {
         format!("the stop stays, because it could not be replaced now; to cancel it anyway, run `tenure order cancel {} --force --reason WHY`", order.id)
     })
 }

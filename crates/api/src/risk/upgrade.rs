@@ -60,7 +60,9 @@ fn effects_of_level_7(state: &State) -> Vec<String> {
         "on futures an order that closes a position is sent with reduce_only if it would be refused without it",
         "fees of earlier round trips no longer lower what a strategy can sell; positions and profits stay as they are",
         "a flatten keeps a stop until its position can be closed, and on futures keeps trying until its switch is released",
-        "a restore or a recovery ends mass cancels and flattens, and a late copy of a released kill switch does nothing",
+        "a restore or a recovery ends mass cancels and flattens",
+        "a request on a switch, a mode or a breaker runs once, however late it is repeated: a script needs a new request_id each time",
+        "valid orders that keep failing are the problem orders_failing, and a stop in the report",
     ];
     let unprotected = unprotected_strategies(&state.trading().configuration).map(|strategy| {
         format!("strategies.{strategy} can lose a stop to a kill switch; afterwards set protect_positions = true there")

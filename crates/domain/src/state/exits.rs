@@ -35,7 +35,7 @@ impl State {
         let asks =
             |strategy: &Strategy| strategy.protect_positions && strategy.accounts.contains(&key.account);
         let is_asked = match self.strategy_of(key) {
-            Some(strategy) => asks(strategy),
+            Some(strategy) => strategy.protect_positions,
             None => self.trading.configuration.strategies().any(asks),
         };
         is_asked && self.is_under_protection(&key.account)

@@ -127,7 +127,7 @@ impl State {
 
         let mut stranded = Vec::new();
         for key in keys {
-            let Some(missing) = missing_name(configuration, key) else { continue };
+            let Some(missing) = configuration.missing_name(key) else { continue };
             let (quantity, open_orders) = (self.trading.quantity(key), self.exposures.own(key).orders);
             if !quantity.is_zero() || open_orders > 0 {
                 stranded.push(Stranded { position: key.clone(), missing, quantity, open_orders });
@@ -278,22 +278,4 @@ impl State {
             .map(|((account, asset), amount)| RiskProblem::FeesLeftOut { account, asset, amount })
             .collect()
     }
-}
-
-/// Returns the name for which a strategy cannot trade its position under a configuration.
-fn missing_name(configuration: &Configuration, key: &PositionKey) -> Option<Field> {
-    let Some(strategy) = configuration.strategy(key.holder.strategy()?) else { return Some(Field::Strategy) };
-    if !strategy.accounts.contains(&key.account) {
-        return Some(Field::Account);
-    }
-    if configuration
-        .account(&key.account)
-        .is_some_and(|account| !account.has_position_side(key.position_side))
-    {
-        return Some(Field::PositionSide);
-    }
-
-    let has_symbol =
-        strategy.may_trade(&key.symbol) && configuration.instrument_of(&key.account, &key.symbol).is_some();
-    (!has_symbol).then_some(Field::Symbol)
 }

@@ -23,17 +23,18 @@ impl Trading {
         self.base_fee(key).minus(self.old_fees(key))
     }
 
-    /// Counts the amount by which a position is below zero as old fees, if fees explain it. `excess_max` is the most by which the
+    /// Counts the amount by which a position is below zero as old fees, as far as fees explain it. `excess_max` is the most by which the
     /// last sale can have exceeded the position as an exit.
     pub(crate) fn write_off_fees(&mut self, key: &PositionKey, excess_max: Total) {
         let deficit = self.held(key).negated();
-        if deficit <= Total::ZERO || deficit > self.recent_fees(key) {
+        let explained = deficit.min(self.recent_fees(key));
+        if explained <= Total::ZERO {
             return;
         }
 
         // A greater deficit is a short position, unless the strategy has sold exactly what it has bought.
         if deficit <= excess_max || self.counters.position(key).is_zero() {
-            update_or_remove(&mut self.protection.old_fees, key.clone(), |fees| fees.plus(deficit));
+            update_or_remove(&mut self.protection.old_fees, key.clone(), |fees| fees.plus(explained));
         }
     }
 

@@ -58,14 +58,14 @@ impl Books {
         self.positions.get(&place).map_or(0, |position| position.quantity + position.old_fees)
     }
 
-    /// Counts the amount by which a completed sale has exceeded its position as old fees, if fees explain it.
+    /// Counts the amount by which a completed sale has exceeded its position as old fees, as far as fees explain it.
     pub(super) fn write_off_fees(&mut self, place: Place, sold: Amount) {
         let deficit = -self.held(place);
         let Some(position) = self.positions.get_mut(&place) else { return };
 
         let is_round_trip = 10 * deficit <= sold || position.quantity + position.base_fees == 0;
-        if is_round_trip && (1..=position.base_fees - position.old_fees).contains(&deficit) {
-            position.old_fees += deficit;
+        if is_round_trip {
+            position.old_fees += deficit.min(position.base_fees - position.old_fees).max(0);
         }
     }
 

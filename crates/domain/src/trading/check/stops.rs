@@ -9,6 +9,7 @@ use crate::orders::intent::Intent;
 use crate::orders::reason::{Fault, Field, Mode, Reason, Scope};
 use crate::trading::account::Account;
 use crate::trading::breaker::{Breaker, Phase};
+use crate::trading::configuration::Configuration;
 use crate::trading::controls::{Choices, Class, Control};
 use crate::trading::desk::DeskView;
 use crate::trading::scope::{PositionKey, Subject};
@@ -34,7 +35,7 @@ impl DeskView<'_> {
         objections.add(Control::ReduceOnly, intent.reduce_only.then_some(not_reducing));
     }
 
-    /// Returns the switches, modes and blocks that would refuse a market exit from a position, and a circuit breaker that is not
+    /// Returns the switches, modes, blocks and missing names that would refuse a market exit from a position, and a circuit breaker that is not
     /// closed: an exit that passes it can still fail at the exchange.
     pub(crate) fn obstacles_to_exit(
         &self,
@@ -55,9 +56,7 @@ impl DeskView<'_> {
             );
         }
 
-        if key.holder.strategy().is_some_and(|id| self.trading.configuration.strategy(id).is_none()) {
-            objections.reasons.push(Reason::Unknown(Field::Strategy));
-        }
+        objections.add_faults(self.trading.configuration.missing_name(key).map(Reason::NotPermitted));
         objections.reasons
     }
 
@@ -173,4 +172,21 @@ fn refuses(mode: Mode, objections: &Objections) -> bool {
 /// Returns the control of a mode other than normal.
 fn control_of(mode: Mode) -> Control {
     if mode == Mode::ReduceOnly { Control::ReduceOnly } else { Control::StoppingMode }
+}
+
+impl Configuration {
+    /// Returns the name for which a strategy cannot trade its position.
+    pub(crate) fn missing_name(&self, key: &PositionKey) -> Option<Field> {
+        let Some(strategy) = self.strategy(key.holder.strategy()?) else { return Some(Field::Strategy) };
+        if !strategy.accounts.contains(&key.account) {
+            return Some(Field::Account);
+        }
+        if self.account(&key.account).is_some_and(|account| !account.has_position_side(key.position_side)) {
+            return Some(Field::PositionSide);
+        }
+
+        let has_symbol =
+            strategy.may_trade(&key.symbol) && self.instrument_of(&key.account, &key.symbol).is_some();
+        (!has_symbol).then_some(Field::Symbol)
+    }
 }
