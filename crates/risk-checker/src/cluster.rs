@@ -9,7 +9,7 @@ use domain::orders::command::{
 use domain::orders::fill::Commission;
 use domain::orders::oco::{Oco, Target};
 use domain::orders::options::Options;
-use domain::orders::order::Sender;
+use domain::orders::order::{Sender, TermAndTime};
 use domain::orders::report::{OrderName, Rejection, ReportSource, Terms, VenueStatus};
 use domain::orders::table::Row;
 use domain::orders::{
@@ -101,7 +101,13 @@ impl Cluster {
         self.check_intent(&intent, mode, model.wall_ms())
     }
 
-    pub(crate) fn check_intent(&self, intent: &Intent, mode: AccountMode, wall_ms: i64) -> Vec<Reason> {
+    /// Returns the reasons against a gateway order as the cluster would send it, which can add `reduce_only`.
+    pub(crate) fn check_submission(&self, intent: Intent, wall_ms: i64) -> Vec<Reason> {
+        let present = TermAndTime { term: TERM, now: self.state.now() };
+        self.state.reasons_against(intent, Sender::Cluster, present, wall_ms)
+    }
+
+    fn check_intent(&self, intent: &Intent, mode: AccountMode, wall_ms: i64) -> Vec<Reason> {
         let now = self.state.now();
         let lease = self.state.lease(&intent.lease.key(), now).unwrap_or_default();
 

@@ -9,7 +9,6 @@ use domain::orders::options::Options;
 use domain::orders::order::Sender;
 use domain::orders::report::{OrderName, Rejection, ReportSource, Terms, Text, VenueStatus};
 use domain::orders::{self, Fill, FillKey, Intent, OrderType, Reason, Tag, TimeInForce};
-use domain::trading::account::AccountMode;
 use domain::trading::balance::{BalanceEntry, Difference};
 use domain::trading::command::TradingAction;
 use domain::trading::flatten::{Rest, RestKind};
@@ -64,7 +63,7 @@ impl Cluster {
     /// Returns the reasons of the pre-trade check against a new order, and changes nothing.
     pub(super) fn check(&self, request: &Request, model: &Model) -> Vec<Reason> {
         let intent = intent(request, NAMES.probe_key.clone(), model);
-        self.log.check_intent(&intent, AccountMode::Gateway, model.wall_ms())
+        self.log.check_submission(intent, model.wall_ms())
     }
 
     pub(super) fn finding_id(&self, wanted: Finding) -> Serial {
