@@ -42,7 +42,7 @@ impl Run {
 
     /// Asks whether the rest of a position can be closed now, by a market order or by a stop.
     pub(super) fn probe_way_out(&mut self, place: Place) {
-        let side = Side::closing(self.model.books.position(place));
+        let side = Side::closing(self.model.books.held(place));
         let room = if place.strategy.is_some() { self.model.room_for_exit(place, side) } else { 0 };
         if room > 0 {
             let pricing = if self.model.now_ms % 4 < 2 { Pricing::Market } else { Pricing::Stop(STOP_PRICE) };
@@ -55,7 +55,7 @@ impl Run {
         if place.strategy.is_none() {
             return;
         }
-        let closing = Side::closing(self.model.books.position(place));
+        let closing = Side::closing(self.model.books.held(place));
         let beyond = self.model.room_for_exit(place, closing) + LOT;
         self.probe_order(Request { reduce_only: true, ..self.request(place, closing, beyond) });
 
@@ -219,7 +219,7 @@ impl Run {
 
         let spares_exits =
             [Control::ReduceOnly, Control::DailyLoss].map(|control| verdict.refusing.contains(control));
-        let position = self.model.books.position(request.place);
+        let position = self.model.books.held(request.place);
         if !spares_exits.contains(&true) || position == 0 || request.side != Side::closing(position) {
             return;
         }
