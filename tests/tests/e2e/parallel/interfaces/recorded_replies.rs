@@ -29,7 +29,7 @@ const LAST_METRIC: &str = "tenure_cluster_failure_tolerance ";
 const VARYING: &str = "api applied at authorized_serial changes client_order_id cluster_id commands_waiting committed day http id issued_at \
      last_log level list_id log_bytes message newest_level next not_canceled_orders order_id other_leg_id peer pid proof \
      purged_index redis remaining_ms retry-after retry_after_ms revision sentinel serial snapshot_index stage submitted_at \
-     tenure-cluster-id tenure-log-index tenure-serial tenure-term term timestamp_ms token updated_at version";
+     tenure-cluster-id tenure-log-index tenure-serial tenure-term term timestamp_ms token updated_at version warnings";
 
 /// Redis commands whose replies contain times, tokens or addresses.
 const MEASURING: &str = "CLIENT EXPIRETIME HELLO LEASE.ACQUIRE LEASE.INFO LEASE.LEADER LEASE.RENEW LEASE.TOKEN PEXPIRETIME PTTL TTL";
