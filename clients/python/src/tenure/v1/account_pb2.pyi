@@ -129,6 +129,8 @@ class Position(google.protobuf.message.Message):
     POSITION_SIDE_FIELD_NUMBER: builtins.int
     FUNDING_FIELD_NUMBER: builtins.int
     MARGIN_FIELD_NUMBER: builtins.int
+    COVERED_QUANTITY_FIELD_NUMBER: builtins.int
+    STOP_PRICE_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     """Unset: the whole account."""
@@ -151,6 +153,10 @@ class Position(google.protobuf.message.Message):
     """BOTH on Spot and in one-way mode. This and the rest since 0.4.0."""
     funding: builtins.str
     """Only on futures: funding received, less funding and liquidation fees paid."""
+    covered_quantity: builtins.str
+    """The part of the position that confirmed stop-loss orders would close, without a sign. This and the rest since 0.5.0."""
+    stop_price: builtins.str
+    """The nearest of their stop prices. Unset without cover, and if all of them trail at the exchange."""
     @property
     def fees(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
         """Fees by asset."""
@@ -182,17 +188,23 @@ class Position(google.protobuf.message.Message):
         position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
         funding: builtins.str | None = ...,
         margin: global___PositionMargin | None = ...,
+        covered_quantity: builtins.str | None = ...,
+        stop_price: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_cost", b"_cost", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_strategy", b"_strategy", "cost", b"cost", "funding", b"funding", "margin", b"margin", "price", b"price", "profit", b"profit", "strategy", b"strategy"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cost", b"_cost", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_strategy", b"_strategy", "account", b"account", "by_hand", b"by_hand", "cost", b"cost", "fees", b"fees", "funding", b"funding", "limits", b"limits", "margin", b"margin", "open_buy", b"open_buy", "open_sell", b"open_sell", "position_side", b"position_side", "price", b"price", "profit", b"profit", "quantity", b"quantity", "restored", b"restored", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "cost", b"cost", "covered_quantity", b"covered_quantity", "funding", b"funding", "margin", b"margin", "price", b"price", "profit", b"profit", "stop_price", b"stop_price", "strategy", b"strategy"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "account", b"account", "by_hand", b"by_hand", "cost", b"cost", "covered_quantity", b"covered_quantity", "fees", b"fees", "funding", b"funding", "limits", b"limits", "margin", b"margin", "open_buy", b"open_buy", "open_sell", b"open_sell", "position_side", b"position_side", "price", b"price", "profit", b"profit", "quantity", b"quantity", "restored", b"restored", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_cost", b"_cost"]) -> typing.Literal["cost"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_covered_quantity", b"_covered_quantity"]) -> typing.Literal["covered_quantity"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_funding", b"_funding"]) -> typing.Literal["funding"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_profit", b"_profit"]) -> typing.Literal["profit"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_stop_price", b"_stop_price"]) -> typing.Literal["stop_price"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_strategy", b"_strategy"]) -> typing.Literal["strategy"] | None: ...
 
@@ -324,6 +336,43 @@ class AdjustPositionRequest(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
 
 global___AdjustPositionRequest = AdjustPositionRequest
+
+@typing.final
+class AcknowledgeLostStopRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ACCOUNT_FIELD_NUMBER: builtins.int
+    STRATEGY_FIELD_NUMBER: builtins.int
+    SYMBOL_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    account: builtins.str
+    strategy: builtins.str
+    """Empty: the position of the account, whose restored stop is lost."""
+    symbol: builtins.str
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    """As in NewOrder."""
+    request_id: builtins.bytes
+    """As in AdjustPositionRequest."""
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason:
+        """Required. Kept in the audit history."""
+
+    def __init__(
+        self,
+        *,
+        account: builtins.str = ...,
+        strategy: builtins.str = ...,
+        symbol: builtins.str = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+        request_id: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "position_side", b"position_side", "reason", b"reason", "request_id", b"request_id", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+
+global___AcknowledgeLostStopRequest = AcknowledgeLostStopRequest
 
 @typing.final
 class AdjustPositionResponse(google.protobuf.message.Message):

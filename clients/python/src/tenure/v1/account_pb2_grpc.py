@@ -26,6 +26,11 @@ class AccountServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_account__pb2.AdjustPositionRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_account__pb2.AdjustPositionResponse.FromString,
                 )
+        self.AcknowledgeLostStop = channel.unary_unary(
+                '/tenure.v1.AccountService/AcknowledgeLostStop',
+                request_serializer=tenure_dot_v1_dot_account__pb2.AcknowledgeLostStopRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_account__pb2.PositionsResponse.FromString,
+                )
         self.Balances = channel.unary_unary(
                 '/tenure.v1.AccountService/Balances',
                 request_serializer=tenure_dot_v1_dot_account__pb2.BalancesRequest.SerializeToString,
@@ -66,6 +71,14 @@ class AccountServiceServicer(object):
 
     def AdjustPosition(self, request, context):
         """Assigns a quantity to a strategy, or returns one to the account's holdings. Needs a reason.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def AcknowledgeLostStop(self, request, context):
+        """Accepts that a position has lost its stop, which ends that problem. Fails with NOT_FOUND if it has no such problem. Needs a reason
+        and feature level 7. Since 0.5.0.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -119,6 +132,11 @@ def add_AccountServiceServicer_to_server(servicer, server):
                     servicer.AdjustPosition,
                     request_deserializer=tenure_dot_v1_dot_account__pb2.AdjustPositionRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_account__pb2.AdjustPositionResponse.SerializeToString,
+            ),
+            'AcknowledgeLostStop': grpc.unary_unary_rpc_method_handler(
+                    servicer.AcknowledgeLostStop,
+                    request_deserializer=tenure_dot_v1_dot_account__pb2.AcknowledgeLostStopRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_account__pb2.PositionsResponse.SerializeToString,
             ),
             'Balances': grpc.unary_unary_rpc_method_handler(
                     servicer.Balances,
@@ -187,6 +205,23 @@ class AccountService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.AccountService/AdjustPosition',
             tenure_dot_v1_dot_account__pb2.AdjustPositionRequest.SerializeToString,
             tenure_dot_v1_dot_account__pb2.AdjustPositionResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def AcknowledgeLostStop(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.AccountService/AcknowledgeLostStop',
+            tenure_dot_v1_dot_account__pb2.AcknowledgeLostStopRequest.SerializeToString,
+            tenure_dot_v1_dot_account__pb2.PositionsResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

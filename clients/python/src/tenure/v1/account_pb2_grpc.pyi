@@ -38,6 +38,14 @@ class AccountServiceStub:
     ]
     """Assigns a quantity to a strategy, or returns one to the account's holdings. Needs a reason."""
 
+    AcknowledgeLostStop: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.account_pb2.AcknowledgeLostStopRequest,
+        tenure.v1.account_pb2.PositionsResponse,
+    ]
+    """Accepts that a position has lost its stop, which ends that problem. Fails with NOT_FOUND if it has no such problem. Needs a reason
+    and feature level 7. Since 0.5.0.
+    """
+
     Balances: grpc.UnaryUnaryMultiCallable[
         tenure.v1.account_pb2.BalancesRequest,
         tenure.v1.account_pb2.BalancesResponse,
@@ -84,6 +92,14 @@ class AccountServiceAsyncStub:
         tenure.v1.account_pb2.AdjustPositionResponse,
     ]
     """Assigns a quantity to a strategy, or returns one to the account's holdings. Needs a reason."""
+
+    AcknowledgeLostStop: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.account_pb2.AcknowledgeLostStopRequest,
+        tenure.v1.account_pb2.PositionsResponse,
+    ]
+    """Accepts that a position has lost its stop, which ends that problem. Fails with NOT_FOUND if it has no such problem. Needs a reason
+    and feature level 7. Since 0.5.0.
+    """
 
     Balances: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.account_pb2.BalancesRequest,
@@ -135,6 +151,16 @@ class AccountServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.account_pb2.AdjustPositionResponse, collections.abc.Awaitable[tenure.v1.account_pb2.AdjustPositionResponse]]:
         """Assigns a quantity to a strategy, or returns one to the account's holdings. Needs a reason."""
+
+    @abc.abstractmethod
+    def AcknowledgeLostStop(
+        self,
+        request: tenure.v1.account_pb2.AcknowledgeLostStopRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.account_pb2.PositionsResponse, collections.abc.Awaitable[tenure.v1.account_pb2.PositionsResponse]]:
+        """Accepts that a position has lost its stop, which ends that problem. Fails with NOT_FOUND if it has no such problem. Needs a reason
+        and feature level 7. Since 0.5.0.
+        """
 
     @abc.abstractmethod
     def Balances(

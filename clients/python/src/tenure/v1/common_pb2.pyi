@@ -406,7 +406,9 @@ class Flatten(google.protobuf.message.Message):
 
     @property
     def rests(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___LeftPosition]:
-        """The positions that the cluster has given up, on accounts that are no longer pending. They keep their stops on futures."""
+        """The positions that the cluster could not close, on accounts that are no longer pending. They keep their stops, and shrink with
+        later trades. On futures the leader keeps trying.
+        """
 
     @property
     def direct(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___LeftPosition]:

@@ -381,6 +381,8 @@ class Strategy(google.protobuf.message.Message):
     CANCEL_AFTER_LEASE_LOSS_MS_FIELD_NUMBER: builtins.int
     KEEP_STOPS_FIELD_NUMBER: builtins.int
     STANDBYS_MIN_FIELD_NUMBER: builtins.int
+    PROTECT_POSITIONS_FIELD_NUMBER: builtins.int
+    STOP_REQUIRED_FIELD_NUMBER: builtins.int
     id: builtins.str
     lease: builtins.str
     """The lease that a bot must hold to trade the strategy."""
@@ -392,6 +394,10 @@ class Strategy(google.protobuf.message.Message):
     """Those cancels leave the protective stops of the strategy's positions. Since 0.4.0."""
     standbys_min: builtins.int
     """The number of processes that must wait for the lease, at most 16. Fewer are a problem. Since 0.4.0."""
+    protect_positions: builtins.bool
+    """Keeps the cluster's controls from taking the stop or the exit of a position. Needs feature level 7. Since 0.5.0."""
+    stop_required: builtins.bool
+    """A position without a stop for 30 s is a problem. Needs feature level 7. Since 0.5.0."""
     @property
     def accounts(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
         """The accounts that it may trade on. At least one."""
@@ -420,9 +426,11 @@ class Strategy(google.protobuf.message.Message):
         cancel_after_lease_loss_ms: builtins.int | None = ...,
         keep_stops: builtins.bool = ...,
         standbys_min: builtins.int = ...,
+        protect_positions: builtins.bool = ...,
+        stop_required: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "limits", b"limits"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "accounts", b"accounts", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "id", b"id", "keep_stops", b"keep_stops", "lease", b"lease", "limits", b"limits", "standbys_min", b"standbys_min", "symbol_limits", b"symbol_limits", "symbols", b"symbols"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "accounts", b"accounts", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "id", b"id", "keep_stops", b"keep_stops", "lease", b"lease", "limits", b"limits", "protect_positions", b"protect_positions", "standbys_min", b"standbys_min", "stop_required", b"stop_required", "symbol_limits", b"symbol_limits", "symbols", b"symbols"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms"]) -> typing.Literal["cancel_after_lease_loss_ms"] | None: ...
 
 global___Strategy = Strategy
@@ -773,6 +781,7 @@ class PlanFlattenResponse(google.protobuf.message.Message):
     HEADER_FIELD_NUMBER: builtins.int
     ORDERS_FIELD_NUMBER: builtins.int
     LEFT_FIELD_NUMBER: builtins.int
+    WARNINGS_FIELD_NUMBER: builtins.int
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
     @property
@@ -783,15 +792,20 @@ class PlanFlattenResponse(google.protobuf.message.Message):
     def left(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.LeftPosition]:
         """The positions of direct accounts, and quantities below the exchange's minimum."""
 
+    @property
+    def warnings(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """For people: known obstacles that would delay the orders, and sales that take an account further from zero. Since 0.5.0."""
+
     def __init__(
         self,
         *,
         header: tenure.v1.common_pb2.ReplyHeader | None = ...,
         orders: collections.abc.Iterable[global___PlannedClose] | None = ...,
         left: collections.abc.Iterable[tenure.v1.common_pb2.LeftPosition] | None = ...,
+        warnings: collections.abc.Iterable[builtins.str] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["header", b"header", "left", b"left", "orders", b"orders"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["header", b"header", "left", b"left", "orders", b"orders", "warnings", b"warnings"]) -> None: ...
 
 global___PlanFlattenResponse = PlanFlattenResponse
 

@@ -759,7 +759,8 @@ class Order(google.protobuf.message.Message):
         - `fills_omitted`: `fills` is incomplete. The reply to a write lists none of more than 1,024; other calls list up to 10,000.
         - `archived`: moved to the history. The reply to a write then has only the key and the filled quantity; Get returns the rest.
         - `unconfirmed`: the status or the filled quantity rests on a bot's report alone.
-        - `closing`: a kill switch has sent the order to close a position. Since 0.4.0.
+        - `closing`: a kill switch has sent the order to close a position, or to replace a stop that it has canceled. Since 0.4.0.
+        - `made_reducing`: the cluster has added `reduce_only`, because the order could pass only as an exit. Since 0.5.0.
         """
 
     @property
@@ -1243,6 +1244,32 @@ class CancelResponse(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_window_ms", b"_window_ms"]) -> typing.Literal["window_ms"] | None: ...
 
 global___CancelResponse = CancelResponse
+
+@typing.final
+class ForceCancelRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ORDER_ID_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    order_id: builtins.int
+    request_id: builtins.bytes
+    """As in SubmitRequest."""
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason:
+        """Required. Kept in the audit history."""
+
+    def __init__(
+        self,
+        *,
+        order_id: builtins.int = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+        request_id: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["order_id", b"order_id", "reason", b"reason", "request_id", b"request_id"]) -> None: ...
+
+global___ForceCancelRequest = ForceCancelRequest
 
 @typing.final
 class ResolveRequest(google.protobuf.message.Message):

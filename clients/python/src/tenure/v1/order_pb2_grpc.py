@@ -85,6 +85,11 @@ class OrderServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_order__pb2.ResolveRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_order__pb2.ResolveResponse.FromString,
                 )
+        self.ForceCancel = channel.unary_unary(
+                '/tenure.v1.OrderService/ForceCancel',
+                request_serializer=tenure_dot_v1_dot_order__pb2.ForceCancelRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_order__pb2.CancelResponse.FromString,
+                )
 
 
 class OrderServiceServicer(object):
@@ -205,6 +210,14 @@ class OrderServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ForceCancel(self, request, context):
+        """Cancels an order of a gateway account on the word of an operator, without a lease and in any mode, also a stop that its bot must
+        keep. Since 0.5.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_OrderServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -277,6 +290,11 @@ def add_OrderServiceServicer_to_server(servicer, server):
                     servicer.Resolve,
                     request_deserializer=tenure_dot_v1_dot_order__pb2.ResolveRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_order__pb2.ResolveResponse.SerializeToString,
+            ),
+            'ForceCancel': grpc.unary_unary_rpc_method_handler(
+                    servicer.ForceCancel,
+                    request_deserializer=tenure_dot_v1_dot_order__pb2.ForceCancelRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_order__pb2.CancelResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -524,5 +542,22 @@ class OrderService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.OrderService/Resolve',
             tenure_dot_v1_dot_order__pb2.ResolveRequest.SerializeToString,
             tenure_dot_v1_dot_order__pb2.ResolveResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ForceCancel(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.OrderService/ForceCancel',
+            tenure_dot_v1_dot_order__pb2.ForceCancelRequest.SerializeToString,
+            tenure_dot_v1_dot_order__pb2.CancelResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

@@ -143,6 +143,14 @@ class OrderServiceStub:
     unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange. Since 0.2.0.
     """
 
+    ForceCancel: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.order_pb2.ForceCancelRequest,
+        tenure.v1.order_pb2.CancelResponse,
+    ]
+    """Cancels an order of a gateway account on the word of an operator, without a lease and in any mode, also a stop that its bot must
+    keep. Since 0.5.0.
+    """
+
 class OrderServiceAsyncStub:
     """Records, authorises, cancels and shows orders."""
 
@@ -254,6 +262,14 @@ class OrderServiceAsyncStub:
     """Resolves an order on the word of an operator, who has checked it at the exchange. Closes an order that is unknown or
     forgotten, books the executed quantity of missing fills, and accepts contradictions. Fails with ORDER_STATE if the order is not
     unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange. Since 0.2.0.
+    """
+
+    ForceCancel: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.order_pb2.ForceCancelRequest,
+        tenure.v1.order_pb2.CancelResponse,
+    ]
+    """Cancels an order of a gateway account on the word of an operator, without a lease and in any mode, also a stop that its bot must
+    keep. Since 0.5.0.
     """
 
 class OrderServiceServicer(metaclass=abc.ABCMeta):
@@ -395,6 +411,16 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
         """Resolves an order on the word of an operator, who has checked it at the exchange. Closes an order that is unknown or
         forgotten, books the executed quantity of missing fills, and accepts contradictions. Fails with ORDER_STATE if the order is not
         unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange. Since 0.2.0.
+        """
+
+    @abc.abstractmethod
+    def ForceCancel(
+        self,
+        request: tenure.v1.order_pb2.ForceCancelRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.order_pb2.CancelResponse, collections.abc.Awaitable[tenure.v1.order_pb2.CancelResponse]]:
+        """Cancels an order of a gateway account on the word of an operator, without a lease and in any mode, also a stop that its bot must
+        keep. Since 0.5.0.
         """
 
 def add_OrderServiceServicer_to_server(servicer: OrderServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
