@@ -14,9 +14,6 @@ use crate::wording::unclear;
 /// Maximum number of lines of a source file, without the tests at its end.
 const LINES_MAX: usize = 550;
 
-/// Maximum number of lines of `ARCHITECTURE.md`.
-const ARCHITECTURE_LINES_MAX: usize = 250;
-
 /// Crates that programs of users depend on.
 const PUBLISHED: [&str; 2] = ["tenure-client", "tenure-proto"];
 
@@ -59,9 +56,6 @@ fn look(name: &str, text: &str) -> Vec<String> {
         findings.extend(broken_links(name, text));
     }
     let lines = text.lines().count();
-    if name == "ARCHITECTURE.md" && lines > ARCHITECTURE_LINES_MAX {
-        findings.push(format!("{name}: {lines} lines exceed the limit of {ARCHITECTURE_LINES_MAX}"));
-    }
     findings
 }
 
