@@ -55,7 +55,6 @@ fn look(name: &str, text: &str) -> Vec<String> {
     if name.ends_with(".md") {
         findings.extend(broken_links(name, text));
     }
-    let lines = text.lines().count();
     findings
 }
 
