@@ -115,6 +115,7 @@ fn add_gateway_accounts(desk: &mut Value) {
     for account in [ACCOUNT, STUCK] {
         desk["accounts"][account] = json!({"venue": VENUE, "mode": "gateway", "window_ms": WINDOW_MS});
     }
+    desk["accounts"][STUCK]["close_on_unknown"] = true.into();
     desk["strategies"]["manual"] = json!({"accounts": [ACCOUNT, STUCK], "lease": "manual"});
 }
 
