@@ -61,7 +61,7 @@ impl Controller {
         ready
     }
 
-    /// Cancels the reinstated stops that give way to a strategy's order. Fails unless their coins are free then: together with
+    /// Cancels the reinstated or restored stops that give way to a strategy's order. Fails unless their coins are free then: together with
     /// such a stop the order would sell more than the position.
     pub(crate) async fn make_way(&self, term: u64, order: &Order) -> Result<(), NotSentReason> {
         let stops = self.0.replica.local().stops_giving_way(order);
@@ -72,7 +72,7 @@ impl Controller {
             let closed = self.order(id).filter(|stop| stop.end_at_venue().is_some());
             if closed.map(|stop| stop.filled_quantity()) != filled {
                 return Err(NotSentReason(format!(
-                    "stop order {id}, which a flatten has placed, could not be canceled first; check the position, and retry"
+                    "stop order {id}, which locks the coins, could not be canceled first; check the position, and retry"
                 )));
             }
         }

@@ -159,14 +159,17 @@ scripts! { Script, "tests/desk_log",
     resolve_unknown
     restore_ends_flatten
     restored
+    restored_stop_gives_way
     restored_stop_is_kept
     rounded_amounts
     sale_by_hand
     stop_for_part_of_position
     stop_is_lost
+    stop_is_lost_with_its_exit
     stop_is_moved
     stop_is_moved_again
     stop_is_required
+    stop_outlasts_sale_by_hand
     stop_outlasts_unsent_replacement
     stop_passes_kill_switch
     stop_stays_under_obstacles

@@ -157,9 +157,8 @@ impl AccountService for Accounts {
                     position::all_to_wire(&state, position::in_symbol(&state, &key.account, &key.symbol));
                 Ok(Response::new(v1::PositionsResponse { header: Some(header), positions }))
             }
-            TradingAnswer::Unknown => {
-                Err(Reason::NotFound.status(format!("{} has not lost a stop", named(&key))))
-            }
+            TradingAnswer::Unknown => Err(Reason::NotFound
+                .status(format!("{} has no lost stop; in hedge mode, name the position side", named(&key)))),
             _ => Err(reused_request_id()),
         }
     }

@@ -101,7 +101,7 @@ fn kept_stop_hint(order: &Order, sender: Sender, reasons: &[OrderReason]) -> Opt
     let is_of_stop = order.is_stop_loss() || order.is_target() || order.list().is_some();
     let is_obstacle = |reason: &OrderReason| match reason {
         OrderReason::NotPermitted(field) => *field != Field::Order,
-        _ => reason.is_temporary() || reason.retry_ms().is_some(),
+        _ => reason.is_temporary() || reason.spares_exits() || reason.retry_ms().is_some(),
     };
 
     (is_of_stop && reasons.iter().all(is_obstacle) && sender == Sender::Cluster).then(|| {

@@ -4,7 +4,7 @@ use domain::limits::UNCOVERED_MS_MAX;
 use domain::orders::{OrderId, PositionSide, explanation};
 use domain::state::LostStop;
 use domain::trading::protection::StopEnd;
-use domain::trading::{PositionKey, Total};
+use domain::trading::{Holder, PositionKey, Total, Unassigned};
 use domain::{State, level};
 
 use super::{RiskCode, lease_name, named};
@@ -93,6 +93,16 @@ fn closing_command(state: &State, position: &PositionKey) -> String {
     let Some(strategy) = holder.strategy() else {
         return format!("first assign it, as listed by tenure reconcile report --account {account}");
     };
+
+    // A second sale would come from the holdings.
+    let desk = state.desk();
+    if !desk.unassigned_against(position, desk.closing_side(position), Unassigned::ByHand).is_zero() {
+        let by = state.trading().quantity(&position.held_by(Holder::ByHand));
+        return format!(
+            "if trades by hand have closed it, run tenure position adjust {} --strategy {strategy} --from by-hand --by {by} --reason WHY",
+            options(position)
+        );
+    }
 
     // The order needs the lease, and passes no switch. A flatten needs neither.
     if !state.can_be_closed_by_hand(position) {

@@ -86,7 +86,8 @@ impl State {
         let key = PositionKey::of(intent);
         let mut open = self.orders.open_in(&key.account, &key.symbol);
         open.retain(|order| {
-            order.position_key() == key && order.side() == Some(intent.side) && Some(order.id) != replaced
+            let competes = order.position_key() == key || order.restored_id().is_some();
+            competes && order.side() == Some(intent.side) && Some(order.id) != replaced
         });
         open.sort_by_key(|order| order.is_open());
 

@@ -8,6 +8,7 @@ use crate::Decimal;
 use crate::orders::intent::Side;
 use crate::orders::order::Order;
 use crate::orders::table::Row;
+use crate::trading::exit::excess_max;
 use crate::trading::position::Position;
 use crate::trading::{Holder, Market, PositionKey, Total};
 
@@ -110,6 +111,26 @@ impl State {
 
         let stops = self.own_cover(&restored, counts);
         Cover { quantity: stops.quantity.minus(taken), ..stops }
+    }
+
+    /// Returns the plain restored stops on Spot that can only be this strategy's: no other has an uncovered position of their size.
+    pub(super) fn restored_stops_of(&self, key: &PositionKey) -> Vec<Row> {
+        let restored = key.held_by(Holder::Restored);
+        if self.exposures.own(&restored).orders == 0 || !self.protects(key) {
+            return Vec::new();
+        }
+
+        let desk = self.desk();
+        let others = desk.strategies_beside(key).filter(|other| *other != key);
+        let uncovered = others.map(|other| self.own_cover(other, &|_| true).uncovered);
+        let greatest = uncovered.fold(self.trading.held(&restored), Total::max);
+
+        let fits_no_other = |stop: &Order| {
+            Total::from(stop.open_quantity().unwrap_or_default()) > greatest.plus(excess_max(greatest))
+        };
+        let plain =
+            self.stop_losses(&restored).filter(|stop| stop.market == Market::Spot && stop.list().is_none());
+        plain.filter(|stop| stop.side() == Some(Side::Sell) && fits_no_other(stop)).cloned().collect()
     }
 
     /// Returns the open stop-loss orders against a position that nobody has canceled. The venue has one futures position for the

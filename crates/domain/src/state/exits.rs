@@ -190,6 +190,9 @@ impl State {
 
         let mut reasons = desk.obstacles_to_exit(&key, trader, request);
         reasons.extend(self.disagreement());
+        if reasons.is_empty() {
+            reasons = self.reasons_against_successor(&key, stop, request);
+        }
 
         // The bot could neither sell nor protect coins that belong to no strategy yet.
         if key.holder == Holder::Restored
@@ -206,6 +209,24 @@ impl State {
         }
 
         if !reasons.is_empty() && self.is_needed(&key, stop) { reasons } else { Vec::new() }
+    }
+
+    /// Returns the controls that would refuse the next stop as an entry, because unassigned trades may have closed the position.
+    fn reasons_against_successor(
+        &self,
+        key: &PositionKey,
+        stop: &Order,
+        request: &CheckContext<'_>,
+    ) -> Vec<Reason> {
+        let desk = self.desk();
+        let in_doubt =
+            stop.intent().filter(|intent| !desk.all_unassigned_against(key, intent.side).is_zero());
+        let Some(intent) = in_doubt else { return Vec::new() };
+        let Some(overlap) = self.conditional_overlap(stop, intent) else { return Vec::new() };
+
+        let mut reasons = desk.replace(intent, overlap, intent, request).err().unwrap_or_default();
+        reasons.retain(Reason::spares_exits);
+        reasons
     }
 
     /// Returns the message rates without room for a cancel and an order. They pass at the latest when the allowance has room again.

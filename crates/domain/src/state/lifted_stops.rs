@@ -168,12 +168,12 @@ impl State {
         (intent.faults().is_empty() && self.known(&intent).is_none()).then_some(intent)
     }
 
-    /// Runs `submit` for a strategy's order. If the order is an exit that needs the coins of reinstated stops, it is checked without
-    /// them, and its authorisation lifts them. The bot has not placed these stops, so it would never cancel them.
+    /// Runs `submit` for a strategy's order. If the order is an exit that needs the coins of reinstated or restored stops, it is
+    /// checked without them, and its authorisation lifts them. The bot does not know these stops, so it would never cancel them.
     pub(super) fn submit_past_stops(
         &mut self,
         at: Position,
-        stops: Vec<Row>,
+        (key, stops): (&PositionKey, Vec<Row>),
         submit: impl FnOnce(&mut Self) -> OrderAnswer,
     ) -> OrderAnswer {
         for stop in &stops {
@@ -186,7 +186,7 @@ impl State {
 
         if matches!(answer, OrderAnswer::Authorized { .. }) {
             for stop in stops {
-                self.note_lifted(stop.id, stop.position_key());
+                self.note_lifted(stop.id, key.clone());
                 self.cancel_with_other_leg(at, (*stop).clone(), StopEnd::ByBot);
             }
         }
@@ -257,9 +257,9 @@ impl State {
         reasons
     }
 
-    /// Returns the reinstated stops without which a new order is an exit.
+    /// Returns the reinstated and the restored stops without which a new order is an exit.
     pub(super) fn stops_in_the_way(&self, intent: &Intent) -> Vec<Row> {
-        if self.trading.switches.lifted_stops.is_empty() || intent.side != Side::Sell {
+        if intent.side != Side::Sell {
             return Vec::new();
         }
 
@@ -269,6 +269,11 @@ impl State {
             .map(|(stop, _)| stop.clone())
             .collect();
         stops.retain(|stop| stop.is_closing && stop.end_at_venue().is_none() && self.is_gateway_order(stop));
+        stops.extend(self.restored_stops_of(&PositionKey::of(intent)));
+        if stops.is_empty() {
+            return stops;
+        }
+
         let locked: Total = stops.iter().filter_map(|stop| stop.open_quantity()).map(Total::from).sum();
 
         let is_exit =
@@ -286,7 +291,7 @@ impl State {
         }
 
         let lifted = self.lifted_stops_of(&order.position_key()).into_iter();
-        let open = lifted.filter(|(stop, _)| stop.is_closing && stop.end_at_venue().is_none());
+        let open = lifted.filter(|(stop, _)| is_unknown_to_bot(stop) && stop.end_at_venue().is_none());
         let cancels = open.filter_map(|(stop, lifted)| Some((stop.id, lifted.cancel?)));
         cancels
             .filter(|(_, cancel)| {
@@ -317,7 +322,13 @@ impl State {
                 && order.side() == stop.side()
                 && order.position_key() == *key
         };
-        let is_replaced = stop.is_closing && self.orders.resting(&key.account, &key.symbol).any(is_successor);
+        let is_replaced =
+            is_unknown_to_bot(stop) && self.orders.resting(&key.account, &key.symbol).any(is_successor);
         is_missing && !is_replaced && self.is_closed_by(key, Side::Sell)
     }
+}
+
+/// Returns whether a flatten has placed a stop, or a restore has lost the id under which its bot knew it.
+fn is_unknown_to_bot(stop: &Order) -> bool {
+    stop.is_closing || stop.restored_id().is_some()
 }

@@ -151,7 +151,7 @@ impl State {
                 self.note_canceled_stop(&leg);
             }
             if is_first_cancel && status != Status::Denied {
-                self.note_ended_stop(&leg, end);
+                self.note_ended_order(&leg, end);
             }
             self.put_order(leg);
         }

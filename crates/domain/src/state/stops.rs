@@ -1,6 +1,6 @@
 //! Protective stops: finds the stops that cover a position, for the cancels that must leave them or say that they do not.
 //!
-//! A stop that stays must never sell more than the position, so the choice is made again whenever the position shrinks. On
+//! A stop that stays must not sell much more than the position, so the choice is made again whenever the position shrinks. On
 //! futures the venue enforces that, so every reducing stop is a protective one.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,7 +80,11 @@ impl State {
 
             if is_covered(order) {
                 let fits = protectable > Total::ZERO && committed.plus(added) <= protectable;
-                if !order.is_stop() || !fits {
+
+                // A position that has shrunk keeps its only stop, as long as that would leave it nearer to zero.
+                let is_only_stop = order.is_stop_loss() && committed.is_zero() && self.protects(key);
+                let is_better_than_none = is_only_stop && added < protectable.plus(protectable);
+                if !order.is_stop() || !(fits || is_better_than_none) {
                     continue;
                 }
                 stops.insert(order.id);

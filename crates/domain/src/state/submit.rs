@@ -16,6 +16,7 @@ use crate::orders::reason::Reason;
 use crate::orders::status::Status;
 use crate::trading::check::{Checked, Overlap};
 use crate::trading::records::Trading;
+use crate::trading::scope::PositionKey;
 use crate::trading::venue::Valuation;
 use crate::{Answer, Position, Refusal, level};
 
@@ -68,11 +69,13 @@ impl State {
 
         let submission = self.prepared(self.present(at), Submission { legs, sender: submit.sender, wall_ms });
         let stops = self.stops_in_the_way(&submission.legs[0]);
-        let answer = self.submit_past_stops(at, stops, |state| match state.known_legs(&submission.legs) {
-            Err(reason) => OrderAnswer::Refused { reasons: vec![reason] },
-            Ok(ids) if ids.is_empty() => state.submit_new(at, submission, submit.hold_ms),
-            Ok(ids) => state.submit_again(at, &ids, submission),
-        });
+        let key = PositionKey::of(&submission.legs[0]);
+        let answer =
+            self.submit_past_stops(at, (&key, stops), |state| match state.known_legs(&submission.legs) {
+                Err(reason) => OrderAnswer::Refused { reasons: vec![reason] },
+                Ok(ids) if ids.is_empty() => state.submit_new(at, submission, submit.hold_ms),
+                Ok(ids) => state.submit_again(at, &ids, submission),
+            });
         Ok(Answer::Order(Box::new(answer)))
     }
 

@@ -24,7 +24,7 @@ impl State {
         let is_unfilled = end.is_some_and(|end| end != Status::Filled);
         if is_unfilled && order.venue.is_alive() {
             // A cancel by an operator or by the cluster was recorded when it was authorised.
-            self.note_ended_stop(
+            self.note_ended_order(
                 order,
                 if order.cancels.is_empty() { StopEnd::AtExchange } else { StopEnd::ByBot },
             );
@@ -56,8 +56,16 @@ impl State {
         self.note_failure(intent, overlap.added_quantity(intent.quantity.into()), name.map(Text::new));
     }
 
-    /// Records that a stop-loss gives no cover any more. Any other order changes nothing.
-    pub(super) fn note_ended_stop(&mut self, stop: &Order, end: StopEnd) {
+    /// Records that an order has ended unfilled, or is being canceled. It can be a stop, or the exit for which a bot gave one up.
+    pub(super) fn note_ended_order(&mut self, order: &Order, end: StopEnd) {
+        if order.is_stop_loss() {
+            self.note_ended_stop(order, end);
+        } else if let Some(intent) = order.intent().filter(|_| end != StopEnd::ByBot) {
+            self.note_not_replaced(intent);
+        }
+    }
+
+    fn note_ended_stop(&mut self, stop: &Order, end: StopEnd) {
         let Some(key) = self.position_behind(stop) else { return };
         let cover = self.cover_by(&key, &|other| other.id != stop.id && other.venue.is_alive());
 
@@ -96,19 +104,9 @@ impl State {
     /// Records that an order has failed, if it is against its position. `added` is the part of its quantity that the open orders do
     /// not contain. Without a `cause` it does not count as a failed exit.
     fn note_failure(&mut self, intent: &Intent, added: Total, cause: Option<Text>) {
-        // After a restore the bot may have canceled a restored stop, whose position is not its own yet.
-        let key = PositionKey::of(intent);
-        for key in [&key, &key.held_by(Holder::Restored)] {
-            let watch =
-                self.trading.protection.watches.get_mut(key).filter(|watch| watch.side == intent.side);
-            if let Some(stop) = watch.and_then(|watch| watch.ended_stop.as_mut())
-                && stop.end == StopEnd::ByBot
-            {
-                stop.end = StopEnd::NotReplaced;
-                self.trading_touched.records = true;
-            }
-        }
+        self.note_not_replaced(intent);
 
+        let key = PositionKey::of(intent);
         let Some(cause) = cause.filter(|_| self.is_needed_exit(&key, intent, added)) else { return };
         let now = self.now;
         self.change_watch(&key, |watch| {
@@ -121,6 +119,22 @@ impl State {
             let first_at = recent.map_or(now, |failed| failed.first_at);
             watch.failed_exits = Some(FailedExits { first_at, last_at: now, are_stops, cause });
         });
+    }
+
+    /// Records that an order has not taken the place of the stop that its bot has canceled.
+    fn note_not_replaced(&mut self, intent: &Intent) {
+        // After a restore the bot may have canceled a restored stop, whose position is not its own yet.
+        let key = PositionKey::of(intent);
+        for key in [&key, &key.held_by(Holder::Restored)] {
+            let watch =
+                self.trading.protection.watches.get_mut(key).filter(|watch| watch.side == intent.side);
+            if let Some(stop) = watch.and_then(|watch| watch.ended_stop.as_mut())
+                && stop.end == StopEnd::ByBot
+            {
+                stop.end = StopEnd::NotReplaced;
+                self.trading_touched.records = true;
+            }
+        }
     }
 
     /// Returns whether an order would make a position smaller, or give it a stop that it lacks.
@@ -225,8 +239,10 @@ fn failure_of(order: &Order, intent: &Intent, end: Option<Status>) -> Option<Tex
     }
 
     let status = end.or((!evidence.unknown.is_empty()).then_some(Status::SubmitUnknown))?;
-    let words = evidence.refused.as_ref().map(|rejection| &rejection.message).or(evidence.withheld.as_ref());
-    Some(words.cloned().unwrap_or_else(|| Text::new(status.as_str())))
+    let rejection =
+        evidence.refused.as_ref().map(|rejection| format!("{} {}", rejection.code, rejection.message));
+    let words = rejection.as_deref().or(evidence.withheld.as_ref().map(Text::as_str));
+    Some(Text::new(words.unwrap_or(status.as_str()).trim()))
 }
 
 /// Returns whether the exchange has just taken an order. A market order can still expire, so only its fill counts.

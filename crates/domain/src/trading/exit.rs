@@ -39,8 +39,24 @@ impl DeskView<'_> {
     /// no strategy short.
     pub fn sellable(&self, key: &PositionKey) -> Total {
         let position = self.confirmed_position(key, Side::Sell);
-        let room = self.with_fee_allowance(key, Side::Sell, position).minus(self.exposures.own(key).sell);
-        room.max(Total::ZERO)
+        let committed = self.exposures.own(key).sell.plus(self.restored_sales_of(key));
+        self.with_fee_allowance(key, Side::Sell, position).minus(committed).max(Total::ZERO)
+    }
+
+    /// Returns the part of the open restored sales that must be for this position, because the account has no other to sell.
+    fn restored_sales_of(&self, key: &PositionKey) -> Total {
+        let restored = key.held_by(Holder::Restored);
+        let offered = self.exposures.own(&restored).sell;
+        if offered.is_zero() || self.level < level::PROTECTION {
+            return Total::ZERO;
+        }
+
+        let mut of_others = self.with_fee_allowance(&restored, Side::Sell, self.trading.held(&restored));
+        for other in self.strategies_beside(key).filter(|other| *other != key) {
+            let position = self.with_fee_allowance(other, Side::Sell, self.trading.held(other));
+            of_others = of_others.plus(position.minus(self.exposures.own(other).sell).max(Total::ZERO));
+        }
+        offered.minus(of_others).max(Total::ZERO)
     }
 
     /// Returns the coins of a spot position that are certainly left to sell, without any allowance for fees: a sale beyond them
@@ -82,7 +98,7 @@ impl DeskView<'_> {
     }
 
     /// Returns the quantity that the protective stops of a position can have together. Small unassigned trades do not lower it:
-    /// one of them would cost every strategy in the symbol its whole stop.
+    /// one of them would cost every strategy in the symbol its whole stop. With `protect_positions` no trade by hand does.
     pub fn protectable(&self, key: &PositionKey, side: Side) -> Total {
         let has_restored = key.holder == Holder::Restored
             || !self.unassigned_against(key, side, Unassigned::Restored).is_zero();
@@ -93,7 +109,11 @@ impl DeskView<'_> {
         let position = self.confirmed_position(key, side);
         let is_small = self.all_unassigned_against(key, side) <= excess_max(position);
 
-        if is_small && self.level >= level::RISK_RULES {
+        // A resting stop locks its coins, so a sale by hand has taken others. Only its assignment says that it was meant for these.
+        let strategy = key.holder.strategy().and_then(|id| self.trading.configuration.strategy(id));
+        let is_protected = strategy.is_some_and(|strategy| strategy.protect_positions);
+
+        if (is_small || is_protected) && self.level >= level::RISK_RULES {
             self.with_fee_allowance(key, side, position)
         } else {
             self.closable(key, side)
@@ -108,9 +128,6 @@ impl DeskView<'_> {
             Holder::Restored => of_account,
             _ => self.confirmed_position(key, side).min(of_account),
         };
-
-        let by_hand = self.unassigned_against(key, side, Unassigned::ByHand);
-        let position = if by_hand <= excess_max(position) { position } else { position.minus(by_hand) };
 
         // The fees are spread over the strategies and the restored trades, so the greatest allowance stands for them.
         position.plus(excess_max(position)).max(Total::ZERO)
@@ -136,7 +153,7 @@ impl DeskView<'_> {
 
     /// Returns the quantity of all unassigned trades against a position: they may have closed it. Those that would raise it prove
     /// nothing.
-    fn all_unassigned_against(&self, key: &PositionKey, side: Side) -> Total {
+    pub(crate) fn all_unassigned_against(&self, key: &PositionKey, side: Side) -> Total {
         Unassigned::ALL.into_iter().map(|holder| self.unassigned_against(key, side, holder)).sum()
     }
 

@@ -63,6 +63,9 @@ pub(super) fn all_closed(flatten: &Flatten) -> Result<(), Failure> {
     let (reason, next) = match (&flatten.rests[..], &flatten.direct[..]) {
         ([], []) => return Ok(()),
         ([], _) => ("ACCOUNT_MODE", "close them at the exchange"),
+        (rests, []) if rests.iter().all(|rest| rest.cause.starts_with("dust")) => {
+            ("REFUSED", "nothing: no order can close dust")
+        }
         _ => ("REFUSED", "repeat the command, or close them at the exchange"),
     };
     let message = format!("{} positions are not closed", flatten.rests.len() + flatten.direct.len());

@@ -147,7 +147,13 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
                 request_id: request_id(),
             };
             let call = async |channel| Client::accounts(channel).acknowledge_lost_stop(request.clone()).await;
-            client.call(call).await?.positions
+            let acknowledged = client.call(call).await.map_err(Failure::from);
+            acknowledged
+                .map_err(|failure| match failure.exit {
+                    Exit::NotFound => Failure { next: "tenure status".into(), ..failure },
+                    _ => failure,
+                })?
+                .positions
         }
     };
 
