@@ -150,6 +150,7 @@ scripts! { Script, "tests/desk_log",
     orphaned
     positions
     reference_price
+    removed_strategy_keeps_stop
     replace
     reported_prices
     reports
@@ -159,6 +160,7 @@ scripts! { Script, "tests/desk_log",
     resolve_unknown
     restore_ends_flatten
     restored
+    restored_purchase_can_be_sold
     restored_stop_gives_way
     restored_stop_is_kept
     rounded_amounts
