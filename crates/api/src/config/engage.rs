@@ -38,7 +38,7 @@ impl Config {
             return switched;
         }
 
-        let request = id.parse()?;
+        let request = id.parse()?.filter(|_| !planted::is_active(planted::Bug::LateSwitchUnderNewId));
         let (logged_as, kept, left_out) = match set {
             // The client's id stays free for the flatten itself, at the next node.
             TradingAction::KillAndCancel { subject, flatten: true, audit, .. } => {

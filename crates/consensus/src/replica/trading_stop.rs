@@ -40,7 +40,6 @@ impl Replica {
     /// client's id the action does not run again if the client has reached another node meanwhile. Below feature level 7 the log
     /// remembers that id only for [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS).
     pub fn log_later(&self, request: Option<ClientRequest>, action: Action, stop: TradingStop) {
-        let request = request.filter(|_| !planted::is_active(planted::Bug::LateSwitchUnderNewId));
         let (shared, router, naming) = (self.shared.clone(), self.router.clone(), self.naming.clone());
         self.shared.environment.task("log later", async move {
             // All attempts have one id, because one whose answer was lost may have run.

@@ -19,7 +19,8 @@ struct Story(Record);
 /// Returns a Spot account on which `trend` is long 10 with a stop.
 fn protected() -> Story {
     let symbols = ["trend", "swing"].map(|strategy| (strategy.into(), "BTCUSDT".into())).into();
-    Story(Record { dust: Decimal::ONE, symbols, end_ms: 100_000, ..Record::default() })
+    let leases = vec![("trend".into(), 0..NEVER)];
+    Story(Record { dust: Decimal::ONE, symbols, leases, end_ms: 100_000, ..Record::default() })
         .order("stop", "trend", -10, 2_000, NEVER)
         .asks(Purpose::Stop, 1_900, Answer::Accepted("stop".into()))
         .bot_trades("trend", 10)
@@ -149,6 +150,7 @@ fn only_explicit_commands_cancel_stops() {
 
     canceled(all_orders(), "all").has(&[]);
     canceled(Act::ForceCancel("stop".into()), "all").has(&[]);
+    canceled(KEEP_STOPS, "all").bot_trades("trend", -2).has(&[]);
     canceled(KEEP_STOPS, "all").has(&[Harm::StopCanceled]);
     canceled(all_orders(), "strategy:swing").has(&[Harm::StopCanceled, Harm::LateCancel]);
     canceled(all_orders(), "all").with(|record| record.is_futures = true).has(&[Harm::StopCanceled]);

@@ -3,11 +3,13 @@
 //! An excuse is a command or a setting that asks for the result, or a fact that no cluster could have known. It must never
 //! describe a mistake of the product.
 
+use rust_decimal::Decimal;
+
 use super::record::{Act, Answer, Command, NEVER, Record, Status};
 use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle};
 
-/// Time without a bot after which the desk of `tenure setup` cancels its orders.
-const LEASE_LOSS_MS: u64 = 60_000;
+/// Share of a position, in percent, beyond which no fee explains the excess of a stop.
+const FEES_PERCENT_MAX: i64 = 1;
 
 /// Problems with which the cluster says that it does not know the state at the exchange.
 const BLIND: [&str; 6] = [
@@ -34,6 +36,7 @@ impl Excuse {
         // No harm.
         Self { name: "a mass cancel without --keep-stops cancels stops on Spot", applies: stops_not_kept },
         Self { name: "an operator canceled the order with --force", applies: forced_cancel },
+        Self { name: "a Spot stop that would reverse its position is not kept", applies: oversized_stop },
         Self {
             name: "a flatten of one strategy can take away the hedge of another",
             applies: narrow_flatten,
@@ -84,7 +87,7 @@ impl Excuse {
             name: "a restore engages the kill switch, and has the controls of its backup",
             applies: restored_control,
         },
-        Self { name: "the entries of a bot that was gone for a minute are canceled", applies: lost_lease },
+        Self { name: "the desk cancels the entries of a bot without its lease", applies: lost_lease },
     ];
 
     pub(super) fn of(record: &Record, finding: &Finding<'_>) -> Option<&'static Self> {
@@ -97,6 +100,11 @@ fn is_cancel(harm: Harm) -> bool {
         harm,
         Harm::StopCanceled | Harm::StopCanceledByFlatten | Harm::StopCanceledAfterRestore | Harm::LateCancel
     )
+}
+
+/// Includes the cancel of a bot, which can overtake the one that an operator has ordered.
+fn is_any_cancel(harm: Harm) -> bool {
+    is_cancel(harm) || matches!(harm, Harm::NextStopRefused(_))
 }
 
 fn is_narrow(command: &Command) -> bool {
@@ -113,13 +121,19 @@ fn was_known(record: &Record, codes: &[&str], at_ms: u64) -> bool {
 fn stops_not_kept(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let mut commands = record.in_force(&finding.subject, finding.at_ms);
     let is_asked = commands.any(|command| command.act == Act::MassCancel { keeps_stops: false });
-    Some(is_cancel(finding.harm) && !record.is_futures && is_asked)
+    Some(is_any_cancel(finding.harm) && !record.is_futures && is_asked)
 }
 
 fn forced_cancel(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let forced = Act::ForceCancel(finding.order?.id.clone());
     let command = record.commands.iter().find(|command| command.act == forced)?;
-    Some(is_cancel(finding.harm) && command.sent_ms <= finding.at_ms)
+    Some(is_any_cancel(finding.harm) && command.sent_ms <= finding.at_ms)
+}
+
+fn oversized_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let position = record.position(&finding.subject, finding.at_ms).abs();
+    let is_oversized = finding.order?.quantity.abs() > position * Decimal::new(100 + FEES_PERCENT_MAX, 2);
+    Some(is_cancel(finding.harm) && finding.harm != Harm::LateCancel && !record.is_futures && is_oversized)
 }
 
 fn narrow_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
@@ -258,10 +272,9 @@ fn restored_control(record: &Record, finding: &Finding<'_>) -> Option<bool> {
 }
 
 fn lost_lease(record: &Record, finding: &Finding<'_>) -> Option<bool> {
-    let was_active = record.requests.iter().any(|request| {
-        let is_recent = (request.answered_ms + IN_FLIGHT_MS..request.answered_ms + LEASE_LOSS_MS)
-            .contains(&finding.at_ms);
-        request.strategy == finding.subject && is_recent && matches!(request.answer, Answer::Accepted(_))
-    });
-    Some(finding.harm == Harm::LateCancel && !was_active)
+    // A cancel that was authorised before the bot returned can still be on its way.
+    let mut leases = record.leases.iter().filter(|(strategy, _)| *strategy == finding.subject);
+    let is_held =
+        leases.any(|(_, time)| (time.start + IN_FLIGHT_MS..time.end - IN_FLIGHT_MS).contains(&finding.at_ms));
+    Some(finding.harm == Harm::LateCancel && !is_held)
 }

@@ -22,6 +22,8 @@ pub struct Record {
     pub requests: Vec<Request>,
     pub commands: Vec<Command>,
     pub statuses: Vec<Status>,
+    /// The time for which each grant or renewal has given a strategy's lease to its bot.
+    pub leases: Vec<(String, Range<u64>)>,
     /// Times in which a fault kept orders from reaching the exchange, or from being accepted.
     pub outages: Vec<Range<u64>>,
     /// Times at which the market jumped.

@@ -54,21 +54,44 @@ impl<'a> Session<'a> {
             return Some(());
         }
 
+        match self.renew().await {
+            Ok(()) => {}
+            Err(Answer::Unknown) => return None,
+            Err(_) => self.token = self.acquire().await?,
+        }
+        self.renew_ms = now_ms() + RENEW_AFTER_MS;
+        self.desk.record.lock().leases.push((self.strategy.into(), now_ms()..now_ms() + TTL_MS));
+        Some(())
+    }
+
+    async fn renew(&mut self) -> Result<(), Answer> {
+        let request = v1::RenewRequest {
+            name: self.strategy.into(),
+            holder: self.strategy.into(),
+            token: self.token,
+            ttl_ms: None,
+            request_id: self.nodes.request_id().into(),
+        };
+        self.nodes
+            .hedged(async |node| LeaseServiceClient::new(node).renew(request.clone()).await)
+            .await
+            .map(drop)
+    }
+
+    /// Returns the new token.
+    async fn acquire(&mut self) -> Option<u64> {
         let request = v1::AcquireRequest {
             name: self.strategy.into(),
             holder: self.strategy.into(),
             ttl_ms: TTL_MS,
-            take_over: false,
+            take_over: true,
             request_id: self.nodes.request_id().into(),
         };
         let response = self
             .nodes
             .hedged(async |node| LeaseServiceClient::new(node).acquire(request.clone()).await)
             .await;
-
-        self.token = response.ok().filter(|response| response.acquired)?.lease?.token?;
-        self.renew_ms = now_ms() + RENEW_AFTER_MS;
-        Some(())
+        response.ok().filter(|response| response.acquired)?.lease?.token
     }
 
     /// Returns the strategy's orders that are not closed, and the restored ones in its symbol.
