@@ -708,7 +708,9 @@
  *   keep_stops?: boolean,
  *   lease?: string,
  *   limits?: Limits,
+ *   protect_positions?: boolean,
  *   standbys_min?: number | null,
+ *   stop_required?: boolean,
  *   symbol_limits?: Record<string, Limits>,
  *   symbols?: Array<string>,
  * }} Strategy
