@@ -362,11 +362,21 @@ impl Controller {
                 accounts.insert(&key.account);
             }
         }
-        for account in accounts {
+        for account in &accounts {
             let what = format!(
                 "account {account} has orders from after the backup, which count for all its strategies"
             );
             notes.push(NoteKind::RestoredOrders.note(what, "tenure reconcile report"));
+        }
+
+        // On futures they count for the owner of their symbol. A stop that its bot cannot cancel would close the next position.
+        for account in trading.futures.keys().filter(|account| !accounts.contains(account)) {
+            if state.orders().restored(account).next().is_some() {
+                let what = format!(
+                    "account {account} has open orders from after the backup, which their bot cannot find"
+                );
+                notes.push(NoteKind::RestoredOrders.note(what, "tenure reconcile report"));
+            }
         }
         notes
     }

@@ -83,11 +83,7 @@ fn settings(state: &State, account: &AccountId) -> Option<v1::Discrepancy> {
 
 fn unassigned(state: &State, account: &AccountId) -> Vec<v1::Discrepancy> {
     let trading = state.trading();
-    let open =
-        state.exposures().positions().filter(|key| key.account == *account && key.holder == Holder::Restored);
-    let open = open
-        .flat_map(|key| state.orders().resting(account, &key.symbol))
-        .filter(|it| it.restored_id().is_some());
+    let open = state.orders().restored(account);
     let (stops, others): (Vec<_>, Vec<_>) = open.partition(|order| state.is_protective_stop(order));
     let next = if others.is_empty() {
         "these stops protect a position: leave them until its bot is ready to place its own, see docs/positions.md#restored-orders".into()

@@ -123,7 +123,7 @@ fn closing_command(state: &State, position: &PositionKey) -> String {
     };
     format!(
         "tenure lease exec {lease} -- tenure order submit --account {account} --strategy {strategy} --symbol {symbol} \
-         --side {side} --type market --quantity {quantity}{reducing} --key close-{}",
+         --side {side} --type market --quantity {quantity}{reducing} --trader NAME --key close-{}",
         state.serial().0
     )
 }

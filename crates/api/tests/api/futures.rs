@@ -125,13 +125,15 @@ impl Fixture {
         api::risk::notes(&self.replica.local(), WALL_MS)
     }
 
-    /// Returns the warnings of a dry run of the present desk with a change.
+    /// Returns the warnings of a dry run of the present desk with a change, but for the advice to set `protect_positions`.
     async fn warnings(&self, change: impl FnOnce(&mut v1::Configuration)) -> Result<Vec<String>, Status> {
         let mut desk =
             self.config().show(Request::new(v1::ShowRequest {})).await?.into_inner().configuration.unwrap();
         change(&mut desk);
         let request = v1::ApplyRequest { configuration: Some(desk), dry_run: true, ..Default::default() };
-        Ok(self.config().apply(Request::new(request)).await?.into_inner().warnings)
+        let mut warnings = self.config().apply(Request::new(request)).await?.into_inner().warnings;
+        warnings.retain(|warning| !warning.contains("protect_positions is not set"));
+        Ok(warnings)
     }
 }
 
@@ -242,8 +244,7 @@ async fn failed_stop_is_a_problem() {
     let [note] = &fixture.risk_notes()[..] else { panic!("{:?}", fixture.risk_notes()) };
     assert_eq!(note.code, "stop_failed");
     assert!(
-        note.next.contains("--side sell --type market --quantity 1")
-            && note.next.contains("--position-side long"),
+        note.next.contains("--scope strategy:mm --flatten") && note.next.contains("--position-side long"),
         "{note:?}"
     );
 }

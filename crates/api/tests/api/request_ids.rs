@@ -217,6 +217,9 @@ async fn order_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
     let cancel =
         v1::CancelRequest { which, lease: "desk".into(), token: fixture.token, ..Default::default() };
 
+    let sent = fixture.submit(fixture.gateway_order("forced")).await.unwrap().order.unwrap();
+    let force = v1::ForceCancelRequest { order_id: sent.order_id, reason: reason(), ..Default::default() };
+
     let which = Some(v1::replace_request::Which::OrderId(order_id));
     let replace = v1::ReplaceRequest { which, order: Some(fixture.order("new")), ..Default::default() };
 
@@ -237,10 +240,7 @@ async fn order_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
         (Method::OrderSubmitOco, fixture.oco().encode_to_vec()),
         (Method::OrderAuthorizeOco, fixture.oco().encode_to_vec()),
         (Method::OrderCancel, cancel.encode_to_vec()),
-        (
-            Method::OrderForceCancel,
-            v1::ForceCancelRequest { order_id, reason: reason(), ..Default::default() }.encode_to_vec(),
-        ),
+        (Method::OrderForceCancel, force.encode_to_vec()),
         (Method::OrderReplace, replace.encode_to_vec()),
         (Method::OrderAmend, amend.encode_to_vec()),
         (Method::OrderReport, v1::ReportRequest { reports, ..Default::default() }.encode_to_vec()),

@@ -313,10 +313,12 @@ mod tests {
         let row = |bytes: usize| bytes * 3 / 2;
         let head = 2 * size_of::<usize>();
 
-        // The estimates cannot grow, and are older than options, lists and futures.
+        // The estimates cannot grow, and are older than options, lists, futures and conditions.
         let of_futures =
             size_of::<(Option<Box<Amendment>>, Market, Option<StrategyId>, Option<ForcedCause>)>();
-        let newer = size_of::<(Options, Option<Oco>)>() + of_futures;
+        let of_conditions =
+            2 * size_of::<crate::orders::report::Conditions>().next_multiple_of(align_of::<Order>());
+        let newer = size_of::<(Options, Option<Oco>)>() + of_futures + of_conditions;
         let newer_in_fill = size_of::<Option<Decimal>>();
         assert!(ORDER_BYTES + newer >= size_of::<(Order, Intent)>() + 8 * head);
         assert!(FILL_BYTES >= row(size_of::<(FillKey, Fill)>() - newer_in_fill) + 3 * head);

@@ -121,6 +121,12 @@ impl Orders {
         ids.filter_map(|id| self.rows.get(id))
     }
 
+    /// Returns the resting orders of an account that this cluster placed after the backup from which it was restored.
+    pub fn restored<'a>(&'a self, account: &'a AccountId) -> impl Iterator<Item = &'a Row> {
+        let resting = self.symbols_in_use(account).flat_map(move |(symbol, _)| self.resting(account, symbol));
+        resting.filter(|row| row.restored_id().is_some())
+    }
+
     /// Returns the orders in a symbol of an account that the venue may still fill, the oldest first.
     pub fn open_in(&self, account: &AccountId, symbol: &Symbol) -> Vec<&Row> {
         let unanswered =

@@ -179,7 +179,8 @@ impl State {
         };
 
         // On futures a reducing order has no minimum notional.
-        let price = self.trading.valued_at(key).filter(|_| instrument.market == Market::Spot);
+        let price = self.trading.valued_at(key).or(instrument.reference_price);
+        let price = price.filter(|_| instrument.market == Market::Spot);
         let notional = price.map(|price| instrument.valuation(price).notional(quantity.decimal()));
         quantity < instrument.quantity_min.into()
             || notional.is_some_and(|notional| notional < instrument.notional_min.into())

@@ -143,7 +143,12 @@ impl State {
             return false;
         }
 
-        let is_exit = self.desk().classify(intent, added).is_exit() || self.can_be_made_reducing(intent);
+        // A restored order can hold the coins, so that the bot's own exit counts as an entry.
+        let desk = self.desk();
+        let is_behind_restored = self.exposures().own(&key.held_by(Holder::Restored)).orders > 0
+            && added <= desk.closable(key, intent.side);
+        let is_exit =
+            desk.classify(intent, added).is_exit() || self.can_be_made_reducing(intent) || is_behind_restored;
         is_exit && !(intent.order_type.has_stop() && self.is_dust(key, self.cover(key).uncovered))
     }
 
