@@ -74,6 +74,10 @@ impl Excuse {
             name: "a restored order is in the scope of no strategy or trader",
             applies: restored_without_owner,
         },
+        Self {
+            name: "a stop that a flatten put back is not an order of the bot's trader",
+            applies: of_other_trader,
+        },
         // The last decision wins.
         Self {
             name: "a stop that a flatten canceled is put back, also after the release",
@@ -246,6 +250,11 @@ fn restored_without_owner(record: &Record, finding: &Finding<'_>) -> Option<bool
     let is_restored =
         (finding.order?.placed_ms..finding.at_ms).contains(&(record.restored_ms? + IN_FLIGHT_MS));
     Some(finding.harm == Harm::OrderLeftOpen && is_restored && is_narrow(finding.command?))
+}
+
+fn of_other_trader(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let is_of_trader = finding.command?.scope.starts_with("trader:");
+    Some(finding.harm == Harm::OrderLeftOpen && is_of_trader && record.is_of_cluster(finding.order?))
 }
 
 fn stop_put_back(record: &Record, finding: &Finding<'_>) -> Option<bool> {
