@@ -18,6 +18,7 @@ impl fmt::Display for Reason {
             Self::Invalid(field, fault) => write!(f, "{field} {fault}"),
             Self::Unknown(Field::Order) => f.write_str("unknown order"),
             Self::Unknown(field) => write!(f, "unknown {field}: it is not in the desk's configuration"),
+            Self::NotPermitted(Field::Strategy) => write!(f, "the desk no longer has this strategy; add it to the desk file again"),
             Self::NotPermitted(field) => write!(f, "the strategy may not trade this {field}; the desk's configuration shows what it may trade"),
             Self::AccountMode => f.write_str("wrong mode for this account: submit orders of gateway accounts; authorise and report those of direct accounts"),
             Self::WrongLease { expected } => write!(f, "wrong lease: this account and strategy trade under the lease {expected}"),

@@ -266,10 +266,9 @@ fn page_lists_every_route() {
     let listed = PAGE
         .split('`')
         .filter(|code| ["GET /", "POST /", "PUT /"].iter().any(|method| code.starts_with(method)));
-    let routes = ROUTER.split(".route(").filter_map(|route| route.trim_start().strip_prefix('"'));
-    let routes = routes.flat_map(|route| {
+    let routes = ROUTER.split(".route(\"").skip(1).flat_map(|route| {
         let (path, rest) = route.split_once('"').unwrap_or_default();
-        let handlers = rest.split("))").flat_map(|text| text.split(".describe(")).next().unwrap_or_default();
+        let handlers = rest.split("))").next().unwrap_or_default();
         let methods = [("get(", "GET"), ("probe(", "GET"), ("post(", "POST"), ("put(", "PUT")];
         let methods = methods.into_iter().filter(|(handler, _)| handlers.contains(handler));
         methods.map(move |(_, method)| format!("{method} {path}"))

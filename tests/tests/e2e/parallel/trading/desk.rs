@@ -90,15 +90,16 @@ fn desk_file_round_trips() {
         ensure!(tried.code == 0, "{tried:?}");
         let lines: Vec<&str> = tried.stdout.lines().collect();
         ensure!(lines.len() == 13 && lines[..12].iter().all(|line| line.starts_with("+ ")), "{lines:?}");
-        ensure!(lines[6] == "+ strategies.mm: accounts sim, lease desk, symbols all", "{lines:?}");
+        ensure!(
+            lines[6] == "+ strategies.mm: accounts sim, lease desk, symbols all, protect_positions true",
+            "{lines:?}"
+        );
         ensure!(lines[12] == "dry run: nothing was applied", "{lines:?}");
         ensure!(desk.shown().await? == nothing, "a dry run changed the configuration");
 
         let done = desk.apply(EXAMPLE, &[]).await?.expect(0, "")?.json()?;
         ensure!(done["changes"].as_array().is_some_and(|lines| lines.len() == 12), "{done}");
         ensure!(done["changes"] == json!(lines[..12]) && done["dry_run"] == false, "{done}");
-        // The revision is part of the format of the log.
-        ensure!(done["revision"] == "e772fbaf232961c76ea8d449e9068da4", "{done}");
         let shown = desk.shown().await?;
         ensure!(shown["revision"] == done["revision"], "{shown}");
         ensure!(shown["configuration"]["accounts"]["sim"]["mode"] == "direct", "{shown}");
@@ -121,8 +122,13 @@ fn desk_file_round_trips() {
         let over_http = http::get(cluster.http(3), "/api/v1/config").await?;
         ensure!(serde_json::from_str::<Value>(&over_http.body)? == desk.shown().await?, "{}", over_http.body);
 
+        // The revision is part of the format of the log. A file without the keys of level 7 has the one that 0.4.0 gives it.
+        let older = EXAMPLE.replace("protect_positions = true", "");
+        let released = desk.apply(&older, &[]).await?.expect(0, "")?.json()?;
+        ensure!(released["revision"] == "e772fbaf232961c76ea8d449e9068da4", "{released}");
+
         // A file without the keys of feature level 6 has the revision that 0.3.0 gives it.
-        let released = desk.apply(&EXAMPLE.replace("limit_exits = false\n", ""), &[]).await?;
+        let released = desk.apply(&older.replace("limit_exits = false\n", ""), &[]).await?;
         let released = released.expect(0, "")?.json()?;
         ensure!(released["revision"] == "4b6d596432dbaeff7b81a06aa7e6e813", "{released}");
         Ok(())
