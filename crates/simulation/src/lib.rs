@@ -5,7 +5,7 @@
 //! phases: faults under load, healing, a proof that the cluster is live again, and a final read of everything that must
 //! have been kept. Some runs go on a day later, when the key store has evicted the keys of their orders.
 //!
-//! A plan of [`plan::protection`] has other load and longer faults, and is judged by what becomes of positions and their stops.
+//! A plan of `plan::protection` has other load and longer faults, and is judged by what becomes of positions and their stops.
 //!
 //! The binary `simulation` runs one seed; `cargo xtask sim` runs many.
 //!

@@ -1,4 +1,4 @@
-//! Type and conditions of an order, whoever has placed it: those of its intent, or else those that the venue has reported.
+//! Type and conditions of an order: those of its intent, or else those that the venue has reported.
 //!
 //! A stop protects a position by what the venue does with it, so its origin must never decide whether it is one.
 
