@@ -73,7 +73,7 @@ pub(crate) async fn adjust(
     Ok(List::new(adjusted.header, adjusted.positions))
 }
 
-pub(crate) async fn accept(
+pub(crate) async fn lost_stop(
     State(accounts): State<Accounts>,
     Body(body): Body<AcknowledgeLostStop>,
 ) -> Result<List<Position>, Refusal> {

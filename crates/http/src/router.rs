@@ -160,7 +160,7 @@ pub(crate) fn table() -> Routes {
         .describe("Returns positions by account, strategy and symbol")
         .route("/api/v1/positions/adjust", post(Method::AccountAdjustPosition, account::adjust))
         .describe("Assigns a quantity, and returns the account's positions in the symbol")
-        .route("/api/v1/positions/acknowledge", post(Method::AccountAcknowledgeLostStop, account::accept))
+        .route("/api/v1/positions/acknowledge", post(Method::AccountAcknowledgeLostStop, account::lost_stop))
         .describe("Accepts that a position has lost its stop, which ends that problem; needs a reason")
         .route("/api/v1/balances", get(Method::AccountBalances, account::balances))
         .describe("Returns expected and actual balances")
