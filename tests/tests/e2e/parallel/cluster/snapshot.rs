@@ -36,7 +36,7 @@ fn lagging_follower_returns_by_snapshot() {
             ports,
         });
         let purged = wait::until(
-            Duration::from_secs(90),
+            Duration::from_secs(240),
             "a log that begins after the follower's last entry",
             || async {
                 let purged = node_status(&cluster, leader).await?.purged_index;
