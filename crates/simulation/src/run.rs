@@ -7,6 +7,7 @@
 mod protection;
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +29,9 @@ use crate::nodes::{Node, NodeRequest, Place, founder, host};
 use crate::openings::Openings;
 use crate::plan::Plan;
 use crate::{coverage, exchange};
+
+/// turmoil never frees the port of a refused connection, and a node that is cut off for ten minutes needs more than its default.
+const EPHEMERAL_PORTS: RangeInclusive<u16> = 10_000..=u16::MAX;
 
 /// Interval between two checks of the invariants: a multiple of every [`Plan::tick`].
 const LOOK_EVERY: Duration = Duration::from_millis(20);
@@ -91,6 +95,7 @@ pub fn run(plan: Plan) -> Result<Report> {
         .min_message_latency(plan.tick())
         .max_message_latency(plan.latency_max)
         .tcp_capacity(65_536)
+        .ephemeral_ports(EPHEMERAL_PORTS)
         .rng_seed(random.random())
         .build();
     let nodes: BTreeMap<Place, Arc<Node>> =

@@ -170,7 +170,11 @@ fn run_all(program: &Path, flags: &[String], seeds: &[u64]) -> Result<Vec<Run>> 
     let (done, failed) = (AtomicUsize::new(0), AtomicUsize::new(0));
     on_every_processor(seeds, |seed| {
         let run = run(program, flags, *seed, None)?;
-        failed.fetch_add(run.failed().into(), Ordering::Relaxed);
+        if run.failed() {
+            eprintln!("seed {seed} failed");
+            failed.fetch_add(1, Ordering::Relaxed);
+        }
+
         let done = done.fetch_add(1, Ordering::Relaxed) + 1;
         if done % PROGRESS_SEEDS == 0 {
             eprintln!("{done} of {} seeds, {} failed", seeds.len(), failed.load(Ordering::Relaxed));

@@ -4,7 +4,7 @@ use rust_decimal::Decimal;
 use simulation::judge::protection::record::{
     Act, Answer, Command, Completion, Control, NEVER, Order, Purpose, Request, Status, Trade,
 };
-use simulation::judge::protection::{Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, Record, examine};
+use simulation::judge::protection::{Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS, Record, examine};
 
 /// Time of the event that a test is about.
 const NOW: u64 = 20_000;
@@ -150,7 +150,8 @@ fn only_explicit_commands_cancel_stops() {
 
     canceled(all_orders(), "all").has(&[]);
     canceled(Act::ForceCancel("stop".into()), "all").has(&[]);
-    canceled(KEEP_STOPS, "all").bot_trades("trend", -2).has(&[]);
+    canceled(KEEP_STOPS, "all").bot_trades("trend", -5).has(&[]);
+    canceled(KEEP_STOPS, "all").bot_trades("trend", -4).has(&[Harm::StopCanceled]);
     canceled(KEEP_STOPS, "all").has(&[Harm::StopCanceled]);
     canceled(all_orders(), "strategy:swing").has(&[Harm::StopCanceled, Harm::LateCancel]);
     canceled(all_orders(), "all").with(|record| record.is_futures = true).has(&[Harm::StopCanceled]);
@@ -165,9 +166,12 @@ fn flatten_must_sell_after_its_cancel() {
     canceled().cluster_sells(10, NOW + NOTICE_MS).has(&[]);
     canceled().cluster_sells(10, NOW + NOTICE_MS + 1).has(&[Harm::StopCanceledByFlatten]);
 
-    let in_outage = || canceled().with(|record| record.outages.push(0..NEVER));
-    in_outage().has(&[]);
+    let calm_ms = NOW + 20_000;
+    let in_outage = || canceled().with(|record| record.outages.push(0..calm_ms));
+    in_outage().cluster_sells(10, calm_ms + RECOVERY_MS).has(&[]);
+    in_outage().cluster_sells(10, calm_ms + RECOVERY_MS + 1).has(&[Harm::StopCanceledByFlatten]);
     in_outage()
+        .cluster_sells(10, calm_ms)
         .status(NOW - 1, "breaker_open", "")
         .status(NOW, "breaker_open", "")
         .has(&[Harm::StopCanceledByFlatten]);
@@ -192,7 +196,41 @@ fn earlier_obstacle_must_refuse_the_cancel() {
 
     let breaker = |before| moved("BREAKER_OPEN").status(NOW - 1, before, "").status(NOW, "breaker_open", "");
     breaker("standbys_missing").has(&[]);
+    breaker("symbols_closed").has(&[]);
     breaker("breaker_open").has(&[Harm::NextStopRefused(Obstacle::Breaker)]);
+
+    let paused =
+        || moved("UNRECONCILED").status(NOW - 1, "account_closed", "").status(NOW + 9, "account_closed", "");
+    paused().has(&[Harm::NextStopRefused(Obstacle::TradingBlock)]);
+    paused().asks(Purpose::Entry, NOW, Answer::Accepted("between two pauses".into())).has(&[]);
+}
+
+#[test]
+fn repeated_cancel_is_judged_when_sent() {
+    let repeated = || {
+        protected()
+            .request(Some("stop".into()), None, 5_000, Answer::Accepted("stop".into()))
+            .stop_is_canceled()
+    };
+    let killed = |at_ms| repeated().command(ENGAGE, "all", at_ms).asks(Purpose::Stop, NOW, refused("KILLED"));
+    killed(NOW - IN_FLIGHT_MS).has(&[]);
+    killed(NOW - IN_FLIGHT_MS - 1).has(&[Harm::NextStopRefused(Obstacle::KillSwitch)]);
+
+    repeated().has(&[]);
+    repeated().with(|record| record.leases[0].1.end = 10_000).has(&[Harm::StopCanceled]);
+}
+
+#[test]
+fn released_mass_cancel_takes_no_stop() {
+    let released = || {
+        let all_orders = Act::MassCancel { keeps_stops: false };
+        protected().command(all_orders, "all", 5_000).command(RELEASE, "all", 6_000).stop_is_canceled()
+    };
+    let in_outage = || released().with(|record| record.outages.push(4_000..NOW));
+
+    in_outage().has(&[Harm::StopCanceled, Harm::LateCancel]);
+    in_outage().bot_trades("trend", -10).has(&[]);
+    released().bot_trades("trend", -10).has(&[Harm::LateCancel]);
 }
 
 #[test]

@@ -5,11 +5,8 @@
 
 use rust_decimal::Decimal;
 
-use super::record::{Act, Answer, Command, NEVER, Record, Status};
-use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle};
-
-/// Share of a position, in percent, beyond which no fee explains the excess of a stop.
-const FEES_PERCENT_MAX: i64 = 1;
+use super::record::{Act, Answer, Command, Control, NEVER, Record, Status};
+use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS};
 
 /// Problems with which the cluster says that it does not know the state at the exchange.
 const BLIND: [&str; 6] = [
@@ -20,9 +17,6 @@ const BLIND: [&str; 6] = [
     "comparison_failed",
     "orders_unresolved",
 ];
-
-/// Problems with which it says that it can send no order.
-const BLOCKED: [&str; 3] = ["breaker_open", "account_closed", "symbols_closed"];
 
 #[derive(Debug)]
 pub struct Excuse {
@@ -36,7 +30,7 @@ impl Excuse {
         // No harm.
         Self { name: "a mass cancel without --keep-stops cancels stops on Spot", applies: stops_not_kept },
         Self { name: "an operator canceled the order with --force", applies: forced_cancel },
-        Self { name: "a Spot stop that would reverse its position is not kept", applies: oversized_stop },
+        Self { name: "a Spot stop would have taken its position further from zero", applies: oversized_stop },
         Self {
             name: "a flatten of one strategy can take away the hedge of another",
             applies: narrow_flatten,
@@ -46,7 +40,7 @@ impl Excuse {
             applies: prompt_sale,
         },
         Self {
-            name: "a flatten on Spot met a fault that was unknown at its cancel",
+            name: "a flatten on Spot met a new fault after its cancel, and ended within 30 s of it",
             applies: surprised_flatten,
         },
         Self {
@@ -54,7 +48,6 @@ impl Excuse {
             applies: stop_gave_way,
         },
         Self { name: "the obstacle began after the bot's cancel", applies: later_obstacle },
-        Self { name: "the price collar refused a stop within 10 s of a gap", applies: collar_after_gap },
         // No silence.
         Self {
             name: "within the last 10 s status said that the cluster cannot see the exchange",
@@ -91,6 +84,10 @@ impl Excuse {
             name: "a restore engages the kill switch, and has the controls of its backup",
             applies: restored_control,
         },
+        Self {
+            name: "a cancel that began before the release went on, and took no position's stop",
+            applies: pending_cancel,
+        },
         Self { name: "the desk cancels the entries of a bot without its lease", applies: lost_lease },
     ];
 
@@ -115,11 +112,20 @@ fn is_narrow(command: &Command) -> bool {
     command.scope.starts_with("strategy:") || command.scope.starts_with("trader:")
 }
 
-/// Returns whether `status` showed one of these problems both right before and right after a moment.
-fn was_known(record: &Record, codes: &[&str], at_ms: u64) -> bool {
+/// Returns whether the cluster knew at a moment that it could send no order: `status` showed the same obstacle right before and
+/// right after it.
+fn was_blocked(record: &Record, at_ms: u64) -> bool {
     let before = record.statuses_in(0..at_ms).last();
     let after = record.statuses_in(at_ms..NEVER).find(|status| status.has_leader);
-    [before, after].iter().all(|status| status.is_some_and(|status| status.shows(codes)))
+    let Some((before, after)) = before.zip(after) else { return false };
+
+    // A closed account takes no order at all. One that passed shows that a pause has ended, and another has begun.
+    let has_opened = record.requests.iter().any(|request| {
+        let is_placed = request.places.is_some() && matches!(request.answer, Answer::Accepted(_));
+        is_placed && request.answered_ms > before.asked_ms && request.sent_ms < after.answered_ms
+    });
+    let has_lasted = |code: &str| before.shows(&[code]) && after.shows(&[code]);
+    has_lasted("breaker_open") || has_lasted("symbols_closed") || has_lasted("account_closed") && !has_opened
 }
 
 fn stops_not_kept(record: &Record, finding: &Finding<'_>) -> Option<bool> {
@@ -136,7 +142,7 @@ fn forced_cancel(record: &Record, finding: &Finding<'_>) -> Option<bool> {
 
 fn oversized_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let position = record.position(&finding.subject, finding.at_ms).abs();
-    let is_oversized = finding.order?.quantity.abs() > position * Decimal::new(100 + FEES_PERCENT_MAX, 2);
+    let is_oversized = finding.order?.quantity.abs() + record.dust >= position * Decimal::TWO;
     Some(is_cancel(finding.harm) && finding.harm != Harm::LateCancel && !record.is_futures && is_oversized)
 }
 
@@ -158,12 +164,31 @@ fn prompt_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
 }
 
 fn surprised_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
-    let sale = finding.at_ms..finding.at_ms + NOTICE_MS;
-    let has_fault = record.outages.iter().any(|outage| outage.start < sale.end && sale.start < outage.end)
-        || record.restored_ms.is_some_and(|at_ms| sale.contains(&at_ms));
+    let bare = record.bare_after(finding.order?)?;
+    let calm_ms = end_of_outages(record, bare.start)?;
 
-    let is_surprised = has_fault && !was_known(record, &BLOCKED, finding.at_ms);
-    Some(finding.harm == Harm::StopCanceledByFlatten && !record.is_futures && is_surprised)
+    let is_surprised = !was_blocked(record, bare.start);
+    let has_recovered = bare.end <= calm_ms + RECOVERY_MS;
+    Some(finding.harm == Harm::StopCanceledByFlatten && !record.is_futures && is_surprised && has_recovered)
+}
+
+/// Returns the time from which orders could reach the exchange again, if an outage or a trip kept them away right after a moment.
+/// After the loss of all nodes there is no such time, because a restore ends every flatten.
+fn end_of_outages(record: &Record, at_ms: u64) -> Option<u64> {
+    let trips = record.commands.iter().filter(|command| command.act == Act::Restrict(Control::Breaker));
+    let mut outages = Vec::from_iter(trips.map(|trip| trip.sent_ms..record.taken_back_ms(trip)));
+    outages.extend(record.outages.iter().cloned());
+    outages.extend(record.restored_ms.map(|restored_ms| restored_ms..NEVER));
+    outages.retain(|outage| outage.end > at_ms && (outage.end < NEVER || outage.start >= at_ms));
+    outages.sort_by_key(|outage| outage.start);
+
+    let mut calm_ms = outages.first().filter(|first| first.start < at_ms + NOTICE_MS)?.end;
+    for outage in outages {
+        if outage.start < calm_ms + RECOVERY_MS {
+            calm_ms = calm_ms.max(outage.end);
+        }
+    }
+    Some(calm_ms)
 }
 
 fn stop_gave_way(record: &Record, finding: &Finding<'_>) -> Option<bool> {
@@ -176,7 +201,7 @@ fn stop_gave_way(record: &Record, finding: &Finding<'_>) -> Option<bool> {
 
 fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let Harm::NextStopRefused(obstacle) = finding.harm else { return None };
-    let between = record.cancel_by_bot(finding.order?)?.sent_ms..finding.request?.answered_ms;
+    let between = record.cancel_sent_ms(finding.order?)?..finding.request?.answered_ms;
 
     let is_commanded = record.commands.iter().any(|command| {
         let restricts = match obstacle {
@@ -189,22 +214,12 @@ fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_restored = record.restored_ms.is_some_and(|at_ms| between.contains(&at_ms));
 
     let began_by_itself = match obstacle {
-        Obstacle::Breaker | Obstacle::TradingBlock => !was_known(record, &BLOCKED, between.start),
+        Obstacle::Breaker | Obstacle::TradingBlock => !was_blocked(record, between.start),
         // The cancel has needed the lease too.
         Obstacle::Lease => true,
         Obstacle::KillSwitch | Obstacle::Mode | Obstacle::Desk => false,
     };
     Some(is_commanded || is_restored || began_by_itself)
-}
-
-fn collar_after_gap(record: &Record, finding: &Finding<'_>) -> Option<bool> {
-    let request = finding.request?;
-    let Answer::Refused(_, message) = &request.answer else { return None };
-
-    let is_recent =
-        record.gaps_ms.iter().any(|at_ms| (*at_ms..at_ms + NOTICE_MS).contains(&request.answered_ms));
-    let is_refusal = matches!(finding.harm, Harm::NextStopRefused(Obstacle::Desk) | Harm::ExitTrapped);
-    Some(is_refusal && is_recent && message.contains("collar"))
 }
 
 fn blind(record: &Record, finding: &Finding<'_>) -> Option<bool> {
@@ -278,6 +293,22 @@ fn delayed_switch(record: &Record, finding: &Finding<'_>) -> Option<bool> {
 fn restored_control(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_across = (finding.command?.sent_ms..finding.at_ms).contains(&record.restored_ms?);
     Some(finding.harm == Harm::ControlReturned && is_across)
+}
+
+fn pending_cancel(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let order = finding.order?;
+    let was_covered = record.commands.iter().any(|command| {
+        let is_while_open =
+            command.sent_ms < order.closed_ms && order.placed_ms < record.taken_back_ms(command);
+        command.act.cancels_all() && is_while_open && record.is_in_scope(command, &order.strategy)
+    });
+
+    // Only an outage can keep a cancel from the exchange for so long.
+    let was_delayed = record
+        .outages
+        .iter()
+        .any(|outage| (outage.start..outage.end + RECOVERY_MS).contains(&order.closed_ms));
+    Some(finding.harm == Harm::LateCancel && was_covered && was_delayed && record.bare_after(order).is_none())
 }
 
 fn lost_lease(record: &Record, finding: &Finding<'_>) -> Option<bool> {

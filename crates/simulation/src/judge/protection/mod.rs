@@ -23,6 +23,9 @@ pub const NOTICE_MS: u64 = 10_000;
 /// Time in which a request that has left the leader can still reach the exchange: the window of an order.
 pub const IN_FLIGHT_MS: u64 = 2_000;
 
+/// Time after an outage within which a flatten must have sold a position, or put its stop back.
+pub const RECOVERY_MS: u64 = 30_000;
+
 /// Kind of breach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Harm {

@@ -26,8 +26,8 @@ pub struct Record {
     pub leases: Vec<(String, Range<u64>)>,
     /// Times in which a fault kept orders from reaching the exchange, or from being accepted.
     pub outages: Vec<Range<u64>>,
-    /// Times at which the market jumped.
-    pub gaps_ms: Vec<u64>,
+    /// Times in which a fault of the nodes can have left the cluster without a leader.
+    pub stalls: Vec<Range<u64>>,
     /// Time at which all nodes were lost, and a restore began.
     pub restored_ms: Option<u64>,
     pub end_ms: u64,
@@ -201,6 +201,24 @@ impl Record {
             let is_in_time = order.is_canceled && request.sent_ms <= order.closed_ms;
             is_in_time && request.cancels.as_ref() == Some(&order.id) && request.reasons().is_empty()
         })
+    }
+
+    /// Returns the earliest time at which the cancel that has ended a bot's order can have left the cluster. That is long after
+    /// the bot's request if the first attempts have failed.
+    pub(super) fn cancel_sent_ms(&self, order: &Order) -> Option<u64> {
+        Some(self.cancel_by_bot(order)?.sent_ms.max(order.closed_ms.saturating_sub(super::IN_FLIGHT_MS)))
+    }
+
+    /// Returns whether a strategy's lease can have been valid. A lease does not expire while the cluster has no leader.
+    pub(super) fn holds_lease(&self, strategy: &str, at_ms: u64) -> bool {
+        self.leases.iter().filter(|(holder, time)| holder == strategy && time.start <= at_ms).any(
+            |(_, time)| {
+                let stalls = self.stalls.iter().filter(|stall| stall.start < at_ms && time.start < stall.end);
+                at_ms
+                    < time.end
+                        + stalls.map(|stall| stall.end - stall.start + super::IN_FLIGHT_MS).sum::<u64>()
+            },
+        )
     }
 
     /// Returns the stops and exits that a strategy has asked for.

@@ -63,7 +63,6 @@ async fn disturb(desk: &ProtectedDesk, disturbance: Disturbance, end_ms: u64) {
         Disturbance::SymbolHalted => ("/halt", status("HALT"), status("TRADING")),
         Disturbance::StopsExpire => return expire_stops(desk).await,
         Disturbance::Gap => {
-            desk.record.lock().gaps_ms.push(now_ms());
             return move_price(desk, if desk.plan.bots[0].is_short { GAP_BPS } else { -GAP_BPS }).await;
         }
         _ => return fail_requests(disturbance, end_ms).await,

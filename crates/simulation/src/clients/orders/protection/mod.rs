@@ -65,12 +65,19 @@ impl ProtectedDesk {
     pub(in crate::clients) fn new(plan: Protection, shared: Arc<Shared>) -> Arc<Self> {
         let symbols =
             plan.bots.iter().map(|bot| (bot.strategy, bot.symbol)).chain([(QUOTER, Protection::SYMBOLS[2])]);
-        let outages = plan.disturbances.iter().filter(|(kind, _)| is_outage(*kind));
+        let times = |is_wanted: fn(Disturbance) -> bool| {
+            plan.disturbances
+                .iter()
+                .filter(|(kind, _)| is_wanted(*kind))
+                .map(|(_, time)| time.clone())
+                .collect()
+        };
         let record = Record {
             is_futures: plan.market != Market::Spot,
             dust: DUST,
             symbols: symbols.map(|(strategy, symbol)| (strategy.into(), symbol.into())).collect(),
-            outages: outages.map(|(_, time)| time.clone()).collect(),
+            outages: times(is_outage),
+            stalls: times(can_stall_cluster),
             end_ms: plan.end_ms,
             ..Record::default()
         };
@@ -175,6 +182,11 @@ impl Errand {
 fn is_outage(disturbance: Disturbance) -> bool {
     use Disturbance::{BotDown, EventsBlocked, Gap, MarketOrdersRefused, Runaway, StopsExpire};
     !matches!(disturbance, BotDown | EventsBlocked | Gap | MarketOrdersRefused | Runaway | StopsExpire)
+}
+
+fn can_stall_cluster(disturbance: Disturbance) -> bool {
+    use Disturbance::{LeaderDown, NodeCutOff, NodeFrozen, QuorumLost};
+    matches!(disturbance, LeaderDown | NodeCutOff | NodeFrozen | QuorumLost)
 }
 
 fn now_ms() -> u64 {
