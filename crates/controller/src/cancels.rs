@@ -3,6 +3,8 @@
 //! It runs for each account while this node leads, and must never wait for a query or for the reconciliation. A *mass cancel* is
 //! that of a kill switch or of a lost lease.
 //!
+//! A bot's cancel of a stop is repeated only while that bot could place the next one.
+//!
 //! An exchange refuses cancels in a halted symbol, and each refusal costs request weight. Such cancels are repeated only once a
 //! minute, and at once when the halt ends.
 
@@ -12,7 +14,8 @@ use std::time::Duration;
 
 use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::orders::id::OrderId;
-use domain::orders::order::{Order, Sender};
+use domain::orders::order::{Order, Sender, TermAndTime};
+use domain::state::CancelRepetition;
 use domain::trading::{BlockCause, TradingBlocks};
 use domain::{Action, State, Symbol};
 use tokio::time::Instant;
@@ -154,15 +157,18 @@ impl Controller {
 
     /// Returns the open orders of an account whose cancel must be repeated until they are closed.
     fn uncanceled_orders(&self, handle: &AccountHandle) -> BTreeMap<OrderId, Uncanceled> {
-        if !self.cancels_for(handle) {
+        let Some(present) = self.present().filter(|_| self.cancels_for(handle)) else {
             return BTreeMap::new();
-        }
+        };
 
         let state = self.0.replica.local();
         let blocks = state.trading().reconciled.blocks.get(&handle.account);
         let mut uncanceled = BTreeMap::new();
         for order in state.orders().pending(&handle.account) {
             if !state.has_firm_cancel(order) || order.flags().forgotten {
+                continue;
+            }
+            if state.cancel_repetition(order, present) == CancelRepetition::Deferred {
                 continue;
             }
 
@@ -185,11 +191,25 @@ impl Controller {
 
     /// Proposes another cancel of an order. It is sent once the log has authorised it.
     async fn cancel_again(&self, order: OrderId) {
-        let audit = self.audit("cancel again", order.to_string(), "the order is still open");
-        let by = Authority::Operator(Box::new(audit));
+        let Some((row, present)) = self.order(order).zip(self.present()) else { return };
+        let repetition = self.0.replica.local().cancel_repetition(&row, present);
+        let by = match repetition {
+            CancelRepetition::Unconditional => {
+                let audit = self.audit("cancel again", order.to_string(), "the order is still open");
+                Authority::Operator(Box::new(audit))
+            }
+            CancelRepetition::ForBot(lease) => lease,
+            CancelRepetition::Deferred => return,
+        };
+
         let cancel = Cancel { order, sender: Sender::Cluster, by, wall_ms: None };
         // If this fails, a later round tries again.
         self.0.replica.propose(vec![Action::Order(Box::new(OrderAction::Cancel(cancel)))]).await;
+    }
+
+    /// Returns the term and the log time; `None` unless this node leads.
+    fn present(&self) -> Option<TermAndTime> {
+        self.0.replica.stamp().map(|timestamp| TermAndTime { term: timestamp.term, now: timestamp.time })
     }
 }
 

@@ -304,7 +304,9 @@ impl Controller {
         self.record_placement(&new, replaced.order).await;
         (self.0.observer)(Step::Recorded);
 
-        if needs_separate_cancel(&replaced.cancel, replaced.signal) {
+        // Whatever has held back the new stop must hold back the cancel of the old one.
+        let is_last_stop = self.0.replica.local().awaits_successor(&old);
+        if needs_separate_cancel(&replaced.cancel, replaced.signal) && !is_last_stop {
             return self.cancel(term, old_id, attempt, guards.cancel).await;
         }
         self.record_cancel(handle, &old, attempt, replaced.cancel).await;

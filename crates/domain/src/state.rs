@@ -34,6 +34,7 @@ mod resolve;
 mod rests;
 mod sending;
 mod snapshot;
+mod stop_cancels;
 mod stops;
 mod stray_reports;
 mod submit;
@@ -71,6 +72,7 @@ pub use flatten_sale::FlattenSale;
 pub use gateway::GatewayAccount;
 pub use lost_stops::LostStop;
 pub use problems::{RiskProblem, Stranded};
+pub use stop_cancels::CancelRepetition;
 
 /// State of the cluster.
 ///

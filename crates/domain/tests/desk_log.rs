@@ -151,6 +151,8 @@ scripts! { Script, "tests/desk_log",
     positions
     reference_price
     removed_strategy_keeps_stop
+    renamed_futures_strategy_keeps_stop
+    renamed_spot_strategy_keeps_stop
     replace
     reported_prices
     reports
@@ -171,6 +173,7 @@ scripts! { Script, "tests/desk_log",
     stop_is_moved
     stop_is_moved_again
     stop_is_required
+    stop_outlasts_assigned_sale
     stop_outlasts_sale_by_hand
     stop_outlasts_unsent_replacement
     stop_passes_kill_switch

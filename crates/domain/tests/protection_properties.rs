@@ -1,14 +1,14 @@
-//! Properties of a protected position under any sequence of controls: a bot that may cancel its stop may place the next one, a stop
-//! that is gone is a problem, and no entry passes a kill switch.
+//! Properties of a protected position under any sequence of controls: whenever the cancel of its stop is sent, its bot may place the
+//! next one; a stop that is gone is a problem; and no entry passes a kill switch.
 
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Submit};
 use domain::orders::id::Tag;
 use domain::orders::intent::{Intent, OrderType};
-use domain::orders::order::Sender;
+use domain::orders::order::{Sender, TermAndTime};
 use domain::orders::reason::Mode;
 use domain::orders::report::{ReportSource, VenueStatus};
 use domain::orders::{Fact, OrderId, PositionSide, Report, Side};
-use domain::state::RiskProblem;
+use domain::state::{CancelRepetition, RiskProblem};
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::{BlockCause, BreakerTransition, MarketPrice, Phase, Subject, TradingBlock};
@@ -25,6 +25,10 @@ enum Step {
     TurnBreaker(Phase),
     /// The bot cancels its stop if it has one, and places the next.
     MoveStop,
+    /// The bot's cancel does not reach the exchange.
+    LoseCancel,
+    /// The cluster repeats such a cancel, and the bot places the next stop.
+    RepeatCancel,
     /// The bot tries to buy more, which also uses up the message rate.
     Enter,
     ExpireStop,
@@ -52,6 +56,8 @@ fn step() -> impl Strategy<Value = Step> {
         3 => control().prop_map(|action| Step::Control(trading(action))),
         1 => select(&Phase::ALL).prop_map(Step::TurnBreaker),
         5 => Just(Step::MoveStop),
+        3 => Just(Step::LoseCancel),
+        3 => Just(Step::RepeatCancel),
         2 => Just(Step::Enter),
         1 => Just(Step::ExpireStop),
     ]
@@ -156,6 +162,8 @@ impl Desk {
                 }));
             }
             Step::MoveStop => self.move_stop(),
+            Step::LoseCancel => _ = self.cancel(self.bot()),
+            Step::RepeatCancel => self.repeat_cancel(),
             Step::Enter => {
                 let entry = self.submit_stop(Side::Buy, "110");
                 assert!(entry.is_none() || self.log.state.trading().switches.kills.is_empty());
@@ -169,13 +177,41 @@ impl Desk {
     }
 
     fn move_stop(&mut self) {
+        if self.stop.is_none() || self.cancel(self.bot()) {
+            self.place_next_stop();
+        }
+    }
+
+    fn repeat_cancel(&mut self) {
+        let state = &self.log.state;
+        let stop = self.stop.and_then(|stop| state.orders().get(stop));
+        let Some(stop) = stop.filter(|stop| state.has_firm_cancel(stop)) else { return };
+
+        match state.cancel_repetition(stop, TermAndTime { term: 1, now: state.now() }) {
+            CancelRepetition::ForBot(lease) => assert!(self.cancel(lease)),
+            CancelRepetition::Unconditional => panic!("the only stop is canceled whatever its bot may do"),
+            CancelRepetition::Deferred => return,
+        }
+        self.place_next_stop();
+    }
+
+    fn bot(&self) -> Authority {
+        Authority::Lease { lease: lease_name("desk"), token: self.log.token() }
+    }
+
+    /// Returns whether there is a stop, and its cancel is authorised.
+    fn cancel(&mut self, by: Authority) -> bool {
+        let Some(stop) = self.stop else { return false };
+        let cancel = Cancel { order: stop, sender: Sender::Cluster, by, wall_ms: None };
+        let OrderAnswer::Refused { reasons } = self.request(OrderAction::Cancel(cancel)) else { return true };
+
+        assert!(reasons.iter().all(|reason| reason.is_temporary() || reason.retry_ms().is_some()));
+        false
+    }
+
+    /// Lets the exchange cancel the stop if there is one, and places the next.
+    fn place_next_stop(&mut self) {
         if let Some(stop) = self.stop {
-            let by = Authority::Lease { lease: lease_name("desk"), token: self.log.token() };
-            let cancel = Cancel { order: stop, sender: Sender::Cluster, by, wall_ms: None };
-            if let OrderAnswer::Refused { reasons } = self.request(OrderAction::Cancel(cancel)) {
-                assert!(reasons.iter().all(|reason| reason.is_temporary() || reason.retry_ms().is_some()));
-                return;
-            }
             self.report(stop, VenueStatus::Canceled);
         }
 

@@ -95,7 +95,7 @@ pub(crate) struct Executed {
 
 impl Order {
     /// Converts an order of the cluster's API. Returns `None` for the abridged orders in the replies to writes, and for an external
-    /// stop before its trigger: the log lacks its trigger price, so it would look like an order in the book.
+    /// stop before its trigger. A restored stop is the bot's own, and is shown if the log has its trigger price.
     pub(crate) fn of(order: v1::Order) -> Option<Self> {
         if has_flag(&order, "fills_omitted") && order.fills.is_empty() {
             return None;
@@ -103,7 +103,8 @@ impl Order {
 
         let is_external = order.owner.is_some() && order.key.is_empty();
         let is_restored = has_flag(&order, "restored");
-        if is_external && order.venue_stop_id.is_some() && order.venue_order_id.is_none() {
+        let is_waiting_stop = order.venue_stop_id.is_some() && order.venue_order_id.is_none();
+        if is_external && is_waiting_stop && !(is_restored && order.stop_price.is_some()) {
             return None;
         }
 

@@ -4,7 +4,7 @@
 
 use std::fmt::Display;
 
-use domain::orders::order::TermAndTime;
+use domain::orders::order::{Order, TermAndTime};
 use domain::state::GatewayAccount;
 use domain::trading::balance::Balances;
 use domain::trading::{BlockCause, Holder};
@@ -85,10 +85,17 @@ fn unassigned(state: &State, account: &AccountId) -> Vec<v1::Discrepancy> {
     let trading = state.trading();
     let open = state.orders().restored(account);
     let (stops, others): (Vec<_>, Vec<_>) = open.partition(|order| state.is_protective_stop(order));
-    let next = if others.is_empty() {
-        "these stops protect a position: leave them until its bot is ready to place its own, see docs/positions.md#restored-orders".into()
-    } else {
+    let is_needed = |stop: &Order| !stop.is_stop_loss() || state.position_behind(stop).is_some();
+    let next = if !others.is_empty() {
         format!("tenure kill-switch engage --scope account:{account} --cancel --keep-stops")
+    } else if let Some(stop) = stops.iter().find(|stop| !is_needed(stop)) {
+        // On futures every mass cancel keeps such a stop.
+        format!(
+            "stop {0} has no position, and would close the next one: tenure order cancel {0} --force --reason WHY",
+            stop.id
+        )
+    } else {
+        "these stops protect a position: leave them until its bot is ready to place its own, see docs/positions.md#restored-orders".into()
     };
     let open = named(others.iter().chain(&stops).map(|order| order.id))
         .map(|orders| line("restored_orders", format!("open orders from after the backup: {orders}"), &next));

@@ -276,6 +276,16 @@ fn way_out(state: &State, Stranded { position, missing, quantity, open_orders }:
         return "keep it in the desk file until it is closed: a cancel of its orders would take its stops away".into();
     }
 
+    let open =
+        state.orders().open_in(account, symbol).into_iter().filter(|order| order.position_key() == *position);
+    let mut inherited = open.filter_map(|stop| Some((stop.id, state.position_behind(stop)?)));
+    if let Some((stop, heir)) = inherited.find(|(_, heir)| heir != position) {
+        return format!(
+            "stop {stop} now protects {}; once that bot is ready to place its own: tenure order cancel {stop} --force --reason WHY",
+            named(&heir)
+        );
+    }
+
     if *open_orders == 0 {
         let by = Total::ZERO.minus(*quantity);
         return format!(

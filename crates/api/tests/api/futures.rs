@@ -74,6 +74,20 @@ impl Fixture {
         self.venue_reports(id, trade(&id.to_string(), &quantity)).await;
     }
 
+    /// Places a stop for the LONG position, which the exchange confirms. Returns its id.
+    async fn rest_long_stop(&self) -> u64 {
+        let stop = v1::NewOrder {
+            side: v1::Side::Sell.into(),
+            r#type: v1::OrderType::StopLoss.into(),
+            price: None,
+            stop_price: Some("90".into()),
+            ..self.entry("stop", Long)
+        };
+        let id = self.submit(stop).await.unwrap().order.unwrap().order_id;
+        self.venue_reports(id, Fact::Acknowledged).await;
+        id
+    }
+
     fn accounts(&self) -> Accounts {
         Accounts::new(self.replica.clone(), Arc::new(|| WALL_MS))
     }
@@ -227,15 +241,7 @@ async fn bot_reports_stop_and_its_order() {
 async fn failed_stop_is_a_problem() {
     let fixture = Fixture::hedged().await;
     fixture.traded(fixture.entry("long", Long)).await;
-    let stop = v1::NewOrder {
-        side: v1::Side::Sell.into(),
-        r#type: v1::OrderType::StopLoss.into(),
-        price: None,
-        stop_price: Some("90".into()),
-        ..fixture.entry("stop", Long)
-    };
-    let id = fixture.submit(stop).await.unwrap().order.unwrap().order_id;
-    fixture.venue_reports(id, Fact::Acknowledged).await;
+    let id = fixture.rest_long_stop().await;
     fixture.venue_reports(id, Fact::TriggerFailed(Text::new("Margin is insufficient"))).await;
 
     let failed = fixture.get(id).await.unwrap();
@@ -398,4 +404,20 @@ async fn stranded_position_is_to_be_kept() {
     let [note] = &fixture.risk_notes()[..] else { panic!("{:?}", fixture.risk_notes()) };
     assert_eq!(note.code, "position_stranded");
     assert!(note.next.starts_with("keep it in the desk file"), "{note:?}");
+}
+
+#[tokio::test]
+async fn inherited_stop_is_canceled_last() {
+    let fixture = Fixture::hedged().await;
+    fixture.traded(fixture.entry("long", Long)).await;
+    let id = fixture.rest_long_stop().await;
+
+    let mut renamed = hedged();
+    renamed.strategies.iter_mut().filter(|it| it.id.as_str() == "mm").for_each(|it| it.id = name("new"));
+    fixture.configure(renamed).await;
+
+    let [note] = &fixture.risk_notes()[..] else { panic!("{:?}", fixture.risk_notes()) };
+    assert_eq!(note.code, "position_stranded");
+    assert!(note.next.starts_with(&format!("stop {id} now protects strategy new")), "{note:?}");
+    assert!(note.next.ends_with(&format!("tenure order cancel {id} --force --reason WHY")), "{note:?}");
 }

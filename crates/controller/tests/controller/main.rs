@@ -27,6 +27,7 @@ mod reachability;
 mod replace;
 mod rules;
 mod standby;
+mod stop_cancels;
 mod stops;
 mod symbols;
 mod take_over;

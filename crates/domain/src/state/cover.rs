@@ -138,7 +138,7 @@ impl State {
     pub(super) fn stop_losses(&self, key: &PositionKey) -> impl Iterator<Item = &Row> {
         let side = self.desk().closing_side(key);
         let belongs = |order: &Order| match order.market {
-            Market::Spot => order.position_key() == *key,
+            Market::Spot => self.heir_of(order.position_key()) == *key,
             Market::Linear => order.position_side() == key.position_side,
         };
 
@@ -146,6 +146,29 @@ impl State {
             let is_against = order.is_stop_loss() && order.side() == Some(side) && belongs(order);
             is_against && !self.has_firm_cancel(order) && !order.flags().forgotten
         })
+    }
+
+    /// Returns the position that the stops of a holder protect. That is its own, unless the position has moved to another strategy
+    /// and left its orders behind: on futures to the new owner of its symbol, and on Spot by an adjustment after a renaming.
+    pub(super) fn heir_of(&self, key: PositionKey) -> PositionKey {
+        let configuration = &self.trading.configuration;
+        if configuration.market_of(&key.account) == Market::Linear {
+            let has_moved = self.trading.held(&key).is_zero();
+            let owner = || configuration.position_of_owner(&key.account, &key.symbol, key.position_side);
+            return if has_moved { owner() } else { key };
+        }
+
+        let is_stranded = configuration.missing_name(&key).is_some();
+        if !is_stranded || !self.is_dust(&key, self.trading.held(&key).absolute()) {
+            return key;
+        }
+
+        // An adjustment does not name its source, so the heir is the strategy that lacks the most cover.
+        let desk = self.desk();
+        let lacking = |other: &&PositionKey| self.trading.held(other).minus(self.exposures.own(other).sell);
+        let heirs = desk.strategies_beside(&key).filter(|other| self.protects(other));
+        let heir = heirs.max_by_key(lacking).filter(|heir| !self.is_dust(heir, lacking(heir))).cloned();
+        heir.unwrap_or(key)
     }
 
     /// Returns whether the market has passed both the trigger and the limit of a stop-limit, which then rests unfilled.

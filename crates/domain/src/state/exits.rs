@@ -1,5 +1,4 @@
-//! Keeps the way out of a position open: waives controls for the stops and exits that it needs, and keeps a bot from canceling a
-//! stop that it could not replace. `docs/protection.md` has the rules.
+//! Keeps the way out of a position open: waives controls for the stops and exits that it needs. `docs/protection.md` has the rules.
 //!
 //! A waiver must never let an entry pass.
 
@@ -8,14 +7,13 @@ use crate::limits::{ADMITTED_STOP_DISTANCE_BPS_MIN, EXIT_ALLOWANCE_ORDERS, EXIT_
 use crate::orders::id::OrderId;
 use crate::orders::intent::{Intent, PositionSide, Side, TimeInForce};
 use crate::orders::order::{Order, TermAndTime};
-use crate::orders::reason::Reason;
 use crate::orders::status::Status;
 use crate::trading::account::AccountMode;
 use crate::trading::check::Checked;
 use crate::trading::exit::{closed_by, excess_max};
 use crate::trading::limits::MessageRate;
 use crate::trading::strategy::Strategy;
-use crate::trading::{CheckContext, Holder, Market, Overlap, PositionKey, Total, Waivers};
+use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total, Waivers};
 use crate::{AccountId, StrategyId, level};
 
 const EXIT_ALLOWANCE: MessageRate =
@@ -138,11 +136,11 @@ impl State {
         })
     }
 
-    fn has_allowance(&self, strategy: &StrategyId) -> bool {
+    pub(super) fn has_allowance(&self, strategy: &StrategyId) -> bool {
         self.allowance_wait_ms(strategy) == 0
     }
 
-    fn allowance_wait_ms(&self, strategy: &StrategyId) -> u64 {
+    pub(super) fn allowance_wait_ms(&self, strategy: &StrategyId) -> u64 {
         let clock = self.trading.protection.exit_clocks.get(strategy).copied().unwrap_or_default();
         EXIT_ALLOWANCE.wait_ms(clock, 1, self.now)
     }
@@ -168,83 +166,6 @@ impl State {
 
         let position = closed_by(intent.side, self.trading.held(&PositionKey::of(intent)));
         intent.quantity.is_positive() && Total::from(intent.quantity) <= position
-    }
-}
-
-// Cancels.
-impl State {
-    /// Returns the reasons why a bot must keep a stop for now. Bots cancel first, and then place the next stop or the sale, so
-    /// whatever would refuse that order refuses the cancel.
-    pub(super) fn reasons_to_keep_stop(&self, order: &Order, request: &CheckContext<'_>) -> Vec<Reason> {
-        let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return Vec::new() };
-        let Some(key) = self.position_behind(stop) else { return Vec::new() };
-
-        let desk = self.desk();
-        let trader = stop.intent().map(|intent| &intent.trader);
-        let is_protected = self.protects(&key);
-        let is_kept =
-            desk.subjects_of(&key, trader).any(|subject| self.trading.switches.keeps_stops(&subject));
-        if (!is_protected && !is_kept) || planted::is_active(planted::Bug::LastStopCanceled) {
-            return Vec::new();
-        }
-
-        let mut reasons = desk.obstacles_to_exit(&key, trader, request);
-        reasons.extend(self.disagreement());
-        if reasons.is_empty() {
-            reasons = self.reasons_against_successor(&key, stop, request);
-        }
-
-        // The bot could neither sell nor protect coins that belong to no strategy yet.
-        if key.holder == Holder::Restored
-            && !self.is_dust(&key, self.trading.held(&key))
-            && reasons.is_empty()
-        {
-            reasons.push(Reason::Unreconciled);
-        }
-
-        if let Some(intent) =
-            stop.intent().filter(|intent| is_protected && !self.has_allowance(&intent.strategy))
-        {
-            reasons.extend(self.rates_without_room(intent));
-        }
-
-        if !reasons.is_empty() && self.is_needed(&key, stop) { reasons } else { Vec::new() }
-    }
-
-    /// Returns the controls that would refuse the next stop as an entry, because unassigned trades may have closed the position.
-    fn reasons_against_successor(
-        &self,
-        key: &PositionKey,
-        stop: &Order,
-        request: &CheckContext<'_>,
-    ) -> Vec<Reason> {
-        let desk = self.desk();
-        let in_doubt =
-            stop.intent().filter(|intent| !desk.all_unassigned_against(key, intent.side).is_zero());
-        let Some(intent) = in_doubt else { return Vec::new() };
-        let Some(overlap) = self.conditional_overlap(stop, intent) else { return Vec::new() };
-
-        let mut reasons = desk.replace(intent, overlap, intent, request).err().unwrap_or_default();
-        reasons.retain(Reason::spares_exits);
-        reasons
-    }
-
-    /// Returns the message rates without room for a cancel and an order. They pass at the latest when the allowance has room again.
-    fn rates_without_room(&self, intent: &Intent) -> Vec<Reason> {
-        let mut reasons = self.desk().check_message_rate(intent, 2, self.now);
-        for reason in &mut reasons {
-            if let Reason::MessageRate { retry_ms, .. } = reason {
-                *retry_ms = self.allowance_wait_ms(&intent.strategy).min(*retry_ms);
-            }
-        }
-        reasons
-    }
-
-    /// Returns whether a position would have less cover without a stop, once that is confirmed.
-    fn is_needed(&self, key: &PositionKey, stop: &Order) -> bool {
-        let with = self.cover_by(key, &|other| other.id == stop.id || other.venue.is_alive());
-        let without = self.cover_by(key, &|other| other.id != stop.id && other.venue.is_alive());
-        !self.is_in_mass_cancel(stop) && !self.is_dust(key, with.quantity.minus(without.quantity))
     }
 }
 

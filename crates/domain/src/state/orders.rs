@@ -110,9 +110,10 @@ impl State {
         let Some(order) = self.orders.get(id).cloned() else {
             return Ok(refused(vec![Reason::Unknown(Field::Order)]));
         };
-        let mut reasons = self.reasons_against_cancel(at, &order, sender, &by, wall_ms);
+        let mut reasons = self.reasons_against_cancel(self.present(at), &order, sender, &by, wall_ms);
         reasons.extend(order.status_after(transition::OrderRequest::Cancel, self.present(at)).err());
         if !reasons.is_empty() {
+            self.watch_kept_stop(&order, &reasons);
             return Ok(refused(reasons));
         }
 
@@ -128,8 +129,10 @@ impl State {
             return Ok(Answer::Order(Box::new(OrderAnswer::Withdrawn { order: id })));
         }
 
-        if let Authority::Lease { .. } = by {
-            self.count_messages(&order, 1);
+        match by {
+            Authority::Lease { .. } => self.count_messages(&order, 1),
+            Authority::Operator(_) => self.note_forced_cancel(id),
+            Authority::Cluster => {}
         }
         Ok(Answer::Order(Box::new(OrderAnswer::Canceling { order: id, attempt: self.serial, signing })))
     }
@@ -160,9 +163,9 @@ impl State {
 
     /// Returns the reasons against a cancel. An operator needs no lease, so that the orders of a halted desk can still be
     /// canceled.
-    fn reasons_against_cancel(
+    pub(super) fn reasons_against_cancel(
         &self,
-        at: Position,
+        present: TermAndTime,
         order: &Order,
         sender: Sender,
         by: &Authority,
@@ -176,7 +179,7 @@ impl State {
             Authority::Cluster | Authority::Operator(_) => return Vec::new(),
         };
         let lease = self.lease_of(name);
-        let request = self.request(self.present(at), sender, lease.as_ref(), wall_ms);
+        let request = self.request(present, sender, lease.as_ref(), wall_ms);
 
         let reasons = if order.restored_id().is_some() {
             self.desk().cancel_restored(order.account(), name, *token, &request)

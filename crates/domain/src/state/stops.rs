@@ -27,7 +27,8 @@ impl State {
     ) -> BTreeSet<OrderId> {
         let mut open = self.orders.open_in(&key.account, &key.symbol);
         open.retain(|order| {
-            let is_leaving = self.has_firm_cancel(order) || self.is_in_mass_cancel(order);
+            let is_canceled = self.has_firm_cancel(order) && !self.awaits_successor(order);
+            let is_leaving = is_canceled || self.is_in_mass_cancel(order);
             order.position_key() == *key && !is_leaving
         });
 
@@ -38,7 +39,8 @@ impl State {
         let reducing =
             futures.into_iter().filter(|order| order.is_stop() && order.is_reducing() && is_covered(order));
 
-        let mut stops = self.stops_within_position(key, unbounded, &is_covered);
+        let position = if is_protected { self.heir_of(key.clone()) } else { key.clone() };
+        let mut stops = self.stops_within_position(&position, unbounded, &is_covered);
         stops.extend(reducing.map(|order| order.id));
         stops
     }

@@ -183,8 +183,13 @@ impl State {
             self.trading.releases.record(subject.clone(), self.serial);
         }
 
-        let switches = &mut self.trading.switches;
-        let switched = if engaged { switches.engage(subject, note) } else { switches.release(&subject) };
+        if engaged {
+            return Ok(TradingAnswer::Switched(self.trading.switches.engage(subject, note)));
+        }
+
+        let mass_cancel = self.trading.switches.mass_cancels.get(&subject).cloned().unwrap_or_default();
+        let switched = self.trading.switches.release(&subject);
+        self.spare_stops(mass_cancel.open.into_values().flatten());
         Ok(TradingAnswer::Switched(switched))
     }
 

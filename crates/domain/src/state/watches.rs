@@ -10,7 +10,7 @@ use crate::orders::reason::Reason;
 use crate::orders::report::Text;
 use crate::orders::status::Status;
 use crate::trading::protection::{EndedStop, FailedExits, StopEnd, Watch};
-use crate::trading::{Holder, Market, Overlap, PositionKey, Total};
+use crate::trading::{Holder, Overlap, PositionKey, Total};
 
 // Events.
 impl State {
@@ -23,11 +23,9 @@ impl State {
         let end = order.end_at_venue();
         let is_unfilled = end.is_some_and(|end| end != Status::Filled);
         if is_unfilled && order.venue.is_alive() {
-            // A cancel by an operator or by the cluster was recorded when it was authorised.
-            self.note_ended_order(
-                order,
-                if order.cancels.is_empty() { StopEnd::AtExchange } else { StopEnd::ByBot },
-            );
+            // A cancel by an operator or by the cluster was recorded when it was authorised. A stop can expire while one is pending.
+            let is_by_cancel = end == Some(Status::Canceled) && !order.cancels.is_empty();
+            self.note_ended_order(order, if is_by_cancel { StopEnd::ByBot } else { StopEnd::AtExchange });
         }
 
         // A flatten reports its own failures.
@@ -56,6 +54,18 @@ impl State {
         self.note_failure(intent, overlap.added_quantity(intent.quantity.into()), name.map(Text::new));
     }
 
+    /// Records that a limit has made a bot keep its stop. That counts as a failed exit, because a bot cancels before it sells.
+    pub(super) fn watch_kept_stop(&mut self, order: &Order, reasons: &[Reason]) {
+        let stop = self.orders.get(self.orders.stop_leg_of(order));
+        let key = stop.and_then(|stop| self.position_behind(stop));
+        let limit =
+            reasons.iter().find_map(|reason| reason.limit_name().filter(|_| reason.retry_ms().is_none()));
+
+        if let Some((key, limit)) = key.zip(limit) {
+            self.note_failed_exit(&key, false, Text::new(limit));
+        }
+    }
+
     /// Records that an order has ended unfilled, or is being canceled. It can be a stop, or the exit for which a bot gave one up.
     pub(super) fn note_ended_order(&mut self, order: &Order, end: StopEnd) {
         if order.is_stop_loss() {
@@ -82,22 +92,19 @@ impl State {
         let (covered, uncovered) = (cover.quantity.plus(lost), cover.uncovered.minus(lost));
         self.change_watch(&key, |watch| match &mut watch.ended_stop {
             // The first loss stays the cause, and the cover from before it the goal.
-            Some(earlier) if earlier.end != StopEnd::ByBot || earlier.order == stop.id => {}
+            Some(earlier) if earlier.end != StopEnd::ByBot => {}
+            Some(earlier) if earlier.order == stop.id && end != StopEnd::AtExchange => {}
             ended => *ended = Some(EndedStop { order: stop.id, end, covered, uncovered }),
         });
     }
 
     /// Returns the open position that an order protects as a stop-loss.
-    pub(super) fn position_behind(&self, stop: &Order) -> Option<PositionKey> {
+    pub fn position_behind(&self, stop: &Order) -> Option<PositionKey> {
         if !stop.is_stop_loss() || !self.is_under_protection(stop.account()) {
             return None;
         }
 
-        // A futures position moves to the new owner of its symbol, and leaves its orders behind.
-        let mut key = stop.position_key();
-        if stop.market == Market::Linear && self.trading.held(&key).is_zero() {
-            key = self.trading.configuration.position_of_owner(&key.account, &key.symbol, key.position_side);
-        }
+        let key = self.heir_of(stop.position_key());
         (key.holder != Holder::ByHand && self.is_closed_by(&key, stop.side()?)).then_some(key)
     }
 
@@ -107,15 +114,19 @@ impl State {
         self.note_not_replaced(intent);
 
         let key = PositionKey::of(intent);
-        let Some(cause) = cause.filter(|_| self.is_needed_exit(&key, intent, added)) else { return };
+        if let Some(cause) = cause.filter(|_| self.is_needed_exit(&key, intent, added)) {
+            self.note_failed_exit(&key, intent.order_type.has_stop(), cause);
+        }
+    }
+
+    fn note_failed_exit(&mut self, key: &PositionKey, is_stop: bool, cause: Text) {
         let now = self.now;
-        self.change_watch(&key, |watch| {
+        self.change_watch(key, |watch| {
             let recent = watch
                 .failed_exits
                 .take()
                 .filter(|failed| now < failed.last_at.plus_ms(FAILED_EXITS_SHOWN_MS));
-            let are_stops =
-                intent.order_type.has_stop() && recent.as_ref().is_none_or(|failed| failed.are_stops);
+            let are_stops = is_stop && recent.as_ref().is_none_or(|failed| failed.are_stops);
             let first_at = recent.map_or(now, |failed| failed.first_at);
             watch.failed_exits = Some(FailedExits { first_at, last_at: now, are_stops, cause });
         });
@@ -125,9 +136,9 @@ impl State {
     fn note_not_replaced(&mut self, intent: &Intent) {
         // After a restore the bot may have canceled a restored stop, whose position is not its own yet.
         let key = PositionKey::of(intent);
-        for key in [&key, &key.held_by(Holder::Restored)] {
+        for key in [key.held_by(Holder::Restored), self.heir_of(key)] {
             let watch =
-                self.trading.protection.watches.get_mut(key).filter(|watch| watch.side == intent.side);
+                self.trading.protection.watches.get_mut(&key).filter(|watch| watch.side == intent.side);
             if let Some(stop) = watch.and_then(|watch| watch.ended_stop.as_mut())
                 && stop.end == StopEnd::ByBot
             {
@@ -184,6 +195,15 @@ impl State {
 
     /// Updates all watches, after a change of the desk.
     pub(super) fn follow_all_watches(&mut self) {
+        // A lost stop must stay a problem when its position gets a new owner.
+        for key in Vec::from_iter(self.trading.protection.watches.keys().cloned()) {
+            let heir = self.heir_of(key.clone());
+            let watches = &mut self.trading.protection.watches;
+            if let Some(watch) = watches.remove(&key) {
+                watches.entry(heir).or_insert(watch);
+            }
+        }
+
         let required = self.trading.counters.positions.keys().filter(|key| self.requires_stop(key));
         let keys: Vec<_> = required.chain(self.trading.protection.watches.keys()).cloned().collect();
         for key in &keys {

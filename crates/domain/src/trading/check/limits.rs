@@ -232,7 +232,7 @@ impl DeskView<'_> {
     }
 
     /// Returns each set of limits that covers an order, with the key of its counters.
-    pub(super) fn limits(&self, intent: &Intent) -> impl Iterator<Item = (LimitKey, &Limits)> {
+    pub(crate) fn limits(&self, intent: &Intent) -> impl Iterator<Item = (LimitKey, &Limits)> {
         let keys = LimitKey::all(&intent.account, Some(&intent.strategy), &intent.symbol);
         keys.into_iter().filter_map(|key| self.trading.configuration.limits(&key).map(|limits| (key, limits)))
     }

@@ -1,0 +1,206 @@
+//! Keeps a position's stop from cancels that would leave it unprotected. `docs/protection.md` has the rules.
+//!
+//! A cancel can fail, and reach the exchange minutes later. So that of a bot must pass its check at every repetition, whether the
+//! bot or the cluster makes it. That of a kill switch ends with the switch.
+
+use super::State;
+use crate::orders::command::Authority;
+use crate::orders::id::OrderId;
+use crate::orders::intent::{Intent, Side};
+use crate::orders::order::{Order, Sender, TermAndTime};
+use crate::orders::reason::Reason;
+use crate::orders::table::Row;
+use crate::trading::protection::StopEnd;
+use crate::trading::{CheckContext, Holder, Market, PositionKey, Total};
+
+/// Decision about the cancel of an order that is still open.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CancelRepetition {
+    /// The cluster repeats it until the order is closed.
+    Unconditional,
+    /// The cluster repeats it under the lease of the bot, which can place the next stop.
+    ForBot(Authority),
+    /// The stop stays until its bot could replace it.
+    Deferred,
+}
+
+// First cancels.
+impl State {
+    /// Returns the reasons why a bot must keep a stop for now. Bots cancel first, and then place the next stop or the sale, so
+    /// whatever would refuse that order refuses the cancel.
+    pub(super) fn reasons_to_keep_stop(&self, order: &Order, request: &CheckContext<'_>) -> Vec<Reason> {
+        let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return Vec::new() };
+        let Some(key) = self.position_behind(stop) else { return Vec::new() };
+
+        let desk = self.desk();
+        let trader = stop.intent().map(|intent| &intent.trader);
+        let is_protected = self.protects(&key);
+        let is_kept =
+            desk.subjects_of(&key, trader).any(|subject| self.trading.switches.keeps_stops(&subject));
+        if (!is_protected && !is_kept) || planted::is_active(planted::Bug::LastStopCanceled) {
+            return Vec::new();
+        }
+
+        let mut reasons = desk.obstacles_to_exit(&key, trader, request);
+        reasons.extend(self.disagreement());
+
+        // The position can have moved to another strategy, and the stop's own bot can place nothing for it.
+        if reasons.is_empty() && stop.intent().is_some() {
+            let missing_name = self.trading.configuration.missing_name(&stop.position_key());
+            reasons.extend(missing_name.map(Reason::NotPermitted));
+        }
+        if reasons.is_empty() {
+            reasons = self.reasons_against_successor(&key, stop, request);
+        }
+
+        // The bot could neither sell nor protect coins that belong to no strategy yet.
+        if key.holder == Holder::Restored
+            && !self.is_dust(&key, self.trading.held(&key))
+            && reasons.is_empty()
+        {
+            reasons.push(Reason::Unreconciled);
+        }
+
+        if let Some(intent) =
+            stop.intent().filter(|intent| is_protected && !self.has_allowance(&intent.strategy))
+        {
+            reasons.extend(self.rates_without_room(intent));
+        }
+
+        if !reasons.is_empty() && self.is_needed(&key, stop) { reasons } else { Vec::new() }
+    }
+
+    /// Returns the controls that would refuse the next stop, because trades by hand have made the position smaller than its bot
+    /// believes, or may have.
+    fn reasons_against_successor(
+        &self,
+        key: &PositionKey,
+        stop: &Order,
+        request: &CheckContext<'_>,
+    ) -> Vec<Reason> {
+        let desk = self.desk();
+        let Some(intent) = stop.intent() else { return Vec::new() };
+        if desk.all_unassigned_against(key, intent.side).is_zero() {
+            return self.reasons_against_size(key, stop);
+        }
+
+        // Until the trades are assigned, the next stop counts as an entry.
+        let Some(overlap) = self.conditional_overlap(stop, intent) else { return Vec::new() };
+        let mut reasons = desk.replace(intent, overlap, intent, request).err().unwrap_or_default();
+        reasons.retain(Reason::spares_exits);
+        reasons
+    }
+
+    /// Returns each `long_only` that would refuse another Spot stop for the open quantity of this one.
+    fn reasons_against_size(&self, key: &PositionKey, stop: &Order) -> Vec<Reason> {
+        let is_guarded = stop.market == Market::Spot && stop.side() == Some(Side::Sell) && self.protects(key);
+        let Some(intent) = stop.intent().filter(|_| is_guarded) else { return Vec::new() };
+
+        let desk = self.desk();
+        let sellable = desk.closable(key, Side::Sell);
+        if Total::from(stop.open_quantity().unwrap_or_default()) <= sellable {
+            return Vec::new();
+        }
+
+        let long_only = desk.limits(intent).filter(|(_, limits)| limits.long_only);
+        long_only
+            .map(|(key, _)| Reason::LongOnly { scope: key.scope(), sellable: sellable.decimal() })
+            .collect()
+    }
+
+    /// Returns the message rates without room for a cancel and an order. They pass at the latest when the allowance has room again.
+    fn rates_without_room(&self, intent: &Intent) -> Vec<Reason> {
+        let mut reasons = self.desk().check_message_rate(intent, 2, self.now);
+        for reason in &mut reasons {
+            if let Reason::MessageRate { retry_ms, .. } = reason {
+                *retry_ms = self.allowance_wait_ms(&intent.strategy).min(*retry_ms);
+            }
+        }
+        reasons
+    }
+
+    /// Returns whether a position would have less cover without a stop, once that is confirmed.
+    fn is_needed(&self, key: &PositionKey, stop: &Order) -> bool {
+        let with = self.cover_by(key, &|other| other.id == stop.id || other.venue.is_alive());
+        let without = self.cover_by(key, &|other| other.id != stop.id && other.venue.is_alive());
+        let gives_cover = !self.is_dust(key, with.quantity.minus(without.quantity));
+        self.awaits_successor(stop) || gives_cover && !self.is_in_mass_cancel(stop)
+    }
+}
+
+// Repeated cancels.
+impl State {
+    /// Returns whether, and under which authority, the cancel of an open order is repeated now.
+    pub fn cancel_repetition(&self, order: &Order, present: TermAndTime) -> CancelRepetition {
+        if !self.awaits_successor(order) || self.is_abandoned(order) {
+            return CancelRepetition::Unconditional;
+        }
+
+        // A restored stop has no strategy, so any lease on its account can be the one.
+        let wall_ms = self.wall_ms().unwrap_or_default();
+        for strategy in self.trading.configuration.strategies() {
+            let Some(lease) = self.lease_of(&strategy.lease) else { continue };
+
+            let by = Authority::Lease { lease: strategy.lease.clone(), token: lease.token };
+            if self.reasons_against_cancel(present, order, Sender::Cluster, &by, wall_ms).is_empty() {
+                return CancelRepetition::ForBot(by);
+            }
+        }
+        CancelRepetition::Deferred
+    }
+
+    /// Returns whether a protected position still depends on a stop that its bot has tried to cancel. For a list, either leg stands
+    /// for the stop.
+    pub fn awaits_successor(&self, order: &Order) -> bool {
+        self.position_awaiting_successor(order).is_some()
+    }
+
+    fn position_awaiting_successor(&self, order: &Order) -> Option<PositionKey> {
+        let (key, end) = self.position_losing_stop(order)?;
+        matches!(end, StopEnd::ByBot | StopEnd::NotReplaced).then_some(key)
+    }
+
+    /// Returns the protected position that a pending cancel would leave without a stop, and who has asked for that. A mass cancel
+    /// that is in force decides by itself.
+    fn position_losing_stop(&self, order: &Order) -> Option<(PositionKey, StopEnd)> {
+        let watches = &self.trading.protection.watches;
+        if watches.is_empty() || order.end_at_venue().is_some() || !self.has_firm_cancel(order) {
+            return None;
+        }
+
+        let stop = self.orders.get(self.orders.stop_leg_of(order))?;
+        let key = self.position_behind(stop).filter(|key| self.protects(key))?;
+        let end = watches.get(&key)?.ended_stop?.end;
+
+        // Together with its successor the stop could close the position twice.
+        let has_successor = self.stop_losses(&key).any(|other| other.id > stop.id);
+        (!has_successor && !self.is_in_mass_cancel(stop)).then_some((key, end))
+    }
+
+    /// Takes back the cancels of the stops among the open orders of a released mass cancel. The other cancels that it has sent go
+    /// on: bots have seen them as pending, and count those orders as gone.
+    pub(super) fn spare_stops(&mut self, orders: impl Iterator<Item = OrderId>) {
+        let is_spared = |order: &&Row| {
+            let is_by_cluster = matches!(self.position_losing_stop(order), Some((_, StopEnd::ByCluster)));
+            is_by_cluster && !self.is_abandoned(order)
+        };
+        let spared = orders.filter_map(|id| self.orders.get(id)).filter(is_spared).map(|order| order.id);
+
+        for order in Vec::from_iter(spared) {
+            self.take_back_cancels(order);
+        }
+    }
+
+    /// Records that an operator has canceled an order, so that the cancel is not deferred like one of the bot.
+    pub(super) fn note_forced_cancel(&mut self, order: OrderId) {
+        let Some(key) = self.orders.get(order).and_then(|order| self.position_awaiting_successor(order))
+        else {
+            return;
+        };
+        self.change_watch(&key, |watch| {
+            if let Some(stop) = &mut watch.ended_stop {
+                (stop.order, stop.end) = (order, StopEnd::ByOperator);
+            }
+        });
+    }
+}
