@@ -210,6 +210,7 @@ codes! {
         DayAhead => "day_ahead",
         StopFailed => "stop_failed",
         StopLost => "stop_lost",
+        StopTooLarge => "stop_too_large",
         LiquidationNear => "liquidation_near",
         SettingsDiffer => "settings_differ",
     }

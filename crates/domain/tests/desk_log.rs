@@ -162,6 +162,7 @@ scripts! { Script, "tests/desk_log",
     resolve_unknown
     restore_ends_flatten
     restored
+    restored_position_lacks_stop
     restored_purchase_can_be_sold
     restored_stop_gives_way
     restored_stop_is_kept

@@ -122,6 +122,7 @@ fn rule(code: Option<Code>, name: &str) -> Option<(&str, Duration)> {
         | Code::AccountClosed
         | Code::SymbolsClosed
         | Code::OrdersNotSent
+        | Code::StopTooLarge
         | Code::SettingsDiffer
         | Code::FlattenWaiting
         | Code::ExchangeOverloaded

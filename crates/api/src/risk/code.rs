@@ -32,6 +32,9 @@ pub enum RiskCode {
     /// A position has lost its stop for any other cause. See docs/protection.md#lost-stops.
     /// * Next: Place a new stop, close the position, or `tenure position acknowledge`.
     StopLost,
+    /// A Spot stop would sell more than its position, which an operator has lowered.
+    /// * Next: Correct the position in the bot, and cancel the stop.
+    StopTooLarge,
     /// A futures position is nearer to its liquidation price than `liquidation_distance_min_bps`.
     /// * Next: Add margin, or reduce the position.
     LiquidationNear,
@@ -46,7 +49,7 @@ pub enum RiskCode {
 
 impl RiskCode {
     /// All codes of problems. The other one is a note, which no health check reports.
-    pub const PROBLEMS: [Self; 11] = [
+    pub const PROBLEMS: [Self; 12] = [
         Self::ExitRefused,
         Self::PriceIgnored,
         Self::StopCanceled,
@@ -56,6 +59,7 @@ impl RiskCode {
         Self::DayAhead,
         Self::StopFailed,
         Self::StopLost,
+        Self::StopTooLarge,
         Self::LiquidationNear,
         Self::SettingsDiffer,
     ];
@@ -71,6 +75,7 @@ impl RiskCode {
             Self::DayAhead => "day_ahead",
             Self::StopFailed => "stop_failed",
             Self::StopLost => "stop_lost",
+            Self::StopTooLarge => "stop_too_large",
             Self::LiquidationNear => "liquidation_near",
             Self::SettingsDiffer => "settings_differ",
             Self::FeesLeftOut => "fees_left_out",

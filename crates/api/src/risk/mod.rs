@@ -69,10 +69,11 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
         ),
         RiskProblem::ExitsFailing { position, cause } => stops::failing_exits(position, cause.as_str()),
         RiskProblem::StopLost { position, cause } => stops::lost(state, position, *cause),
+        RiskProblem::StopTooLarge { position, order } => stops::too_large(state, position, *order),
         RiskProblem::Unassigned { position, quantity } => (
             RiskCode::TradesUnassigned,
             format!(
-                "trades by hand of {quantity} in {} on account {} lower what its strategies can reduce; assign them to the holdings, or with --strategy to a strategy",
+                "trades by hand of {quantity} in {} on account {} lower what its strategies can reduce; assign them to the holdings, or add --strategy S if they have closed a bot's position, which would otherwise be sold twice",
                 name(&position.symbol, position.position_side),
                 position.account
             ),
@@ -166,6 +167,7 @@ fn subject(problem: &RiskProblem) -> String {
         RiskProblem::ExitRefused { position, .. }
         | RiskProblem::PriceIgnored { position, .. }
         | RiskProblem::StopLost { position, .. }
+        | RiskProblem::StopTooLarge { position, .. }
         | RiskProblem::ExitsFailing { position, .. }
         | RiskProblem::EntryStopFailed { position, .. }
         | RiskProblem::Unassigned { position, .. } => named(position),
@@ -193,7 +195,7 @@ pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
         format!("{}: limit_exits is not set, so these limits can refuse the order that closes a position; set it to false", path(&key))
     });
     let stranded = state.stranded_by(new).into_iter().map(|stranded| {
-        format!("{}; restore the name, or afterwards run: {}", describe(&stranded), way_out(state, &stranded))
+        format!("{}; restore the name, or take this step: {}", describe(&stranded), way_out(state, &stranded))
     });
     let uncounted = removed_with_loss(state, new).into_iter().map(|strategy| {
         format!("strategy {strategy} has made a loss today and is removed: under a new name its limits of the day begin at zero")

@@ -30,6 +30,9 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> Wo
         ),
         LostStop::Ended(order, end) => other_cause(ended(state, order, end)),
         LostStop::Passed(order) => other_cause(format!("the market has passed the limit of stop {order}")),
+        LostStop::Unknown => other_cause(
+            "one from after the backup may have ended; decide before you release the kill switch".into(),
+        ),
         LostStop::Missing => other_cause(format!(
             "stop_required is set, and none was placed in {} s",
             UNCOVERED_MS_MAX / 1_000
@@ -58,6 +61,18 @@ pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> W
             "tenure order get {order}; place a new stop, or close the position: {}",
             closing_command(state, position)
         ),
+    )
+}
+
+pub(super) fn too_large(state: &State, position: &PositionKey, order: OrderId) -> Words {
+    (
+        RiskCode::StopTooLarge,
+        format!(
+            "stop {order} of {} would sell more than the position of {}, and take the rest from the holdings",
+            named(position),
+            state.trading().held(position)
+        ),
+        format!("correct the position in its bot, then: tenure order cancel {order} --force --reason WHY"),
     )
 }
 

@@ -25,13 +25,18 @@ pub enum LostStop {
     Passed(OrderId),
     /// The strategy has `stop_required`, and has placed none in time.
     Missing,
+    /// The position has no stop after a restore, and the lost part of the log may have had one.
+    Unknown,
 }
 
 impl State {
     /// Returns every position that has lost its stop.
     pub(super) fn lost_stops(&self) -> impl Iterator<Item = (&PositionKey, LostStop)> {
         let with_history = self.trading.incidents.keys().chain(self.trading.protection.watches.keys());
-        let keys: BTreeSet<_> = with_history.chain(self.exposures.positions()).collect();
+        let mut keys: BTreeSet<_> = with_history.chain(self.exposures.positions()).collect();
+        if self.trading.switches.is_recovering {
+            keys.extend(self.trading.position_keys());
+        }
         keys.into_iter().filter_map(|key| Some((key, self.lost_stop(key)?)))
     }
 
@@ -59,15 +64,32 @@ impl State {
             return Some(LostStop::Ended(order, end));
         }
 
-        // These two causes last, so an acknowledgement must hide them. It does not hide the loss of a later stop.
+        // These causes last, so an acknowledgement must hide them. It does not hide the loss of a later stop.
         let acknowledged = watch.and_then(|watch| watch.acknowledged);
         let mut confirmed = self.stop_losses(key).filter(|stop| stop.venue.is_alive());
         if let Some(stop) = confirmed.find(|stop| self.is_passed(stop) && Some(stop.id.0) > acknowledged) {
             return Some(LostStop::Passed(stop.id));
         }
 
+        if acknowledged.is_none() && self.is_bare_after_recovery(key) {
+            return Some(LostStop::Unknown);
+        }
+
         let is_overdue = watch?.uncovered_since?.plus_ms(UNCOVERED_MS_MAX) <= self.now;
         (is_overdue && acknowledged.is_none()).then_some(LostStop::Missing)
+    }
+
+    /// Returns whether a protected position has no stop at all while the kill switch of a restore is engaged, for no known cause.
+    fn is_bare_after_recovery(&self, key: &PositionKey) -> bool {
+        if !self.trading.switches.is_recovering || self.is_unread_since_recovery(&key.account, &key.symbol) {
+            return false;
+        }
+
+        // The end of a restored stop is a problem of the whole account already.
+        let of_account = self.trading.protection.watches.get(&key.held_by(Holder::Restored));
+        let is_explained = of_account.is_some_and(|watch| watch.ended_stop.is_some());
+        let is_open = !self.is_dust(key, self.trading.held(key).absolute());
+        is_open && !is_explained && self.protects(key) && self.cover(key).quantity.is_zero()
     }
 
     /// Ends the problem of a lost stop on an operator's word. Answers [`TradingAnswer::Unknown`] if the position has none.

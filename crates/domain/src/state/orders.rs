@@ -113,7 +113,6 @@ impl State {
         let mut reasons = self.reasons_against_cancel(self.present(at), &order, sender, &by, wall_ms);
         reasons.extend(order.status_after(transition::OrderRequest::Cancel, self.present(at)).err());
         if !reasons.is_empty() {
-            self.watch_kept_stop(&order, &reasons);
             return Ok(refused(reasons));
         }
 

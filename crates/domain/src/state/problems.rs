@@ -9,7 +9,7 @@ use crate::limits::{
     IGNORED_PRICE_SHOWN_MS,
 };
 use crate::orders::id::OrderId;
-use crate::orders::intent::PositionSide;
+use crate::orders::intent::{PositionSide, Side};
 use crate::orders::reason::{Field, Limit, LimitScope};
 use crate::orders::report::Text;
 use crate::trading::incident::{FailedStop, IgnoredPrice, Incidents};
@@ -37,6 +37,11 @@ pub enum RiskProblem {
     StopLost {
         position: PositionKey,
         cause: LostStop,
+    },
+    /// A Spot stop would sell more than its position, which an operator has lowered.
+    StopTooLarge {
+        position: PositionKey,
+        order: OrderId,
     },
     /// The venue has refused the order of a stop at its trigger, and that stop was no reducing one.
     EntryStopFailed {
@@ -109,6 +114,7 @@ impl State {
         for (position, cause) in self.lost_stops() {
             problems.push(RiskProblem::StopLost { position: position.clone(), cause });
         }
+        problems.extend(self.oversized_stops());
         for account in self.trading.futures.keys() {
             problems.extend(self.near_liquidation(account));
             problems.extend(self.restricted(account));
@@ -177,6 +183,24 @@ impl State {
             let is_named = |problem: &RiskProblem| matches!(problem, RiskProblem::ExitRefused { position, .. } if position == key);
             if is_lasting && is_recent && !known.iter().any(is_named) {
                 problems.push(RiskProblem::ExitsFailing { position: key.clone(), cause: cause.clone() });
+            }
+        }
+        problems
+    }
+
+    /// Returns the stops that `long_only` would refuse today. Trades that are not assigned yet are a problem of their own.
+    fn oversized_stops(&self) -> Vec<RiskProblem> {
+        let desk = self.desk();
+        let is_known = |key: &&PositionKey| desk.all_unassigned_against(key, Side::Sell).is_zero();
+
+        let mut problems = Vec::new();
+        for key in self.exposures.positions().filter(|key| self.protects(key)).filter(is_known) {
+            for stop in self.orders.resting(&key.account, &key.symbol) {
+                let is_own =
+                    stop.is_stop_loss() && stop.position_key() == *key && !self.has_firm_cancel(stop);
+                if is_own && !self.reasons_against_size(stop).is_empty() {
+                    problems.push(RiskProblem::StopTooLarge { position: key.clone(), order: stop.id });
+                }
             }
         }
         problems

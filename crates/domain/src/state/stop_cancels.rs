@@ -81,7 +81,7 @@ impl State {
         let desk = self.desk();
         let Some(intent) = stop.intent() else { return Vec::new() };
         if desk.all_unassigned_against(key, intent.side).is_zero() {
-            return self.reasons_against_size(key, stop);
+            return self.reasons_against_size(stop);
         }
 
         // Until the trades are assigned, the next stop counts as an entry.
@@ -92,7 +92,8 @@ impl State {
     }
 
     /// Returns each `long_only` that would refuse another Spot stop for the open quantity of this one.
-    fn reasons_against_size(&self, key: &PositionKey, stop: &Order) -> Vec<Reason> {
+    pub(super) fn reasons_against_size(&self, stop: &Order) -> Vec<Reason> {
+        let key = &self.heir_of(stop.position_key());
         let is_guarded = stop.market == Market::Spot && stop.side() == Some(Side::Sell) && self.protects(key);
         let Some(intent) = stop.intent().filter(|_| is_guarded) else { return Vec::new() };
 

@@ -54,18 +54,6 @@ impl State {
         self.note_failure(intent, overlap.added_quantity(intent.quantity.into()), name.map(Text::new));
     }
 
-    /// Records that a limit has made a bot keep its stop. That counts as a failed exit, because a bot cancels before it sells.
-    pub(super) fn watch_kept_stop(&mut self, order: &Order, reasons: &[Reason]) {
-        let stop = self.orders.get(self.orders.stop_leg_of(order));
-        let key = stop.and_then(|stop| self.position_behind(stop));
-        let limit =
-            reasons.iter().find_map(|reason| reason.limit_name().filter(|_| reason.retry_ms().is_none()));
-
-        if let Some((key, limit)) = key.zip(limit) {
-            self.note_failed_exit(&key, false, Text::new(limit));
-        }
-    }
-
     /// Records that an order has ended unfilled, or is being canceled. It can be a stop, or the exit for which a bot gave one up.
     pub(super) fn note_ended_order(&mut self, order: &Order, end: StopEnd) {
         if order.is_stop_loss() {
@@ -114,19 +102,15 @@ impl State {
         self.note_not_replaced(intent);
 
         let key = PositionKey::of(intent);
-        if let Some(cause) = cause.filter(|_| self.is_needed_exit(&key, intent, added)) {
-            self.note_failed_exit(&key, intent.order_type.has_stop(), cause);
-        }
-    }
-
-    fn note_failed_exit(&mut self, key: &PositionKey, is_stop: bool, cause: Text) {
+        let Some(cause) = cause.filter(|_| self.is_needed_exit(&key, intent, added)) else { return };
         let now = self.now;
-        self.change_watch(key, |watch| {
+        self.change_watch(&key, |watch| {
             let recent = watch
                 .failed_exits
                 .take()
                 .filter(|failed| now < failed.last_at.plus_ms(FAILED_EXITS_SHOWN_MS));
-            let are_stops = is_stop && recent.as_ref().is_none_or(|failed| failed.are_stops);
+            let are_stops =
+                intent.order_type.has_stop() && recent.as_ref().is_none_or(|failed| failed.are_stops);
             let first_at = recent.map_or(now, |failed| failed.first_at);
             watch.failed_exits = Some(FailedExits { first_at, last_at: now, are_stops, cause });
         });

@@ -52,7 +52,9 @@ fn problem_of(shown: &RiskProblem) -> Option<Problem> {
         RiskProblem::StopLost { position, cause: LostStop::Abandoned(_) } => {
             Problem::StopCanceled(place_of(position))
         }
-        RiskProblem::StopLost { .. } | RiskProblem::ExitsFailing { .. } => return None,
+        RiskProblem::StopLost { .. }
+        | RiskProblem::StopTooLarge { .. }
+        | RiskProblem::ExitsFailing { .. } => return None,
         RiskProblem::Unassigned { position, .. } => Problem::Unassigned(place_of(position)),
         RiskProblem::CoinsMissing { asset, .. } => {
             let symbol = Symbol::ALL.into_iter().find(|symbol| symbol.base() == asset.as_str());

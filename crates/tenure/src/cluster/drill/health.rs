@@ -47,7 +47,8 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::PositionLiquidated
         | Code::SettingsDiffer
         | Code::StopFailed
-| Code::StopLost
+        | Code::StopLost
+        | Code::StopTooLarge
         | Code::ExchangeClockSkew
         | Code::LossLimitReached
         | Code::OrdersRestored
