@@ -67,6 +67,7 @@ use crate::{desk_accounting, desk_futures, orders, trading};
 
 scripts! { Script, "tests/desk_log",
     absent_then_shown
+    acknowledged_stop_is_kept
     archive
     assigned
     balances

@@ -104,10 +104,16 @@ impl State {
         }
         self.audit(at, audit)?;
 
+        // A stop whose cancel is deferred can still be there. The operator accepts its loss, but does not ask for it.
+        let open = self.orders.open_in(&key.account, &key.symbol);
+        let is_deferred =
+            open.iter().any(|stop| self.position_awaiting_successor(stop).as_ref() == Some(key));
+
         let serial = self.serial;
         self.drop_stop_incidents(key);
         self.change_watch(key, |watch| {
-            watch.ended_stop = None;
+            let deferred = watch.ended_stop.filter(|_| is_deferred);
+            watch.ended_stop = deferred.map(|stop| EndedStop { end: StopEnd::ByBot, ..stop });
             watch.acknowledged = Some(serial);
         });
         Ok(TradingAnswer::Switched(SwitchResult::Changed))

@@ -156,7 +156,7 @@ impl State {
         self.position_awaiting_successor(order).is_some()
     }
 
-    fn position_awaiting_successor(&self, order: &Order) -> Option<PositionKey> {
+    pub(super) fn position_awaiting_successor(&self, order: &Order) -> Option<PositionKey> {
         let (key, end) = self.position_losing_stop(order)?;
         matches!(end, StopEnd::ByBot | StopEnd::NotReplaced).then_some(key)
     }

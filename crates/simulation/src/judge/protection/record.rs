@@ -195,12 +195,15 @@ impl Record {
         })
     }
 
-    /// Returns the first request of a bot that can have canceled an order.
+    /// Returns the request of a bot that has canceled an order: the first that was in flight at its end, or else an older one.
     pub(super) fn cancel_by_bot(&self, order: &Order) -> Option<&Request> {
-        self.requests.iter().find(|request| {
+        let mut cancels = self.requests.iter().filter(|request| {
             let is_in_time = order.is_canceled && request.sent_ms <= order.closed_ms;
             is_in_time && request.cancels.as_ref() == Some(&order.id) && request.reasons().is_empty()
-        })
+        });
+        let in_flight =
+            cancels.clone().find(|request| order.closed_ms <= request.sent_ms + super::IN_FLIGHT_MS);
+        in_flight.or_else(|| cancels.next())
     }
 
     /// Returns the earliest time at which the cancel that has ended a bot's order can have left the cluster. That is long after
