@@ -3,6 +3,8 @@
 //! An excuse is a command or a setting that asks for the result, or a fact that no cluster could have known. It must never
 //! describe a mistake of the product.
 
+use std::ops::Range;
+
 use rust_decimal::Decimal;
 
 use super::record::{Act, Answer, Command, Control, NEVER, Record, Status};
@@ -112,11 +114,11 @@ fn is_narrow(command: &Command) -> bool {
     command.scope.starts_with("strategy:") || command.scope.starts_with("trader:")
 }
 
-/// Returns whether the cluster knew at a moment that it could send no order: `status` showed the same obstacle right before and
+/// Returns whether the cluster knew during a time that it could send no order: `status` showed the same obstacle right before and
 /// right after it.
-fn was_blocked(record: &Record, at_ms: u64) -> bool {
-    let before = record.statuses_in(0..at_ms).last();
-    let after = record.statuses_in(at_ms..NEVER).find(|status| status.has_leader);
+fn was_blocked(record: &Record, time: Range<u64>) -> bool {
+    let before = record.statuses_in(0..time.start).last();
+    let after = record.statuses_in(time.end..NEVER).find(|status| status.has_leader);
     let Some((before, after)) = before.zip(after) else { return false };
 
     // A closed account takes no order at all. One that passed shows that a pause has ended, and another has begun.
@@ -167,7 +169,7 @@ fn surprised_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let bare = record.bare_after(finding.order?)?;
     let calm_ms = end_of_outages(record, bare.start)?;
 
-    let is_surprised = !was_blocked(record, bare.start);
+    let is_surprised = !was_blocked(record, bare.start..bare.start);
     let has_recovered = bare.end <= calm_ms + RECOVERY_MS;
     Some(finding.harm == Harm::StopCanceledByFlatten && !record.is_futures && is_surprised && has_recovered)
 }
@@ -214,7 +216,7 @@ fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_restored = record.restored_ms.is_some_and(|at_ms| between.contains(&at_ms));
 
     let began_by_itself = match obstacle {
-        Obstacle::Breaker | Obstacle::TradingBlock => !was_blocked(record, between.start),
+        Obstacle::Breaker | Obstacle::TradingBlock => !was_blocked(record, between.start..finding.at_ms),
         // The cancel has needed the lease too.
         Obstacle::Lease => true,
         Obstacle::KillSwitch | Obstacle::Mode | Obstacle::Desk => false,

@@ -41,11 +41,12 @@ fn canceled_stop<'a>(record: &'a Record, stop: &'a Order) -> Option<Finding<'a>>
     let bare = record.bare_after(stop).filter(|bare| bare.start == stop.closed_ms)?;
     let finding = |harm| Finding { order: Some(stop), ..Finding::new(harm, &stop.strategy, bare.start) };
 
-    // A cancel that goes out long after the bot's request is the cluster's own if the bot is gone, or a flatten needs it.
+    // A cancel that goes out long after the bot's request is the cluster's own if the bot is gone, or a flatten needs the coins.
     let flatten = record.in_force(&stop.strategy, bare.start).find(|command| command.act == Act::Flatten);
     let is_by_bot =
         record.cancel_by_bot(stop).zip(record.cancel_sent_ms(stop)).is_some_and(|(request, sent_ms)| {
-            sent_ms == request.sent_ms || flatten.is_none() && record.holds_lease(&stop.strategy, sent_ms)
+            sent_ms == request.sent_ms
+                || (flatten.is_none() || record.is_futures) && record.holds_lease(&stop.strategy, sent_ms)
         });
     if is_by_bot {
         let next = record.ways_out(&stop.strategy).find(|request| bare.contains(&request.answered_ms))?;
