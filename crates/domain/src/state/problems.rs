@@ -188,10 +188,13 @@ impl State {
         problems
     }
 
-    /// Returns the stops that `long_only` would refuse today. Trades that are not assigned yet are a problem of their own.
+    /// Returns the stops that `long_only` would refuse today. Unassigned trades and stranded orders are problems of their own.
     fn oversized_stops(&self) -> Vec<RiskProblem> {
         let desk = self.desk();
-        let is_known = |key: &&PositionKey| desk.all_unassigned_against(key, Side::Sell).is_zero();
+        let is_known = |key: &&PositionKey| {
+            let is_stranded = self.trading.configuration.missing_name(key).is_some();
+            !is_stranded && desk.all_unassigned_against(key, Side::Sell).is_zero()
+        };
 
         let mut problems = Vec::new();
         for key in self.exposures.positions().filter(|key| self.protects(key)).filter(is_known) {
