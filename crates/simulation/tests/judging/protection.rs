@@ -203,6 +203,7 @@ fn earlier_obstacle_must_refuse_the_cancel() {
         || moved("UNRECONCILED").status(NOW - 1, "account_closed", "").status(NOW + 9, "account_closed", "");
     paused().has(&[Harm::NextStopRefused(Obstacle::TradingBlock)]);
     paused().asks(Purpose::Entry, NOW, Answer::Accepted("between two pauses".into())).has(&[]);
+    paused().with(|record| record.statuses[1].problems[0].1 = "paused for 9 s".into()).has(&[]);
 }
 
 #[test]

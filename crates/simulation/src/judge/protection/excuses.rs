@@ -127,7 +127,11 @@ fn was_blocked(record: &Record, time: Range<u64>) -> bool {
         is_placed && request.answered_ms > before.asked_ms && request.sent_ms < after.answered_ms
     });
     let has_lasted = |code: &str| before.shows(&[code]) && after.shows(&[code]);
-    has_lasted("breaker_open") || has_lasted("symbols_closed") || has_lasted("account_closed") && !has_opened
+
+    // The order between two pauses can also be one of a flatten. Then only their lengths tell them apart.
+    let mut closures = before.problems.iter().filter(|(code, _)| code == "account_closed");
+    let is_closed = closures.any(|closure| after.problems.contains(closure)) && !has_opened;
+    has_lasted("breaker_open") || has_lasted("symbols_closed") || is_closed
 }
 
 fn stops_not_kept(record: &Record, finding: &Finding<'_>) -> Option<bool> {
