@@ -100,14 +100,15 @@ impl Model {
             if position.unpriced_fees != 0 && limits_loss() {
                 problems.insert(Problem::FeesLeftOut(place.account));
             }
-            if place.strategy.is_none() || position.quantity == 0 {
+            if place.strategy.is_none() {
                 continue;
             }
 
+            // Old fees are a position to reduce, also if the listed quantity is zero.
             if self.unassigned(place, Side::closing(self.books.held(place))) > 0 && self.is_tradable(place) {
                 problems.insert(Problem::Unassigned(place.by_hand()));
             }
-            if !self.desk.permits(place) {
+            if position.quantity != 0 && !self.desk.permits(place) {
                 problems.insert(Problem::Stranded(place));
             }
             if place.account == Account::Main {
