@@ -192,8 +192,14 @@ impl Controller {
     /// Proposes another cancel of an order. It is sent once the log has authorised it.
     async fn cancel_again(&self, order: OrderId) {
         let Some((row, present)) = self.order(order).zip(self.present()) else { return };
-        let repetition = self.0.replica.local().cancel_repetition(&row, present);
+        let (repetition, is_in_mass_cancel) = {
+            let state = self.0.replica.local();
+            (state.cancel_repetition(&row, present), state.is_in_mass_cancel(&row))
+        };
+
         let by = match repetition {
+            // The release of the switch can reach the log first. `apply` then refuses the cluster's cancel, but not an operator's.
+            CancelRepetition::Unconditional if is_in_mass_cancel => Authority::Cluster,
             CancelRepetition::Unconditional => {
                 let audit = self.audit("cancel again", order.to_string(), "the order is still open");
                 Authority::Operator(Box::new(audit))

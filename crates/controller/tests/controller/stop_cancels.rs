@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use domain::Action;
 use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::orders::order::Sender;
 use domain::orders::{OrderId, OrderType, Status};
 use domain::trading::Subject;
 use domain::trading::command::TradingAction;
+use domain::{Action, HistoryEvent, HistoryRecord};
 use serde_json::{Value, json};
 use testing::cluster::audit;
 use tokio::time::sleep;
@@ -116,6 +116,20 @@ async fn released_mass_cancel_leaves_the_stop() {
     command(&harness, switch(false)).await;
     assert!(outlasts_fault(&harness, stop).await);
     assert_eq!(harness.status(stop).await, Status::Open);
+}
+
+/// `apply` refuses no cancel of an operator, so one that raced with the release would take the stop.
+#[tokio::test(start_paused = true)]
+async fn mass_cancel_repeats_under_its_switch() {
+    let (harness, stop) = refusing_cancels().await;
+    command(&harness, mass_cancel(false)).await;
+    harness.until(stop, &[Status::PendingCancel]).await;
+    assert!(!outlasts_fault(&harness, stop).await);
+
+    let state = harness.leading().await.local();
+    let is_forced = |record: &HistoryRecord| matches!(&record.event, HistoryEvent::Audit(audit) if audit.action == "cancel again");
+    assert!(state.orders().get(stop).unwrap().cancels.len() > 1);
+    assert!(!state.history_tail().iter().any(is_forced));
 }
 
 #[tokio::test(start_paused = true)]
