@@ -165,7 +165,7 @@ impl Record {
     pub(super) fn bare_after(&self, stop: &Order) -> Option<Range<u64>> {
         let start = stop.cover_end_ms();
         let was_against = stop.quantity * self.position(&stop.strategy, start) < Decimal::ZERO;
-        if start == NEVER || !was_against || !self.is_bare(&stop.strategy, start) {
+        if start >= self.end_ms || !was_against || !self.is_bare(&stop.strategy, start) {
             return None;
         }
 
