@@ -174,11 +174,11 @@ class Desk(Exchange):
 class Holder:
     """A program under `lease exec` with an exchange port. Its standard error goes to the file `log`."""
 
-    def __init__(self, test, desk, program, strategy="grid", flags="--ttl 60s", **environment):
+    def __init__(self, test, desk, program, strategy="grid", flags="--ttl 60s", directory=None, **environment):
         words = f"lease exec {strategy} --exchange-port 0 --strategy {strategy} --account {desk.account} {flags} --".split()
         with tempfile.NamedTemporaryFile(dir=desk.directory, suffix=".log", delete=False) as log:
             self.log = Path(log.name)
-            options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log, "text": True, "cwd": desk.directory}
+            options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log, "text": True, "cwd": directory or desk.directory}
             self.process = subprocess.Popen([TENURE, *words, *program], env=desk.environment | environment, **options)
         test.addCleanup(self.stop)
 
@@ -186,6 +186,15 @@ class Holder:
         if not self.process.stdout.closed:
             self.process.terminate()
             self.process.communicate(timeout=TIMEOUT_S)
+
+    def kill_machine(self):
+        """Kills `lease exec` with all its processes at one moment, so that none of them can act on the end of another."""
+        pids = descendants(self.process.pid)
+        for number in (signal.SIGSTOP, signal.SIGKILL):
+            for pid in pids:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, number)
+        self.process.wait(TIMEOUT_S)
 
     def ask(self, line=None):
         """Sends a line to the program, and returns the JSON that it prints."""

@@ -44,6 +44,9 @@ pub fn permission(method: Method) -> Permission {
 
         Method::LeaseGet | Method::LeaseList | Method::LeaseWatch => Read,
         Method::LeaseAcquire | Method::LeaseRenew | Method::LeaseRelease | Method::LeaseStandBy => Trade,
+        // The state of a bot can reveal its strategy, so even reading it takes the permission to hold the lease.
+        Method::LeaseReadState | Method::LeaseWriteState | Method::LeaseReportHolder => Trade,
+        Method::LeaseHandOver => Operate,
 
         Method::OrderGet | Method::OrderList | Method::OrderWatch => Read,
         Method::OrderSubmit
@@ -56,7 +59,7 @@ pub fn permission(method: Method) -> Permission {
         | Method::OrderAmend
         | Method::OrderAuthorize
         | Method::OrderReport => Trade,
-        Method::OrderResolve | Method::OrderForceCancel => Operate,
+        Method::OrderResolve | Method::OrderForceCancel | Method::OrderAcknowledge => Operate,
 
         Method::AccountPositions
         | Method::AccountBalances

@@ -5,26 +5,47 @@
 
 use consensus::{Reading, Replica};
 use domain::trading::command::{TradingAction, TradingAnswer};
-use domain::{Action, Answer, LogTime, NodeId, Outcome, Serial, State};
+use domain::{Action, Answer, LogTime, NodeId, Outcome, Serial, State, level};
 use tokio::time::timeout;
 use tonic::Status;
+use wire::reason::state_level_too_low;
 use wire::v1;
 
 use crate::limits::APPLIED_WITHIN;
-use crate::refusal::{Reason, from_propose, from_refusal};
+use crate::refusal::{Reason, from_propose, from_read, from_refusal};
 use crate::write_id::WriteId;
 
 /// Executes an action, only once if it has a `request_id`. Returns a refusal by the state as an error.
 pub(crate) async fn propose(replica: &Replica, id: &WriteId, action: Action) -> Result<Outcome, Status> {
-    let result = match id.parse()? {
-        Some(request) => Some(replica.propose_as(request, action).await),
-        None => replica.propose(vec![action]).await.pop(),
-    };
-    let outcome = result.expect("one action has one result").map_err(from_propose)?;
+    let outcome = propose_refusable(replica, id, action).await?;
     match outcome.answer {
         Answer::Refused(refusal) => Err(from_refusal(refusal)),
         _ => Ok(outcome),
     }
+}
+
+/// Does the same as [`propose`], but leaves a refusal by the state in the outcome.
+pub(crate) async fn propose_refusable(
+    replica: &Replica,
+    id: &WriteId,
+    action: Action,
+) -> Result<Outcome, Status> {
+    let result = match id.parse()? {
+        Some(request) => Some(replica.propose_as(request, action).await),
+        None => replica.propose(vec![action]).await.pop(),
+    };
+    result.expect("one action has one result").map_err(from_propose)
+}
+
+/// Refuses a request or its part, naming it, below the feature level at which a lease has state.
+pub(crate) async fn require_state_level(replica: &Replica, part: &str) -> Result<(), Status> {
+    if replica.local().level() >= level::STANDBYS {
+        return Ok(());
+    }
+
+    // Another node may just have raised the level.
+    let reading = replica.read().await.map_err(from_read)?;
+    if reading.state().level() >= level::STANDBYS { Ok(()) } else { Err(state_level_too_low(part)) }
 }
 
 /// Returns the error for a repeated `request_id` whose first request was a different one.

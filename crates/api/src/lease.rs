@@ -1,4 +1,5 @@
-//! `tenure.v1.LeaseService`: acquires, renews, releases, reads, lists and watches leases.
+//! `tenure.v1.LeaseService`: acquires, renews, releases, reads, lists and watches leases. Their state and hand-overs have
+//! modules of their own.
 //!
 //! It serves gRPC, and the HTTP API in the same process. `Acquire` of a lease that is held is no error: `acquired` is false.
 //! `Renew` and `Release` of a lost lease are refused as `EXPIRED`, `FENCED` or `NOT_HOLDER`. A watch ends with an error if this
@@ -7,7 +8,7 @@
 use std::sync::Arc;
 
 use consensus::{Reading, Replica};
-use domain::{Action, Answer, Key, Token};
+use domain::{Action, Answer, Key, LeaseName, Token};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
@@ -16,12 +17,13 @@ use wire::Method;
 use wire::v1::{self, lease_service_server::LeaseService};
 
 use crate::call::{header, propose, read_state, reused_request_id};
+use crate::cluster::WallClock;
 use crate::limits::{LISTINGS_MAX, WATCH_BUFFER, WATCH_SILENCE_MAX};
 use crate::page::page;
 use crate::progress::Progress;
 use crate::refusal::{Reason, from_read, from_refusal, status_of_repeated};
-use crate::standby;
 use crate::write_id::WriteId;
+use crate::{hand_over, lease_state, standby};
 
 /// Leases are the keys of database 0.
 pub(crate) const DATABASE: u8 = 0;
@@ -29,6 +31,7 @@ pub(crate) const DATABASE: u8 = 0;
 #[derive(Clone)]
 pub struct Leases {
     replica: Replica,
+    wall_ms: WallClock,
     listings: Arc<Semaphore>,
 }
 
@@ -56,8 +59,9 @@ struct SentLease {
 }
 
 impl Leases {
-    pub fn new(replica: Replica) -> Self {
-        Self { replica, listings: Arc::new(Semaphore::new(LISTINGS_MAX)) }
+    /// Creates the service. `wall_ms` is the clock for the audit history.
+    pub fn new(replica: Replica, wall_ms: WallClock) -> Self {
+        Self { replica, wall_ms, listings: Arc::new(Semaphore::new(LISTINGS_MAX)) }
     }
 
     async fn execute(&self, id: &WriteId, action: Action) -> Result<LeaseOutcome, Status> {
@@ -101,6 +105,7 @@ pub(crate) fn to_wire(name: &str, lease: Option<domain::Lease>) -> v1::Lease {
             ttl_ms: lease.ttl_ms,
             remaining_ms: lease.remaining_ms,
             standbys: Vec::new(),
+            report: None,
         },
     }
 }
@@ -115,6 +120,11 @@ fn key(name: &str) -> Result<Key, Status> {
     Ok(Key::new(DATABASE, name.as_bytes()))
 }
 
+pub(crate) fn lease_name(name: &str) -> Result<LeaseName, Status> {
+    key(name)?;
+    LeaseName::new(name).ok_or_else(|| from_refusal(domain::Refusal::TooLarge))
+}
+
 fn holder(holder: &str) -> Result<Arc<[u8]>, Status> {
     if holder.is_empty() {
         return Err(Reason::Invalid.status("holder: missing"));
@@ -122,7 +132,7 @@ fn holder(holder: &str) -> Result<Arc<[u8]>, Status> {
     Ok(holder.as_bytes().into())
 }
 
-fn token(token: u64) -> Result<Token, Status> {
+pub(crate) fn token(token: u64) -> Result<Token, Status> {
     let token = Token::from_u64(token).filter(|token| token.as_u64() > 0);
     token.ok_or_else(|| Reason::Invalid.status("token: not a valid fencing token"))
 }
@@ -219,16 +229,48 @@ impl LeaseService for Leases {
         &self,
         request: Request<v1::StandByRequest>,
     ) -> Result<Response<v1::StandByResponse>, Status> {
-        let v1::StandByRequest { name, holder: who } = request.into_inner();
+        let v1::StandByRequest { name, holder: who, unfit, reaches_exchange } = request.into_inner();
         holder(&who)?;
 
         // The read comes first: it rejects a wrong name, and a node that is cut off could tell no other of the standby.
         let got = self.get(Request::new(v1::GetRequest { name: name.clone() })).await?;
         let v1::GetResponse { header, mut lease } = got.into_inner();
-        self.replica.standbys().announce(&name, &who);
+        self.replica.standbys().announce(&name, v1::Standby { holder: who, unfit, reaches_exchange });
 
         lease.iter_mut().for_each(|lease| standby::add_to(lease, self.replica.standbys()));
         Ok(Response::new(v1::StandByResponse { header, lease }))
+    }
+
+    async fn read_state(
+        &self,
+        request: Request<v1::ReadStateRequest>,
+    ) -> Result<Response<v1::ReadStateResponse>, Status> {
+        lease_state::read(&self.replica, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn write_state(
+        &self,
+        request: Request<v1::WriteStateRequest>,
+    ) -> Result<Response<v1::WriteStateResponse>, Status> {
+        let id = WriteId::of(Method::LeaseWriteState, &request);
+        lease_state::write(&self.replica, &id, request.into_inner(), (self.wall_ms)())
+            .await
+            .map(Response::new)
+    }
+
+    async fn report_holder(
+        &self,
+        request: Request<v1::ReportHolderRequest>,
+    ) -> Result<Response<v1::ReportHolderResponse>, Status> {
+        hand_over::report(&self.replica, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn hand_over(
+        &self,
+        request: Request<v1::HandOverRequest>,
+    ) -> Result<Response<v1::HandOverResponse>, Status> {
+        let id = WriteId::of(Method::LeaseHandOver, &request);
+        hand_over::ask(&self.replica, &id, request.into_inner(), (self.wall_ms)()).await.map(Response::new)
     }
 
     async fn list(&self, request: Request<v1::ListRequest>) -> Result<Response<v1::ListResponse>, Status> {

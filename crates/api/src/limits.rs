@@ -147,3 +147,18 @@ pub const AMEND_WAIT_DEFAULT: Duration = Duration::from_secs(3);
 
 /// Longest wait for the outcome of an amendment that a request can name. The clients end a call after 12 s.
 pub const AMEND_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// Orders that one write of a lease's state can claim.
+pub const CLAIMED_ORDERS_MAX: usize = 1024;
+
+/// Share of its limit from which the size of the leases' state is a problem.
+pub const STATE_WARNING_PERCENT: usize = 80;
+
+/// Time for which the report of a holder waits for a request to hand its lease over.
+pub const REPORT_WAIT: Duration = Duration::from_secs(2);
+
+/// Interval at which such a report looks for the request. It delays a hand-over by at most this much.
+pub const HAND_OVER_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Time after which a bot's machine that does not reach the exchange is a problem.
+pub const CUT_OFF_MS: u64 = 15_000;

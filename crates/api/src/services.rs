@@ -34,7 +34,11 @@ impl Services {
         let accounts = Accounts::new(replica.clone(), wall_ms.clone());
         let cluster = Cluster::new(replica.clone(), wall_ms.clone(), local.clone());
         Self {
-            leases: Guarded::new(Leases::new(replica.clone()), gate.clone(), replica.clone()),
+            leases: Guarded::new(
+                Leases::new(replica.clone(), wall_ms.clone()),
+                gate.clone(),
+                replica.clone(),
+            ),
             orders: Guarded::new(orders, gate.clone(), replica.clone()),
             config: Guarded::new(config, gate.clone(), replica.clone()),
             accounts: Guarded::new(accounts, gate.clone(), replica.clone()),

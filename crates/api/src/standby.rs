@@ -62,16 +62,26 @@ impl Stage {
     }
 }
 
+/// Adds the standbys of a lease, and the report of its holder.
 pub(crate) fn add_to(lease: &mut v1::Lease, standbys: &Standbys) {
-    let holders = standbys.of(&lease.name, lease.holder.as_deref());
-    lease.standbys = holders.into_iter().map(|holder| v1::Standby { holder }).collect();
+    lease.standbys = standbys.of(&lease.name, lease.holder.as_deref());
+    lease.report = lease.token.and_then(|token| standbys.report_of(&lease.name, token));
 }
 
-/// Returns the number of processes that wait for the lease of a strategy.
+/// Returns the number of processes that wait for the lease of a strategy, and could start their bots.
 pub fn count(state: &State, standbys: &Standbys, strategy: &Strategy) -> usize {
+    waiting(state, standbys, strategy).iter().filter(|standby| standby.unfit.is_empty()).count()
+}
+
+/// Returns the words for a standby that could not start its bot.
+pub(crate) fn unfitness(standby: &v1::Standby) -> String {
+    format!("{} is unfit: {}", standby.holder, standby.unfit)
+}
+
+fn waiting(state: &State, standbys: &Standbys, strategy: &Strategy) -> Vec<v1::Standby> {
     let lease = state.lease(&strategy.lease.key(), state.now()).ok().flatten();
     let holder = lease.as_ref().map(|lease| String::from_utf8_lossy(&lease.holder));
-    standbys.of(strategy.lease.as_str(), holder.as_deref()).len()
+    standbys.of(strategy.lease.as_str(), holder.as_deref())
 }
 
 /// Returns a warning for each strategy with fewer standbys than its `standbys_min`.
@@ -94,10 +104,16 @@ fn is_active(state: &State, strategy: &Strategy) -> bool {
 fn note(state: &State, standbys: &Standbys, strategy: &Strategy) -> Option<v1::TradingNote> {
     let Strategy { id, lease, standbys_min, .. } = strategy;
     let count = count(state, standbys, strategy);
-    (count < *standbys_min as usize).then(|| v1::TradingNote {
+    if count >= *standbys_min as usize {
+        return None;
+    }
+
+    let unfit = waiting(state, standbys, strategy).into_iter().find(|standby| !standby.unfit.is_empty());
+    let cause = unfit.map(|standby| format!("; {}", unfitness(&standby))).unwrap_or_default();
+    Some(v1::TradingNote {
         is_warning: true,
         code: Code::StandbysMissing.as_str().into(),
-        what: format!("strategy {id} has {count} of {standbys_min} standbys for its lease {lease}"),
+        what: format!("strategy {id} has {count} of {standbys_min} standbys for its lease {lease}{cause}"),
         next: "start a standby with tenure lease exec, or lower standbys_min in the desk file".into(),
         account: None,
         subject: id.to_string(),

@@ -4,6 +4,7 @@
 //! must count: a retry can come later, at another node, from another address or over another protocol.
 
 use consensus::ClientRequest;
+use domain::{RequestId, State};
 use tonic::{Request, Status};
 use wire::fingerprint::{Identity, identify};
 use wire::{Message, Method};
@@ -36,6 +37,11 @@ impl WriteId {
     /// Returns this id, or that of `own` if the client sent none.
     pub(crate) fn or(self, own: ClientRequest) -> Self {
         Self(self.0.or_else(|| Some(Identity { request_id: own.id.to_vec(), fingerprint: own.fingerprint })))
+    }
+
+    /// Returns whether a state has the outcome of a request with this id.
+    pub(crate) fn is_remembered(&self, state: &State) -> Result<bool, Status> {
+        Ok(self.parse()?.is_some_and(|request| state.remembers(RequestId::Client(request.id))))
     }
 
     /// Returns the id with its request, or `None` if the client sent no id. Refuses a malformed id.

@@ -112,9 +112,8 @@ impl Failure {
                 | Reason::NotLeader,
             ) => (Exit::Refused, "tenure status"),
             Some(Reason::Refused) => (Exit::Conflict, "tenure status"),
-            Some(Reason::DuplicateKey | Reason::KeyExpired) => {
-                (Exit::Conflict, "use a new idempotency key for a new order")
-            }
+            Some(Reason::DuplicateKey) => (Exit::Conflict, "tenure order get ID"),
+            Some(Reason::KeyExpired) => (Exit::Conflict, "use a new idempotency key for a new order"),
             Some(Reason::KeyTooOld) => (Exit::Conflict, "tenure order get --strategy STRATEGY --key KEY"),
             Some(Reason::WrongLease) => (Exit::Conflict, "pass the lease of the strategy with --lease"),
             Some(Reason::OrderState) => (Exit::Conflict, "tenure order get ID"),

@@ -289,11 +289,14 @@ pub const STANDBY_GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
 /// Time after its last sign of life for which a standby is listed. Our clients give one every 2 s.
 pub const STANDBY_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// Standbys of all leases that a node lists.
+/// Standbys of all leases that a node lists, and holders whose reports it keeps.
 pub const STANDBYS_MAX: usize = 4096;
 
 /// Length of the name under which a standby is listed. A longer holder is cut.
 pub const STANDBY_NAME_BYTES_MAX: usize = 256;
+
+/// Length of a text with which a standby or a holder describes its condition. A longer one is cut.
+pub const STANDBY_TEXT_BYTES_MAX: usize = 512;
 
 /// Pause between two attempts to fill the gaps in a node's samples from the other members, and the wait for each of them.
 pub const SAMPLE_FETCH_INTERVAL: Duration = Duration::from_secs(15);

@@ -1,7 +1,8 @@
-//! Standbys: the clients that wait for a lease. They are not in the log, because each gives a sign of life every few seconds.
+//! Standbys, the clients that wait for a lease, and the reports of holders. They are not in the log, because each client gives a
+//! sign of life every few seconds.
 //!
-//! A standby announces itself at any node, which tells the others. So every node lists all standbys, also without a leader, and
-//! forgets one that has been silent for [`STANDBY_TIMEOUT`]. No decision about a lease depends on them.
+//! A client announces itself at any node, which tells the others. So every node lists them all, also without a leader, and forgets
+//! one that has been silent for [`STANDBY_TIMEOUT`]. No grant of a lease depends on them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,19 +11,25 @@ use domain::limits::STANDBYS_PER_LEASE_MAX;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
-use wire::peer;
+use wire::{Message, peer, v1};
 
-use crate::limits::{STANDBY_NAME_BYTES_MAX, STANDBY_TIMEOUT, STANDBYS_MAX};
+use crate::limits::{STANDBY_NAME_BYTES_MAX, STANDBY_TEXT_BYTES_MAX, STANDBY_TIMEOUT, STANDBYS_MAX};
 
 #[derive(Default)]
 pub struct Standbys {
     /// The key is the lease and the holder.
-    signs: Mutex<BTreeMap<(String, String), Sign>>,
+    standbys: Signs<(String, String), v1::Standby>,
+    /// The key is the lease and the token.
+    reports: Signs<(String, u64), v1::HolderReport>,
     announced: Notify,
 }
 
-/// The last sign of life of a standby.
-struct Sign {
+/// The last sign of life of each client.
+#[derive(Default)]
+struct Signs<K, T>(Mutex<BTreeMap<K, Sign<T>>>);
+
+struct Sign<T> {
+    content: T,
     expires_at: Instant,
     /// Whether the other nodes have yet to be told.
     is_news: bool,
@@ -30,73 +37,155 @@ struct Sign {
 
 impl Standbys {
     /// Records a sign of life. Returns false if there is no room for another standby.
-    pub fn announce(&self, lease: &str, holder: &str) -> bool {
+    pub fn announce(&self, lease: &str, standby: v1::Standby) -> bool {
         self.announced.notify_one();
-        self.record(lease, holder, Sign { expires_at: Instant::now() + STANDBY_TIMEOUT, is_news: true })
+        self.record_standby(lease, Sign::new(standby))
     }
 
-    /// Returns the names of the standbys of a lease. Its present `holder` is none, although it may have waited a moment ago.
-    pub fn of(&self, lease: &str, holder: Option<&str>) -> Vec<String> {
-        let signs = self.signs.lock();
-        let (now, holder) = (Instant::now(), holder.map(listed_name));
+    /// Returns the standbys of a lease. Its present `holder` is none, although it may have waited a moment ago.
+    pub fn of(&self, lease: &str, holder: Option<&str>) -> Vec<v1::Standby> {
+        let signs = self.standbys.0.lock();
+        let holder = holder.map(|holder| cut(holder, STANDBY_NAME_BYTES_MAX));
+
         let of_lease =
             signs.range((lease.to_owned(), String::new())..).take_while(|((of, _), _)| of == lease);
-        let waiting =
-            of_lease.filter(|((_, name), sign)| sign.expires_at > now && Some(name.as_str()) != holder);
-        waiting.map(|((_, name), _)| name.clone()).collect()
+        let waiting = of_lease.filter(|((_, name), sign)| sign.is_valid() && Some(name) != holder.as_ref());
+        waiting.map(|(_, sign)| sign.content.clone()).collect()
     }
 
-    /// Records the signs of life that another node has seen.
-    pub(crate) fn merge(&self, standbys: Vec<peer::Standby>) {
-        for peer::Standby { lease, holder, age_ms } in standbys {
-            let expires_at = Instant::now() + STANDBY_TIMEOUT.saturating_sub(Duration::from_millis(age_ms));
-            self.record(&lease, &holder, Sign { expires_at, is_news: false });
+    /// Records the report of the holder with this token, unless there is no room for another holder.
+    pub fn report(&self, lease: &str, token: u64, mut report: v1::HolderReport) {
+        report.stopped = cut(&report.stopped, STANDBY_TEXT_BYTES_MAX);
+        report.save_fault = cut(&report.save_fault, STANDBY_TEXT_BYTES_MAX);
+
+        self.announced.notify_one();
+        self.record_report(lease.to_owned(), token, Sign::new(report));
+    }
+
+    /// Returns the last report of the holder with this token.
+    pub fn report_of(&self, lease: &str, token: u64) -> Option<v1::HolderReport> {
+        let signs = self.reports.0.lock();
+        let sign = signs.get(&(lease.to_owned(), token)).filter(|sign| sign.is_valid())?;
+        Some(sign.content.clone())
+    }
+
+    /// Returns each recent report with its lease and token. The grant may have ended since.
+    pub fn reports(&self) -> Vec<(String, u64, v1::HolderReport)> {
+        let signs = self.reports.0.lock();
+        let recent = signs.iter().filter(|(_, sign)| sign.is_valid());
+        recent.map(|((lease, token), sign)| (lease.clone(), *token, sign.content.clone())).collect()
+    }
+
+    /// The log has not confirmed a report's token, so the reports of one lease must not take the room of all.
+    fn record_report(&self, lease: String, token: u64, sign: Sign<v1::HolderReport>) {
+        let others = {
+            let signs = self.reports.0.lock();
+            let of_lease = signs.range((lease.clone(), 0)..=(lease.clone(), u64::MAX));
+            of_lease.filter(|((_, other), sign)| *other != token && sign.is_valid()).count()
+        };
+        if others < STANDBYS_PER_LEASE_MAX as usize {
+            self.reports.record((lease, token), sign);
         }
     }
 
-    fn record(&self, lease: &str, holder: &str, sign: Sign) -> bool {
-        let key = (lease.to_owned(), listed_name(holder).to_owned());
-        if let Some(known) = self.signs.lock().get_mut(&key) {
-            known.expires_at = known.expires_at.max(sign.expires_at);
-            known.is_news |= sign.is_news;
+    fn record_standby(&self, lease: &str, mut sign: Sign<v1::Standby>) -> bool {
+        let standby = &mut sign.content;
+        standby.holder = cut(&standby.holder, STANDBY_NAME_BYTES_MAX);
+        standby.unfit = cut(&standby.unfit, STANDBY_TEXT_BYTES_MAX);
+
+        let key = (lease.to_owned(), standby.holder.clone());
+        let is_known = self.standbys.0.lock().contains_key(&key);
+        let has_room = is_known || self.of(lease, None).len() < STANDBYS_PER_LEASE_MAX as usize;
+        has_room && self.standbys.record(key, sign)
+    }
+}
+
+// Gossip.
+impl Standbys {
+    /// Records the signs of life that another node has seen.
+    pub(crate) fn merge(&self, news: peer::ShareStandbysRequest) {
+        for peer::Standby { lease, holder, age_ms, unfit, reaches_exchange } in news.standbys {
+            self.record_standby(&lease, Sign::heard(v1::Standby { holder, unfit, reaches_exchange }, age_ms));
+        }
+
+        for peer::HolderReport { lease, token, age_ms, report } in news.reports {
+            if let Ok(report) = v1::HolderReport::decode(report) {
+                self.record_report(lease, token, Sign::heard(report, age_ms));
+            }
+        }
+    }
+
+    /// Waits for signs of life that the other nodes do not know yet, and returns them without a route.
+    pub(crate) async fn news(&self) -> peer::ShareStandbysRequest {
+        self.announced.notified().await;
+        self.take_news()
+    }
+
+    fn take_news(&self) -> peer::ShareStandbysRequest {
+        let standbys = self.standbys.take_news(|(lease, _), standby, age_ms| {
+            let v1::Standby { holder, unfit, reaches_exchange } = standby.clone();
+            peer::Standby { lease: lease.clone(), holder, age_ms, unfit, reaches_exchange }
+        });
+        let reports = self.reports.take_news(|(lease, token), report, age_ms| peer::HolderReport {
+            lease: lease.clone(),
+            token: *token,
+            age_ms,
+            report: report.encode_to_vec().into(),
+        });
+        peer::ShareStandbysRequest { route: None, standbys, reports }
+    }
+}
+
+impl<K: Ord, T> Signs<K, T> {
+    /// Keeps the later of a client's signs. Returns false if there is no room for another client.
+    fn record(&self, key: K, sign: Sign<T>) -> bool {
+        let mut signs = self.0.lock();
+        if let Some(known) = signs.get_mut(&key) {
+            if sign.expires_at >= known.expires_at {
+                *known = Sign { is_news: known.is_news || sign.is_news, ..sign };
+            }
             return true;
         }
 
-        let is_lease_full = self.of(lease, None).len() >= STANDBYS_PER_LEASE_MAX as usize;
-        let (mut signs, now) = (self.signs.lock(), Instant::now());
-        signs.retain(|_, sign| sign.expires_at > now);
-
-        let has_room = !is_lease_full && signs.len() < STANDBYS_MAX;
+        signs.retain(|_, sign| sign.is_valid());
+        let has_room = signs.len() < STANDBYS_MAX;
         if has_room {
             signs.insert(key, sign);
         }
         has_room
     }
 
-    /// Waits for signs of life that the other nodes do not know yet, and returns them.
-    pub(crate) async fn news(&self) -> Vec<peer::Standby> {
-        self.announced.notified().await;
-        self.take_news()
-    }
-
-    fn take_news(&self) -> Vec<peer::Standby> {
+    /// Returns a message for each sign that the other nodes lack. `message` also gets the age of the sign in milliseconds.
+    fn take_news<M>(&self, message: impl Fn(&K, &T, u64) -> M) -> Vec<M> {
         let mut news = Vec::new();
-        for ((lease, holder), sign) in self.signs.lock().iter_mut() {
+        for (key, sign) in self.0.lock().iter_mut() {
             if std::mem::take(&mut sign.is_news) {
                 let age = STANDBY_TIMEOUT.saturating_sub(sign.expires_at - Instant::now());
-                news.push(peer::Standby {
-                    lease: lease.clone(),
-                    holder: holder.clone(),
-                    age_ms: age.as_millis() as u64,
-                });
+                news.push(message(key, &sign.content, age.as_millis() as u64));
             }
         }
         news
     }
 }
 
-fn listed_name(holder: &str) -> &str {
-    &holder[..holder.floor_char_boundary(STANDBY_NAME_BYTES_MAX)]
+impl<T> Sign<T> {
+    fn new(content: T) -> Self {
+        Self { content, expires_at: Instant::now() + STANDBY_TIMEOUT, is_news: true }
+    }
+
+    /// Returns a sign that another node has seen so long ago.
+    fn heard(content: T, age_ms: u64) -> Self {
+        let expires_at = Instant::now() + STANDBY_TIMEOUT.saturating_sub(Duration::from_millis(age_ms));
+        Self { content, expires_at, is_news: false }
+    }
+
+    fn is_valid(&self) -> bool {
+        self.expires_at > Instant::now()
+    }
+}
+
+fn cut(text: &str, bytes_max: usize) -> String {
+    text[..text.floor_char_boundary(bytes_max)].to_owned()
 }
 
 #[cfg(test)]
@@ -105,32 +194,53 @@ mod tests {
 
     use super::*;
 
+    fn standby(holder: &str) -> v1::Standby {
+        v1::Standby { holder: holder.into(), ..Default::default() }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn silent_standby_expires_at_every_node() {
         let (here, there) = (Standbys::default(), Standbys::default());
-        here.announce("desk", "b");
+        here.announce("desk", standby("b"));
         sleep(STANDBY_TIMEOUT - Duration::from_millis(1)).await;
         there.merge(here.take_news());
-        assert_eq!([here.of("desk", None), there.of("desk", Some("a"))], [["b"], ["b"]]);
+        assert_eq!([here.of("desk", None), there.of("desk", Some("a"))], [[standby("b")], [standby("b")]]);
         assert!(there.of("desk", Some("b")).is_empty(), "the holder is no standby");
-        assert!(there.take_news().is_empty(), "only the first node tells the others");
+        assert!(there.take_news().standbys.is_empty(), "only the first node tells the others");
 
         sleep(Duration::from_millis(1)).await;
         assert!(here.of("desk", None).is_empty() && there.of("desk", None).is_empty());
     }
 
     #[tokio::test(start_paused = true)]
+    async fn older_sign_replaces_no_later_one() {
+        let (here, there) = (Standbys::default(), Standbys::default());
+        let report = |stopped: &str| v1::HolderReport { stopped: stopped.into(), ..Default::default() };
+        here.report("desk", 7, report("earlier"));
+        sleep(Duration::from_secs(1)).await;
+        there.report("desk", 7, report("later"));
+
+        there.merge(here.take_news());
+        here.merge(there.take_news());
+        assert_eq!(
+            [here.report_of("desk", 7), there.report_of("desk", 7)],
+            [Some(report("later")), Some(report("later"))]
+        );
+        assert_eq!(here.report_of("desk", 8), None);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn standbys_are_limited() {
         let standbys = Standbys::default();
         let of_one_lease =
-            (0..).take_while(|number| standbys.announce("desk", &format!("bot{number}"))).count();
+            (0..).take_while(|number| standbys.announce("desk", standby(&format!("bot{number}")))).count();
         let of_others =
-            (0..).take_while(|number| standbys.announce(&format!("lease{number}"), "bot")).count();
+            (0..).take_while(|number| standbys.announce(&format!("lease{number}"), standby("bot"))).count();
         assert_eq!((of_one_lease, of_one_lease + of_others), (STANDBYS_PER_LEASE_MAX as usize, STANDBYS_MAX));
-        assert!(standbys.announce("desk", "bot0"), "a listed standby keeps its place");
+        assert!(standbys.announce("desk", standby("bot0")), "a listed standby keeps its place");
 
         sleep(STANDBY_TIMEOUT).await;
-        assert!(standbys.announce("desk", &"x".repeat(STANDBY_NAME_BYTES_MAX + 1)));
-        assert_eq!(standbys.of("desk", None), ["x".repeat(STANDBY_NAME_BYTES_MAX)]);
+        assert!(standbys.announce("desk", standby(&"x".repeat(STANDBY_NAME_BYTES_MAX + 1))));
+        assert_eq!(standbys.of("desk", None), [standby(&"x".repeat(STANDBY_NAME_BYTES_MAX))]);
     }
 }

@@ -162,8 +162,28 @@ codes! {
         /// * Next: Cancel open orders, and use keys that begin with a timestamp. See docs/guarantees.md#orders.
         OrderStoreFull => "order_store_full",
         /// A strategy has fewer standbys than its `standbys_min`. At most 20 are listed.
-        /// * Next: Start the standby. See docs/lease-exec.md#watch-the-standby.
+        /// * Next: Start the standby. See docs/standby.md#fit-standbys.
         StandbysMissing => "standbys_missing",
+        /// A strategy with `standbys_min` has a position or open orders, and no bot: its lease has been free for 30 s, or its bot
+        /// reports itself as stopped.
+        /// * Next: Start the bot, or flatten. See docs/standby.md#when-no-bot-works.
+        BotMissing => "bot_missing",
+        /// Three grants of a strategy with `standbys_min` have failed or expired within five minutes.
+        /// * Next: Read the bot's log. See docs/standby.md#when-no-bot-works.
+        BotCrashLoop => "bot_crash_loop",
+        /// The machine of a bot has not reached the exchange for 15 s.
+        /// * Next: Check its network, or `tenure lease hand-over`.
+        BotCutOff => "bot_cut_off",
+        /// A bot has ended before its state files held an order. Only exits of its strategy pass in that symbol.
+        /// * Severity: critical
+        /// * Next: Cancel or acknowledge the order. See docs/state.md#unclaimed-orders.
+        OrdersUnclaimed => "orders_unclaimed",
+        /// The state files of a bot cannot be saved. Only its exits pass.
+        /// * Next: Remove the cause. See docs/state.md#state-files.
+        StateUnsaved => "state_unsaved",
+        /// The state of all leases, or of one, has reached 80 % of its limit.
+        /// * Next: `tenure lease state delete`
+        StateNearlyFull => "state_nearly_full",
         /// A Redis client holds a key with the name of a strategy's lease outside database 0. At most 20 are listed.
         /// * Next: Connect it to database 0. See docs/redis.md#lease-commands.
         LeaseInOtherDatabase => "lease_in_other_database",

@@ -219,8 +219,9 @@ fn balance_difference(finding: &v1::Finding) -> Problem {
 /// Converts a node's warning about trading, which brings its own code and texts.
 fn note_problem(note: &v1::TradingNote, causes: &Causes<'_>) -> Problem {
     let v1::TradingNote { code, what, next, account, subject, is_warning: _ } = note.clone();
-    let problem =
-        Problem { code, severity: v1::Severity::Warning.into(), what, next, subject, ..Problem::default() };
+    let is_critical = code == Code::OrdersUnclaimed.as_str();
+    let severity = if is_critical { v1::Severity::Critical } else { v1::Severity::Warning };
+    let problem = Problem { code, severity: severity.into(), what, next, subject, ..Problem::default() };
 
     // A standby can announce itself only to a cluster that works.
     let is_of_quorum = problem.code == Code::StandbysMissing.as_str() && causes.view.leader.is_none();

@@ -292,7 +292,13 @@ impl StateDriver {
         self.token = lease.token;
         for number in numbers {
             let intent = self.intent(number);
-            let submit = Submit { intent, sender: Sender::Bot, hold_ms: 0, wall_ms: Some(0) };
+            let submit = Submit {
+                intent,
+                sender: Sender::Bot,
+                hold_ms: 0,
+                wall_ms: Some(0),
+                state: Default::default(),
+            };
             let answer = self.apply(Action::Order(Box::new(OrderAction::Submit(submit))));
             let Answer::Order(answer) = answer else { unreachable!("an order is answered") };
             let OrderAnswer::Authorized { order, .. } = *answer else { panic!("{answer:?}") };

@@ -17,8 +17,8 @@ use crate::orders::OrderId;
 use crate::orders::table::Row;
 use crate::orders::tombstone::{StrategyKey, Tombstone, Watermark};
 use crate::{
-    Access, Entry, Image, Key, Reliability, RequestId, Script, SealedHistory, Serial, Sha1, StateSnapshot,
-    StrategyId, Tenure,
+    Access, Entry, Image, Key, Reliability, RequestId, Script, SealedHistory, Serial, Sha1, StateKey,
+    StateSnapshot, StateValue, StrategyId, Tenure,
 };
 
 /// Changed rows, with `None` for a removed one, and all parts of the state that have no rows.
@@ -47,6 +47,7 @@ pub struct Changes {
     pub removed_order_bytes_max: usize,
     pub tombstones: Vec<(StrategyKey, Option<Tombstone>)>,
     pub watermarks: Vec<(StrategyId, Option<Watermark>)>,
+    pub lease_states: Vec<(StateKey, Option<StateValue>)>,
     /// Image without rows: all other parts of the state.
     pub single: Image,
     /// Number of rows in the state, to verify the copy.
@@ -82,6 +83,7 @@ pub struct RowCounts {
     pub orders: usize,
     pub tombstones: usize,
     pub watermarks: usize,
+    pub lease_states: usize,
 }
 
 impl Changes {
@@ -92,7 +94,8 @@ impl Changes {
             + usize::from(self.access.is_some())
             + self.reliability.as_ref().map_or(0, |it| 1 + usize::from(!it.stops.is_empty()));
         let of_trading = orders.len() + tombstones.len() + self.watermarks.len() + single;
-        keys.len() + outcomes.len() + tenures.len() + sealed.len() + audits.len() + scripts.len() + of_trading
+        let of_leases = keys.len() + self.lease_states.len() + scripts.len();
+        of_leases + outcomes.len() + tenures.len() + sealed.len() + audits.len() + of_trading
     }
 }
 
@@ -108,6 +111,7 @@ impl From<&Image> for RowCounts {
             orders: image.orders.len(),
             tombstones: image.tombstones.len(),
             watermarks: image.watermarks.len(),
+            lease_states: image.lease_states.len(),
         }
     }
 }
@@ -138,6 +142,10 @@ impl From<Image> for Changes {
             removed_order_bytes_max: 0,
             tombstones: tombstones.into_iter().map(|(key, row)| (key, Some(row))).collect(),
             watermarks: take(&mut image.watermarks).into_iter().map(|(id, row)| (id, Some(row))).collect(),
+            lease_states: take(&mut image.lease_states)
+                .into_iter()
+                .map(|(key, row)| (key, Some(row)))
+                .collect(),
             single: image,
             counts,
         }

@@ -8,6 +8,7 @@
 
 use crate::AccessAction;
 use crate::Audit;
+use crate::BotAction;
 use crate::ExpireCondition;
 use crate::Expiry;
 use crate::SetCondition;
@@ -111,6 +112,9 @@ pub enum Action {
     /// Changes the trading configuration, its switches or its records.
     Trading(Box<TradingAction>),
 
+    /// Writes the state of a lease, or concerns the take-over by its standby in another way.
+    Bot(Box<BotAction>),
+
     /// Changes users, their rights and their access tokens.
     Access(Box<AccessAction>),
 
@@ -203,6 +207,7 @@ impl Action {
             | Self::Order(_) => true,
             Self::Transaction { .. }
             | Self::Trading(_)
+            | Self::Bot(_)
             | Self::Access(_)
             | Self::Tick
             | Self::Members { .. }
@@ -320,6 +325,7 @@ impl Action {
             Self::Alter { alteration, .. } => return alteration.only_shrinks(),
             Self::Order(action) => return action.frees_space(),
             Self::Trading(action) => return action.frees_space(),
+            Self::Bot(action) => return action.frees_space(),
             Self::Access(action) => return action.frees_space(),
             _ => {}
         }
@@ -400,6 +406,7 @@ impl Action {
             }
             Self::Order(action) => action.bytes(),
             Self::Trading(action) => action.bytes(),
+            Self::Bot(action) => action.bytes(),
             Self::Access(action) => action.bytes(),
             Self::Tick
             | Self::FlushScripts

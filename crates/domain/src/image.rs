@@ -15,6 +15,7 @@ use crate::orders::table::Row;
 use crate::orders::tombstone::{StrategyKey, Tombstone, TombstoneMap, Watermark};
 use crate::slab::SlabSnapshot;
 use crate::trading::balance::Balances;
+use crate::trading::bots::Bots;
 use crate::trading::breaker::Breaker;
 use crate::trading::configuration::Configuration;
 use crate::trading::counters::Counters;
@@ -33,7 +34,7 @@ use crate::trading::scope::PositionKey;
 use crate::trading::switch::Switches;
 use crate::{
     Access, AccountId, Digest, Entry, Epoch, FeatureLevel, Key, LogTime, Members, Reliability, RequestId,
-    Script, SealedHistory, Serial, StrategyId, Tenure, TermClock, Traces, VenueId,
+    Script, SealedHistory, Serial, StateKey, StateValue, StrategyId, Tenure, TermClock, Traces, VenueId,
 };
 
 /// Complete contents of a `State`. [`State::from_image`](crate::State::from_image) is the inverse of
@@ -65,6 +66,7 @@ pub struct Image {
     pub orders: Vec<Row>,
     pub tombstones: Vec<(StrategyKey, Tombstone)>,
     pub watermarks: BTreeMap<StrategyId, Watermark>,
+    pub lease_states: Vec<(StateKey, StateValue)>,
     pub access: Arc<Access>,
     pub reliability: Arc<Reliability>,
 }
@@ -95,6 +97,7 @@ pub struct TradingRecords {
     pub failures: Failures,
     pub releases: Releases,
     pub protection: Protection,
+    pub bots: Bots,
 }
 
 /// Consistent copy of the state, from which an image can be made in the background while `apply` continues.

@@ -159,6 +159,9 @@ pub const FUTURES: FeatureLevel = FeatureLevel(6);
 /// From this level on, the rules of `docs/protection.md` hold: the cluster's own controls never make a position worse.
 pub const PROTECTION: FeatureLevel = FeatureLevel(7);
 
+/// From this level on, a lease has state, an order can change it, and the log records how the grants of strategies end.
+pub const STANDBYS: FeatureLevel = FeatureLevel(7);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

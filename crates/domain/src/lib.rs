@@ -10,7 +10,7 @@
 //! * State: [`state`] (records and `apply`), [`keyspace`] (keys and leases), [`transaction`] (guards), [`scratch`] (dry runs),
 //!   [`deduplication`] (a command sent twice runs once), `slab` (copy-on-write), [`scripts`] (loaded Redis scripts),
 //!   [`membership`], [`tenures`] (history of leaders), [`orders`], [`trading`] (limits, switches, configuration), [`access`]
-//!   (users and their rights), [`reliability`] (outages, backups, drills).
+//!   (users and their rights), [`reliability`] (outages, backups, drills), [`lease_state`] and [`bot`] (for a standby that takes over).
 //! * Output: [`events`] (for subscribers), [`history`] (audit trail), [`image`] (snapshots), [`changes`] (incremental copies),
 //!   [`activity`] (for log lines).
 //! * Consistency: [`digest`], [`checkpoint`] (comparison of the nodes), [`level`] (features that need all nodes upgraded).
@@ -18,6 +18,7 @@
 pub mod access;
 pub mod activity;
 pub mod audit;
+pub mod bot;
 mod change_tracker;
 pub mod changes;
 pub mod checkpoint;
@@ -32,6 +33,7 @@ pub mod image;
 pub mod key;
 pub mod keyspace;
 pub mod lease;
+pub mod lease_state;
 pub mod level;
 pub mod limits;
 pub mod membership;
@@ -57,6 +59,7 @@ pub use access::{
 };
 pub use activity::Activity;
 pub use audit::Audit;
+pub use bot::{BotAction, StateWrite};
 pub use change_tracker::Extent;
 pub use changes::{Changes, RowCounts, TakenChanges};
 pub use checkpoint::{Checkpoint, Integrity};
@@ -80,6 +83,7 @@ pub use keyspace::summed::Summed;
 pub use keyspace::value::{Kind, Value};
 pub use keyspace::{Entry, KeyCounts};
 pub use lease::Lease;
+pub use lease_state::{StateChange, StateKey, StateValue};
 pub use level::FeatureLevel;
 pub use membership::Members;
 pub use names::{

@@ -8,6 +8,7 @@ mod accounting;
 mod activity;
 mod advice;
 mod amend;
+mod bots;
 mod cover;
 mod exits;
 mod failures;
@@ -22,6 +23,7 @@ mod lifted_stops;
 mod lost_stops;
 mod mass_cancel;
 mod obstacles;
+mod order_state;
 mod orders;
 mod prices;
 mod problems;
@@ -53,6 +55,7 @@ use crate::checkpoint::Checkpoint;
 use crate::deduplication::{DeduplicationTable, StoredOutcome};
 use crate::history::{History, HistoryRecord};
 use crate::keyspace::{Change, Entry, Keyspace};
+use crate::lease_state::LeaseStates;
 use crate::limits::{CHANNEL_BYTES_MAX, DATABASES, KEYS_PER_COMMAND_MAX, MESSAGE_BYTES_MAX};
 use crate::orders::Tag;
 use crate::orders::command::OrderAction;
@@ -93,6 +96,7 @@ pub struct State {
     /// Wall clock of the leader. `None` until a command of the current term has reported it.
     term_clock: Option<TermClock>,
     keys: Keyspace,
+    lease_states: LeaseStates,
     scripts: Scripts,
     outcomes: DeduplicationTable,
     members: Members,
@@ -268,13 +272,14 @@ impl State {
 
             Action::Order(action) => {
                 let attempt = self.attempt_of(&action);
-                let answer = self.order_action(at, *action)?;
+                let answer = self.order_with_state(at, *action)?;
                 if let Some(attempt) = attempt {
                     self.count_attempt(attempt, &answer);
                 }
                 answer
             }
             Action::Trading(action) => self.trading_action(at, *action)?,
+            Action::Bot(action) => self.bot_action(at, *action)?,
             Action::Access(action) => self.access_action(at, *action)?,
 
             Action::Members { voters, learners } => {
@@ -358,9 +363,10 @@ impl State {
         }
         if before < level::PROTECTION && self.level >= level::PROTECTION {
             self.note_keeping_mass_cancels();
-        }
-        if before < level::PROTECTION && self.level >= level::PROTECTION {
             self.write_off_earlier_fees();
+        }
+        if before < level::STANDBYS {
+            self.follow_grants(GrantEnd::Ordinary);
         }
         level > before
     }

@@ -59,6 +59,7 @@ pub(crate) fn fill(image: &mut Image) {
         releases: Default::default(),
         protection: Default::default(),
         reserves: Default::default(),
+        bots: Default::default(),
         futures: BTreeMap::new(),
     };
     image.orders = [authorized(), held(), settled()].map(Arc::new).into();
@@ -684,6 +685,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
         lease_losses,
         failures: _,
         releases: _,
+        bots: _,
         protection: Protection { watches: _, exit_clocks: _, old_fees: _ },
     } = trading;
     for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _, failed_stop: _ }) in incidents {}

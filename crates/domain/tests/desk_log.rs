@@ -21,6 +21,7 @@
 //! | `learn ACCOUNT number N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
 //! | `adjust …`, `balance …`, `accept ID`, `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | see `desk_accounting.rs` |
 //! | `amend …`, `close …`, `futures …`, `flattened …` | see `desk_futures.rs` |
+//! | `write …`, `hand_over …`, `vouch KEY`, `fill_state`, an order's `state=` and `files=`, `show state\|bots` | see `desk_bots.rs` |
 //! | `closure ACCOUNT CAUSE\|none [symbol=S] [term=N]` | closes or opens an account, or a symbol of it |
 //! | `price VENUE SYMBOL PRICE [ms=TIME]` | records the market price of a venue, with the venue's time |
 //! | `tenure clock=MS` | records the wall clock of the present leader |
@@ -56,14 +57,14 @@ use domain::trading::{
     Phase, PositionKey, Revision, TradingBlock,
 };
 use domain::{
-    Action, Answer, Cause, Command, Epoch, EpochShare, FeatureLevel, HistoryEvent, Lease, LogTime, NodeId,
-    Outcome, Position, Serial, Stamp, State, Tenure,
+    Action, Answer, BotAction, Cause, Command, Epoch, EpochShare, FeatureLevel, HistoryEvent, Lease, LogTime,
+    NodeId, Outcome, Position, Serial, Stamp, State, Tenure,
 };
 use goldenscript::{ArgumentConsumer, Runner};
 
 use crate::desk::{TestDesk, lease_name, name, token};
 use crate::words::{Result, milliseconds, number, seconds, text, time, words};
-use crate::{desk_accounting, desk_futures, orders, trading};
+use crate::{desk_accounting, desk_bots, desk_futures, orders, trading};
 
 scripts! { Script, "tests/desk_log",
     absent_then_shown
@@ -73,11 +74,13 @@ scripts! { Script, "tests/desk_log",
     balances
     batches
     blocks
+    bot_is_missing
     breaker
     cancels
     change_of_leader
     coins_missing
     configure
+    crash_loop
     crashing_bot
     daily_loss
     denied
@@ -108,6 +111,7 @@ scripts! { Script, "tests/desk_log",
     found_gateway_report
     found_overfill
     found_replacement
+    full_state_spares_exits
     futures_account
     futures_amendment
     futures_countdown
@@ -126,6 +130,7 @@ scripts! { Script, "tests/desk_log",
     futures_stop_without_reduce_only
     futures_stops_stay
     futures_wallet
+    hand_over
     holds
     kept_stop_is_confirmed
     kept_stop_loss
@@ -169,6 +174,7 @@ scripts! { Script, "tests/desk_log",
     restored_stop_is_kept
     rounded_amounts
     sale_by_hand
+    state_goes_with_order
     stop_for_part_of_position
     stop_is_lost
     stop_is_lost_with_its_exit
@@ -190,7 +196,9 @@ scripts! { Script, "tests/desk_log",
     trailing_stops
     trusted_bots
     two_claims
+    unclaimed_order
     undated_fills
+    unsaved_state
     untrusted_reports
     wall_time_of_changes
 }
@@ -275,6 +283,10 @@ impl Runner for Script {
                 self.key_capacity = Some(next(&mut args)?.parse()?);
                 String::new()
             }
+            "fill_state" => {
+                self.fill_state();
+                String::new()
+            }
             "show" => self.show(args.next_pos())?,
             _ => self.command(command, &mut args)?,
         };
@@ -322,6 +334,16 @@ impl Script {
         assert_eq!(anew.next_end(), self.twin.next_end());
         self.state = anew;
         outcome
+    }
+
+    /// Fills the state of the lease `desk` to its limit, in one entry.
+    fn fill_state(&mut self) {
+        let token = self.lease("desk").expect("the lease is held").token;
+        self.at.index += 1;
+        for action in desk_bots::filling(token) {
+            self.state.apply(self.at, Command::harmless(action.clone()));
+            self.twin.apply(self.at, Command::harmless(action));
+        }
     }
 
     /// Removes all accounts, strategies and symbols.
@@ -424,6 +446,20 @@ impl Script {
             "cancel" => Action::Order(Box::new(OrderAction::Cancel(self.cancel(args)?))),
             "amend" => Action::Order(Box::new(OrderAction::Amend(self.amend(args)?))),
             "close" => Action::Order(Box::new(OrderAction::Close(desk_futures::close(args)?))),
+            "write" | "hand_over" => {
+                let present = self.lease("desk").map_or(token(0), |lease| lease.token);
+                Action::Bot(Box::new(desk_bots::action(
+                    command,
+                    args,
+                    present,
+                    audit("ann", command, "", "drill"),
+                )?))
+            }
+            "vouch" => {
+                let order = self.order(args)?;
+                let audit = audit("ann", command, &order.to_string(), "checked");
+                Action::Bot(Box::new(BotAction::Acknowledge { order, audit }))
+            }
             "lift" | "reinstate" => {
                 let stop = self.order(args)?;
                 let position = self.state.orders().get(stop).ok_or("no such order")?.position_key();
@@ -461,6 +497,7 @@ impl Script {
     fn submit(&mut self, side: &str, args: &mut ArgumentConsumer<'_>) -> Result<Submit> {
         let (key, given) = (args.take_key("key"), args.take_key("token"));
         let hold_ms = args.take_key("hold").map(milliseconds).transpose()?.unwrap_or_default();
+        let state = desk_bots::order_state(args)?;
         let mut intent = self.book.intent(side, args)?;
         self.keys += u64::from(key.is_none());
         intent.key = key.map_or_else(|| name(&format!("k{}", self.keys)), name);
@@ -468,7 +505,7 @@ impl Script {
             Some(given) => token(number(given)?),
             None => self.lease(intent.lease.as_str()).map_or(token(0), |lease| lease.token),
         };
-        Ok(Submit { intent, sender: sender(args)?, hold_ms: u64::try_from(hold_ms)?, wall_ms: None })
+        Ok(Submit { intent, sender: sender(args)?, hold_ms: u64::try_from(hold_ms)?, wall_ms: None, state })
     }
 
     fn oco(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<SubmitOco> {
@@ -757,6 +794,8 @@ impl Script {
                 });
                 lines.push(shown.show()?);
             }
+            Some("state") => lines = desk_bots::state_lines(&self.state),
+            Some("bots") => lines = desk_bots::bot_lines(&self.state),
             Some("gate") => self.gate(&mut lines),
             Some("open") => self.open(&mut lines),
             Some("history") => {

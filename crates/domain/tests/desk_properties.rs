@@ -186,6 +186,7 @@ impl Log {
             sender,
             hold_ms: [0, 0, 1000, 3_600_000, u64::MAX][words[1] as usize % 5],
             wall_ms: None,
+            state: Default::default(),
         };
         let subject = match words[0] % 6 {
             0 => Subject::All,
@@ -365,7 +366,7 @@ proptest! {
             log.apply(Action::RaiseLevel { level, audit: audit() });
             for (key, side) in [("a", Side::Buy), ("b", Side::Sell)] {
                 let intent = Intent { key: name(key), side, token: log.token(), ..intent() };
-                let submit = Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None };
+                let submit = Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None, state: Default::default() };
                 log.apply(order(OrderAction::Submit(submit)));
             }
         }
@@ -423,7 +424,13 @@ fn many(log: &Log, count: usize, is_settled: bool) -> Image {
 
 fn submit(log: &Log, key: &str) -> Action {
     let intent = Intent { key: name(key), token: log.token(), ..intent() };
-    order(OrderAction::Submit(Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None }))
+    order(OrderAction::Submit(Submit {
+        intent,
+        sender: Sender::Cluster,
+        hold_ms: 0,
+        wall_ms: None,
+        state: Default::default(),
+    }))
 }
 
 fn is_full(answer: &Answer) -> bool {
@@ -450,8 +457,13 @@ fn full_store_keeps_a_reserve_for_exits() {
     let mut state = state_of(image);
     let mut is_refused = |key: String, side| {
         let intent = Intent { key: name(&key), side, token: log.token(), ..intent() };
-        let submit =
-            OrderAction::Submit(Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: Some(0) });
+        let submit = OrderAction::Submit(Submit {
+            intent,
+            sender: Sender::Cluster,
+            hold_ms: 0,
+            wall_ms: Some(0),
+            state: Default::default(),
+        });
         is_full(&state.apply(log.at, Command::harmless(Action::Order(Box::new(submit)))).answer)
     };
 

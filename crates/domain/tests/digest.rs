@@ -16,7 +16,7 @@ use domain::{
     WallClockOffset,
 };
 
-use crate::{desk_digest, reliability_digest};
+use crate::{bots_digest, desk_digest, reliability_digest};
 
 /// Returns the digest of an image's state.
 fn digest_of(image: &Image) -> Digest {
@@ -57,6 +57,7 @@ fn holding(name: &[u8], value: Value) -> (Key, Entry) {
 fn full_image() -> Image {
     let mut image = image_without_trading();
     desk_digest::fill(&mut image);
+    bots_digest::fill(&mut image);
     image.access = Arc::new(access());
     image
 }
@@ -180,6 +181,7 @@ fn image_without_trading() -> Image {
         orders: Vec::new(),
         tombstones: Vec::new(),
         access: Arc::default(),
+        lease_states: Vec::new(),
     }
 }
 
@@ -361,7 +363,8 @@ fn traces(image: &mut Image) -> &mut Traces {
 #[test]
 fn every_field_changes_the_digest() {
     let mut seen = BTreeMap::from([(digest_of(&full_image()), "the image as it is")]);
-    for (name, change) in CHANGES.iter().chain(desk_digest::CHANGES).chain(reliability_digest::CHANGES) {
+    let changes = [CHANGES, desk_digest::CHANGES, reliability_digest::CHANGES, bots_digest::CHANGES];
+    for (name, change) in changes.into_iter().flatten() {
         let mut image = full_image();
         change(&mut image);
         assert_ne!(image, full_image(), "{name} changes nothing");
@@ -507,6 +510,7 @@ fn no_field_is_forgotten(image: Image) {
         watermarks: _,
         access,
         reliability: _,
+        lease_states: _,
     } = image;
     let Access { users, tokens, enforced: _ } = &*access;
     for User { rights: Rights { role: _, leases: _, accounts: _ }, password: _, added: _ } in users.values() {

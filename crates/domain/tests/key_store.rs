@@ -67,7 +67,7 @@ impl KeyStoreFixture {
         let Answer::Lease { lease: Some(lease), .. } = self.apply(acquire) else { panic!("no lease") };
         let (key, strategy, account) = (name(key), name(strategy), name("direct"));
         let intent = Intent { key, strategy, account, token: lease.token, ..intent() };
-        Submit { intent, sender: Sender::Bot, hold_ms: 0, wall_ms: None }
+        Submit { intent, sender: Sender::Bot, hold_ms: 0, wall_ms: None, state: Default::default() }
     }
 
     fn order(&mut self, action: OrderAction) -> OrderAnswer {

@@ -22,8 +22,10 @@ macro_rules! scripts {
 }
 
 mod access;
+mod bots_digest;
 mod desk;
 mod desk_accounting;
+mod desk_bots;
 mod desk_digest;
 mod desk_futures;
 mod desk_log;
@@ -34,6 +36,7 @@ mod history;
 mod key_limit;
 mod key_store;
 mod late_copies;
+mod lease_states;
 mod log;
 mod many_fills;
 mod order_properties;

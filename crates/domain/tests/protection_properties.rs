@@ -233,7 +233,8 @@ impl Desk {
             token: self.log.token(),
             ..intent()
         };
-        let submit = Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None };
+        let submit =
+            Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None, state: Default::default() };
         let OrderAnswer::Authorized { order, .. } = self.request(OrderAction::Submit(submit)) else {
             return None;
         };

@@ -76,6 +76,9 @@ fn reasons() -> Vec<(String, Reason)> {
             Reason::LongOnly { scope, sellable: "1.5".parse().expect("a decimal") },
         ));
     }
+    reasons.push(("unclaimed".into(), Reason::Unclaimed(OrderId(Serial(41)))));
+    reasons.push(("state unsaved".into(), Reason::StateUnsaved));
+    reasons.push(("state full".into(), Reason::StateFull));
     reasons
 }
 

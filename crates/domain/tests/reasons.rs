@@ -42,6 +42,9 @@ fn kind(reason: &Reason) -> String {
         | Reason::KeyTooOld { .. }
         | Reason::NotInState
         | Reason::NodesDiffer
+        | Reason::Unclaimed(_)
+        | Reason::StateUnsaved
+        | Reason::StateFull
         | Reason::Full => "of the orders".into(),
     }
 }

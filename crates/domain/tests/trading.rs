@@ -375,6 +375,7 @@ impl Script {
         it.keep_stops = args.take_key("keep_stops").map(str::parse).transpose()?.unwrap_or_default();
         it.protect_positions =
             args.take_key("protect_positions").map(str::parse).transpose()?.unwrap_or_default();
+        it.standbys_min = args.take_key("standbys_min").map(str::parse).transpose()?.unwrap_or_default();
         it.stop_required = args.take_key("stop_required").map(str::parse).transpose()?.unwrap_or_default();
         Ok(())
     }

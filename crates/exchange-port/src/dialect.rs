@@ -47,6 +47,8 @@ pub(crate) struct Dialect {
     /// Returns the part of a balance event that the strategy may see.
     pub(crate) own_part: fn(String, &Desk) -> Option<String>,
 
+    /// The request that costs the least request weight.
+    pub(crate) ping_path: &'static str,
     pub(crate) hosts: &'static [Hosts],
     /// The request weight of the address at which market data pauses.
     pub(crate) public_weight_max: u32,

@@ -17,12 +17,14 @@
 //! | `params`, `key`, `terms`, `placement`, `name` | parameters and signatures; the terms of a new order or list; the bot's ids |
 //! | `place`, `check`, `disowned` | new orders; test orders; those that the bot does not know of |
 //! | `cancel`, `query` | cancels; the search for orders and trades |
+//! | `claims`, `traffic` | the orders of a bot with state files; what its requests show to its watchdog |
 //! | `cluster`, `view`, `order`, `group` | the strategy's orders and lists as the log has them |
 //! | `relay`, `public`, `rules` | signed reads through the leader; market data from the exchange; the desk's rules in it |
 //! | `json`, `refusal`, `limits` | building blocks of answers; errors; every limit with its reason |
 
 mod cancel;
 mod check;
+mod claims;
 mod cluster;
 mod desk;
 mod dialect;
@@ -51,14 +53,17 @@ mod spot;
 mod start;
 mod streams;
 mod terms;
+mod traffic;
 mod usdm;
 mod view;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 pub use preset::{Access, Preset};
-pub use start::{Settings, StartError};
+pub use start::{Grant, Settings, StartError};
+pub use traffic::Traffic;
 
 /// The state of a running port.
 struct Port {
@@ -74,6 +79,13 @@ struct Port {
     placements: place::Placements,
     disowned: disowned::Disowned,
     exchange: public::Exchange,
+    traffic: Traffic,
+    /// The bot's state files, if it has any.
+    files: Option<state_file::Saver>,
+    /// The ids of the orders that earlier bots have left unclaimed.
+    unclaimed: parking_lot::Mutex<BTreeSet<u64>>,
+    /// The ids of the orders whose answers were lost, and that a query has shown since.
+    answered_by_query: parking_lot::Mutex<BTreeSet<u64>>,
     /// The port's part of the desk, as it was read last.
     desk: parking_lot::Mutex<Arc<desk::Desk>>,
 }

@@ -21,6 +21,12 @@ pub(crate) const ORDER_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Pause of the work in the background: between two reads of the circuit breaker, and after a failure.
 pub(crate) const BACKGROUND_PAUSE: Duration = Duration::from_secs(1);
 
+/// Timeout of a request that only tests the route to the exchange.
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Time for which an exit waits for the state files to be saved. An entry waits until its retry deadline.
+pub(crate) const EXIT_SAVE_WAIT: Duration = Duration::from_millis(250);
+
 /// Time for which a read waits for the desk's present rules and settings. A failover takes about as long.
 pub(crate) const DESK_WAIT: Duration = Duration::from_secs(1);
 

@@ -140,6 +140,9 @@ impl Port {
     pub(crate) fn note_delivered(&self, outcome: &Outcome) {
         if let Outcome::Accepted(group) = outcome {
             self.view.note_delivered(group);
+            if let Some(files) = &self.files {
+                files.note_answer(group.orders().iter().map(|order| order.id));
+            }
         }
     }
 
@@ -182,7 +185,7 @@ impl Port {
 
         let port = self.clone();
         tokio::spawn(async move {
-            let outcome = port.run_placement(&placement, &answer).await;
+            let outcome = port.place_after_save(&placement, &answer).await;
             for name in placement.names() {
                 port.placements.running.lock().remove(&name);
             }
@@ -192,9 +195,10 @@ impl Port {
     }
 
     /// Takes a placement to its outcome. An unknown outcome is also sent to `answer`, long before this function may return.
-    async fn run_placement(
+    pub(crate) async fn run_placement(
         self: &Arc<Self>,
         placement: &Placement,
+        files: v1::StateFiles,
         answer: &watch::Sender<Option<Outcome>>,
     ) -> Outcome {
         let Placement { order, deadline, .. } = placement;
@@ -214,7 +218,7 @@ impl Port {
         }
 
         let mut attempts = Attempts::default();
-        let outcome = match self.authorize(placement, key_ms, &mut attempts).await {
+        let outcome = match self.authorize(placement, (key_ms, files), &mut attempts).await {
             Ok(Commit::Known(id)) => {
                 // The order has its place in the log, so the next one need not wait for the exchange.
                 drop(symbol_guard);
@@ -256,11 +260,12 @@ impl Port {
     async fn authorize(
         self: &Arc<Self>,
         placement: &Placement,
-        key_ms: i64,
+        (key_ms, files): (i64, v1::StateFiles),
         attempts: &mut Attempts,
     ) -> Result<Commit, Refusal> {
         self.check_replaced(placement)?;
-        let order = self.new_order(placement, placement.order.key(key_ms)).await?;
+        let mut order = self.new_order(placement, placement.order.key(key_ms)).await?;
+        order.set_state_files(files);
 
         let refusal = match self.submit_until_reconciled(&order, placement, key_ms, attempts).await {
             Ok(commit) => return Ok(commit),
@@ -438,6 +443,8 @@ impl Port {
             lease: settings.lease.clone(),
             token: self.token,
             hold_ms: if placement.replaced().is_some() { 0 } else { HOLD_MS },
+            state: Vec::new(),
+            state_files: v1::StateFiles::Unspecified.into(),
         };
 
         match terms.quote_quantity {

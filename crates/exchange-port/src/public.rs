@@ -18,8 +18,11 @@ use venue::{Adapter, Connect, Endpoint, RawAnswer, ReadError, Venue};
 
 use crate::cluster::Deadline;
 use crate::dialect::Dialect;
-use crate::limits::{AHEAD_MS_MAX, ANSWER_TIMEOUT, BACKGROUND_PAUSE, PAUSE_DEFAULT, PAUSE_MAX};
+use crate::limits::{
+    AHEAD_MS_MAX, ANSWER_TIMEOUT, BACKGROUND_PAUSE, PAUSE_DEFAULT, PAUSE_MAX, PROBE_TIMEOUT,
+};
 use crate::refusal::Refusal;
+use crate::traffic::Traffic;
 use crate::{Port, now_ms};
 
 const BANNED: u16 = 418;
@@ -46,10 +49,18 @@ pub(crate) struct Exchange {
     connect: Arc<dyn Connect>,
     /// The end of a pause, and the HTTP status that has begun it.
     pause: Mutex<Option<(Instant, u16)>>,
+    ping_path: &'static str,
+    traffic: Traffic,
 }
 
 impl Exchange {
-    pub(crate) fn new(dialect: &Dialect, venue: String, api: Endpoint, connect: Arc<dyn Connect>) -> Self {
+    pub(crate) fn new(
+        dialect: &Dialect,
+        venue: String,
+        api: Endpoint,
+        connect: Arc<dyn Connect>,
+        traffic: Traffic,
+    ) -> Self {
         let (streams, other_markets) = other_hosts(dialect, &api);
 
         // A read without a key is the same request in all markets, so one adapter sends them all.
@@ -62,8 +73,18 @@ impl Exchange {
         let other_markets =
             other_markets.into_iter().map(|(prefix, endpoint)| (prefix, open(endpoint))).collect();
 
-        let weight_max = dialect.public_weight_max;
-        Self { venue, own_market, other_markets, weight_max, streams, connect, pause: Mutex::default() }
+        let Dialect { public_weight_max: weight_max, ping_path, .. } = *dialect;
+        Self {
+            venue,
+            own_market,
+            other_markets,
+            weight_max,
+            streams,
+            connect,
+            pause: Mutex::default(),
+            ping_path,
+            traffic,
+        }
     }
 
     /// Sends a GET request unless market data is paused, and returns the exchange's answer, which may be an error.
@@ -80,7 +101,13 @@ impl Exchange {
         let query = query_string(parameters);
         let other_market = self.other_markets.iter().find(|(prefix, _)| path.starts_with(prefix));
         let market = other_market.map_or(&self.own_market, |(_, market)| market);
+
+        let began = Instant::now();
         let answer = market.read_public(path, &query, accepts_gzip).await;
+        if other_market.is_none() {
+            self.traffic.note_attempt(began, answer.is_ok());
+        }
+
         let answer = answer.map_err(|ReadError { message, .. }| unreachable(&message))?;
         self.pause_if_throttled(answer.status, answer.retry_after);
 
@@ -91,6 +118,12 @@ impl Exchange {
             self.pause_if_throttled(THROTTLED, Some(Duration::from_millis(left_ms.cast_unsigned())));
         }
         Ok(answer)
+    }
+
+    /// Sends the cheapest request, and returns whether the exchange has answered it well.
+    pub(crate) async fn probe(&self) -> bool {
+        let answer = timeout(PROBE_TIMEOUT, self.read(self.ping_path, std::iter::empty(), false)).await;
+        matches!(answer, Ok(Ok(RawAnswer { status: 200, .. })))
     }
 
     /// Opens a connection to the market streams at this path and query, unless market data is paused.
@@ -159,6 +192,16 @@ impl Port {
         loop {
             sleep(BACKGROUND_PAUSE).await;
             self.read_ban().await;
+        }
+    }
+
+    /// Probes the exchange while this machine does not reach it. The bot sleeps after an error, and would not notice its return.
+    pub(crate) async fn follow_route(self: Arc<Self>) {
+        loop {
+            sleep(BACKGROUND_PAUSE).await;
+            if self.traffic.cut_off_time().is_some() {
+                self.exchange.probe().await;
+            }
         }
     }
 

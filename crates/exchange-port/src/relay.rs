@@ -78,7 +78,7 @@ impl Port {
 
         while let Some(v1::WatchBalancesResponse { event }) = events.message().await? {
             match event {
-                Some(event) => self.publish_own_part(event),
+                Some(event) => self.publish_own_part(event).await?,
                 // An empty message comes first, and whenever events may be missing.
                 None => self.publish_balances().await,
             }
@@ -87,24 +87,31 @@ impl Port {
     }
 
     /// Reads all balances, and publishes them as one event. Retries until it succeeds; later events stay queued until then.
-    async fn publish_balances(&self) {
+    pub(crate) async fn publish_balances(&self) {
         loop {
             if let Ok(answer) =
                 self.relay(self.dialect.account_path, HashMap::new(), Deadline::from_now()).await
                 && let Some(account) = parsed(&answer)
                 && let Some(event) = (self.dialect.account_event)(&account)
+                && self.publish_own_part(event.to_string()).await.is_ok()
             {
-                self.publish_own_part(event.to_string());
                 return;
             }
             sleep(RETRY_TIME_MAX).await;
         }
     }
 
-    fn publish_own_part(&self, event: String) {
-        if let Some(event) = (self.dialect.own_part)(event, &self.last_desk()) {
+    async fn publish_own_part(&self, event: String) -> Result<(), Error> {
+        let own_part = if self.settings.own_balances {
+            self.narrowed_event(&event).await?
+        } else {
+            (self.dialect.own_part)(event, &self.last_desk())
+        };
+
+        if let Some(event) = own_part {
             self.view.events.publish(|| event);
         }
+        Ok(())
     }
 }
 

@@ -150,7 +150,7 @@ impl Port {
         proof: &Proof<'_>,
         accepts_gzip: bool,
     ) -> Result<Reply, Refusal> {
-        let Route(_, path, _, handling, listed) = *route;
+        let Route(method, path, _, handling, listed) = *route;
         let security = handling.security();
         let deadline = self.authenticate(security, params, proof)?;
         if security != Security::Forwarded {
@@ -158,14 +158,26 @@ impl Port {
         }
 
         let request = Request { path, params, deadline, accepts_gzip };
+        let mut pending = self.traffic.begin_request();
+        let reply = self.execute(handling, &request).await;
+        pending.is_temporary_error = is_temporary_error(&reply);
+
+        if let ("GET", Ok(Reply::Json(answer))) = (method, &reply) {
+            self.claim_shown(answer, deadline).await;
+        }
+        reply
+    }
+
+    async fn execute(self: &Arc<Self>, handling: Handling, request: &Request<'_>) -> Result<Reply, Refusal> {
+        let Request { path, params, accepts_gzip, .. } = *request;
         match handling {
             Handling::Time => Ok(json!({"serverTime": now_ms()}).into()),
-            Handling::Public => self.forward(&request).await.map(Reply::Raw),
+            Handling::Public => self.forward(request).await.map(Reply::Raw),
             Handling::Rules => {
                 self.exchange_info(path, own_parameters(params), accepts_gzip).await.map(Reply::Raw)
             }
-            Handling::Spot(handling) => handling.answer(self, &request).await,
-            Handling::Usdm(handling) => handling.answer(self, &request).await,
+            Handling::Spot(handling) => handling.answer(self, request).await,
+            Handling::Usdm(handling) => handling.answer(self, request).await,
         }
     }
 
@@ -190,6 +202,18 @@ impl Port {
             }
         }
         Ok(Deadline::from_now())
+    }
+}
+
+/// Returns whether a bot would sleep after this reply, and try again.
+fn is_temporary_error(reply: &Result<Reply, Refusal>) -> bool {
+    // A timeout, a ban, a rate limit, or a failure of the exchange.
+    let is_temporary = |status: u16| matches!(status, 408 | 418 | 429 | 500..);
+    match reply {
+        Ok(Reply::Json(_)) => false,
+        Ok(Reply::Raw(answer)) => is_temporary(answer.status),
+        Ok(Reply::Nothing) => true,
+        Err(refusal) => refusal.is_temporary() || is_temporary(refusal.status),
     }
 }
 

@@ -9,6 +9,8 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use state_file::Saver;
 use tenure_client::{Client, ConnectOptions, Error, v1};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
@@ -23,6 +25,7 @@ use crate::limits::{BACKGROUND_PAUSE, START_TIMEOUT};
 use crate::place::Placements;
 use crate::preset::Access;
 use crate::public::Exchange;
+use crate::traffic::Traffic;
 use crate::view::View;
 use crate::{Port, now_ms, server};
 
@@ -34,12 +37,22 @@ pub struct Settings {
     pub account: String,
     pub algorithm: String,
     pub trader: String,
+    /// Whether a Spot port shows only the strategy's part of the coins that it trades.
+    pub own_balances: bool,
     /// The gRPC endpoints of all nodes.
     pub endpoints: Vec<String>,
     pub options: ConnectOptions,
     /// The source of market data. `None`: the URL that the nodes use.
     pub exchange: Option<Endpoint>,
     pub connect: Arc<dyn Connect>,
+}
+
+/// The grant of the lease for which a port lives.
+pub struct Grant {
+    pub token: u64,
+    /// The port records the bot's requests there.
+    pub traffic: Traffic,
+    pub files: Option<Saver>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -81,6 +94,38 @@ impl Settings {
         Ok(())
     }
 
+    /// Returns whether this machine gets an answer from the exchange.
+    pub async fn reaches_exchange(&self, client: &Client) -> bool {
+        let open = async {
+            let account = self.account_in(&configuration(client, Deadline::from_now()).await?)?;
+            let endpoint = self.exchange_of(client, &account).await?;
+            let dialect = Dialect::of(&account);
+            Ok::<_, StartError>(Exchange::new(
+                dialect,
+                account.venue,
+                endpoint,
+                self.connect.clone(),
+                Traffic::default(),
+            ))
+        };
+
+        match open.await {
+            Ok(exchange) => exchange.probe().await,
+            Err(_) => false,
+        }
+    }
+
+    /// Returns the source of market data.
+    async fn exchange_of(&self, client: &Client, account: &v1::Account) -> Result<Endpoint, StartError> {
+        match &self.exchange {
+            Some(endpoint) => Ok(endpoint.clone()),
+            None => {
+                let endpoint = exchange_of_nodes(client, &account.venue).await;
+                endpoint.ok_or_else(|| StartError::NoExchange(account.venue.clone()))
+            }
+        }
+    }
+
     /// Returns the port's account in the desk. Fails unless it is a gateway account on which the strategy trades under this lease.
     fn account_in(&self, desk: &v1::Configuration) -> Result<v1::Account, StartError> {
         let Self { lease, strategy, account, .. } = self;
@@ -99,18 +144,23 @@ impl Settings {
             (_, Some(listed)) if listed.mode() != v1::AccountMode::Gateway => {
                 format!("{account} is a direct account; the exchange port needs a gateway account")
             }
+            (_, Some(listed)) if self.own_balances && listed.futures.is_some() => {
+                format!(
+                    "{account} is a futures account, which shows only the strategy's positions anyway; omit --own-balances"
+                )
+            }
             (_, Some(listed)) => return Ok(listed.clone()),
         };
         Err(StartError::Desk(mismatch))
     }
 
-    /// Starts the port on a thread of its own, for the grant with this fencing token. Returns when the port serves.
-    pub async fn start(self, listener: TcpListener, token: u64) -> Result<Access, StartError> {
+    /// Starts the port on a thread of its own, for this grant. Returns when the port serves.
+    pub async fn start(self, listener: TcpListener, grant: Grant) -> Result<Access, StartError> {
         let address = listener.local_addr()?;
         listener.set_nonblocking(true)?;
 
         let (started, result) = oneshot::channel();
-        let run = self.run(listener, address, token, started);
+        let run = self.run(listener, address, grant, started);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         std::thread::Builder::new().name("exchange-port".into()).spawn(move || runtime.block_on(run))?;
 
@@ -122,12 +172,12 @@ impl Settings {
         self,
         listener: TcpListener,
         address: SocketAddr,
-        token: u64,
+        grant: Grant,
         started: oneshot::Sender<Result<Access, StartError>>,
     ) {
         let opened = async {
             let listener = tokio::net::TcpListener::from_std(listener)?;
-            let port = self.open(address, token).await?;
+            let port = self.open(address, &grant).await?;
             Ok((listener, port))
         };
 
@@ -150,12 +200,12 @@ impl Settings {
     }
 
     /// Opens the port. Retries for [`START_TIMEOUT`] while there is no leader, or no node that knows the exchange.
-    async fn open(&self, address: SocketAddr, token: u64) -> Result<Arc<Port>, StartError> {
+    async fn open(&self, address: SocketAddr, grant: &Grant) -> Result<Arc<Port>, StartError> {
         let client = Client::new(&self.endpoints, self.options.clone())?;
         let began = Instant::now();
 
         loop {
-            match self.try_open(&client, address, token).await {
+            match self.try_open(&client, address, grant).await {
                 Err(
                     StartError::NoExchange(_)
                     | StartError::Cluster(Error::NotExecuted { .. } | Error::Unknown { .. }),
@@ -170,45 +220,54 @@ impl Settings {
         &self,
         client: &Client,
         address: SocketAddr,
-        token: u64,
+        grant: &Grant,
     ) -> Result<Arc<Port>, StartError> {
         let desk = configuration(client, Deadline::from_now()).await?;
         let account = self.account_in(&desk)?;
         let dialect = Dialect::of(&account);
-        let venue = account.venue;
-        let desk = Arc::new(Desk::of(desk, self, &venue));
+        let desk = Arc::new(Desk::of(desk, self, &account.venue));
 
-        let endpoint = match &self.exchange {
-            Some(endpoint) => endpoint.clone(),
-            None => exchange_of_nodes(client, &venue)
-                .await
-                .ok_or_else(|| StartError::NoExchange(venue.clone()))?,
-        };
-        let exchange = Exchange::new(dialect, venue, endpoint.clone(), self.connect.clone());
+        let endpoint = self.exchange_of(client, &account).await?;
+        let exchange = Exchange::new(
+            dialect,
+            account.venue,
+            endpoint.clone(),
+            self.connect.clone(),
+            grant.traffic.clone(),
+        );
 
         let port = Arc::new(Port {
             settings: self.clone(),
             dialect,
-            token,
+            token: grant.token,
             client: client.clone(),
             key: Key::random(),
             view: View::new(dialect.order_events),
             placements: Placements::default(),
             disowned: Disowned::default(),
             exchange,
+            traffic: grant.traffic.clone(),
+            files: grant.files.clone(),
+            unclaimed: Mutex::default(),
+            answered_by_query: Mutex::default(),
             desk: desk.into(),
         });
 
         // The bot's first request must already find the open orders, and must not reach an exchange that has banned the address.
         let (watch, serial) = port.load().await?;
         port.view.begin(serial, now_ms());
+        port.load_unclaimed().await?;
         port.read_ban().await;
 
         tokio::spawn(port.clone().follow_orders(watch));
         tokio::spawn(port.clone().follow_balances());
         tokio::spawn(port.clone().follow_ban());
+        tokio::spawn(port.clone().follow_route());
         if dialect.shows_external_orders {
             tokio::spawn(port.clone().follow_desk());
+        }
+        if self.own_balances {
+            tokio::spawn(port.clone().follow_own_coins());
         }
 
         let open_orders = port.view.list(None, |order| !order.stage.is_closed()).len();

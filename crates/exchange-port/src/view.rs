@@ -162,6 +162,10 @@ impl View {
         self.orders.lock().update(group, |entry| entry.is_undelivered = false);
     }
 
+    pub(crate) fn is_undelivered(&self, id: u64) -> bool {
+        self.orders.lock().by_id.get(&id).is_some_and(|entry| entry.is_undelivered)
+    }
+
     /// Notes the bot's id of the cancel of an order's group, for the events.
     pub(crate) fn note_cancel(&self, id: u64, cancel_id: &str) {
         let mut orders = self.orders.lock();

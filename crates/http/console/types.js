@@ -307,6 +307,15 @@
 
 /**
  * @typedef {{
+ *   cut_off_ms?: number | null,
+ *   save_fault?: string,
+ *   silence_ms?: number | null,
+ *   stopped?: string,
+ * }} HolderReport
+ */
+
+/**
+ * @typedef {{
  *   base?: string,
  *   contract_size?: Decimal | null,
  *   notional_min?: Decimal,
@@ -368,6 +377,7 @@
  *   holder: string | null,
  *   name: string,
  *   remaining_ms: number | null,
+ *   report?: HolderReport,
  *   standbys?: Array<Standby>,
  *   token: number | null,
  *   ttl_ms: number | null,
@@ -698,6 +708,7 @@
 /**
  * @typedef {{
  *   holder: string,
+ *   unfit?: string,
  * }} Standby
  */
 

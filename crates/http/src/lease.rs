@@ -11,8 +11,8 @@ use axum::response::{IntoResponse, Response};
 use futures_util::TryStreamExt;
 use serde::Deserialize;
 use serde_json::json;
-use tenure_json::lease::{Acquire, Release, Renew, Standby, View};
-use tenure_json::request::parse_request_id;
+use tenure_json::lease::{Acquire, HolderReported, Release, Renew, ReportHolder, Standby, View};
+use tenure_json::request::{ChangeReason, parse_request_id};
 use tonic::Request;
 use utoipa::IntoParams;
 use wire::v1;
@@ -69,10 +69,35 @@ pub(crate) async fn show(State(leases): State<Leases>, Name(name): Name) -> Resu
 pub(crate) async fn stand_by(
     State(leases): State<Leases>,
     Name(name): Name,
-    Body(Standby { holder }): Body<Standby>,
+    Body(Standby { holder, unfit }): Body<Standby>,
 ) -> Result<Reply<View>, Refusal> {
-    let answer = leases.stand_by(Request::new(v1::StandByRequest { name, holder })).await?.into_inner();
+    let answer = leases
+        .stand_by(Request::new(v1::StandByRequest { name, holder, unfit, reaches_exchange: false }))
+        .await?
+        .into_inner();
     Ok(Reply::new(answer.header, answer.lease.unwrap_or_default().into()))
+}
+
+pub(crate) async fn report(
+    State(leases): State<Leases>,
+    Name(name): Name,
+    Body(ReportHolder { token, report }): Body<ReportHolder>,
+) -> Result<Reply<HolderReported>, Refusal> {
+    let request = v1::ReportHolderRequest { name, token, report: Some(report.into()) };
+    let answer = leases.report_holder(Request::new(request)).await?.into_inner();
+    Ok(Reply::new(answer.header, HolderReported { hand_over: answer.hand_over }))
+}
+
+/// Returns the lease with the holder that was asked. Watch it for the next one.
+pub(crate) async fn hand_over(
+    State(leases): State<Leases>,
+    Name(name): Name,
+    Body(why): Body<ChangeReason>,
+) -> Result<Reply<View>, Refusal> {
+    let (reason, request_id) = why.into_wire()?;
+    let request = v1::HandOverRequest { name: name.clone(), reason, request_id };
+    let answer = leases.hand_over(Request::new(request)).await?.into_inner();
+    Ok(Reply::new(answer.header, View::new(name, answer.lease)))
 }
 
 /// Returns one page of leases, sorted by name. The `Link` header leads to the next page, if there is one.

@@ -29,6 +29,7 @@ mod health;
 mod input;
 mod leadership;
 mod lease;
+mod lease_state;
 pub mod limits;
 mod metrics;
 mod openapi;

@@ -193,6 +193,20 @@ pub(crate) async fn force_cancel(
     Ok(Reply::new(reply.header.take(), reply.into()))
 }
 
+/// Acknowledges an unclaimed order, and returns it.
+pub(crate) async fn acknowledge(
+    State(orders): State<Orders>,
+    Name(name): Name,
+    Body(why): Body<ChangeReason>,
+) -> Result<Reply<View>, Refusal> {
+    let (reason, request_id) = why.into_wire()?;
+    let order = find(&orders, name).await?.order.unwrap_or_default();
+
+    let request = v1::AcknowledgeOrderRequest { order_id: order.order_id, reason, request_id };
+    let header = orders.acknowledge(Request::new(request)).await?.into_inner().header;
+    Ok(Reply::new(header, order.into()))
+}
+
 /// Returns the id of an order, for a method that takes no client order id.
 async fn id_of(orders: &Orders, name: String) -> Result<u64, Refusal> {
     match name.parse() {

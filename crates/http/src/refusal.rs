@@ -113,7 +113,7 @@ fn status_and_next(reason: Reason) -> (StatusCode, &'static str) {
             "POST to /api/v1/orders for a gateway account, to /api/v1/orders/authorize for a direct account",
         ),
         Reason::WrongLease => (StatusCode::CONFLICT, "use the lease of the strategy"),
-        Reason::DuplicateKey => (StatusCode::CONFLICT, "use a new idempotency key for a new order"),
+        Reason::DuplicateKey => (StatusCode::CONFLICT, "look that order up before you place another"),
         Reason::KeyTooOld => (StatusCode::CONFLICT, "look the order up by its key before you use a new key"),
         Reason::KeyExpired => (StatusCode::CONFLICT, "use a new idempotency key"),
         Reason::OrderState => (StatusCode::CONFLICT, "GET /api/v1/orders/ID"),

@@ -27,8 +27,8 @@ use crate::routes::{Routes, Row, get, post, probe, put};
 use crate::server::Options;
 use crate::services::{Services, Shared};
 use crate::{
-    account, audit, backup, config, enforcement, health, leadership, lease, metrics, order, pages, status,
-    switch, token, upgrade, user, venue,
+    account, audit, backup, config, enforcement, health, leadership, lease, lease_state, metrics, order,
+    pages, status, switch, token, upgrade, user, venue,
 };
 
 pub(crate) fn router(replica: Replica, services: Services, options: Options) -> Router {
@@ -88,6 +88,14 @@ pub(crate) fn table() -> Routes {
         .describe("Releases a lease")
         .route("/api/v1/leases/{name}/stand-by", post(Method::LeaseStandBy, lease::stand_by))
         .describe("Lists the caller as a standby for 6 s, and returns the lease")
+        .route("/api/v1/leases/{name}/report", post(Method::LeaseReportHolder, lease::report))
+        .describe("Reports the condition of the holder's bot, and waits 2 s for a request to hand over")
+        .route("/api/v1/leases/{name}/hand-over", post(Method::LeaseHandOver, lease::hand_over))
+        .describe("Asks the holder to stop and to release the lease, so that its standby takes over")
+        .route("/api/v1/leases/{name}/state", get(Method::LeaseReadState, lease_state::read))
+        .describe("Returns a page of the values that a lease keeps for its next holder")
+        .route("/api/v1/leases/{name}/state", post(Method::LeaseWriteState, lease_state::write))
+        .describe("Changes these values, under the token of the present grant")
         .route("/api/v1/leases/{name}/watch", get(Method::LeaseWatch, lease::watch))
         .describe("Streams a lease: its present state, then each change of holder or token")
         .section("Orders")
@@ -115,6 +123,8 @@ pub(crate) fn table() -> Routes {
         .describe("Cancels an order")
         .route("/api/v1/orders/{id}/force-cancel", post(Method::OrderForceCancel, order::force_cancel))
         .describe("Cancels an order without its lease, also a stop that its bot must keep; needs a reason")
+        .route("/api/v1/orders/{id}/acknowledge", post(Method::OrderAcknowledge, order::acknowledge))
+        .describe("Accepts that no bot knows an unclaimed order, so that its strategy can enter again; needs a reason")
         .route("/api/v1/orders/{id}/replace", post(Method::OrderReplace, order::replace))
         .describe("Cancels an order and submits another one: both or neither")
         .route("/api/v1/orders/{id}/amend", post(Method::OrderAmend, order::amend))

@@ -20,6 +20,10 @@ pub struct View {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub standbys: Option<Vec<Standby>>,
+    /// The last report of the holder, if it makes any. Only where a lease is read or listed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub report: Option<HolderReport>,
     /// Only in the reply to an acquire: whether the caller got the lease.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -33,21 +37,66 @@ pub struct Standby {
     /// The name under which it would hold the lease.
     #[schema(min_length = 1, examples("bot-2"))]
     pub holder: String,
+    /// The reason why it could not start its bot. Absent if it is fit.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub unfit: String,
+}
+
+/// The condition of a holder's bot.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct HolderReport {
+    /// Time since the bot's last sign of life. Null without a watchdog.
+    pub silence_ms: Option<u64>,
+    /// The words with which the bot calls itself stopped. Empty while it trades.
+    pub stopped: String,
+    /// Time for which its machine has not reached the exchange. Null while it does.
+    pub cut_off_ms: Option<u64>,
+    /// The reason why its state files are not saved. Empty while they are.
+    pub save_fault: String,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReportHolder {
+    /// The token of the grant.
+    pub token: u64,
+    #[serde(default)]
+    pub report: HolderReport,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct HolderReported {
+    /// An operator has asked this holder to stop and to release the lease.
+    pub hand_over: bool,
+}
+
+impl From<v1::HolderReport> for HolderReport {
+    fn from(v1::HolderReport { silence_ms, stopped, cut_off_ms, save_fault }: v1::HolderReport) -> Self {
+        Self { silence_ms, stopped, cut_off_ms, save_fault }
+    }
+}
+
+impl From<HolderReport> for v1::HolderReport {
+    fn from(HolderReport { silence_ms, stopped, cut_off_ms, save_fault }: HolderReport) -> Self {
+        Self { silence_ms, stopped, cut_off_ms, save_fault }
+    }
 }
 
 impl View {
     /// Creates the view without standbys. A missing lease counts as free, although the service always returns one.
     pub fn new(name: String, lease: Option<v1::Lease>) -> Self {
         let v1::Lease { holder, token, ttl_ms, remaining_ms, .. } = lease.unwrap_or_default();
-        Self { name, holder, token, ttl_ms, remaining_ms, standbys: None, acquired: None }
+        Self { name, holder, token, ttl_ms, remaining_ms, standbys: None, report: None, acquired: None }
     }
 }
 
 impl From<v1::Lease> for View {
-    fn from(lease: v1::Lease) -> Self {
-        let standbys =
-            lease.standbys.iter().map(|standby| Standby { holder: standby.holder.clone() }).collect();
-        Self { standbys: Some(standbys), ..Self::new(lease.name.clone(), Some(lease)) }
+    fn from(mut lease: v1::Lease) -> Self {
+        let standbys = std::mem::take(&mut lease.standbys).into_iter();
+        let standbys = standbys.map(|v1::Standby { holder, unfit, .. }| Standby { holder, unfit }).collect();
+        let report = lease.report.take().map(Into::into);
+        Self { standbys: Some(standbys), report, ..Self::new(lease.name.clone(), Some(lease)) }
     }
 }
 

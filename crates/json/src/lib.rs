@@ -26,6 +26,7 @@ pub mod enforcement;
 pub mod error;
 pub mod leadership;
 pub mod lease;
+pub mod lease_state;
 pub mod member;
 pub mod node;
 pub mod notification;

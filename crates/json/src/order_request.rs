@@ -3,6 +3,8 @@
 //!
 //! An unknown field or an unknown value of an enum gets 400, and the service is not called.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
@@ -10,6 +12,7 @@ use utoipa::openapi::schema::{Object, SchemaType, Type};
 use utoipa::openapi::{RefOr, Schema};
 use wire::v1;
 
+use crate::lease_state;
 use crate::request::{InvalidRequest, parse_request_id};
 use crate::words::{OrderType, PositionSide, SelfTradePrevention, Side, TimeInForce, WorkingType};
 
@@ -74,6 +77,8 @@ pub struct NewOrder {
     working_type: String,
     /// For a `STOP_LOSS` or a `TAKE_PROFIT` on futures: closes the whole position, and takes no `quantity`.
     close_position: bool,
+    /// New values for the state of the lease; null deletes one. They are set once, when the order is authorised.
+    state: BTreeMap<String, Option<String>>,
     request_id: Option<String>,
 }
 
@@ -248,6 +253,7 @@ impl NewOrder {
             position_side: _,
             working_type: _,
             close_position,
+            state,
             request_id: _,
         } = self;
         let order = v1::NewOrder {
@@ -275,6 +281,8 @@ impl NewOrder {
             position_side,
             working_type,
             close_position,
+            state: lease_state::entries(state),
+            state_files: v1::StateFiles::Unspecified.into(),
         };
         Ok((order, request_id))
     }

@@ -1,12 +1,15 @@
 //! The command lines of `tenure lease exec` and of its guard. The doc comments are the texts of `--help`.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use tenure_client::TTL_MIN;
+use cli_common::failure::Failure;
+use state_file::StateFiles;
+use tenure_client::{TTL_MIN, WATCHDOG_MIN};
 
-use crate::port;
+use crate::{LOG_TARGET, port};
 
 /// Arguments of `tenure lease exec`.
 #[derive(Args, Debug)]
@@ -22,6 +25,19 @@ pub struct Exec {
     /// Wait at most this long for the lease; 0s tries once. Default: forever.
     #[arg(long, value_parser = humantime::parse_duration)]
     pub(crate) wait: Option<Duration>,
+    /// Stop the program and give the lease up if it gives no sign of life for this long, at least 1s. A sign is WATCHDOG=1 in
+    /// systemd's notify protocol.
+    #[arg(long, value_parser = watchdog, value_name = "TIME")]
+    pub(crate) watchdog: Option<Duration>,
+    /// Take the success of this shell command as the sign of life instead.
+    #[arg(long, value_name = "COMMAND", requires = "watchdog")]
+    pub(crate) check: Option<String>,
+    /// Time that the watchdog allows until the program's second sign of life.
+    #[arg(long, value_parser = humantime::parse_duration, value_name = "TIME", default_value = "2m", requires = "watchdog")]
+    pub(crate) start_timeout: Duration,
+    /// Make this file follow the lease: an SQLite database, or a file that the program closes after each write. Repeatable.
+    #[arg(long, value_name = "PATH")]
+    pub(crate) state_file: Vec<PathBuf>,
     /// Program to run, with its arguments.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
@@ -37,6 +53,33 @@ pub struct Guard {
     pub(crate) end_with: Option<u32>,
     #[arg(last = true, required = true)]
     pub(crate) command: Vec<OsString>,
+}
+
+impl Exec {
+    pub(crate) fn state_files(&self) -> Result<Option<StateFiles>, Failure> {
+        if self.state_file.is_empty() {
+            return Ok(None);
+        }
+        let files = StateFiles::new(&self.name, &self.state_file);
+        files.map(Some).map_err(|error| Failure::usage(format!("--state-file: {error}")))
+    }
+
+    pub(crate) fn warn_of_unshared_database(&self) {
+        if self.port.is_for_freqtrade() && self.state_file.is_empty() {
+            tracing::warn!(
+                target: LOG_TARGET,
+                "without --state-file a standby needs a shared database (db_url), or it buys the open trades again"
+            );
+        }
+    }
+}
+
+fn watchdog(text: &str) -> Result<Duration, String> {
+    let timeout = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    if timeout < WATCHDOG_MIN {
+        return Err(format!("must be at least {}", humantime::format_duration(WATCHDOG_MIN)));
+    }
+    Ok(timeout)
 }
 
 fn ttl(text: &str) -> Result<Duration, String> {

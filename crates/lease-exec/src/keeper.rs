@@ -1,65 +1,48 @@
-//! The keeper process of `lease exec`: acquires the lease, starts the guard with the program, renews the lease while the program
-//! runs, and releases it afterwards.
+//! The keeper process of `lease exec`: acquires the lease, puts the state files in place, starts the guard with the program, and
+//! afterwards saves the files and releases the lease.
 //!
-//! Each wait also reacts to signals, and the last check for one comes immediately before the program is started.
+//! The last check for a signal comes immediately before the program is started.
 //!
-//! The exit code is that of the program, or 75 if the lease was not acquired in time, or 76 if the lease was lost and the program
-//! stopped. If the guard is killed, the keeper kills the program and exits with 1.
+//! The exit code is that of the program, or 75 if the lease was not acquired in time, or 76 if the lease was lost or given up and
+//! the program stopped. If the guard is killed, the keeper kills the program and exits with 1.
 
-use std::io;
-use std::pin::pin;
 use std::process::ExitCode;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, rfc3339};
 use cli_common::target::{LOGIN_VARIABLES, Target};
-use rustix::process::Signal;
-use tenure_client::{Acquisition, BootTime, Client, Error, LeaseGuard, LeaseOptions};
-use tokio::time::{sleep, timeout};
+use exchange_port::Traffic;
+use state_file::{BotEnd, Saver, StateFiles};
+use tenure_client::{Client, LeaseGuard};
+use tokio::time::timeout;
 
-use crate::boot_clock::BootTimer;
-use crate::guard_link::{ExitReport, GuardCommand, GuardLink};
+use crate::fitness::Needs;
+use crate::holding::{Cause, End, Holder, KILLED};
+use crate::limits::{GIVE_WAY_COOLDOWN, LAST_SAVE_WITHIN};
 use crate::port::BoundPort;
+use crate::progress::Progress;
+use crate::signs::{Check, NotifySocket, Signs};
 use crate::stop_signals::StopSignals;
-use crate::terms::{Deadlines, Terms};
-use crate::{Exec, guard, process_tree};
+use crate::terms::Terms;
+use crate::waiting::{Grant, STOPPED, acquire, release, stopped, unless_stopped};
+use crate::watchdog::Watchdog;
+use crate::{Exec, LOG_TARGET, guard, process_tree};
 
-/// The target of the log lines. Operators filter by it, so it does not follow the name of the crate.
-const LOG_TARGET: &str = "tenure::exec::keeper";
+/// Variables for the program, each with its value.
+type Environment = Vec<(String, String)>;
 
-/// Pause after an attempt that no node answered.
-const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(500);
-
-/// After a request to stop, wait this long for the answer to a pending acquisition, to release the lease if it was granted.
-const LAST_ANSWER_WITHIN: Duration = Duration::from_secs(1);
-
-/// Timeout of the release. Without it the lease expires.
-const RELEASE_WITHIN: Duration = Duration::from_secs(2);
-
-/// Time for the guard to confirm that it has killed the program. After that the keeper kills both.
-const KILLS_WITHIN: Duration = Duration::from_secs(1);
-
-/// Time for the last message of a guard that has exited to arrive. A guard that is stopped sends none.
-const LAST_WORD_WITHIN: Duration = Duration::from_millis(100);
-
-/// Exit code of a program that SIGKILL ended, as shells report it.
-const KILLED: u8 = 137;
-
-/// Reason of the failure when a request to stop comes before the program has started.
-const STOPPED: &str = "STOPPED";
-
-/// The reason why the program ended.
-enum End {
-    /// The program exited by itself or after a forwarded signal.
-    Program {
-        code: u8,
-        was_asked_to_stop: bool,
-    },
-    Lost(String),
-    /// The guard was killed.
-    Unguarded,
+/// One run of `lease exec`.
+struct Keeper<'a> {
+    exec: &'a Exec,
+    target: &'a Target,
+    format: Format,
+    client: Client,
+    stops: StopSignals,
+    files: Option<StateFiles>,
+    /// Set once the files are in place.
+    saver: Option<Saver>,
 }
 
 pub fn run(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> {
@@ -69,42 +52,153 @@ pub fn run(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> {
 
 async fn keep(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> {
     let options = target.options()?;
-    let mut stops = StopSignals::listen()?;
+    let stops = StopSignals::listen()?;
+    let files = exec.state_files()?;
     let port = exec.port.bind(&exec.name, &target.endpoints, &options)?;
     let client = Client::new(&target.endpoints, options)?;
-    if let Some(port) = &port {
-        unless_stopped(exec, &mut stops, port.check(&client)).await?;
-    }
-    let holder = exec.holder.clone().unwrap_or_else(some_holder);
-    let wanted = Terms::of(exec.ttl).lease(&exec.name, &holder);
-    let (lease, sent) = acquire(&client, exec, &wanted, &mut stops).await?;
-    tracing::info!(target: LOG_TARGET, lease = exec.name, holder, token = lease.token(), "acquired");
-    let held = hold(exec, target, &lease, sent, port, &mut stops, format).await;
+    exec.warn_of_unshared_database();
+
+    let mut keeper = Keeper { exec, target, format, client, stops, files, saver: None };
+    let grant = keeper.wait_for_lease(port.as_ref()).await?;
+    let end = keeper.hold(&grant, port).await;
+
     // After a normal end only the guard is left.
     let ended = process_tree::end_all(None);
     if ended.is_ok() {
-        release_lease(exec, lease, has_failed(&held)).await;
+        keeper.save_last_changes(&grant.lease, &end).await;
+        release(grant.lease, has_failed(&end)).await;
     }
+
     let program = exec.command[0].to_string_lossy();
     ended.with_context(|| {
         format!("processes of {program} may still run, so lease {} must expire", exec.name)
     })?;
-    let next = format!("tenure lease get {}", exec.name);
-    match held? {
-        End::Program { code, .. } => Ok(ExitCode::from(code)),
-        End::Lost(why) => {
-            let message = format!("lease {} was lost and {program} was stopped: {why}", exec.name);
-            Err(Failure::new(Exit::Lost, "LOST", message, &next).into())
+    Ok(exit_code(exec, end?)?)
+}
+
+impl Keeper<'_> {
+    async fn wait_for_lease(&mut self, port: Option<&BoundPort>) -> Result<Grant, Failure> {
+        let Self { exec, client, stops, files, .. } = self;
+        if let Some(port) = port {
+            unless_stopped(exec, stops, port.check(client)).await?;
         }
-        End::Unguarded => {
-            let message = format!("the guard process of {program} was killed, and {program} with it");
-            Err(Failure::new(
-                Exit::Error,
-                "UNGUARDED",
-                message,
-                "start it again; none of its processes is left",
-            )
-            .into())
+
+        let holder = exec.holder.clone().unwrap_or_else(some_holder);
+        let wanted = Terms::of(exec.ttl).lease(&exec.name, &holder);
+        let needs = Needs {
+            client,
+            program: &exec.command[0],
+            files: files.as_ref(),
+            port: port.map(BoundPort::settings),
+        };
+
+        let grant = acquire(&needs, exec, &wanted, stops).await?;
+        tracing::info!(target: LOG_TARGET, lease = exec.name, holder, token = grant.lease.token(), "acquired");
+        Ok(grant)
+    }
+
+    /// Starts the program under its guard, and returns when it has ended or must be ended.
+    async fn hold(&mut self, grant: &Grant, port: Option<BoundPort>) -> Result<End> {
+        let exec = self.exec;
+        let token = grant.lease.token();
+        let (mut environment, hidden) = self.variables(grant, port.is_some())?;
+        self.put_files_in_place(token).await?;
+
+        let traffic = Traffic::default();
+        if let Some(port) = port {
+            let started = port.start(exchange_port::Grant {
+                token,
+                traffic: traffic.clone(),
+                files: self.saver.clone(),
+            });
+            environment.extend(unless_stopped(exec, &mut self.stops, started).await?);
+        }
+        let watchdog = self.start_watchdog(&mut environment)?;
+
+        // If the guard is killed, its children become children of this process.
+        process_tree::adopt_orphans()?;
+        let guard = guard::start(&exec.command, self.format, &environment, &hidden)
+            .context("the guard process cannot be started")?;
+        if let Some(signal) = self.stops.arrived().await {
+            return Err(stopped(exec, signal).into());
+        }
+
+        let cooldown = if grant.follows_cut_off_holder { GIVE_WAY_COOLDOWN } else { Duration::ZERO };
+        let progress = Progress::new(watchdog, traffic, self.saver.clone(), cooldown);
+        Holder::new(&grant.lease, Terms::of(exec.ttl), guard, progress)
+            .run(&self.client, &mut self.stops)
+            .await
+    }
+
+    /// Returns the variables that the program gets, and the names of those that it must not inherit.
+    fn variables(&self, grant: &Grant, has_port: bool) -> Result<(Environment, Vec<&'static str>)> {
+        let expires = (grant.sent + self.exec.ttl).duration_since(std::time::UNIX_EPOCH)?;
+        let mut environment = vec![
+            ("TENURE_LEASE".to_owned(), self.exec.name.clone()),
+            ("TENURE_FENCING_TOKEN".to_owned(), grant.lease.token().to_string()),
+            ("TENURE_EXPIRES_AT".to_owned(), rfc3339(i64::try_from(expires.as_millis())?)),
+        ];
+
+        // A bot behind the port needs no login.
+        let mut hidden = if has_port { LOGIN_VARIABLES.to_vec() } else { Vec::new() };
+        for (name, value) in self.target.variables_for_child() {
+            match value {
+                Some(value) => environment.push((name.to_owned(), value)),
+                None => hidden.push(name),
+            }
+        }
+
+        // A watchdog of systemd names this process there, and the bot would take ours for not its own.
+        hidden.extend(self.exec.watchdog.map(|_| "WATCHDOG_PID"));
+        Ok((environment, hidden))
+    }
+
+    async fn put_files_in_place(&mut self, token: u64) -> Result<()> {
+        let Some(files) = self.files.clone() else { return Ok(()) };
+        let cluster = (self.target.endpoints.clone(), self.target.options()?);
+
+        let start = async {
+            Saver::start(files, cluster, token).await.map_err(|error| {
+                let message = format!(
+                    "the state files cannot be put in place, so the program was not started: {error}"
+                );
+                Failure::new(Exit::Error, "STATE_FILE", message, "remove that cause, and start again")
+            })
+        };
+        self.saver = Some(unless_stopped(self.exec, &mut self.stops, start).await?);
+        Ok(())
+    }
+
+    /// Starts to listen for signs of life if the flags ask for that, and adds the variables that announce it to the program.
+    fn start_watchdog(&self, environment: &mut Environment) -> Result<Option<(Watchdog, Signs)>> {
+        let Some(timeout) = self.exec.watchdog else { return Ok(None) };
+
+        let signs = match self.exec.check.clone() {
+            Some(command) => Signs::of_check(Check { command, timeout, environment: environment.clone() }),
+            None => {
+                let socket = NotifySocket::bind()
+                    .context("the socket of the watchdog cannot be created; check TMPDIR")?;
+                environment.extend(socket.environment(timeout));
+                environment.extend(self.exec.port.watchdog_variable());
+                Signs::of_socket(socket)
+            }
+        };
+        Ok(Some((Watchdog::new(timeout, self.exec.start_timeout), signs)))
+    }
+
+    /// Saves the state files of a program that has ended, for as long as the lease is held.
+    async fn save_last_changes(&mut self, lease: &LeaseGuard, end: &Result<End>) {
+        let (Some(saver), Ok(end)) = (&self.saver, end) else { return };
+        let finish = saver.finish(if end.code == Some(0) { BotEnd::Exited } else { BotEnd::Failed });
+
+        let fault = tokio::select! {
+            biased;
+            saved = timeout(LAST_SAVE_WITHIN, finish) => saved.unwrap_or_else(|late| Err(late.to_string())).err(),
+            loss = lease.lost() => Some(format!("the lease is lost: {loss}")),
+            _ = self.stops.next() => Some("another signal has arrived".to_owned()),
+        };
+        if let Some(fault) = fault {
+            tracing::error!(target: LOG_TARGET, fault, "the last changes of the state files are only on this machine");
         }
     }
 }
@@ -116,276 +210,33 @@ fn some_holder() -> String {
     format!("{host}:{}:{:08x}", std::process::id(), rand::random::<u32>())
 }
 
-/// Acquires the lease, and returns it with the wall-clock time of its request. Waits up to `--wait` for it to become free.
-async fn acquire(
-    client: &Client,
-    exec: &Exec,
-    wanted: &LeaseOptions,
-    stops: &mut StopSignals,
-) -> Result<(LeaseGuard, SystemTime), Failure> {
-    let give_up_at = exec.wait.map(|wait| BootTime::now() + wait);
-    let mut told = String::new();
-    loop {
-        let sent = SystemTime::now();
-        let mut asking = pin!(client.try_acquire(wanted));
-        let answer = tokio::select! {
-            biased;
-            answer = &mut asking => answer,
-            signal = stops.next() => {
-                let last = tokio::select! {
-                    last = timeout(LAST_ANSWER_WITHIN, &mut asking) => last,
-                    _ = stops.next() => return Err(stopped(exec, signal)),
-                };
-                if let Ok(Ok(Acquisition::Granted(lease))) = last {
-                    release_lease(exec, lease, false).await;
-                }
-                return Err(stopped(exec, signal));
-            }
-        };
-        let (why, held) = match answer {
-            Ok(Acquisition::Granted(lease)) => return Ok((lease, sent)),
-            Ok(Acquisition::Held(held)) => {
-                (not_acquired(exec, "HELD", &format!("it is held by {}", held.holder())), Some(held))
-            }
-            Err(error) if error.is_permanent() => return Err(error.into()),
-            Err(error) => (unanswered(exec, error), None),
-        };
-        let now = BootTime::now();
-        let left = give_up_at.map_or(Duration::MAX, |at| now.until(at));
-        if left.is_zero() {
-            return Err(why);
-        }
-        if told != why.message {
-            tracing::info!(target: LOG_TARGET, lease = exec.name, why = why.message, "waiting for the lease");
-            told.clone_from(&why.message);
-        }
-        let pause = async {
-            match &held {
-                Some(held) => client.stand_by(held, wanted.holder()).await,
-                None => sleep(PAUSE_AFTER_ERROR).await,
-            }
-        };
-        tokio::select! {
-            biased;
-            signal = stops.next() => return Err(stopped(exec, signal)),
-            _ = timeout(left, pause) => {}
-        }
-    }
-}
-
-fn not_acquired(exec: &Exec, reason: &str, why: &str) -> Failure {
-    let message = format!("lease {} was not acquired: {why}", exec.name);
-    Failure::new(Exit::NeverAcquired, reason, message, &format!("tenure lease get {}", exec.name))
-}
-
-fn unanswered(exec: &Exec, error: Error) -> Failure {
-    let failure = Failure::from_status_of(error);
-    let message = format!("lease {} was not acquired: {}", exec.name, failure.message);
-    Failure::new(Exit::NeverAcquired, &failure.reason, message, "check --endpoints, then run tenure status")
-}
-
-/// Awaits a step before the start of the program, or a request to stop.
-async fn unless_stopped<T>(
-    exec: &Exec,
-    stops: &mut StopSignals,
-    step: impl Future<Output = Result<T, Failure>>,
-) -> Result<T, Failure> {
-    tokio::select! {
-        result = step => result,
-        signal = stops.next() => Err(stopped(exec, signal)),
-    }
-}
-
-fn stopped(exec: &Exec, signal: Signal) -> Failure {
-    let name = match signal {
-        Signal::TERM => "SIGTERM",
-        Signal::INT => "SIGINT",
-        _ => "SIGHUP",
-    };
-    not_acquired(exec, STOPPED, &format!("stopped by {name} before the program was started"))
-}
-
 /// Returns whether the program has ended in a way that nobody wanted, or could not be started.
 fn has_failed(end: &Result<End>) -> bool {
     match end {
-        Ok(End::Program { code, was_asked_to_stop }) => *code != 0 && !was_asked_to_stop,
-        Ok(End::Lost(_) | End::Unguarded) => true,
+        Ok(End { cause: Cause::Exited, code }) => *code != Some(0),
+        Ok(End { cause, .. }) => !matches!(cause, Cause::Signaled | Cause::HandedOver(_)),
         Err(error) => error.downcast_ref::<Failure>().is_none_or(|failure| failure.reason != STOPPED),
     }
 }
 
-/// Releases the lease, so that the next holder need not wait for its expiry. Another holder may already have it, which is no
-/// error.
-async fn release_lease(exec: &Exec, lease: LeaseGuard, has_failed: bool) {
-    let token = lease.token();
-    let release =
-        async { if has_failed { lease.release_after_failure().await } else { lease.release().await } };
-    match timeout(RELEASE_WITHIN, release).await {
-        Ok(Ok(())) => tracing::info!(target: LOG_TARGET, lease = exec.name, token, "released the lease"),
-        Ok(Err(error)) if error.is_lease_lost() => {}
-        _ => {
-            tracing::warn!(target: LOG_TARGET, lease = exec.name, token, "the lease could not be released; it will expire")
+fn exit_code(exec: &Exec, End { cause, code }: End) -> Result<ExitCode, Failure> {
+    let (name, program) = (&exec.name, exec.command[0].to_string_lossy());
+    let (reason, message) = match cause {
+        Cause::Exited | Cause::Signaled => return Ok(ExitCode::from(code.unwrap_or(KILLED))),
+        Cause::Lost(why) => ("LOST", format!("lease {name} was lost and {program} was stopped: {why}")),
+        Cause::Hung(why) => ("HUNG", format!("{program} was stopped and lease {name} released: {why}")),
+        Cause::HandedOver(why) => {
+            ("HANDED_OVER", format!("{program} was stopped and lease {name} handed over: {why}"))
         }
-    }
-}
-
-/// Starts the program under its guard, and returns when it has ended or must be ended.
-async fn hold(
-    exec: &Exec,
-    target: &Target,
-    lease: &LeaseGuard,
-    sent: SystemTime,
-    port: Option<BoundPort>,
-    stops: &mut StopSignals,
-    format: Format,
-) -> Result<End> {
-    let expires = (sent + exec.ttl).duration_since(std::time::UNIX_EPOCH)?;
-    let mut environment = vec![
-        ("TENURE_LEASE".to_owned(), exec.name.clone()),
-        ("TENURE_FENCING_TOKEN".to_owned(), lease.token().to_string()),
-        ("TENURE_EXPIRES_AT".to_owned(), rfc3339(i64::try_from(expires.as_millis())?)),
-    ];
-    // A bot behind the port needs no login.
-    let mut hidden = if port.is_some() { LOGIN_VARIABLES.to_vec() } else { Vec::new() };
-    for (name, value) in target.variables_for_child() {
-        match value {
-            Some(value) => environment.push((name.to_owned(), value)),
-            None => hidden.push(name),
+        Cause::Unguarded => {
+            let message = format!("the guard process of {program} was killed, and {program} with it");
+            return Err(Failure::new(
+                Exit::Error,
+                "UNGUARDED",
+                message,
+                "start it again; none of its processes is left",
+            ));
         }
-    }
-    if let Some(port) = port {
-        environment.extend(unless_stopped(exec, stops, port.start(lease.token())).await?);
-    }
-    // If the guard is killed, its children become children of this process.
-    process_tree::adopt_orphans()?;
-    let alarm = BootTimer::new()?;
-    let line = guard::start(&exec.command, format, &environment, &hidden)
-        .context("the guard process cannot be started")?;
-    if let Some(signal) = stops.arrived().await {
-        return Err(stopped(exec, signal).into());
-    }
-    let terms = Terms::of(exec.ttl);
-    let leash = terms.leash(lease.valid_until());
-    let mut keeper = Keeper {
-        lease,
-        terms,
-        leash,
-        line,
-        cover_at: None,
-        lost: None,
-        is_asked_to_stop: false,
-        kills: false,
     };
-    keeper.run(&alarm, stops).await
-}
-
-struct Keeper<'a> {
-    lease: &'a LeaseGuard,
-    terms: Terms,
-    /// The deadlines that the guard got last.
-    leash: Deadlines,
-    line: GuardLink,
-    /// Deadline for the guard's report that the program has ended. After it the keeper kills the program itself.
-    cover_at: Option<BootTime>,
-    /// The reason for the loss of the lease.
-    lost: Option<String>,
-    is_asked_to_stop: bool,
-    /// Whether a second request to stop has arrived, so that the program is killed.
-    kills: bool,
-}
-
-enum Due {
-    Wait {
-        until: BootTime,
-    },
-    /// The guard has missed its deadline: the keeper stops the program.
-    Cover,
-}
-
-impl Keeper<'_> {
-    async fn run(&mut self, alarm: &BootTimer, stops: &mut StopSignals) -> Result<End> {
-        let mut told = self.line.tell(&GuardCommand::Hold(self.leash));
-        loop {
-            let now = BootTime::now();
-            let due = match told.and_then(|()| self.due(now)) {
-                Ok(due) => due,
-                Err(_) => return Ok(self.last_word().await),
-            };
-            match due {
-                Due::Cover => return Ok(self.end(None)),
-                Due::Wait { until } => alarm.set(until)?,
-            }
-            told = tokio::select! {
-                biased;
-                ended = self.line.next() => return Ok(self.end(ended)),
-                signal = stops.next() => {
-                    // SIGHUP usually means that the program is to reload its configuration, so it never counts as a request to
-                    // stop.
-                    self.kills |= self.is_asked_to_stop && signal != Signal::HUP;
-                    self.is_asked_to_stop |= signal != Signal::HUP;
-                    self.pass_on(signal)
-                }
-                extended = self.lease.extended(self.leash.stop_at), if self.lost.is_none() => match extended {
-                    Ok(valid_until) => {
-                        self.leash = self.terms.leash(valid_until);
-                        self.line.tell(&GuardCommand::Hold(self.leash))
-                    }
-                    Err(loss) => self.lose(BootTime::now(), &loss.to_string()),
-                },
-                rang = alarm.expired() => Ok(rang?),
-            };
-        }
-    }
-
-    fn due(&mut self, now: BootTime) -> io::Result<Due> {
-        if self.lost.is_none() {
-            match self.lease.check() {
-                Err(loss) => self.lose(now, &loss.to_string())?,
-                Ok(()) if self.cover_at.is_none() => return Ok(Due::Wait { until: self.leash.stop_at }),
-                Ok(()) => {}
-            }
-        }
-        let until = self.cover_at.expect("set when the lease is lost, and on a second request to stop");
-        Ok(if now >= until { Due::Cover } else { Due::Wait { until } })
-    }
-
-    fn lose(&mut self, now: BootTime, why: &str) -> io::Result<()> {
-        tracing::error!(target: LOG_TARGET,
-            lease = self.lease.name(),
-            token = self.lease.token(),
-            why,
-            "lost the lease; stopping the program"
-        );
-        self.lost = Some(why.to_owned());
-        self.cover_at = Some(self.leash.killed_if_stopped(now) + self.leash.slack / 2);
-        self.line.tell(&GuardCommand::Stop)
-    }
-
-    fn pass_on(&mut self, signal: Signal) -> io::Result<()> {
-        if !self.kills {
-            return self.line.tell(&GuardCommand::Signal(signal.as_raw()));
-        }
-        self.cover_at.get_or_insert(BootTime::now() + KILLS_WITHIN);
-        self.line.tell(&GuardCommand::Kill)
-    }
-
-    /// Returns the reason for the end when the guard no longer reads. It may have reported it before.
-    async fn last_word(&mut self) -> End {
-        let last = timeout(LAST_WORD_WITHIN, self.line.next()).await;
-        self.end(last.ok().flatten())
-    }
-
-    fn end(&mut self, told: Option<ExitReport>) -> End {
-        match (self.lost.take(), told) {
-            (Some(why), _) => End::Lost(why),
-            (None, Some(ExitReport { overdue: true, .. })) => {
-                End::Lost("no renewal succeeded in time, or this process was stopped".into())
-            }
-            (None, Some(ExitReport { code, .. })) => {
-                End::Program { code, was_asked_to_stop: self.is_asked_to_stop }
-            }
-            (None, None) if self.kills => End::Program { code: KILLED, was_asked_to_stop: true },
-            (None, None) => End::Unguarded,
-        }
-    }
+    Err(Failure::new(Exit::Lost, reason, message, &format!("tenure lease get {name}")))
 }

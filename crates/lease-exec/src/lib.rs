@@ -18,19 +18,36 @@
 //! - A renewal with an unknown outcome counts neither as success nor as loss.
 //! - The lease is released only after every process of the program has exited ([`process_tree`]).
 //!
-//! Read in this order: `args`, `terms` and `supervision` (deadlines, without I/O), `keeper`, `guard`, `port`, then the helpers.
+//! | modules, in reading order | subject |
+//! |---|---|
+//! | `args`, `terms`, `limits` | the flags; the deadlines that follow from the TTL; all other limits |
+//! | `keeper`, `waiting`, `holding` | the keeper; its wait for the lease; its loop while the program runs |
+//! | `guard`, `supervision`, `guard_link` | the guard; its state machine; the connection between the two |
+//! | `fitness` | whether a standby could start |
+//! | `progress`, `watchdog`, `signs` | whether the bot works: its silence, its route to the exchange, its signs of life |
+//! | `port` | the flags and the start of the exchange port |
 
 mod args;
 mod boot_clock;
+mod fitness;
 mod guard;
 mod guard_link;
+mod holding;
 mod keeper;
+mod limits;
 mod port;
 pub mod process_tree;
+mod progress;
+mod signs;
 pub mod stop_signals;
 mod supervision;
 mod terms;
+mod waiting;
+mod watchdog;
 
 pub use args::{Exec, Guard};
 pub use guard::run as run_guard;
 pub use keeper::run;
+
+/// The target of the keeper's log lines. Operators filter by it, so it does not follow the name of the crate.
+const LOG_TARGET: &str = "tenure::exec::keeper";

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use clap::{Args, ValueEnum};
 use cli_common::audit::user;
 use cli_common::failure::{Exit, Failure};
-use exchange_port::{Preset, Settings, StartError};
+use exchange_port::{Grant, Preset, Settings, StartError};
 use node::config::exchange::Secret;
 use tenure_client::{Client, ConnectOptions};
 use venue::{Connect, Endpoint};
@@ -31,6 +31,9 @@ pub(crate) struct PortFlags {
     /// Also set the variables that this bot needs.
     #[arg(long, ignore_case = true, requires = "exchange_port")]
     preset: Option<Bot>,
+    /// On Spot, show the program only the strategy's position in each coin that it trades, not the balance of the whole account.
+    #[arg(long, requires = "exchange_port")]
+    own_balances: bool,
     /// Algorithm that decides on the orders. Default: the name of the strategy.
     #[arg(long, requires = "exchange_port")]
     algorithm: Option<String>,
@@ -90,6 +93,7 @@ impl PortFlags {
             account: account.clone(),
             algorithm,
             trader,
+            own_balances: self.own_balances,
             endpoints: endpoints.to_vec(),
             options: options.clone(),
             exchange: self.exchange_url.clone(),
@@ -100,6 +104,15 @@ impl PortFlags {
             Bot::Nautilus => Preset::Nautilus,
         });
         Ok(Some(BoundPort { listener, settings, preset }))
+    }
+
+    pub(crate) fn is_for_freqtrade(&self) -> bool {
+        matches!(self.preset, Some(Bot::Freqtrade))
+    }
+
+    /// Returns the variable that makes the bot of the preset send signs of life.
+    pub(crate) fn watchdog_variable(&self) -> Option<(String, String)> {
+        self.is_for_freqtrade().then(|| ("FREQTRADE__INTERNALS__SD_NOTIFY".to_owned(), "true".to_owned()))
     }
 
     /// Returns the connections for market data.
@@ -122,6 +135,10 @@ impl PortFlags {
 }
 
 impl BoundPort {
+    pub(crate) fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
     /// Checks the names against the desk. A cluster that does not answer is no fault yet: the start checks them again.
     pub(crate) async fn check(&self, client: &Client) -> Result<(), Failure> {
         match self.settings.check(client).await {
@@ -131,8 +148,8 @@ impl BoundPort {
     }
 
     /// Starts the port, and returns the variables for the bot.
-    pub(crate) async fn start(self, token: u64) -> Result<Vec<(String, String)>, Failure> {
-        let access = self.settings.start(self.listener, token).await.map_err(failure)?;
+    pub(crate) async fn start(self, grant: Grant) -> Result<Vec<(String, String)>, Failure> {
+        let access = self.settings.start(self.listener, grant).await.map_err(failure)?;
         Ok(access.environment(self.preset))
     }
 }

@@ -77,7 +77,9 @@ impl Problems {
 fn is_critical(problem: &v1::Problem) -> bool {
     let endangers_position = matches!(
         Code::from_name(&problem.code),
-        Some(Code::StopLost | Code::StopFailed | Code::StopCanceled | Code::LiquidationNear)
+        Some(
+            Code::StopLost | Code::StopFailed | Code::StopCanceled | Code::LiquidationNear | Code::BotMissing
+        )
     );
     endangers_position || problem.severity() == v1::Severity::Critical
 }

@@ -112,6 +112,8 @@ fn rule(code: Option<Code>, name: &str) -> Option<(&str, Duration)> {
         | Code::LiquidationNear
         | Code::StopFailed
         | Code::ExitRefused
+        | Code::BotMissing
+        | Code::BotCrashLoop
         | Code::StopCanceled => (name, Duration::ZERO),
 
         Code::LeaderNotActive
@@ -127,6 +129,9 @@ fn rule(code: Option<Code>, name: &str) -> Option<(&str, Duration)> {
         | Code::FlattenWaiting
         | Code::ExchangeOverloaded
         | Code::StandbysMissing
+        | Code::BotCutOff
+        | Code::OrdersUnclaimed
+        | Code::StateUnsaved
         | Code::LeaseInOtherDatabase
         | Code::LeaseOfWrongType
         | Code::ExchangeUnreachable => (name, FAULT_DELAY),
@@ -176,8 +181,10 @@ pub(crate) fn is_aftermath(topic: &str, cause: &str) -> bool {
     ]);
 
     match cause {
-        QUORUM => is_of_reconciliation || topic == NODE || is_one_of(&[Code::StandbysMissing]),
-        EXCHANGE => is_of_reconciliation || is_one_of(&[Code::ExchangeUnreachable]),
+        QUORUM => {
+            is_of_reconciliation || topic == NODE || is_one_of(&[Code::StandbysMissing, Code::StateUnsaved])
+        }
+        EXCHANGE => is_of_reconciliation || is_one_of(&[Code::ExchangeUnreachable, Code::BotCutOff]),
         _ => false,
     }
 }

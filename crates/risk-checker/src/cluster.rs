@@ -177,7 +177,13 @@ impl Cluster {
 
     fn submit(&self, request: &Request, model: &Model) -> OrderAction {
         let intent = self.intent(request, model);
-        let submit = Submit { intent, sender: sender(request.place), hold_ms: 0, wall_ms: None };
+        let submit = Submit {
+            intent,
+            sender: sender(request.place),
+            hold_ms: 0,
+            wall_ms: None,
+            state: Default::default(),
+        };
         if let Some(old) = request.replaces {
             return OrderAction::Replace(Replace { cancel: self.ids[&old], submit });
         }

@@ -113,7 +113,7 @@ names! {
     ACTIONS, action_name, Action, "",
     [
         Tick, Set, SetMany, Remove, Take, Expire, Touch, Increment, Copy, Alter, MoveElement, Flush, Acquire, Renew, Release,
-        Publish, LoadScript, FlushScripts, Transaction, Access, Members, ReserveNode, RecordTenure, RecordClock, RecordJob,
+        Publish, LoadScript, FlushScripts, Transaction, Bot, Access, Members, ReserveNode, RecordTenure, RecordClock, RecordJob,
         RecordDiskLow, AcceptFewerVoters, Checkpoint, ReportDigest, Audit, RaiseLevel, BeginEpoch
     ],
     Action::Order(action) => order_action_name(action),

@@ -5,7 +5,9 @@
 
 use std::sync::atomic::Ordering;
 
-use tenure_proto::level::{ORDER_OPTIONS_LEVEL, level_too_low, newer_fields};
+use tenure_proto::level::{
+    ORDER_OPTIONS_LEVEL, STATE_LEVEL, has_state, level_too_low, newer_fields, state_level_too_low,
+};
 
 use crate::limits::QUORUM_SEARCH;
 use crate::{Client, Error, Reason, v1};
@@ -30,7 +32,15 @@ impl Client {
     /// Refuses an order, naming its fields, if they need a feature level that the cluster does not have. The methods for orders
     /// do so themselves; call it before you send an order through a stub.
     pub async fn check_support(&self, order: &v1::NewOrder) -> Result<(), Error> {
+        if has_state(order) {
+            self.require_state_level("state").await?;
+        }
         self.require_level(&newer_fields(order)).await
+    }
+
+    /// Refuses a request or its part, naming it, unless the cluster has [`STATE_LEVEL`].
+    pub async fn require_state_level(&self, part: &str) -> Result<(), Error> {
+        if self.has_level(STATE_LEVEL).await? { Ok(()) } else { Err(state_level_too_low(part).into()) }
     }
 
     /// Refuses these parts of a request unless the cluster has [`ORDER_OPTIONS_LEVEL`].

@@ -10,6 +10,8 @@
 //! |---|---|
 //! | connect, with TLS or an access token | [`Client::new`], [`ConnectOptions`] |
 //! | hold a lease | [`Client::acquire`], [`LeaseGuard`] |
+//! | give way when the bot hangs | [`LeaseOptions::with_watchdog`], [`LeaseGuard::alive`] |
+//! | leave state to the standby | [`Client::state`], [`Client::set_state`], [`v1::NewOrder::state`] |
 //! | place and cancel orders | [`Client::submit`], [`Client::submit_oco`], [`Client::cancel`] |
 //! | stop trading | [`Client::set_kill_switch`], [`Client::set_mode`] |
 //! | follow changes | [`Client::watch_orders`], [`Client::watch_lease`] |
@@ -37,9 +39,9 @@ pub use client::{Client, request_id};
 pub use connection::{Channel, ConnectOptions, UNIX};
 pub use error::{Error, is_unreachable};
 pub use lease::{Acquisition, LeaseGuard, LeaseLost, LeaseOptions};
-pub use limits::{CALL_TIMEOUT, TTL_MIN};
+pub use limits::{CALL_TIMEOUT, TTL_MIN, WATCHDOG_MIN};
 pub use requests::order_key;
-pub use tenure_proto::level::{ORDER_OPTIONS_LEVEL, PROTECTION_LEVEL};
+pub use tenure_proto::level::{ORDER_OPTIONS_LEVEL, PROTECTION_LEVEL, STATE_LEVEL};
 pub use tenure_proto::{Reason, v1};
 pub use tonic;
 pub use watch::{LeaseWatch, OrderWatch};

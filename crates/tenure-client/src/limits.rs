@@ -42,3 +42,13 @@ pub(crate) const STAND_BY_RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// Longest wait for a deadline before the clock is read again. The timers of the runtime stand still in suspend.
 pub(crate) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Time for which a node holds back its answer to the report of a holder, and so the interval of the reports.
+pub(crate) const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Time after which a report goes to the next node too, and after which it fails. The nodes show the last one for 6 s.
+pub(crate) const REPORT_HEDGE_AFTER: Duration = Duration::from_millis(2500);
+pub(crate) const REPORT_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// The shortest timeout of a watchdog: 1 s. A busy machine can stop any program for a shorter time.
+pub const WATCHDOG_MIN: Duration = Duration::from_secs(1);

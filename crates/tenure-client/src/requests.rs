@@ -36,7 +36,7 @@ impl Client {
 
     /// Submits an OCO list of a gateway account, as [`Self::submit`] does an order.
     pub async fn submit_oco(&self, request: v1::OcoRequest) -> Result<v1::OcoResponse, Error> {
-        self.require_level(&[OCO_LIST]).await?;
+        self.check_list_support(&request).await?;
         let request = &v1::OcoRequest { request_id: or_new(request.request_id), ..request };
         let call = |node| async move { Self::orders(node).submit_oco(request.clone()).await };
         self.call_hedged(Hedge::Order, call).await
@@ -44,10 +44,18 @@ impl Client {
 
     /// Authorises an OCO list of a direct account. The bot then sends it to the exchange, and reports each leg.
     pub async fn authorize_oco(&self, request: v1::OcoRequest) -> Result<v1::OcoResponse, Error> {
-        self.require_level(&[OCO_LIST]).await?;
+        self.check_list_support(&request).await?;
         let request = &v1::OcoRequest { request_id: or_new(request.request_id), ..request };
         let call = |node| async move { Self::orders(node).authorize_oco(request.clone()).await };
         self.call_hedged(Hedge::Order, call).await
+    }
+
+    async fn check_list_support(&self, list: &v1::OcoRequest) -> Result<(), Error> {
+        self.require_level(&[OCO_LIST]).await?;
+        match &list.stop {
+            Some(stop) => self.check_support(stop).await,
+            None => Ok(()),
+        }
     }
 
     /// Checks an order against all controls, and places nothing. Fails as its submission would. Needs a node of 0.4.0 or later.

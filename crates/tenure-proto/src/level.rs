@@ -22,6 +22,21 @@ pub const FUTURES_LEVEL: u32 = 6;
 /// Feature level from which a strategy can have `protect_positions` and `stop_required`.
 pub const PROTECTION_LEVEL: u32 = 7;
 
+/// Feature level from which a lease has state, an order can change it, and a holder can be asked to hand its lease over.
+pub const STATE_LEVEL: u32 = 7;
+
+/// Returns whether an order has a field that needs [`STATE_LEVEL`].
+pub fn has_state(order: &v1::NewOrder) -> bool {
+    !order.state.is_empty() || order.state_files != 0
+}
+
+/// Returns the refusal of a request or of its part, by a cluster below [`STATE_LEVEL`].
+pub fn state_level_too_low(part: &str) -> Status {
+    Reason::Invalid.status(format!(
+        "{part}: needs feature level {STATE_LEVEL}, and nothing was done; upgrade every node to 0.5.0 or later, then run `tenure upgrade finish`"
+    ))
+}
+
 /// Returns the names of the set fields that need [`ORDER_OPTIONS_LEVEL`].
 pub fn newer_fields(order: &v1::NewOrder) -> Vec<&'static str> {
     let fields = [

@@ -101,7 +101,7 @@ reasons! {
     /// * Next: Follow the message. `tenure reconcile status` shows the trading blocks. See docs/reconciliation.md.
     Unreconciled = "UNRECONCILED", FailedPrecondition;
     /// Another order has this key, with other content.
-    /// * Next: Use a new key for a new order.
+    /// * Next: Look that order up before you place another: it may be the previous bot's.
     DuplicateKey = "DUPLICATE_KEY", AlreadyExists;
     /// The timestamp in the key is more than two days old.
     /// * Next: Use a new key.
@@ -130,7 +130,7 @@ reasons! {
     /// The status of the order does not allow the request.
     /// * Next: `tenure order get ID`
     OrderState = "ORDER_STATE", FailedPrecondition;
-    /// Orders, order keys, switches or users are at their limit.
+    /// Orders, order keys, switches, users or the state that an order carries are at their limit.
     /// * Next: Close open orders, and use keys that begin with a timestamp. See docs/trading.md#how-long-keys-are-checked.
     Full = "FULL", ResourceExhausted;
     /// Nodes hold different states, and no majority agrees.

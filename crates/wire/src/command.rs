@@ -18,7 +18,7 @@ use crate::record::{audit_of, report_digest};
 use crate::trading::action::trading_kind;
 use crate::trading::records::{mode_of, subject_of};
 use crate::trading::{balance, block, breaker, ledger, market, mass_cancel, position, protection};
-use crate::{DecodeError, access, log};
+use crate::{DecodeError, access, bot, log};
 
 impl From<&domain::Command> for log::Command {
     fn from(command: &domain::Command) -> Self {
@@ -141,6 +141,7 @@ impl From<&Action> for kind::Action {
 
             Action::Order(action) => order_kind(action),
             Action::Trading(action) => trading_kind(action),
+            Action::Bot(action) => bot::message(action),
             Action::Access(action) => access::message(action),
 
             Action::Members { .. } => {
@@ -276,6 +277,10 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::ClosePosition(close) => order(OrderAction::Close(close.try_into()?)),
             kind::Action::ReportOrder(report) => order(OrderAction::Report(report.try_into()?)),
             kind::Action::ResolveOrder(resolve) => order(resolve.try_into()?),
+
+            kind::Action::WriteState(write) => bot::write_of(write)?,
+            kind::Action::HandOver(hand_over) => bot::hand_over_of(hand_over)?,
+            kind::Action::AcknowledgeOrder(acknowledgement) => bot::acknowledgement_of(acknowledgement)?,
 
             kind::Action::Configure(log::Configure { configuration, tag, audit, expected }) => {
                 trading(TradingAction::Configure {

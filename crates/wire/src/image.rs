@@ -1,7 +1,7 @@
 //! Encoding of the state in a snapshot: a head and rows, each preceded by its length, packed into blocks.
 //!
 //! The rows come in this order: keys, outcomes, tenures, sealed history files, records of the open history file, scripts, the
-//! configuration, the trading records, orders, users, tombstones, outages and watermarks. The decoder rejects rows that are
+//! configuration, the trading records, orders, users, tombstones, outages, watermarks and the state of leases. The decoder rejects rows that are
 //! missing, repeated or out of order. [`domain::State::from_image`] then verifies the digest. Snapshots and the state store both
 //! use this format.
 
@@ -19,6 +19,7 @@ use domain::{
 };
 use prost::Message;
 
+use crate::bot::{state_of, state_row};
 use crate::error::{required_field, u128_of};
 use crate::key::{bytes_of, key_of, token_of, value_of};
 use crate::level::recorded;
@@ -63,7 +64,8 @@ pub fn encode_state(image: &Image, digest: Digest) -> impl Iterator<Item = Bytes
     let long = configured.chain(trading).chain(orders).chain(access).chain(stops).map(Row::Long);
     let reliability = (!image.reliability.is_empty()).then(|| Row::Reliability((&*image.reliability).into()));
     let watermarks = image.watermarks.iter().map(|(id, row)| Row::Watermark(watermark_row(id, row)));
-    pack(of_leases.chain(long).chain(tombstones).chain(reliability).chain(watermarks))
+    let states = image.lease_states.iter().map(|(key, value)| Row::State(state_row(key, value)));
+    pack(of_leases.chain(long).chain(tombstones).chain(reliability).chain(watermarks).chain(states))
 }
 
 fn pack(rows: impl Iterator<Item = Row> + Send) -> impl Iterator<Item = Bytes> + Send {
@@ -113,8 +115,18 @@ pub(crate) fn head(image: &Image, counts: RowCounts, digest: Digest) -> log::Hea
 }
 
 fn row_counts(counts: RowCounts) -> log::RowCounts {
-    let RowCounts { keys, outcomes, tenures, sealed, audits, scripts, orders, tombstones, watermarks } =
-        counts;
+    let RowCounts {
+        keys,
+        outcomes,
+        tenures,
+        sealed,
+        audits,
+        scripts,
+        orders,
+        tombstones,
+        watermarks,
+        lease_states,
+    } = counts;
     log::RowCounts {
         keys: keys as u64,
         outcomes: outcomes as u64,
@@ -125,6 +137,7 @@ fn row_counts(counts: RowCounts) -> log::RowCounts {
         orders: orders as u64,
         tombstones: tombstones as u64,
         watermarks: watermarks as u64,
+        lease_states: lease_states as u64,
     }
 }
 
@@ -255,6 +268,11 @@ impl StateDecoder {
                 ascending("WatermarkRow.strategy", self.image.watermarks.keys().next_back(), &strategy)?;
                 self.image.watermarks.insert(strategy, watermark);
             }
+            Row::State(row) => {
+                let (key, value) = state_of(row)?;
+                ascending("StateRow.key", self.image.lease_states.last().map(|(key, _)| key), &key)?;
+                self.image.lease_states.push((key, value));
+            }
         }
         Ok(())
     }
@@ -342,6 +360,7 @@ fn rank(row: &Row) -> u8 {
         Row::Tombstone(_) => 8,
         Row::Reliability(_) => 9,
         Row::Watermark(_) => 10,
+        Row::State(_) => 11,
     }
 }
 

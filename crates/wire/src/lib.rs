@@ -11,7 +11,8 @@
 //! ([`image`]) and row by row ([`rows`]).
 
 pub mod access;
-pub mod command;
+pub mod bot;
+mod command;
 pub mod error;
 pub mod fingerprint;
 pub mod image;

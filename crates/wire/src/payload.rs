@@ -4,7 +4,7 @@
 //! node cannot decode must stop the node: it must never be skipped.
 
 use bytes::Bytes;
-use domain::orders::command::{Authority, Cancel, OrderAction};
+use domain::orders::command::{Authority, BotState, Cancel, OrderAction};
 use domain::orders::{Fact, PositionSide, Report};
 use domain::trading::BlockCause;
 use domain::trading::Draft;
@@ -30,7 +30,7 @@ use crate::{DecodeError, level, log};
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
 /// | 5 | resolved orders, closed symbols and accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
-/// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops | 0.5.0 |
+/// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs | 0.5.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -194,7 +194,9 @@ pub(crate) fn format_of(action: &Action) -> u32 {
             7
         }
         Action::Order(order) if matches!(**order, OrderAction::StopStep(_)) => 7,
+        Action::Order(order) if order.submit().is_some_and(|submit| submit.state != BotState::default()) => 7,
         Action::Trading(trading) if is_of_level_7(trading) => 7,
+        Action::Bot(_) => 7,
         Action::Release { is_failure: true, .. }
         | Action::MoveElement { .. }
         | Action::AcceptFewerVoters { .. }

@@ -4,8 +4,8 @@
 
 use domain::orders::reason::{Field, Reason as OrderReason};
 pub use tenure_proto::level::{
-    AMENDMENT, FUTURES_LEVEL, OCO_LIST, flatten_level_too_low, futures_level_too_low, level_too_low,
-    newer_fields,
+    AMENDMENT, FUTURES_LEVEL, OCO_LIST, flatten_level_too_low, futures_level_too_low, has_state,
+    level_too_low, newer_fields, state_level_too_low,
 };
 pub use tenure_proto::reason::{
     DOMAIN, FIELDS, LIMITS, Reason, all_reasons, denials, reason_of, retry_after,
@@ -23,7 +23,7 @@ pub fn of_order(reason: &OrderReason) -> Reason {
         OrderReason::LeaseFree => Reason::Expired,
         OrderReason::Fenced { .. } => Reason::Fenced,
         OrderReason::Killed(_) => Reason::Killed,
-        OrderReason::Mode(..) => Reason::Mode,
+        OrderReason::Mode(..) | OrderReason::Unclaimed(_) | OrderReason::StateUnsaved => Reason::Mode,
         OrderReason::Closed(block) if block.cause.is_restriction() => Reason::Mode,
         OrderReason::BreakerOpen => Reason::BreakerOpen,
         OrderReason::Unreconciled | OrderReason::Closed(_) => Reason::Unreconciled,
@@ -38,7 +38,7 @@ pub fn of_order(reason: &OrderReason) -> Reason {
         OrderReason::KeyExpired => Reason::KeyExpired,
         OrderReason::KeyTooOld { .. } => Reason::KeyTooOld,
         OrderReason::NotInState => Reason::OrderState,
-        OrderReason::Full => Reason::Full,
+        OrderReason::Full | OrderReason::StateFull => Reason::Full,
     }
 }
 
@@ -80,6 +80,9 @@ mod tests {
             OrderReason::KeyTooOld { watermark_ms: 1 },
             OrderReason::NotInState,
             OrderReason::Full,
+            OrderReason::Unclaimed(OrderId(Serial(1))),
+            OrderReason::StateUnsaved,
+            OrderReason::StateFull,
         ];
         for reason in reasons {
             assert_eq!(of_order(&reason).name(), reason.code());

@@ -5,9 +5,10 @@
 //! starts. Encoding cannot fail.
 
 use domain::orders::tombstone::StrategyKey;
-use domain::{Changes, Digest, Key, RequestId};
+use domain::{Changes, Digest, Key, RequestId, StateKey};
 use prost::Message;
 
+use crate::bot::state_row;
 use crate::image::{head, key_row, outcome_row, script_row};
 use crate::log;
 use crate::log::row::Row;
@@ -31,9 +32,10 @@ const STOPS: &str = "stops";
 const TOMBSTONES: &str = "tombstones";
 const RELIABILITY: &str = "reliability";
 const WATERMARKS: &str = "watermarks";
+const LEASE_STATES: &str = "lease states";
 
 /// Names of the tables, in the order of the rows of a snapshot.
-pub const TABLES: [&str; 15] = [
+pub const TABLES: [&str; 16] = [
     HEAD,
     KEYS,
     OUTCOMES,
@@ -49,6 +51,7 @@ pub const TABLES: [&str; 15] = [
     TOMBSTONES,
     RELIABILITY,
     WATERMARKS,
+    LEASE_STATES,
 ];
 
 /// Row to write or delete in one of the [`TABLES`].
@@ -108,6 +111,13 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         let row = row.as_ref().map(|row| Row::Watermark(watermark_row(strategy, row)));
         stored(WATERMARKS, strategy.as_str().into(), row)
     });
+    let states = changes.lease_states.iter().map(|(key, value)| {
+        stored(
+            LEASE_STATES,
+            state_key_bytes(key),
+            value.as_ref().map(|value| Row::State(state_row(key, value))),
+        )
+    });
     std::iter::once(stored(HEAD, Vec::new(), Some(head)))
         .chain(keys)
         .chain(outcomes)
@@ -123,6 +133,7 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         .chain(tombstones)
         .chain(reliability)
         .chain(watermarks)
+        .chain(states)
 }
 
 /// Writes the parts of a long row, and deletes up to `old_parts` of its previous version.
@@ -166,6 +177,12 @@ fn id_bytes(id: RequestId) -> Vec<u8> {
 /// Encodes strategy and key with a separator byte that no name contains.
 fn strategy_key_bytes((strategy, key): &StrategyKey) -> Vec<u8> {
     [strategy.as_str().as_bytes(), &[0], key.as_str().as_bytes()].concat()
+}
+
+/// Encodes lease and key. A lease's name can contain any character, so each of its bytes is raised by one, which UTF-8 leaves room
+/// for, and a zero ends it.
+fn state_key_bytes((lease, key): &StateKey) -> Vec<u8> {
+    lease.as_str().bytes().map(|byte| byte + 1).chain([0]).chain(key.bytes()).collect()
 }
 
 fn ordered(number: u64) -> Vec<u8> {

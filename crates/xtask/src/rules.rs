@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 38] = [
+const OURS: [(&str, &[&str]); 39] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -27,8 +27,9 @@ const OURS: [(&str, &[&str]); 38] = [
     ("tenure-json", &["text", "wire", "consensus", "diagnosis"]),
     ("venue", &["domain", "observe", "planted"]),
     ("controller", &["domain", "observe", "consensus", "venue", "planted"]),
+    ("state-file", &["tenure-client"]),
     // A client of the cluster. It takes only the connections for market data from `venue`.
-    ("exchange-port", &["tenure-client", "venue"]),
+    ("exchange-port", &["state-file", "tenure-client", "venue"]),
     // It takes only the connections from `venue`.
     ("tenure-notify", &["diagnosis", "domain", "text", "venue", "wire"]),
     // Pure mechanism: it knows no other crate.
@@ -64,7 +65,10 @@ const OURS: [(&str, &[&str]); 38] = [
     ),
     ("cli-common", &["text", "tls", "wire", "tenure-client"]),
     ("local-cluster", &["cli-common", "tenure-node", "tenure-client", "tenure-json", "venue-sim", "wire"]),
-    ("lease-exec", &["cli-common", "tenure-node", "tenure-client", "domain", "exchange-port", "venue"]),
+    (
+        "lease-exec",
+        &["cli-common", "tenure-node", "tenure-client", "domain", "exchange-port", "state-file", "venue"],
+    ),
     ("redis-doctor", &["cli-common", "domain", "redis", "text", "tls"]),
     (
         "experiment",
@@ -108,6 +112,7 @@ const OURS: [(&str, &[&str]); 38] = [
             "lease-exec",
             "local-cluster",
             "redis-doctor",
+            "state-file",
             "tenure-node",
             "domain",
             "wire",

@@ -9,7 +9,7 @@ Durations are in seconds. Warnings go to the logger `tenure`.
 """
 
 from tenure import aio
-from tenure._blocking import Client, Lease, Order, Strategy, Watch
+from tenure._blocking import Client, Lease, Order, State, Strategy, Watch
 from tenure._clock import now
 from tenure._errors import Closed, Denial, Error, LeaseHeld, LeaseLost, NotExecuted, OutcomeUnknown, Refused
 from tenure._order import Terms, order_key
@@ -57,6 +57,7 @@ __all__ = [
     "PositionSide",
     "Refused",
     "Side",
+    "State",
     "Strategy",
     "Terms",
     "TimeInForce",

@@ -6,8 +6,9 @@ from typing import TypeVar
 from tenure._client import BaseClient
 from tenure._errors import Closed
 from tenure._lease import BaseLease, is_failure
-from tenure._order import BaseOrder
+from tenure._order import BaseOrder, Stage
 from tenure._plan import blocking, run
+from tenure._state import BaseState
 from tenure._strategy import BaseStrategy
 from tenure._values import LeaseState
 from tenure._watch import BaseWatch
@@ -23,13 +24,27 @@ class Order(BaseOrder):
         message: All fields, as in order.proto. Its comments explain the properties too.
     """
 
-    def wait(self, timeout: float | None = None) -> "Order":
+    def wait(self, timeout: float | None = None, *, until: Stage = "closed", lease: "Lease | None" = None) -> "Order":
         """Waits until the order is closed and has all its fills, through any failure of nodes. Returns it as it is then.
 
         Check its `status`: it can also be canceled, expired or rejected. Raises `TimeoutError` after `timeout` seconds; the order
         is not canceled.
+
+        Args:
+            until: "open" returns as soon as the order rests at the exchange, or is closed.
+            lease: Raises `LeaseLost` as soon as this lease is lost or handed over.
         """
-        return run(self._wait(timeout))
+        return run(self._wait(timeout, until, lease))
+
+
+class State(BaseState):
+    """The values that a lease keeps for its next holder. They are JSON, and each call asks the cluster. `Lease.state` returns it."""
+
+    get = blocking(BaseState._get)
+    all = blocking(BaseState._all)
+    set = blocking(BaseState._set)
+    update = blocking(BaseState._update)
+    delete = blocking(BaseState._delete)
 
 
 class Strategy(BaseStrategy[Order]):
@@ -49,6 +64,11 @@ class Strategy(BaseStrategy[Order]):
     open_orders = blocking(BaseStrategy[Order]._open_orders)
     position = blocking(BaseStrategy[Order]._position)
 
+    @property
+    def state(self) -> State:
+        """The state of the strategy's lease, also under `tenure lease exec`."""
+        return State(self._session, self._origin.lease, self._origin.token, self._call_under_lease)
+
 
 class Lease(BaseLease):
     """A lease that a thread renews while it is held. `Client.lease` returns it, and `with` acquires and releases it.
@@ -59,6 +79,11 @@ class Lease(BaseLease):
     acquire = blocking(BaseLease._acquire)
     release = blocking(BaseLease._release)
     wait_lost = blocking(BaseLease._wait_lost)
+
+    @property
+    def state(self) -> State:
+        """The values that outlive this grant. The standby continues from them."""
+        return State(self._session, self.name, self.token, self._call_under_lease)
 
     def strategy(self, name: str, *, account: str, trader: str | None = None, algorithm: str | None = None) -> Strategy:
         """Returns a strategy of the desk that trades under this lease.
@@ -105,7 +130,15 @@ class Client(BaseClient[Order]):
     _order_type = Order
 
     def lease(
-        self, name: str, ttl: float = 10, *, holder: str | None = None, wait: float | None = None, margin: float = 0, take_over: bool = False
+        self,
+        name: str,
+        ttl: float = 10,
+        *,
+        holder: str | None = None,
+        wait: float | None = None,
+        margin: float = 0,
+        take_over: bool = False,
+        watchdog: float | None = None,
     ) -> Lease:
         """Returns a lease for a `with` block, which waits for it, renews it and releases it.
 
@@ -115,8 +148,10 @@ class Client(BaseClient[Order]):
             wait: Seconds to wait for a held lease before `LeaseHeld` is raised. 0 asks once. Default: no limit.
             margin: Counts the lease as lost this long before it can expire, to leave time to stop. At most half of `ttl`.
             take_over: Acquires the lease also if the same `holder` has it, and fences the old token. For a restarted bot.
+            watchdog: Gives the lease up when the bot has not called `alive` for so many seconds. A wait inside this package counts
+                too, in the thread or task that calls `alive`. Such a holder also obeys `tenure lease hand-over`.
         """
-        return Lease(self._session, self._held, name, ttl, holder, wait, margin, take_over)
+        return Lease(self._session, self._held, name, ttl, holder, wait, margin, take_over, watchdog)
 
     def strategy(
         self, name: str, *, account: str, trader: str | None = None, algorithm: str | None = None, lease: str | None = None, token: int | None = None

@@ -12,7 +12,7 @@ from tenure import _methods, _settings
 from tenure._arguments import require_seconds, require_type
 from tenure._lease import BaseLease
 from tenure._limits import CALL_TIMEOUT, CALL_TIMEOUT_MAX
-from tenure._order import OrderT, list_orders, newer_fields
+from tenure._order import OrderT, list_orders
 from tenure._plan import Plan
 from tenure._session import Session
 from tenure._settings import Tls
@@ -195,6 +195,9 @@ class BaseClient(Generic[OrderT]):
 
         # A node of 0.3.0 refuses the methods that it lacks, but would skip these fields.
         yield from self._session.require_order_options(_newer_parts(request))
+        for order in (getattr(request, "order", None), getattr(request, "stop", None), *getattr(request, "orders", ())):
+            if isinstance(order, order_pb2.NewOrder):
+                yield from self._session.require_fields(order)
 
         return (yield from self._session.call(method, copy.deepcopy(request)))
 
@@ -226,8 +229,7 @@ def _newer_parts(request: Message) -> list[str]:
         case account_pb2.AdjustPositionRequest() if request.position_side > common_pb2.POSITION_SIDE_BOTH:
             return ["position_side"]
         case _:
-            orders = [getattr(request, "order", None), *getattr(request, "orders", ())]
-            return [field for order in orders if isinstance(order, order_pb2.NewOrder) for field in newer_fields(order)]
+            return []
 
 
 def _subject(scope: str) -> common_pb2.Subject:

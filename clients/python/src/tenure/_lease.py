@@ -21,11 +21,24 @@ from typing import Any
 from tenure import _clock, _failover
 from tenure._arguments import require_seconds, require_text
 from tenure._errors import Closed, Error, LeaseHeld, LeaseLost, NotExecuted, Refused, is_permanent
-from tenure._limits import ACQUIRE_PAUSE, DRIFT, EXIT_RELEASE_TIME, HEDGE_AFTER, LEASE_CALL_TIMEOUT_MAX, STAND_BY_INTERVAL, TTL_MIN
-from tenure._plan import Plan, Signal, Wait, run, run_in_thread
+from tenure._limits import (
+    ACQUIRE_PAUSE,
+    DRIFT,
+    EXIT_RELEASE_TIME,
+    HEDGE_AFTER,
+    LEASE_CALL_TIMEOUT_MAX,
+    REPORT_HEDGE_AFTER,
+    REPORT_INTERVAL,
+    REPORT_TIMEOUT,
+    STAND_BY_INTERVAL,
+    TTL_MIN,
+    WATCHDOG_MIN,
+)
+from tenure._plan import Plan, Signal, Wait, checked, run, run_in_thread
 from tenure._session import Session
 from tenure._values import LeaseState
 from tenure._watch import BaseWatch, LeaseCursor
+from tenure._watchdog import Watchdog
 from tenure.v1 import lease_pb2
 
 _log = logging.getLogger("tenure")
@@ -36,7 +49,16 @@ _all_leases: "weakref.WeakValueDictionary[int, BaseLease]" = weakref.WeakValueDi
 
 class BaseLease:
     def __init__(
-        self, session: Session, held: set["BaseLease"], name: str, ttl: float, holder: str | None, wait: float | None, margin: float, take_over: bool
+        self,
+        session: Session,
+        held: set["BaseLease"],
+        name: str,
+        ttl: float,
+        holder: str | None,
+        wait: float | None,
+        margin: float,
+        take_over: bool,
+        watchdog: float | None = None,
     ) -> None:
         require_text("name", name)
         require_seconds("ttl", ttl)
@@ -45,11 +67,15 @@ class BaseLease:
             require_text("holder", holder)
         if wait is not None:
             require_seconds("wait", wait)
+        if watchdog is not None:
+            require_seconds("watchdog", watchdog)
 
         if not TTL_MIN <= ttl < math.inf:
             raise ValueError(f"ttl is {ttl} s; it must be finite and at least {TTL_MIN:g} s")
         if not 0 <= margin <= ttl / 2:
             raise ValueError(f"margin is {margin} s; it must be between 0 and half of the ttl of {ttl} s")
+        if watchdog is not None and not watchdog >= WATCHDOG_MIN:
+            raise ValueError(f"watchdog is {watchdog} s; it must be at least {WATCHDOG_MIN:g} s")
         if take_over and holder is None:
             raise ValueError("take_over needs the `holder` under which the earlier process ran")
 
@@ -61,6 +87,7 @@ class BaseLease:
         self._held = held
         self._wait = wait
         self._take_over = take_over
+        self._watchdog = None if watchdog is None else Watchdog(watchdog)
 
         self._ttl_ms = math.ceil(ttl * 1000)
         self._validity = ttl * (1 - DRIFT) - margin
@@ -79,7 +106,7 @@ class BaseLease:
         self._loss: tuple[str, str | None] = ("it has not been acquired", None)
         self._ended = Signal()
 
-        # The last request that may have been granted, and the end of its withdrawal if one was started.
+        # The last request that may have been granted, and the end of a release in the background if one was started.
         self._open_request: lease_pb2.AcquireRequest | None = None
         self._withdrawn: Signal | None = None
         self._withdrawn_token: int | None = None
@@ -111,6 +138,15 @@ class BaseLease:
             why, reason = ("this process is a fork of its holder", None) if self._session.leases.is_inherited else self._loss
             raise LeaseLost(f"lease {self.name} is not held: {why}", reason)
 
+    def alive(self) -> None:
+        """Gives the watchdog a sign of life, and raises `LeaseLost` unless the lease is valid. It does no I/O.
+
+        Call it where the bot has saved its state and could end. If an operator has asked for a hand-over, the lease is lost here.
+        """
+        if self._watchdog:
+            self._watchdog.note_alive()
+        self._check_while_idle()
+
     def __repr__(self) -> str:
         return f"<Lease {self.name}: holder {self.holder}, token {self._token}, {'valid' if self.is_valid else 'not held'}>"
 
@@ -128,6 +164,9 @@ class BaseLease:
             sent = yield from self._obtain_grant()
             self._held.add(self)
             run_in_thread(self._keep(sent), f"tenure-lease-{self.name}")
+            if self._watchdog:
+                self._watchdog.start()
+                run_in_thread(self._supervise(self._watchdog), f"tenure-watchdog-{self.name}")
         except BaseException:
             self._abandon_request()
             raise
@@ -204,8 +243,11 @@ class BaseLease:
         return self._is_holder_unique and lease.holder == self.holder and lease.token != self._withdrawn_token
 
     def _wait_lost(self, timeout: float | None = None) -> Plan[bool]:
-        """Waits until the lease is lost or released, and returns True. Returns False after `timeout` seconds."""
-        deadline = _clock.deadline_after(timeout)
+        """Waits until the lease is lost, released or handed over, and returns True. Returns False after `timeout` seconds."""
+        waiting = self._wait_invalid(_clock.deadline_after(timeout))
+        return checked(waiting, self._give_way_if_asked) if self._watchdog else waiting
+
+    def _wait_invalid(self, deadline: float) -> Plan[bool]:
         while self.is_valid:
             if _clock.now() >= deadline:
                 return False
@@ -325,6 +367,70 @@ class BaseLease:
                 self._extend(sent)
                 renew_at = sent + self._renew_after
                 delay = 0
+
+    def _supervise(self, watchdog: Watchdog) -> Plan[None]:
+        """Reports the bot's condition for as long as the lease is held, and gives that up if the bot hangs."""
+
+        def check() -> None:
+            if watchdog.silence >= watchdog.timeout:
+                self._give_up(f"the bot has given no sign of life for {watchdog.timeout:g} s", failed=True)
+            self.check()
+
+        try:
+            yield from checked(self._report(watchdog), check)
+        except (LeaseLost, Closed):
+            pass
+        finally:
+            watchdog.stop()
+
+    def _report(self, watchdog: Watchdog) -> Plan[None]:
+        while True:
+            next_at = _clock.now() + REPORT_INTERVAL
+            report = lease_pb2.HolderReport(silence_ms=max(0, round(watchdog.silence * 1000)))
+            request = lease_pb2.ReportHolderRequest(name=self.name, token=self.token, report=report)
+            try:
+                answer = yield from _failover.call(self._session.leases, "LeaseService.ReportHolder", request, REPORT_TIMEOUT, REPORT_HEDGE_AFTER)
+                watchdog.is_asked_to_give_way |= answer.hand_over
+            except Error as error:
+                _log.debug("the holder of lease %s is not listed: %s", self.name, error)
+            yield Wait(next_at)
+
+    def _check_while_idle(self) -> None:
+        """Does the same as `check`, at a point where the bot can end for a hand-over."""
+        self._give_way_if_asked()
+        self.check()
+
+    def _give_way_if_asked(self) -> None:
+        if self._watchdog and self._watchdog.is_asked_to_give_way:
+            self._give_up("an operator has asked for a hand-over", failed=False)
+
+    def _give_up(self, why: str, *, failed: bool) -> None:
+        """Marks a valid lease as lost, and releases it in the background."""
+        released = Signal()
+        with self._lock:
+            if not self.is_valid:
+                return
+            self._withdrawn = released
+            self._lose(LeaseLost(f"it was given up: {why}"))
+
+        def release() -> Plan[None]:
+            try:
+                yield from self._release_grant(self.token, failed)
+            finally:
+                self._held.discard(self)
+                released.set()
+
+        _log.warning("lease %s is given up: %s", self.name, why)
+        run_in_thread(release(), f"tenure-lease-{self.name}")
+
+    def _call_under_lease(self, method: str, request: Any) -> Plan[Any]:
+        """Sends a request that carries the token. The lease counts as lost if the cluster says so."""
+        self.check()
+        try:
+            return (yield from self._session.call(method, request))
+        except LeaseLost as loss:
+            self._lose(loss)
+            raise
 
     def _renew(self, token: int) -> Plan[Any]:
         return self._call("LeaseService.Renew", lease_pb2.RenewRequest(name=self.name, holder=self.holder, token=token, ttl_ms=self._ttl_ms))

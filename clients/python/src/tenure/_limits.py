@@ -39,6 +39,14 @@ LEASE_CALL_TIMEOUT_MAX = 5.0
 # A standby announces itself this often. The nodes list it for three times as long.
 STAND_BY_INTERVAL = 2.0
 
+# A busy machine can stop any program for a shorter time than this.
+WATCHDOG_MIN = 1.0
+
+# A node answers the report of a holder after this time. A report goes to the next node too after the second, and fails after the third.
+REPORT_INTERVAL = 2.0
+REPORT_HEDGE_AFTER = 2.5
+REPORT_TIMEOUT = 8.0
+
 # Pause after a failed attempt to acquire a lease.
 ACQUIRE_PAUSE = 0.5
 

@@ -40,10 +40,13 @@ def _of(service: str, names: str) -> set[str]:
 
 
 _LOCAL_READS = (
-    _of("Cluster", "Status Diagnose Availability UpgradeStatus") | _of("Access", "WhoAmI DryRun") | _of("Venue", "Symbols") | _of("Lease", "StandBy")
+    _of("Cluster", "Status Diagnose Availability UpgradeStatus")
+    | _of("Access", "WhoAmI DryRun")
+    | _of("Venue", "Symbols")
+    | _of("Lease", "StandBy ReportHolder")
 )
 _LINEARIZABLE_READS = (
-    _of("Lease", "Get List")
+    _of("Lease", "Get List ReadState")
     | _of("Order", "Get List Check")
     | _of("Account", "Positions Balances Report Overview Series")
     | _of("Config", "Show Switches Audits PlanFlatten")

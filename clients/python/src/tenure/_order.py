@@ -3,15 +3,17 @@
 import copy
 import os
 import time
-from collections.abc import Callable
-from typing import Any, TypedDict, TypeVar
+from collections.abc import Callable, Mapping
+from typing import Any, Literal, TypedDict, TypeVar
 
 from tenure import _clock
 from tenure._arguments import require_text, require_type
 from tenure._errors import Error, is_final
+from tenure._lease import BaseLease
 from tenure._limits import HEDGE_AFTER, ORDER_READ_INTERVAL, PAGE_SIZE_MAX
-from tenure._plan import Plan
+from tenure._plan import Plan, checked
 from tenure._session import Session
+from tenure._state import entries
 from tenure._values import (
     ORDER_TYPES,
     POSITION_SIDES,
@@ -33,6 +35,7 @@ from tenure._watch import OrderCursor
 from tenure.v1 import order_pb2
 
 OrderT = TypeVar("OrderT", bound="BaseOrder")
+Stage = Literal["open", "closed"]
 
 _AMOUNTS = {"quantity", "price", "stop_price", "quote_quantity"}
 _INTEGERS = {"trailing_delta_bps", "venue_strategy_id", "venue_strategy_type"}
@@ -64,6 +67,7 @@ class Terms(TypedDict, total=False):
     position_side: PositionSide | None
     working_type: WorkingType | None
     close_position: bool
+    state: Mapping[str, Any] | None
 
 
 def order_key() -> str:
@@ -101,12 +105,6 @@ def new_order(side: Side, symbol: str, quantity: Amount | None, terms: Terms) ->
         raise
 
 
-def newer_fields(order: order_pb2.NewOrder) -> list[str]:
-    """Returns the names of the set fields that a node of 0.3.0 does not know."""
-    last_known = order_pb2.NewOrder.HOLD_MS_FIELD_NUMBER
-    return [field.name for field, _ in order.ListFields() if field.number > last_known]
-
-
 def list_orders(session: Session, request: order_pb2.ListOrdersRequest, limit: int | None) -> Plan[list[order_pb2.Order]]:
     """Reads pages until there are `limit` orders, or no more. Refuses a misspelled filter that matches nothing."""
     orders: list[order_pb2.Order] = []
@@ -127,6 +125,8 @@ def list_orders(session: Session, request: order_pb2.ListOrdersRequest, limit: i
 def _field_value(name: str, value: Any) -> Any:
     if name in _AMOUNTS:
         return amount_text(name, value)
+    if name == "state":
+        return entries(value)
     return _ENUMS[name].number(value) if name in _ENUMS else value
 
 
@@ -156,10 +156,14 @@ class BaseOrder(OrderValue):
     def __deepcopy__(self: OrderT, memo: object) -> OrderT:
         return type(self)(self._optional_session, copy.deepcopy(self.message), self.existing)
 
-    def _wait(self: OrderT, timeout: float | None) -> Plan[OrderT]:
-        order = yield from self._wait_until(_is_settled, timeout)
-        if not _is_settled(order):
-            raise TimeoutError(f"order {self.order_id} is not closed after {timeout} s; its last known status is {order.status}")
+    def _wait(self: OrderT, timeout: float | None, until: Stage = "closed", lease: BaseLease | None = None) -> Plan[OrderT]:
+        if until not in _STAGES:
+            raise ValueError(f'until is {until!r}; it must be "open" or "closed"')
+
+        waiting = self._wait_until(_STAGES[until], timeout)
+        order = yield from (checked(waiting, lease._check_while_idle) if lease else waiting)
+        if not _STAGES[until](order):
+            raise TimeoutError(f"order {self.order_id} is not {until} after {timeout} s; its last known status is {order.status}")
         return order
 
     def _wait_until(self: OrderT, condition: Callable[[OrderValue], bool], timeout: float | None) -> Plan[OrderT]:
@@ -197,3 +201,10 @@ class BaseOrder(OrderValue):
 
 def _is_settled(order: OrderValue) -> bool:
     return order.is_closed and "fills_pending" not in order.flags
+
+
+def _is_answered(order: OrderValue) -> bool:
+    return order.status in ("OPEN", "PARTIALLY_FILLED") or _is_settled(order)
+
+
+_STAGES: dict[Stage, Callable[[OrderValue], bool]] = {"open": _is_answered, "closed": _is_settled}

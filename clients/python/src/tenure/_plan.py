@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, ParamSpec, TypeAlias, TypeVar
 
 from tenure import _clock
 from tenure._limits import CLOCK_CHECK_INTERVAL
+from tenure._watchdog import note_waiting
 
 T = TypeVar("T")
 P = ParamSpec("P")
@@ -62,6 +63,20 @@ class Wait(NamedTuple):
 Plan: TypeAlias = Generator[Wait, None, T]
 
 
+def checked(plan: Plan[T], check: Callable[[], None]) -> Plan[T]:
+    """Runs a plan, and calls `check` again and again while it waits. An exception of `check` ends the plan."""
+    try:
+        while True:
+            wait = next(plan)
+            while wait.next_sleep():
+                check()
+                yield Wait(min(wait.until, _clock.now() + CLOCK_CHECK_INTERVAL), wait.signals)
+    except StopIteration as end:
+        return typing.cast(T, end.value)
+    finally:
+        plan.close()
+
+
 def run(plan: Plan[T]) -> T:
     """Runs a plan in this thread."""
     wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()
@@ -72,6 +87,7 @@ def run(plan: Plan[T]) -> T:
             wait.subscribe(wake)
             try:
                 while sleep := wait.next_sleep():
+                    note_waiting()
                     with contextlib.suppress(queue.Empty):
                         wakeups.get(timeout=sleep)
             finally:
@@ -103,6 +119,7 @@ async def run_async(plan: Plan[T]) -> T:
             wait.subscribe(wake)
             try:
                 while sleep := wait.next_sleep():
+                    note_waiting()
                     timer = loop.call_later(sleep, wakeup.set)
                     await wakeup.wait()
                     timer.cancel()

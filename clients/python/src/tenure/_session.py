@@ -9,10 +9,13 @@ from tenure._limits import QUORUM_WAIT_MS
 from tenure._plan import Plan
 from tenure._transport import Nodes
 from tenure._watch import BaseWatch, Cursor, T
-from tenure.v1 import account_pb2, cluster_pb2
+from tenure.v1 import account_pb2, cluster_pb2, order_pb2
 
 # Feature level from which a cluster takes OCO lists and the options of an order.
 ORDER_OPTIONS_LEVEL = 6
+
+# Feature level from which a lease has state.
+STATE_LEVEL = 7
 
 
 class Session:
@@ -54,16 +57,32 @@ class Session:
 
         A node of 0.3.0 skips fields that it does not know, and would place another order. A level never falls.
         """
-        if not parts or self._seen_level >= ORDER_OPTIONS_LEVEL:
-            return
+        if parts and not (yield from self._has_level(ORDER_OPTIONS_LEVEL)):
+            raise _level_too_low(", ".join(parts), ORDER_OPTIONS_LEVEL, "0.4.0", "INVALID_ORDER")
 
-        request = cluster_pb2.StatusRequest(quorum_wait_ms=QUORUM_WAIT_MS)
-        status: cluster_pb2.StatusResponse = yield from self.call("ClusterService.Status", request)
-        self._seen_level = max(self._seen_level, status.node.level)
+    def require_state(self, part: str) -> Plan[None]:
+        """Refuses a request or its part unless the cluster keeps state. A node of 0.4.0 would place an order without its state."""
+        if not (yield from self._has_level(STATE_LEVEL)):
+            raise _level_too_low(part, STATE_LEVEL, "0.5.0", "INVALID")
 
-        if self._seen_level < ORDER_OPTIONS_LEVEL:
-            raise Refused(
-                f"{', '.join(parts)}: needs feature level {ORDER_OPTIONS_LEVEL}, and nothing was executed; "
-                "upgrade every node to 0.4.0 or later, then run `tenure upgrade finish`",
-                "INVALID_ORDER",
-            )
+    def require_fields(self, order: order_pb2.NewOrder) -> Plan[None]:
+        """Refuses an order with fields that need a higher feature level than the cluster has."""
+        if order.state or order.state_files:
+            yield from self.require_state("state")
+
+        last_known = order_pb2.NewOrder.HOLD_MS_FIELD_NUMBER
+        yield from self.require_order_options([field.name for field, _ in order.ListFields() if field.number > last_known])
+
+    def _has_level(self, level: int) -> Plan[bool]:
+        if self._seen_level < level:
+            request = cluster_pb2.StatusRequest(quorum_wait_ms=QUORUM_WAIT_MS)
+            status: cluster_pb2.StatusResponse = yield from self.call("ClusterService.Status", request)
+            self._seen_level = max(self._seen_level, status.node.level)
+        return self._seen_level >= level
+
+
+def _level_too_low(part: str, level: int, version: str, reason: str) -> Refused:
+    return Refused(
+        f"{part}: needs feature level {level}, and nothing was executed; upgrade every node to {version} or later, then run `tenure upgrade finish`",
+        reason,
+    )

@@ -9,7 +9,7 @@ from tenure._arguments import require_text, require_type
 from tenure._errors import Denial, Error, LeaseLost, OutcomeUnknown, Refused, refusal
 from tenure._lease import BaseLease
 from tenure._limits import FAILOVER_HOLD, HOLD_PAUSE_MAX, HOLD_PAUSE_MIN
-from tenure._order import TYPE_TERMS, OrderT, Terms, list_orders, new_order, newer_fields
+from tenure._order import TYPE_TERMS, OrderT, Terms, list_orders, new_order
 from tenure._plan import Plan, Wait
 from tenure._session import Session
 from tenure._values import (
@@ -81,6 +81,7 @@ class BaseStrategy(Generic[OrderT]):
             position_side: "LONG" or "SHORT", on a futures account in hedge mode.
             working_type: "MARK_PRICE" lets the mark price trigger a stop on futures.
             close_position: Lets a stop on futures close the whole position, in place of `quantity`.
+            state: Values for `Lease.state`. They are set once, when the order is authorised; the exchange can still reject it.
 
         Raises:
             LeaseLost: Stop trading.
@@ -112,10 +113,11 @@ class BaseStrategy(Generic[OrderT]):
         return self._order(response.stop, response.existing), self._order(response.target, response.existing)
 
     def _replace(self, order: OrderValue | int, quantity: Amount | None = None, **terms: "Unpack[Terms]") -> Plan[OrderT]:
-        """Cancels an order, and places one of the same side and position with the terms of `buy`. Both happen or neither.
+        """Cancels an order, and places one of the same side and position with the terms of `buy`.
 
-        `order` can be an id. No other term is taken from the old order, so a MARKET order needs `type="MARKET"`. It waits until the
-        exchange has the old order, and returns the new one.
+        Both are authorised or neither, but the exchange can reject the new order after it has canceled the old one: check the result
+        with `wait(until="open")`. `order` can be an id. No other term is taken from the old order, so a MARKET order needs
+        `type="MARKET"`. It waits until the exchange has the old order, and returns the new one.
         """
         if terms.get("type") is None and TYPE_TERMS.isdisjoint(terms):
             raise TypeError('replace does not keep the old price; pass `price`, or type="MARKET"')
@@ -290,13 +292,13 @@ class BaseStrategy(Generic[OrderT]):
 
     def _place(self, method: str, request: Any, order: order_pb2.NewOrder, hold: float) -> Plan[Any]:
         """Completes the `order` inside a request, and returns the response that authorises it. Every error gets its key."""
-        newer_parts = ["OCO list"] if method == "OrderService.SubmitOco" else newer_fields(order)
         order.MergeFrom(self._origin)
         order.hold_ms = round(hold * 1000)
 
         try:
-            if newer_parts:
-                yield from self._session.require_order_options(newer_parts)
+            if method == "OrderService.SubmitOco":
+                yield from self._session.require_order_options(["OCO list"])
+            yield from self._session.require_fields(order)
             return (yield from self._repeat_while_held(method, request, order))
         except Error as error:
             error.key = order.key
@@ -336,14 +338,7 @@ class BaseStrategy(Generic[OrderT]):
             request.request_id = b""
 
     def _call_under_lease(self, method: str, request: Any) -> Plan[Any]:
-        if self._lease:
-            self._lease.check()
-        try:
-            return (yield from self._session.call(method, request))
-        except LeaseLost as loss:
-            if self._lease:
-                self._lease._lose(loss)
-            raise
+        return self._lease._call_under_lease(method, request) if self._lease else self._session.call(method, request)
 
     def _order(self, message: order_pb2.Order, existing: bool = False) -> OrderT:
         return self._order_type(self._session, message, existing)

@@ -15,13 +15,14 @@ from typing import TYPE_CHECKING, TypeVar
 from tenure._client import BaseClient
 from tenure._errors import Closed
 from tenure._lease import BaseLease, is_failure
-from tenure._order import BaseOrder
+from tenure._order import BaseOrder, Stage
 from tenure._plan import awaitable, run_async
+from tenure._state import BaseState
 from tenure._strategy import BaseStrategy
 from tenure._values import LeaseState
 from tenure._watch import BaseWatch
 
-__all__ = ["Client", "Lease", "Order", "Strategy", "Watch"]
+__all__ = ["Client", "Lease", "Order", "State", "Strategy", "Watch"]
 
 T = TypeVar("T")
 
@@ -41,9 +42,19 @@ class _AsyncOnly:
 class Order(BaseOrder):
     """An order at one moment. See `tenure.Order`."""
 
-    async def wait(self, timeout: float | None = None) -> "Order":
+    async def wait(self, timeout: float | None = None, *, until: Stage = "closed", lease: "Lease | None" = None) -> "Order":
         """Waits until the order is closed and has all its fills. See `tenure.Order.wait`."""
-        return await run_async(self._wait(timeout))
+        return await run_async(self._wait(timeout, until, lease))
+
+
+class State(BaseState):
+    """The values that a lease keeps for its next holder. See `tenure.State`."""
+
+    get = awaitable(BaseState._get)
+    all = awaitable(BaseState._all)
+    set = awaitable(BaseState._set)
+    update = awaitable(BaseState._update)
+    delete = awaitable(BaseState._delete)
 
 
 class Strategy(BaseStrategy[Order]):
@@ -63,6 +74,11 @@ class Strategy(BaseStrategy[Order]):
     open_orders = awaitable(BaseStrategy[Order]._open_orders)
     position = awaitable(BaseStrategy[Order]._position)
 
+    @property
+    def state(self) -> State:
+        """The state of the strategy's lease, also under `tenure lease exec`."""
+        return State(self._session, self._origin.lease, self._origin.token, self._call_under_lease)
+
 
 class Lease(BaseLease, _AsyncOnly):
     """A lease that `async with` acquires and releases, also when its task is canceled. See `tenure.Lease`."""
@@ -70,6 +86,11 @@ class Lease(BaseLease, _AsyncOnly):
     acquire = awaitable(BaseLease._acquire)
     release = awaitable(BaseLease._release)
     wait_lost = awaitable(BaseLease._wait_lost)
+
+    @property
+    def state(self) -> State:
+        """The values that outlive this grant. The standby continues from them."""
+        return State(self._session, self.name, self.token, self._call_under_lease)
 
     def strategy(self, name: str, *, account: str, trader: str | None = None, algorithm: str | None = None) -> Strategy:
         """Returns a strategy that trades under this lease. See `tenure.Lease.strategy`."""
@@ -112,10 +133,18 @@ class Client(BaseClient[Order], _AsyncOnly):
     _order_type = Order
 
     def lease(
-        self, name: str, ttl: float = 10, *, holder: str | None = None, wait: float | None = None, margin: float = 0, take_over: bool = False
+        self,
+        name: str,
+        ttl: float = 10,
+        *,
+        holder: str | None = None,
+        wait: float | None = None,
+        margin: float = 0,
+        take_over: bool = False,
+        watchdog: float | None = None,
     ) -> Lease:
         """Returns a lease for an `async with` block. See `tenure.Client.lease`."""
-        return Lease(self._session, self._held, name, ttl, holder, wait, margin, take_over)
+        return Lease(self._session, self._held, name, ttl, holder, wait, margin, take_over, watchdog)
 
     def strategy(
         self, name: str, *, account: str, trader: str | None = None, algorithm: str | None = None, lease: str | None = None, token: int | None = None

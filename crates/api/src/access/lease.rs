@@ -15,6 +15,10 @@ guarded! {
         renew(RenewRequest) -> RenewResponse = |guard, request| guard.lease(&request.name);
         release(ReleaseRequest) -> ReleaseResponse = |guard, request| guard.lease(&request.name);
         stand_by(StandByRequest) -> StandByResponse = |guard, request| guard.lease(&request.name);
+        read_state(ReadStateRequest) -> ReadStateResponse = |guard, request| guard.lease(&request.name);
+        write_state(WriteStateRequest, signs reason) -> WriteStateResponse = |guard, request| guard.lease(&request.name);
+        report_holder(ReportHolderRequest) -> ReportHolderResponse = |guard, request| guard.lease(&request.name);
+        hand_over(HandOverRequest, signs reason) -> HandOverResponse = |guard, request| guard.lease(&request.name);
         get(GetRequest) -> GetResponse = |guard, request| guard.lease(&request.name);
     }
 

@@ -89,6 +89,15 @@ guarded! {
         self.service.force_cancel(request).await
     }
 
+    async fn acknowledge(
+        &self,
+        request: Request<v1::AcknowledgeOrderRequest>,
+    ) -> Result<Response<v1::AcknowledgeOrderResponse>, Status> {
+        self.order(Some(Which::OrderId(request.get_ref().order_id))).await?;
+        let request = self.sign(request, |message| &mut message.reason);
+        self.service.acknowledge(request).await
+    }
+
     async fn get(
         &self,
         request: Request<v1::GetOrderRequest>,

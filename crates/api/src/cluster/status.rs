@@ -16,7 +16,7 @@ use crate::account::finding;
 use crate::call::local_header;
 use crate::config::switch::{breaker_state, engaged_switches};
 use crate::limits::QUORUM_WAIT_MAX;
-use crate::{keys, risk, standby};
+use crate::{bots, keys, lease_state, risk, standby};
 
 impl Cluster {
     /// Waits for the turn of a request that copies the state of trading. With thousands of switches that takes milliseconds, and
@@ -47,6 +47,8 @@ impl Cluster {
                 [
                     risk::notes(&state, (self.wall_ms)()),
                     standby::notes(&state, self.replica.standbys()),
+                    bots::notes(&state, self.replica.standbys()),
+                    Vec::from_iter(lease_state::notes(&state)),
                     keys::notes(&state),
                 ]
                 .concat(),

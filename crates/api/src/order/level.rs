@@ -4,9 +4,10 @@
 
 use domain::level;
 use tonic::Status;
-use wire::reason::{level_too_low, newer_fields};
+use wire::reason::{has_state, level_too_low, newer_fields};
 use wire::v1;
 
+use crate::call::require_state_level;
 use crate::order::Orders;
 
 impl Orders {
@@ -15,6 +16,11 @@ impl Orders {
         &self,
         orders: impl IntoIterator<Item = &v1::NewOrder>,
     ) -> Result<(), Status> {
+        let orders = Vec::from_iter(orders);
+        if orders.iter().copied().any(has_state) {
+            require_state_level(&self.replica, "state").await?;
+        }
+
         let mut fields: Vec<_> = orders.into_iter().flat_map(newer_fields).collect();
         fields.sort_unstable();
         fields.dedup();

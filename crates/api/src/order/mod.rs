@@ -33,6 +33,7 @@ use crate::order::view::{Grant, View, archived, denials, granted};
 use crate::refusal::{Reason, from_read};
 use crate::write_id::WriteId;
 
+mod acknowledge;
 mod amend;
 mod cancel;
 mod check;
@@ -390,6 +391,14 @@ impl OrderService for Orders {
     ) -> Result<Response<v1::CancelResponse>, Status> {
         let write_id = WriteId::of(Method::OrderForceCancel, &request);
         self.cancel_by_force(&write_id, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn acknowledge(
+        &self,
+        request: Request<v1::AcknowledgeOrderRequest>,
+    ) -> Result<Response<v1::AcknowledgeOrderResponse>, Status> {
+        let write_id = WriteId::of(Method::OrderAcknowledge, &request);
+        self.acknowledge_order(&write_id, request.into_inner()).await.map(Response::new)
     }
 
     async fn replace(

@@ -33,6 +33,7 @@ impl Orders {
         faults.into_result(Reason::InvalidOrder)?;
         let oco = oco.expect("the request has no errors");
         self.require_level(&[OCO_LIST]).await?;
+        self.check_support(&request.stop).await?;
 
         let [stop, target] = oco.legs();
         check_prices(&stop, &target)?;

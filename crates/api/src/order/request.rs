@@ -4,7 +4,7 @@
 //! request as `INVALID`.
 
 use domain::limits::HOLD_MS_MAX;
-use domain::orders::command::Submit;
+use domain::orders::command::{BotState, StateFiles, Submit};
 use domain::orders::id::{ClientOrderId, OrderId};
 use domain::orders::intent::Intent;
 use domain::orders::options::Options;
@@ -14,6 +14,7 @@ use domain::{Decimal, LeaseName, Serial, Token};
 use wire::v1;
 
 use crate::faults::RequestErrors;
+use crate::lease_state::parse_change;
 use crate::order::enums::{
     order_type, position_side, self_trade_prevention, side, time_in_force, working_type,
 };
@@ -32,8 +33,17 @@ pub(super) fn submit(
     if hold_ms > HOLD_MS_MAX {
         faults.add_error("hold_ms", format!("must be at most {HOLD_MS_MAX}"));
     }
+
+    faults.known::<v1::StateFiles>("state_files", order.state_files);
+    let files = match order.state_files() {
+        v1::StateFiles::Unspecified => StateFiles::None,
+        v1::StateFiles::Saved => StateFiles::Saved,
+        v1::StateFiles::Unsaved => StateFiles::Unsaved,
+    };
+    let state = BotState { change: parse_change("state", &order.state, faults), files };
+
     let intent = intent(order, faults)?;
-    Some(Submit { intent, sender, hold_ms, wall_ms: None })
+    Some(Submit { intent, sender, hold_ms, wall_ms: None, state })
 }
 
 fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
@@ -67,6 +77,8 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         position_side: _,
         working_type: _,
         close_position,
+        state: _,
+        state_files: _,
     } = order;
     let time_in_force = time_in_force(order.time_in_force(), order_type);
     let key = faults.parse("key", key);

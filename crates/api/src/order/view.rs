@@ -107,6 +107,8 @@ impl View<'_> {
             account: _,
             symbol: _,
             hold_ms: _,
+            state: _,
+            state_files: _,
         } = requested;
 
         // The quantity of an order by amount is known once it is closed.
@@ -311,6 +313,8 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
         lease: lease.to_string(),
         token: token.as_u64(),
         hold_ms: 0,
+        state: Vec::new(),
+        state_files: v1::StateFiles::Unspecified.into(),
         trailing_delta_bps: *trailing_delta_bps,
         self_trade_prevention: self_trade_prevention_to_wire(*self_trade_prevention).into(),
         venue_strategy_id: *venue_strategy_id,

@@ -64,6 +64,13 @@ impl Fixture {
         }
     }
 
+    /// Gives the lease `desk` a holder that reports and a fit standby, for a few seconds.
+    pub(crate) fn prepare_hand_over(&self) {
+        let standbys = self.replica.standbys();
+        standbys.report("desk", self.token, v1::HolderReport::default());
+        standbys.announce("desk", v1::Standby { holder: "spare".into(), ..Default::default() });
+    }
+
     /// Advances the log's clock.
     pub(crate) fn pass(&self, time: Duration) {
         self.clock.skip(time);

@@ -248,12 +248,13 @@ async fn strategy_shows_holder_and_standbys() {
 
     // A standby is listed for some seconds only, and a stalled test may miss them.
     loop {
-        desk.fixture.replica.standbys().announce("other", "second");
+        let standby = v1::Standby { holder: "second".into(), ..Default::default() };
+        desk.fixture.replica.standbys().announce("other", standby.clone());
         let announced = std::time::Instant::now();
         let lease = desk.overview(Sight::Everything).await.strategies.remove(0).lease.unwrap();
         if announced.elapsed() < consensus::limits::STANDBY_TIMEOUT / 2 {
             assert_eq!(lease.holder(), &holder[1..]);
-            assert_eq!(lease.standbys, [v1::Standby { holder: "second".into() }]);
+            assert_eq!(lease.standbys, [standby]);
             return;
         }
     }

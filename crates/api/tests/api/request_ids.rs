@@ -80,6 +80,7 @@ async fn every_write_is_bound_to_its_id() {
     let mut random = StdRng::seed_from_u64(SEED);
 
     for write in &writes {
+        fixture.prepare_hand_over();
         let id = random.random();
         let write = write.with_id(id);
         let first = write.send(&channel).await;
@@ -159,9 +160,14 @@ fn change_value(value: &mut Value, field: &FieldDescriptor, random: &mut StdRng)
 /// Returns a request that reaches the log for each method with a `request_id`.
 async fn writes(fixture: &Fixture) -> Vec<Write> {
     let pool = DescriptorPool::decode(wire::FILE_DESCRIPTOR_SET).unwrap();
-    let mut requests =
-        [lease_requests(), order_requests(fixture).await, desk_requests(fixture).await, access_requests()]
-            .concat();
+    let mut requests = [
+        lease_requests(),
+        standby_requests(fixture),
+        order_requests(fixture).await,
+        desk_requests(fixture).await,
+        access_requests(),
+    ]
+    .concat();
 
     let mut writes = Vec::new();
     for service in pool.services() {
@@ -203,6 +209,19 @@ fn lease_requests() -> Vec<(Method, Vec<u8>)> {
         (Method::LeaseAcquire, acquire.encode_to_vec()),
         (Method::LeaseRenew, renew.encode_to_vec()),
         (Method::LeaseRelease, release.encode_to_vec()),
+    ]
+}
+
+fn standby_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
+    let entries = vec![v1::StateEntry { key: "level".into(), value: Some("3".into()) }];
+    let write =
+        v1::WriteStateRequest { name: "desk".into(), token: fixture.token, entries, ..Default::default() };
+    let hand_over = v1::HandOverRequest { name: "desk".into(), reason: reason(), ..Default::default() };
+    let acknowledge = v1::AcknowledgeOrderRequest { order_id: 1, reason: reason(), ..Default::default() };
+    vec![
+        (Method::LeaseWriteState, write.encode_to_vec()),
+        (Method::LeaseHandOver, hand_over.encode_to_vec()),
+        (Method::OrderAcknowledge, acknowledge.encode_to_vec()),
     ]
 }
 
@@ -354,7 +373,7 @@ async fn additions_of_node_do_not_count() {
 #[tokio::test(flavor = "multi_thread")]
 async fn older_level_grants_no_foreign_lease() {
     let fixture = Fixture::at_level(FeatureLevel(5)).await;
-    let leases = Leases::new(fixture.replica.clone());
+    let leases = Leases::new(fixture.replica.clone(), Arc::new(|| 0));
     let acquire = |holder: &str| {
         let request_id = vec![1; 16].into();
         let request = v1::AcquireRequest {

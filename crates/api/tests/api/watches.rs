@@ -129,7 +129,7 @@ async fn idle_orders_show_progress_on_request() {
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_lease_is_repeated_on_request() {
     let fixture = Fixture::new().await;
-    let leases = api::Leases::new(fixture.replica.clone());
+    let leases = api::Leases::new(fixture.replica.clone(), std::sync::Arc::new(|| 0));
     let watch = async |progress| {
         let request = Request::new(v1::WatchRequest { name: "desk".into(), progress });
         leases.watch(request).await.unwrap().into_inner()

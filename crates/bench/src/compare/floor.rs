@@ -106,6 +106,22 @@ impl LeaseService for Answers {
         unused()
     }
 
+    async fn read_state(&self, _: Request<v1::ReadStateRequest>) -> Reply<v1::ReadStateResponse> {
+        unused()
+    }
+
+    async fn write_state(&self, _: Request<v1::WriteStateRequest>) -> Reply<v1::WriteStateResponse> {
+        unused()
+    }
+
+    async fn report_holder(&self, _: Request<v1::ReportHolderRequest>) -> Reply<v1::ReportHolderResponse> {
+        unused()
+    }
+
+    async fn hand_over(&self, _: Request<v1::HandOverRequest>) -> Reply<v1::HandOverResponse> {
+        unused()
+    }
+
     async fn list(&self, _: Request<v1::ListRequest>) -> Reply<v1::ListResponse> {
         unused()
     }

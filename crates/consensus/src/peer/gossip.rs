@@ -1,4 +1,4 @@
-//! Tells the other members of the standbys that announce themselves here. A member that misses one sign of life gets the next.
+//! Tells the other members of the standbys and holders that announce themselves here. A member that misses one sign of life gets the next.
 
 use std::sync::Arc;
 
@@ -23,9 +23,9 @@ pub(crate) async fn share_standbys(shared: Arc<Shared>) {
     }
 }
 
-async fn tell(shared: &Shared, member: Member, standbys: Vec<peer::Standby>) {
+async fn tell(shared: &Shared, member: Member, news: peer::ShareStandbysRequest) {
     if let Ok(mut client) = shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands) {
         let route = Some(shared.route(member.id.0));
-        let _ = client.share_standbys(peer::ShareStandbysRequest { route, standbys }).await;
+        let _ = client.share_standbys(peer::ShareStandbysRequest { route, ..news }).await;
     }
 }

@@ -329,7 +329,7 @@ impl PeerService for Peer {
         request: Request<peer::ShareStandbysRequest>,
     ) -> Result<Response<peer::ShareStandbysResponse>, Status> {
         self.shared.check(&remote(&request), request.get_ref().route.as_ref())?;
-        self.shared.standbys.merge(request.into_inner().standbys);
+        self.shared.standbys.merge(request.into_inner());
         Ok(Response::new(peer::ShareStandbysResponse {}))
     }
 

@@ -84,7 +84,10 @@ async fn standby_is_known_at_every_node() {
     let cluster = Cluster::founded(3).await;
     let listed = || [1, 2, 3].map(|node| cluster.replica(node).standbys().of("desk", None).len());
 
-    cluster.replica(2).standbys().announce("desk", "passive");
+    cluster
+        .replica(2)
+        .standbys()
+        .announce("desk", wire::v1::Standby { holder: "passive".into(), ..Default::default() });
     sleep(Duration::from_millis(100)).await;
     assert_eq!(listed(), [1, 1, 1]);
 

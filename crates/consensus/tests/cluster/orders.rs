@@ -123,7 +123,7 @@ pub fn submission(account: &str, number: u32, token: Token) -> OrderAction {
         token,
     };
     let sender = if account == "direct" { Sender::Bot } else { Sender::Cluster };
-    OrderAction::Submit(Submit { intent, sender, hold_ms: 0, wall_ms: None })
+    OrderAction::Submit(Submit { intent, sender, hold_ms: 0, wall_ms: None, state: Default::default() })
 }
 
 async fn order(cluster: &Cluster, at: u64, action: OrderAction) -> OrderAnswer {

@@ -261,7 +261,8 @@ impl Harness {
             lease: LeaseName::new("desk").expect("a name"),
             token: self.token,
         };
-        let submit = Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None };
+        let submit =
+            Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None, state: Default::default() };
         Action::Order(Box::new(OrderAction::Submit(submit)))
     }
 

@@ -17,7 +17,7 @@ use crate::orders::reason::Reason;
 use crate::orders::reason_digest::feed_reasons;
 use crate::orders::report::Report;
 use crate::trading::scope::{PositionKey, Subject};
-use crate::{AccountId, Decimal, LeaseName, OrderKey, Serial, Token};
+use crate::{AccountId, Decimal, LeaseName, OrderKey, Serial, StateChange, Token};
 
 /// Command on an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +48,26 @@ pub struct Submit {
     pub hold_ms: u64,
     /// Leader's wall clock, in milliseconds since 1970, set when the command arrives. The sender signs it.
     pub wall_ms: Option<i64>,
+    pub state: BotState,
+}
+
+/// State of the bot that comes with an order. The default is none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BotState {
+    /// Change of the lease's state. It happens when the order is authorised, and only then.
+    pub change: StateChange,
+    pub files: StateFiles,
+}
+
+/// Condition of the bot's state files at the time of an order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum StateFiles {
+    /// The bot has none.
+    #[default]
+    None,
+    Saved,
+    /// They have changes that the cluster lacks, so only an exit may pass.
+    Unsaved,
 }
 
 /// Records an OCO list, and authorises both its legs or neither. The answer names the stop leg, and holds for both.
@@ -242,10 +262,12 @@ impl OrderAction {
         let intent_bytes = |intent: &Intent| {
             intent.text_bytes() + FIXED_BYTES + if intent.options.is_empty() { 0 } else { OPTIONS_BYTES }
         };
+        let submit_bytes =
+            |submit: &Submit| intent_bytes(&submit.intent) + submit.state.change.encoded_bytes_max();
         match self {
-            Self::Submit(submit) | Self::Replace(Replace { submit, .. }) => intent_bytes(&submit.intent),
+            Self::Submit(submit) | Self::Replace(Replace { submit, .. }) => submit_bytes(submit),
             Self::SubmitOco(oco) => {
-                intent_bytes(&oco.stop.intent) + oco.legs().iter().map(intent_bytes).sum::<usize>()
+                submit_bytes(&oco.stop) + oco.legs().iter().map(intent_bytes).sum::<usize>()
             }
             Self::Cancel(Cancel { by: Authority::Lease { lease, .. }, .. }) => {
                 lease.as_str().len() + FIXED_BYTES

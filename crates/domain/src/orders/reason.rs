@@ -61,6 +61,12 @@ pub enum Reason {
     NotInState,
     /// The orders in memory are at their limit, or the key store is full and cannot evict a key for this one.
     Full,
+    /// The strategy has this order in the symbol, and the bot may not know it.
+    Unclaimed(OrderId),
+    /// The bot's state files have changes that its successor would lack.
+    StateUnsaved,
+    /// The state of leases has no room for the change that the order carries.
+    StateFull,
 }
 
 /// Field that a reason is about.
@@ -250,7 +256,7 @@ impl Reason {
             Self::LeaseFree => "EXPIRED",
             Self::Fenced { .. } => "FENCED",
             Self::Killed(_) => "KILLED",
-            Self::Mode(..) => "MODE",
+            Self::Mode(..) | Self::Unclaimed(_) | Self::StateUnsaved => "MODE",
             Self::Closed(block) if block.cause.is_restriction() => "MODE",
             Self::BreakerOpen => "BREAKER_OPEN",
             Self::Unreconciled | Self::Closed(_) => "UNRECONCILED",
@@ -265,7 +271,7 @@ impl Reason {
             Self::KeyExpired => "KEY_EXPIRED",
             Self::KeyTooOld { .. } => "KEY_TOO_OLD",
             Self::NotInState => "ORDER_STATE",
-            Self::Full => "FULL",
+            Self::Full | Self::StateFull => "FULL",
         }
     }
 
@@ -311,7 +317,7 @@ impl Reason {
     /// Returns whether the order might have passed this control as an exit.
     pub fn spares_exits(&self) -> bool {
         match self {
-            Self::Limit { .. } | Self::LongOnly { .. } => true,
+            Self::Limit { .. } | Self::LongOnly { .. } | Self::Unclaimed(_) | Self::StateUnsaved => true,
             Self::Mode(_, Mode::ReduceOnly) | Self::Invalid(Field::ReduceOnly, _) => true,
             Self::Closed(block) => block.cause.allows_reducing() || block.cause == BlockCause::Difference,
             _ => false,

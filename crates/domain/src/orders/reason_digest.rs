@@ -77,6 +77,9 @@ fn write_reason(reason: &Reason, f: &mut String) -> fmt::Result {
         }
         Reason::KeyExpired => f.write_str("the key is older than keys are remembered: make a new one"),
         Reason::KeyTooOld { watermark_ms } => write!(f, "keys up to {watermark_ms} were evicted"),
+        Reason::Unclaimed(order) => write!(f, "order {order} is unclaimed"),
+        Reason::StateFull => f.write_str("the state of leases is full"),
+        Reason::StateUnsaved => f.write_str("the state files are not saved"),
         Reason::NotInState => f.write_str("the order is in no state for it"),
         Reason::Full => f.write_str(
             "as many orders or keys are remembered as may be; keys that begin with their time are forgotten",

@@ -63,13 +63,19 @@ impl fmt::Display for Reason {
                 f.write_str("no reference price to check the order against: set reference_price of the symbol")
             }
             Self::DuplicateKey(order) => {
-                write!(f, "the key belongs to order {order}, which has other content: use a new key")
+                write!(f, "the key belongs to order {order}, which has other content, and may be the previous bot's; see `tenure order get {order}`")
             }
             Self::KeyExpired => f.write_str("the key is older than two days: use a new one"),
             Self::KeyTooOld { watermark_ms } => write!(
                 f,
                 "the key is too old to be checked for a duplicate: the strategy's keys up to timestamp {watermark_ms} were evicted; look the order up by its key before you use a new one, and check the clock of the bot"
             ),
+            Self::Unclaimed(order) => write!(
+                f,
+                "order {order} of the previous bot is unclaimed, so only exits pass in its symbol; `tenure status` has the next step"
+            ),
+            Self::StateUnsaved => f.write_str("the bot's state files are not saved, so only exits pass"),
+            Self::StateFull => f.write_str("the state of leases is full: delete values, or send the order without state"),
             Self::NotInState => f.write_str("the order's status does not allow this"),
             Self::Full => f.write_str(
                 "order store is full: close open orders, and use keys that begin with a timestamp; other keys are kept forever",

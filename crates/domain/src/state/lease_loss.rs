@@ -43,6 +43,7 @@ impl State {
         }
 
         self.trading_touched.records |= self.trading.lease_losses != before;
+        self.follow_grants(end);
     }
 
     /// Returns whether the cluster may cancel a strategy's orders for its lost lease. Below feature level 6 the log has no timer,

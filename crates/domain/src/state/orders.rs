@@ -257,6 +257,7 @@ impl State {
         }
 
         self.keep_replaced_order(order);
+        self.follow_unsaved(order);
         self.follow_position(&position);
     }
 

@@ -6,7 +6,7 @@
 
 use super::State;
 use super::orders::refused;
-use crate::orders::command::{OrderAnswer, Replace, Submit};
+use crate::orders::command::{BotState, OrderAnswer, Replace, Submit};
 use crate::orders::id::OrderId;
 use crate::orders::intent::Intent;
 use crate::orders::order::{Chain, Order, Sender};
@@ -21,7 +21,7 @@ use crate::{Answer, Position, Refusal, Serial, level};
 
 impl State {
     pub(super) fn replace_order(&mut self, at: Position, replace: Replace) -> Result<Answer, Refusal> {
-        let Replace { cancel: id, submit: Submit { intent, sender, wall_ms, .. } } = replace;
+        let Replace { cancel: id, submit: Submit { intent, sender, wall_ms, state, .. } } = replace;
         let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
         let mut intent = self.desk().sized(intent, wall_ms);
         match self.known(&intent) {
@@ -38,11 +38,11 @@ impl State {
         }
 
         if self.can_be_made_reducing(&intent) {
-            let (_, as_entry) = self.check_replacement(at, &old, &intent, sender, wall_ms);
+            let (_, as_entry) = self.check_replacement(at, &old, &intent, (sender, wall_ms), &state);
             intent.options.made_reducing = as_entry.is_err();
         }
 
-        let (overlap, checked) = self.check_replacement(at, &old, &intent, sender, wall_ms);
+        let (overlap, checked) = self.check_replacement(at, &old, &intent, (sender, wall_ms), &state);
         let valuation = match checked {
             Ok(valuation) => valuation,
             Err(reasons) => {
@@ -81,8 +81,8 @@ impl State {
         at: Position,
         old: &Order,
         intent: &Intent,
-        sender: Sender,
-        wall_ms: i64,
+        (sender, wall_ms): (Sender, i64),
+        state: &BotState,
     ) -> (Overlap, Checked) {
         let replaced = old.intent().expect("an external order is not replaced");
         let lease = self.lease_of(&intent.lease);
@@ -91,6 +91,7 @@ impl State {
             let checked = self.check_with_waivers((intent, overlap), &request, |request| {
                 self.desk().replace(replaced, overlap, intent, request)
             });
+            let checked = self.with_saved_state((intent, overlap), state, checked);
             let valuation = self.with_agreement(self.with_key_store(intent, overlap, checked))?;
 
             // Unless the replacement is conditional, its cancel goes ahead whatever becomes of the new order.

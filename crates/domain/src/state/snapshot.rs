@@ -26,6 +26,7 @@ impl State {
             traces.feed(&mut hasher);
         }
         self.scripts.feed(&mut hasher);
+        self.lease_states.feed(&mut hasher);
         hasher.u64(self.outcomes.len() as u64).u128(self.outcomes.sum().get());
         self.members.feed(&mut hasher);
         self.tenures.feed(&mut hasher);
@@ -68,6 +69,7 @@ impl State {
             trading: self.trading_records(),
             orders: self.orders.iter().cloned().collect(),
             watermarks: self.orders.tombstones.watermarks.clone(),
+            lease_states: self.lease_states.iter().map(|(key, value)| (key.clone(), value.clone())).collect(),
             access: self.access.clone(),
             reliability: self.reliability.clone(),
             ..self.single()
@@ -115,6 +117,7 @@ impl State {
             failures,
             releases,
             protection,
+            bots,
             configuration: _,
         } = &self.trading;
         TradingRecords {
@@ -133,6 +136,7 @@ impl State {
             failures: failures.clone(),
             releases: releases.clone(),
             protection: protection.clone(),
+            bots: bots.clone(),
         }
     }
 
@@ -156,6 +160,9 @@ impl State {
         for (key, entry) in image.keys {
             state.keys.insert(key, entry);
         }
+        for (key, value) in image.lease_states {
+            state.lease_states.insert(key, value);
+        }
         if let Some(Configured { tag, configuration }) = image.configured {
             state.tag = Some(tag);
             state.trading.configuration = configuration;
@@ -176,6 +183,7 @@ impl State {
             failures,
             releases,
             protection,
+            bots,
         } = image.trading;
         let configuration = state.trading.configuration;
         state.trading = Trading {
@@ -195,6 +203,7 @@ impl State {
             failures,
             releases,
             protection,
+            bots,
         };
         for order in image.orders {
             state.restore_order(order);
@@ -228,6 +237,7 @@ impl State {
         self.history.sealed_touched.track(everything);
         self.history.tail_touched.track(everything);
         self.scripts.touched.track(everything);
+        self.lease_states.touched.track(everything);
         self.orders.touched.track(everything);
         self.orders.tombstones.touched.track(everything);
         self.orders.tombstones.watermarks_touched.track(everything);
@@ -246,6 +256,7 @@ impl State {
         self.history.sealed_touched.add_to(&mut extent);
         self.history.tail_touched.add_to(&mut extent);
         self.scripts.touched.add_to(&mut extent);
+        self.lease_states.touched.add_to(&mut extent);
         self.orders.touched.add_to(&mut extent);
         self.orders.tombstones.touched.add_to(&mut extent);
         self.orders.tombstones.watermarks_touched.add_to(&mut extent);
@@ -267,7 +278,7 @@ impl State {
         let access = std::mem::take(&mut self.access_touched).then(|| self.access.clone());
         let reliability = std::mem::take(&mut self.reliability_touched).then(|| self.reliability.clone());
         let single = self.single();
-        let Self { keys, outcomes, tenures, history, scripts, orders, .. } = self;
+        let Self { keys, outcomes, tenures, history, scripts, orders, lease_states, .. } = self;
         let sealed = history.sealed_touched.take();
         let watermarks = orders.tombstones.watermarks_touched.take();
         let audits = history.tail_touched.take();
@@ -287,6 +298,7 @@ impl State {
             removed_order_bytes_max: touched.removed_order_bytes_max,
             tombstones: rows(orders.tombstones.touched.take(), |key| orders.tombstones.get(key).cloned()),
             watermarks: rows(watermarks, |strategy| orders.tombstones.watermarks.get(strategy).copied()),
+            lease_states: rows(lease_states.touched.take(), |key| lease_states.get(key).cloned()),
             counts: RowCounts {
                 keys: keys.len(),
                 outcomes: outcomes.len(),
@@ -297,6 +309,7 @@ impl State {
                 orders: orders.len(),
                 tombstones: orders.tombstone_count(),
                 watermarks: orders.tombstones.watermarks.len(),
+                lease_states: lease_states.len(),
             },
             single,
         }))

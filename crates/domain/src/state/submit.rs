@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::State;
 use crate::history::HistoryEvent;
 use crate::limits::HOLD_MS_MAX;
-use crate::orders::command::{OrderAnswer, Submit, SubmitOco};
+use crate::orders::command::{BotState, OrderAnswer, Submit, SubmitOco};
 use crate::orders::id::OrderId;
 use crate::orders::intent::Intent;
 use crate::orders::oco::Oco;
@@ -25,6 +25,7 @@ struct Submission {
     legs: Vec<Intent>,
     sender: Sender,
     wall_ms: i64,
+    state: BotState,
 }
 
 /// Valuation of each leg, or every reason against any of them.
@@ -57,7 +58,10 @@ impl State {
         present: TermAndTime,
         wall_ms: i64,
     ) -> Vec<Reason> {
-        let submission = self.prepared(present, Submission { legs: vec![intent], sender, wall_ms });
+        let submission = self.prepared(
+            present,
+            Submission { legs: vec![intent], sender, wall_ms, state: BotState::default() },
+        );
         self.check_new(present, &submission).err().unwrap_or_default()
     }
 
@@ -67,7 +71,8 @@ impl State {
             return Err(Refusal::TooLarge);
         }
 
-        let submission = self.prepared(self.present(at), Submission { legs, sender: submit.sender, wall_ms });
+        let submission = Submission { legs, sender: submit.sender, wall_ms, state: submit.state.clone() };
+        let submission = self.prepared(self.present(at), submission);
         let stops = self.stops_in_the_way(&submission.legs[0]);
         let key = PositionKey::of(&submission.legs[0]);
         let answer =
@@ -124,7 +129,7 @@ impl State {
             }
         };
 
-        let Submission { legs, sender, wall_ms } = submission;
+        let Submission { legs, sender, wall_ms, .. } = submission;
         for (order, leg) in orders.iter_mut().zip(legs) {
             order.renew(leg);
         }
@@ -216,23 +221,27 @@ impl State {
         submission: &Submission,
         check_more: impl Fn(&Intent, Checked) -> Checked,
     ) -> CheckedLegs {
-        let Submission { legs, sender, wall_ms } = submission;
+        let Submission { legs, sender, wall_ms, state } = submission;
         let lease = self.lease_of(&legs[0].lease);
         let request = self.request(present, *sender, lease.as_ref(), *wall_ms);
+        let check_rest = |leg: &Intent, checked| {
+            let checked = self.with_saved_state((leg, submission.overlap()), state, checked);
+            check_more(leg, self.with_agreement(checked))
+        };
 
         let [stop, target] = legs.as_slice() else {
             let order = &legs[0];
             let checked = self.check_with_waivers((order, Overlap::None), &request, |request| {
                 self.desk().submit(order, request)
             });
-            return Ok(vec![check_more(order, self.with_agreement(checked))?]);
+            return Ok(vec![check_rest(order, checked)?]);
         };
 
         let check = |leg, other| {
             let checked = self.check_with_waivers((leg, submission.overlap()), &request, |request| {
                 self.desk().submit_leg(leg, other, request)
             });
-            check_more(leg, self.with_agreement(checked))
+            check_rest(leg, checked)
         };
         let faults = Oco::faults(stop, target);
         match [check(stop, target), check(target, stop)] {

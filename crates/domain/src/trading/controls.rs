@@ -72,6 +72,8 @@ pub enum Control {
     ReduceOnly,
     /// A symbol that is closed only because the outcome of an order is unknown.
     UnknownOrder,
+    /// An unclaimed order in the symbol, or state files that are not saved.
+    SavedState,
     /// The cancels for a kill switch or a lost lease.
     MassCancel,
 }
@@ -119,9 +121,12 @@ impl Control {
             | Self::PriceCollar
             | Self::SharedPosition => [Applies, Applies, Applies],
             Self::Size => [Applies, ByLimitExits, ByLimitExits],
-            Self::Position | Self::DailyLoss | Self::LongOnly | Self::ReduceOnly | Self::UnknownOrder => {
-                [Applies, Passes, Passes]
-            }
+            Self::Position
+            | Self::DailyLoss
+            | Self::LongOnly
+            | Self::ReduceOnly
+            | Self::UnknownOrder
+            | Self::SavedState => [Applies, Passes, Passes],
             Self::MassCancel => [Applies, Applies, ByKeepStops],
         }
     }
@@ -155,6 +160,7 @@ words! {
         LongOnly => "`long_only`",
         ReduceOnly => "the mode `reduce-only`, the flag `reduce_only`",
         UnknownOrder => "a symbol that is closed for an unknown order",
+        SavedState => "an unclaimed order, state files that are not saved",
         MassCancel => "cancels for a kill switch or a lost lease",
     }
     Effect {

@@ -14,7 +14,7 @@
 //! * Futures: [`futures`] has what only futures accounts have: settings, findings of symbols, income and margin.
 //! * Protection: [`reserve`] keeps room in full stores, [`lease_loss`] times the absence of a bot, [`incident`] remembers events
 //!   for `status`, [`failures`] counts valid orders that fail, and [`delayed_switch`] keeps a late kill switch from undoing a release.
-//!   [`protection`] records what became of stops and exits.
+//!   [`protection`] records what became of stops and exits, and [`bots`] what became of grants.
 //! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`desk`] joins them with the open orders.
 //!   [`exit`] classifies an order, [`controls`] lists which control applies to its class, and [`check`] decides whether it may be
 //!   sent. [`before_level_6`] has the rules that old logs need.
@@ -26,6 +26,7 @@ mod accounting;
 pub mod balance;
 mod before_level_6;
 pub mod block;
+pub mod bots;
 pub mod breaker;
 pub mod check;
 pub mod command;

@@ -11,6 +11,7 @@ use crate::orders::reason::Mode;
 use crate::trading::account::{Account, OnDifference};
 use crate::trading::balance::Balances;
 use crate::trading::block::{BlockCause, TradingBlock};
+use crate::trading::bots::Bots;
 use crate::trading::breaker::{Breaker, Phase};
 use crate::trading::configuration::{Configuration, Day, Draft, Problem};
 use crate::trading::counters::Counters;
@@ -55,6 +56,7 @@ pub struct Trading {
     pub failures: Failures,
     pub releases: Releases,
     pub protection: Protection,
+    pub bots: Bots,
 }
 
 impl Trading {
@@ -85,6 +87,9 @@ impl Trading {
 
         self.breakers.retain(|id, _| new.venue(id).is_some());
         self.protection.exit_clocks.retain(|id, _| new.strategy(id).is_some());
+        self.bots
+            .unsaved
+            .retain(|_, order| order.position.holder.strategy().is_some_and(|id| new.strategy(id).is_some()));
         self.counters.drop_unconfigured(&new);
         self.market_prices.drop_unconfigured(&new);
 
@@ -287,6 +292,7 @@ impl Trading {
             failures,
             releases,
             protection,
+            bots,
         } = self;
 
         configuration.feed(hasher);
@@ -314,6 +320,7 @@ impl Trading {
         }
         feed_incidents(incidents, hasher);
         protection.feed(hasher);
+        bots.feed(hasher);
         reserves.feed(hasher);
         failures.feed(hasher);
         releases.feed(hasher);

@@ -6,12 +6,13 @@
 //! | `terms`, `oco`, `place`, `quote` | the parameters of an order and of a list; their placement; orders by quote quantity |
 //! | `cancel`, `query` | cancels and replacements; queries of orders and lists |
 //! | `changes`, `json` | the events of orders; Binance's formats |
-//! | `wallet`, `rules` | the routes below `/sapi`; the rules of a symbol |
+//! | `wallet`, `own_coins`, `rules` | the routes below `/sapi`; the strategy's part of the balances; the rules of a symbol |
 
 mod cancel;
 mod changes;
 mod json;
 mod oco;
+mod own_coins;
 mod place;
 mod query;
 mod quote;
@@ -46,6 +47,7 @@ pub(crate) static DIALECT: Dialect = Dialect {
     // All strategies of an account share its balances.
     own_part: |event, _| Some(event),
 
+    ping_path: "/api/v3/ping",
     hosts: HOSTS,
     public_weight_max: SPOT_PUBLIC_WEIGHT_MAX,
     tighten: rules::tighten,

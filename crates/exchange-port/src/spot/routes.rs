@@ -9,7 +9,9 @@ use self::Handling::{
     Place, PlaceList, PlaceOlderList, PublicOrEmpty, Query, QueryList, Relay, RelayUnsigned, Replace, Test,
     Trades, UserAssets,
 };
-use super::wallet::{self, ACCOUNT_STATUS, KEY_PERMISSIONS, SYSTEM_STATUS, TRADING_STATUS, USER_ASSETS};
+use super::wallet::{
+    self, ACCOUNT_STATUS, ALL_COINS, KEY_PERMISSIONS, SYSTEM_STATUS, TRADING_STATUS, USER_ASSETS,
+};
 use super::{cancel, json, oco, place, query, terms};
 use crate::Port;
 use crate::refusal::Refusal;
@@ -40,7 +42,7 @@ pub(super) const ROUTES: &[Route] = &[
     Route("GET", COMMISSION, "account.commission", Spot(Relay), &[SYMBOL]),
     Route("GET", "/api/v3/rateLimit/order", "account.rateLimits.orders", Spot(Relay), &[]),
     Route("GET", "/sapi/v1/asset/tradeFee", "", Spot(Relay), &[SYMBOL]),
-    Route("GET", "/sapi/v1/capital/config/getall", "", Spot(Relay), &[]),
+    Route("GET", ALL_COINS, "", Spot(Relay), &[]),
     Route("GET", ACCOUNT_STATUS, "", Spot(Relay), &[]),
     Route("GET", TRADING_STATUS, "", Spot(Relay), &[]),
     Route("GET", "/sapi/v1/margin/allPairs", "", Spot(RelayUnsigned), &[SYMBOL]),
@@ -143,10 +145,14 @@ impl Handling {
             OpenLists => query::open_lists(port).into(),
             AllLists => query::all_lists(port, params, deadline).await?.into(),
             Relay | RelayUnsigned => {
-                wallet::or_empty(path, port.relay(path, relayed(params), deadline).await?)
+                let reply = wallet::or_empty(path, port.relay(path, relayed(params), deadline).await?);
+                port.narrowed(path, reply, deadline).await?
             }
             KeyPermissions => wallet::key_permissions(port, deadline).await?,
-            UserAssets => wallet::user_assets(port, relayed(params), deadline).await?,
+            UserAssets => {
+                let reply = wallet::user_assets(port, relayed(params), deadline).await?;
+                port.narrowed(path, reply, deadline).await?
+            }
             // The listen key lasts as long as the port, so a request to extend or close it does nothing.
             ListenKey if params.has("listenKey") => json!({}).into(),
             ListenKey => json!({"listenKey": port.key.listen_key}).into(),

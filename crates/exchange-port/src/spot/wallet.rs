@@ -21,6 +21,7 @@ pub(super) const SYSTEM_STATUS: &str = "/sapi/v1/system/status";
 pub(super) const ACCOUNT_STATUS: &str = "/sapi/v1/account/status";
 pub(super) const TRADING_STATUS: &str = "/sapi/v1/account/apiTradingStatus";
 pub(super) const KEY_PERMISSIONS: &str = "/sapi/v1/account/apiRestrictions";
+pub(super) const ALL_COINS: &str = "/sapi/v1/capital/config/getall";
 pub(super) const USER_ASSETS: &str = "/sapi/v3/asset/getUserAsset";
 
 const NOT_FOUND: u16 = 404;

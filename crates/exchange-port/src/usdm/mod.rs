@@ -54,6 +54,7 @@ pub(crate) static DIALECT: Dialect = Dialect {
     account_event: account::event,
     own_part: account::own_part_of_event,
 
+    ping_path: "/fapi/v1/ping",
     hosts: HOSTS,
     public_weight_max: USDM_PUBLIC_WEIGHT_MAX,
     tighten: rules::tighten,

@@ -93,7 +93,13 @@ impl Cluster {
             Event::Release(lease) => return release(lease, false),
             Event::Submit(request) => {
                 let intent = intent(&request, parsed(&format!("o{}", request.label)), model);
-                OrderAction::Submit(Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None })
+                OrderAction::Submit(Submit {
+                    intent,
+                    sender: Sender::Cluster,
+                    hold_ms: 0,
+                    wall_ms: None,
+                    state: Default::default(),
+                })
             }
             Event::Amend(amendment) => {
                 let lease = model.orders[&amendment.order].request.position.lease();

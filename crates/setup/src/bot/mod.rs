@@ -17,7 +17,7 @@ use anyhow::Result;
 use cli_common::failure::Failure;
 use cli_common::output::Format;
 use serde::{Deserialize, Serialize};
-use tenure_client::TTL_MIN;
+use tenure_client::{TTL_MIN, WATCHDOG_MIN};
 
 pub(crate) use self::install::installation;
 use self::login::Login;
@@ -47,7 +47,7 @@ pub struct Bot {
     #[arg(long, value_parser = humantime::parse_duration, default_value = "10s")]
     ttl: Duration,
     /// The bot acquires the lease itself, as with `Client.lease` in Python: run it without `lease exec`.
-    #[arg(long, conflicts_with_all = ["ttl", "exchange_port"])]
+    #[arg(long, conflicts_with_all = ["ttl", "exchange_port", "watchdog", "state_file"])]
     own_lease: bool,
     /// Serve the API of Binance to the bot at 127.0.0.1:PORT. 0 takes a free port.
     #[arg(long, value_name = "PORT")]
@@ -55,6 +55,18 @@ pub struct Bot {
     /// Also set the variables that this bot needs.
     #[arg(long, requires = "exchange_port", value_parser = ["freqtrade", "nautilus"], ignore_case = true)]
     preset: Option<String>,
+    /// On Spot, show the bot only the strategy's position in each coin that it trades.
+    #[arg(long, requires = "exchange_port")]
+    own_balances: bool,
+    /// Let the standby take over if the bot gives no sign of life for this long.
+    #[arg(long, value_parser = humantime::parse_duration, value_name = "TIME")]
+    watchdog: Option<Duration>,
+    /// Take the success of this shell command as the sign of life.
+    #[arg(long, value_name = "COMMAND", requires = "watchdog")]
+    check: Option<String>,
+    /// Make this file of the bot follow the lease. A relative path begins in the bot's own directory. Repeatable.
+    #[arg(long, value_name = "PATH")]
+    state_file: Vec<String>,
     /// Program to run, with its arguments. Paths are those on the bot's machines.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<String>,
@@ -93,6 +105,7 @@ pub(crate) fn run(bot: &Bot, format: Format) -> Result<()> {
         "install it on two machines: the first holds the lease {} and trades, and the second is the standby",
         bot.name
     ));
+    notes.extend(bot.advice());
     let next = vec![
         format!("scp -r {} root@MACHINE:", shell::path(&folder.path(&directory))),
         format!("ssh root@MACHINE tenure setup install {}", bot.name),
@@ -112,6 +125,11 @@ impl Bot {
                 "--ttl must be at least {}",
                 humantime::format_duration(TTL_MIN)
             )));
+        }
+
+        if self.watchdog.is_some_and(|timeout| timeout < WATCHDOG_MIN) {
+            let min = humantime::format_duration(WATCHDOG_MIN);
+            return Err(Failure::usage(format!("--watchdog must be at least {min}")));
         }
 
         // The unit has a working directory of its own, and no shell.
@@ -145,7 +163,35 @@ impl Bot {
         if let Some(preset) = &self.preset {
             launcher += &format!(" --preset {preset}");
         }
-        launcher.split(' ').chain(["--"]).map(str::to_owned).chain(self.command.clone()).collect()
+        if self.own_balances {
+            launcher += " --own-balances";
+        }
+        if let Some(timeout) = self.watchdog {
+            launcher += &format!(" --watchdog {}ms", timeout.as_millis());
+        }
+
+        // These values can contain spaces.
+        let mut words = Vec::from_iter(launcher.split(' ').map(str::to_owned));
+        words.extend(self.check.iter().map(|command| format!("--check={command}")));
+        words.extend(self.state_file.iter().map(|path| format!("--state-file={path}")));
+
+        words.push("--".to_owned());
+        words.extend(self.command.clone());
+        words
+    }
+
+    /// Returns advice if Freqtrade lacks a flag without which its standby does not take over.
+    fn advice(&self) -> Vec<String> {
+        let is_freqtrade =
+            self.preset.as_ref().is_some_and(|preset| preset.eq_ignore_ascii_case("freqtrade"));
+        let mut advice = Vec::new();
+        if is_freqtrade && self.state_file.is_empty() {
+            advice.push("add --state-file tradesv3.sqlite, or share a database: else the standby buys the open trades again".into());
+        }
+        if is_freqtrade && self.watchdog.is_none() {
+            advice.push("add --watchdog 20s: else a Freqtrade that hangs keeps the lease".into());
+        }
+        advice
     }
 
     /// Returns the reason of its changes, for the audit history.

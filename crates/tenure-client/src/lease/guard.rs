@@ -3,21 +3,23 @@
 //! The guard compares its deadline with the clock itself, so it is right also while the task does not run. Both read the clock under
 //! the lock of the state: no late answer can extend a lease that was seen as lost.
 
+use std::convert::Infallible;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use super::renewals::{Next, Renewals};
-use super::{LeaseOptions, no_answer};
+use super::watchdog::Watchdog;
+use super::{LeaseOptions, no_answer, reports};
 use crate::failover::{Hedge, Nodes};
-use crate::limits::CALL_TIMEOUT;
-use crate::{BootTime, Client, Error, request_id, v1};
+use crate::limits::{CALL_TIMEOUT, REPORT_INTERVAL};
+use crate::{BootTime, Client, Error, Reason, request_id, v1};
 
 /// A held lease. A task renews it after a third of its TTL, and asks the next node whenever one is silent.
 ///
@@ -37,7 +39,8 @@ pub enum LeaseLost {
     /// The validity has passed: the cluster was unreachable, or this process was suspended.
     #[error("no renewal succeeded in time")]
     Overdue,
-    /// The cluster has refused a renewal: the lease is free, or held under another token.
+    /// The lease is free, or held under another token: the cluster has refused a renewal, or the guard has given the lease up for
+    /// its watchdog or a hand-over.
     #[error("{}", .0.message())]
     Refused(Status),
 }
@@ -46,6 +49,10 @@ struct Grant {
     nodes: Arc<Nodes>,
     options: LeaseOptions,
     token: u64,
+    state: watch::Sender<State>,
+    watchdog: Option<Watchdog>,
+    /// Set when the guard gives the lease up: whether that is a failure of the bot.
+    given_up: OnceLock<bool>,
 }
 
 struct State {
@@ -59,8 +66,9 @@ impl LeaseGuard {
     pub(super) fn start(nodes: Arc<Nodes>, options: LeaseOptions, token: u64, sent: BootTime) -> Self {
         let (tx, state) =
             watch::channel(State { valid_until: sent + options.validity(), loss: LeaseLost::Overdue });
-        let grant = Arc::new(Grant { nodes, options, token });
-        Self { task: tokio::spawn(grant.clone().keep(sent, tx)), grant, state }
+        let watchdog = options.watchdog.map(Watchdog::new);
+        let grant = Arc::new(Grant { nodes, options, token, state: tx, watchdog, given_up: OnceLock::new() });
+        Self { task: tokio::spawn(grant.clone().hold(sent)), grant, state }
     }
 
     /// Returns the name of the lease.
@@ -82,6 +90,26 @@ impl LeaseGuard {
     /// Fails if the lease is lost. It reads the clock and does no I/O.
     pub fn check(&self) -> Result<(), LeaseLost> {
         self.state.borrow().check().map(drop)
+    }
+
+    /// Gives the [watchdog](LeaseOptions::with_watchdog) a sign of life, and fails if the lease is lost. It does no I/O.
+    ///
+    /// Call it where the bot has saved its state and could end. If an operator has asked for a hand-over, the lease is lost here,
+    /// and released in the background. A program that then ends must await [`Self::release`] first.
+    pub fn alive(&self) -> Result<(), LeaseLost> {
+        if let Some(watchdog) = &self.grant.watchdog {
+            watchdog.note_sign();
+            if watchdog.is_asked_to_give_way() {
+                self.grant.give_up("an operator has asked for a hand-over", false);
+            }
+        }
+        self.check()
+    }
+
+    /// Awaits a future during which the bot counts as alive, such as an order that must outlast a failover or a kill switch.
+    pub async fn waiting<T>(&self, future: impl Future<Output = T>) -> T {
+        let _wait = self.grant.watchdog.as_ref().map(Watchdog::begin_wait);
+        future.await
     }
 
     /// Waits until the lease is lost. Cancel safe: use it in `select!` beside the work that needs the lease.
@@ -122,18 +150,16 @@ impl LeaseGuard {
 
     async fn free(self, failed: bool) -> Result<(), Error> {
         self.task.abort();
-        let Grant { nodes, options, token } = &*self.grant;
-        let (name, holder) = (options.name.clone(), options.holder.clone());
-        let request = &v1::ReleaseRequest { name, holder, token: *token, request_id: request_id(), failed };
-        let call = |node| async move { Client::leases(node).release(request.clone()).await };
-        let asking = nodes.hedged(Hedge::AnyNode { pause: options.retry_after() }, call);
-        timeout(CALL_TIMEOUT, asking).await.map_err(|_| no_answer())?.map(drop)
+        self.grant.release(self.grant.given_up.get().copied().unwrap_or(failed)).await
     }
 }
 
 impl Drop for LeaseGuard {
     fn drop(&mut self) {
-        self.task.abort();
+        // The task of a lease that was given up renews nothing, and ends after its release.
+        if self.grant.given_up.get().is_none() {
+            self.task.abort();
+        }
     }
 }
 
@@ -147,18 +173,82 @@ impl fmt::Debug for LeaseGuard {
 }
 
 impl State {
+    fn is_refused(&self) -> bool {
+        matches!(self.loss, LeaseLost::Refused(_))
+    }
+
     fn check(&self) -> Result<BootTime, LeaseLost> {
         if BootTime::now() < self.valid_until { Ok(self.valid_until) } else { Err(self.loss.clone()) }
     }
 }
 
 impl Grant {
+    /// Keeps the lease until it is lost. If the guard has given it up, releases it.
+    async fn hold(self: Arc<Self>, granted: BootTime) {
+        let Some(watchdog) = &self.watchdog else { return self.keep(granted).await };
+
+        let mut state = self.state.subscribe();
+        tokio::select! {
+            () = self.keep(granted) => {}
+            never = self.report(watchdog) => match never {},
+            timeout = watchdog.expired() => self.give_up(&format!("the bot has given no sign of life for {timeout:?}"), true),
+            _ = state.wait_for(State::is_refused) => {}
+        }
+
+        // If this fails, the lease expires.
+        if let Some(has_failed) = self.given_up.get() {
+            let _ = self.release(*has_failed).await;
+        }
+    }
+
+    /// Reports the bot's silence, and notes a request to hand the lease over.
+    async fn report(&self, watchdog: &Watchdog) -> Infallible {
+        loop {
+            let silence_ms = u64::try_from(watchdog.silence().as_millis()).ok();
+            let report = v1::HolderReport { silence_ms, ..Default::default() };
+
+            let answer = reports::send(&self.nodes, &self.options.name, self.token, report).await;
+            if answer.is_ok_and(|answer| answer.hand_over) {
+                watchdog.ask_to_give_way();
+
+                // A node answers at once from now on.
+                sleep(REPORT_INTERVAL).await;
+            }
+        }
+    }
+
+    fn give_up(&self, why: &str, has_failed: bool) {
+        self.given_up.get_or_init(|| has_failed);
+        self.lose(Reason::Expired.status(format!("the lease was given up: {why}")));
+    }
+
+    /// Marks the lease as lost from now on. The first reason stays.
+    fn lose(&self, refusal: Status) {
+        self.state.send_if_modified(|state| {
+            let is_first = !state.is_refused();
+            if is_first {
+                let valid_until = state.valid_until.min(BootTime::now());
+                *state = State { valid_until, loss: LeaseLost::Refused(refusal) };
+            }
+            is_first
+        });
+    }
+
+    async fn release(&self, failed: bool) -> Result<(), Error> {
+        let Self { nodes, options, token, .. } = self;
+        let (name, holder) = (options.name.clone(), options.holder.clone());
+        let request = &v1::ReleaseRequest { name, holder, token: *token, request_id: request_id(), failed };
+
+        let call = |node| async move { Client::leases(node).release(request.clone()).await };
+        let asking = nodes.hedged(Hedge::AnyNode { pause: options.retry_after() }, call);
+        timeout(CALL_TIMEOUT, asking).await.map_err(|_| no_answer())?.map(drop)
+    }
+
     /// Renews the lease until it is lost.
-    async fn keep(self: Arc<Self>, granted: BootTime, state: watch::Sender<State>) {
-        let grant = &*self;
-        let mut renewals = Renewals::new(&grant.options, granted);
+    async fn keep(&self, granted: BootTime) {
+        let mut renewals = Renewals::new(&self.options, granted);
         let mut attempts = FuturesUnordered::new();
-        let mut turns = grant.nodes.turns().cycle();
+        let mut turns = self.nodes.turns().cycle();
         loop {
             let now = BootTime::now();
             let until = match renewals.next(now) {
@@ -167,7 +257,7 @@ impl Grant {
                 Next::Renew => {
                     renewals.has_sent(now);
                     let index = turns.next().expect("a node has granted the lease");
-                    attempts.push(async move { (now, grant.renew(index).await) });
+                    attempts.push(async move { (now, self.renew(index).await) });
                     continue;
                 }
             };
@@ -178,25 +268,25 @@ impl Grant {
             };
             match answer {
                 Ok(()) => {
-                    let is_extended = state.send_if_modified(|state| {
-                        let extends = renewals.has_succeeded(sent, BootTime::now());
-                        state.valid_until = renewals.valid_until();
+                    let is_extended = self.state.send_if_modified(|state| {
+                        let extends = !state.is_refused() && renewals.has_succeeded(sent, BootTime::now());
+                        if extends {
+                            state.valid_until = renewals.valid_until();
+                        }
                         extends
                     });
                     if is_extended {
                         attempts.clear();
-                        turns = grant.nodes.turns().cycle();
+                        turns = self.nodes.turns().cycle();
                     }
                 }
                 Err(ref error @ Error::Refused { ref status }) if error.is_lease_lost() => {
-                    let valid_until = renewals.valid_until().min(BootTime::now());
-                    state.send_replace(State { valid_until, loss: LeaseLost::Refused(status.clone()) });
-                    return;
+                    return self.lose(status.clone());
                 }
                 Err(error) => {
                     let why = error.status().map(Status::message);
                     tracing::warn!(
-                        lease = grant.options.name,
+                        lease = self.options.name,
                         why,
                         "a renewal has an unknown outcome; retrying"
                     );

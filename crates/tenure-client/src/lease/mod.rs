@@ -6,11 +6,15 @@
 //! - A renewal with an unknown outcome counts neither as success nor as loss.
 //! - A guard that has reported its lease as lost never becomes valid again.
 //!
-//! Read in this order: [`options`] and [`renewals`] (deadlines, without I/O), then [`guard`].
+//! Read in this order: [`options`] and [`renewals`] (deadlines, without I/O), then [`guard`] with its [`watchdog`] and
+//! [`reports`], and [`state`].
 
 mod guard;
 mod options;
 mod renewals;
+mod reports;
+mod state;
+mod watchdog;
 
 use std::time::Duration;
 
@@ -83,11 +87,19 @@ impl Client {
     /// Waits for a held lease as its standby: the nodes list `holder` for as long as this runs. It writes nothing to the log, and
     /// returns when the next attempt to acquire the lease is due: it is free, or no node can say.
     pub async fn stand_by(&self, held: &v1::Lease, holder: &str) {
-        let request = &v1::StandByRequest { name: held.name.clone(), holder: holder.into() };
+        self.stand_by_as(held, |_| v1::Standby { holder: holder.into(), ..Default::default() }).await;
+    }
+
+    /// Does the same as [`Self::stand_by`] for a standby that reports its condition. `describe` returns that for each
+    /// announcement, and gets the lease as it was seen last.
+    pub async fn stand_by_as(&self, held: &v1::Lease, mut describe: impl FnMut(&v1::Lease) -> v1::Standby) {
+        let mut lease = held.clone();
         loop {
+            let v1::Standby { holder, unfit, reaches_exchange } = describe(&lease);
+            let request = &v1::StandByRequest { name: held.name.clone(), holder, unfit, reaches_exchange };
             let call = |node| async move { Self::leases(node).stand_by(request.clone()).await };
             let asking = self.lease_nodes.hedged(Hedge::AnyNode { pause: STAND_BY_RETRY_AFTER }, call);
-            let lease = match timeout(ACQUIRE_PAUSE_MAX, asking).await {
+            lease = match timeout(ACQUIRE_PAUSE_MAX, asking).await {
                 Ok(Ok(answer)) => answer.lease.unwrap_or_default(),
                 // A node before 0.4.0 lists no standbys.
                 Ok(Err(_)) => return self.wait_to_acquire(held).await,

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::Error;
-use crate::limits::{HEDGE_AFTER, TTL_MIN};
+use crate::limits::{HEDGE_AFTER, TTL_MIN, WATCHDOG_MIN};
 
 /// Fraction of the TTL reserved for clock drift. A lease of T is not granted to another holder before T·(1 − 0.001), and the
 /// local clock may be slow by as much again: the kernel slews it by up to 0.05 %.
@@ -27,6 +27,7 @@ pub struct LeaseOptions {
     pub(super) holder: String,
     pub(super) ttl_ms: u64,
     pub(super) take_over: bool,
+    pub(super) watchdog: Option<Duration>,
     margin: Duration,
 }
 
@@ -34,7 +35,14 @@ impl LeaseOptions {
     /// `holder` must be unique to this process. `ttl` must be at least [`TTL_MIN`]; a lease of 10 s outlasts an election.
     pub fn new(name: impl Into<String>, holder: impl Into<String>, ttl: Duration) -> Self {
         let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
-        Self { name: name.into(), holder: holder.into(), ttl_ms, take_over: false, margin: Duration::ZERO }
+        Self {
+            name: name.into(),
+            holder: holder.into(),
+            ttl_ms,
+            take_over: false,
+            watchdog: None,
+            margin: Duration::ZERO,
+        }
     }
 
     /// Counts the lease as lost this long before it can expire, to leave the holder time to stop. At most half of the TTL.
@@ -45,6 +53,12 @@ impl LeaseOptions {
     /// Acquires the lease also if this same holder has it, under a new token that fences the old one. For a restarted bot.
     pub fn with_take_over(self) -> Self {
         Self { take_over: true, ..self }
+    }
+
+    /// Gives the lease up when the bot has not called [`alive`](crate::LeaseGuard::alive) for this long, at least [`WATCHDOG_MIN`].
+    /// It then counts as lost, and is released as a failure. Such a holder also obeys `tenure lease hand-over`.
+    pub fn with_watchdog(self, timeout: Duration) -> Self {
+        Self { watchdog: Some(timeout), ..self }
     }
 
     /// Returns the name under which the lease is held.
@@ -64,6 +78,11 @@ impl LeaseOptions {
         }
         if margin > ttl / 2 {
             return Err(Error::Config(format!("margin {margin:?} exceeds half of the TTL of {ttl:?}")));
+        }
+        if let Some(timeout) = self.watchdog.filter(|timeout| *timeout < WATCHDOG_MIN) {
+            return Err(Error::Config(format!(
+                "watchdog {timeout:?} is below the minimum of {WATCHDOG_MIN:?}"
+            )));
         }
         Ok(())
     }

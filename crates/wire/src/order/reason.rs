@@ -86,6 +86,9 @@ impl From<&Reason> for log::Reason {
             Reason::KeyTooOld { watermark_ms } => Kind::KeyTooOld(*watermark_ms),
             Reason::NotInState => Kind::NotInState(PLAIN),
             Reason::Full => Kind::Full(PLAIN),
+            Reason::Unclaimed(order) => Kind::Unclaimed(order.0.0),
+            Reason::StateUnsaved => Kind::StateUnsaved(PLAIN),
+            Reason::StateFull => Kind::StateFull(PLAIN),
             Reason::NodesDiffer => Kind::NodesDiffer(PLAIN),
         };
         Self { reason: Some(kind) }
@@ -148,6 +151,9 @@ impl TryFrom<log::Reason> for Reason {
             Kind::KeyTooOld(watermark_ms) => Self::KeyTooOld { watermark_ms },
             Kind::NotInState(PLAIN) => Self::NotInState,
             Kind::Full(PLAIN) => Self::Full,
+            Kind::Unclaimed(order) => Self::Unclaimed(order_of(order)),
+            Kind::StateUnsaved(PLAIN) => Self::StateUnsaved,
+            Kind::StateFull(PLAIN) => Self::StateFull,
             Kind::NodesDiffer(PLAIN) => Self::NodesDiffer,
         })
     }

@@ -6,6 +6,7 @@ use domain::orders::command::{Authority, Cancel, Replace, Submit};
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::orders::order::Sender;
 
+use crate::bot::{bot_state_of, bot_state_parts};
 use crate::error::{enum_of, required_field};
 use crate::key::token_of;
 use crate::order::{
@@ -114,12 +115,15 @@ pub(crate) fn time_in_force_of(what: &'static str, value: i32) -> Result<Option<
 
 impl From<&Submit> for log::SubmitOrder {
     fn from(submit: &Submit) -> Self {
-        let Submit { intent, sender, hold_ms, wall_ms } = submit;
+        let Submit { intent, sender, hold_ms, wall_ms, state } = submit;
+        let (state, state_files) = bot_state_parts(state);
         Self {
             intent: Some(intent.into()),
             sender: log::Sender::from(*sender).into(),
             hold_ms: *hold_ms,
             wall_ms: *wall_ms,
+            state,
+            state_files: state_files.into(),
         }
     }
 }
@@ -128,12 +132,13 @@ impl TryFrom<log::SubmitOrder> for Submit {
     type Error = DecodeError;
 
     fn try_from(submit: log::SubmitOrder) -> Result<Self, DecodeError> {
-        let log::SubmitOrder { intent, sender, hold_ms, wall_ms } = submit;
+        let log::SubmitOrder { intent, sender, hold_ms, wall_ms, state, state_files } = submit;
         Ok(Self {
             intent: required_field("SubmitOrder.intent", intent)?.try_into()?,
             sender: enum_of::<log::Sender>("SubmitOrder.sender", sender)?.try_into()?,
             hold_ms,
             wall_ms,
+            state: bot_state_of(state, state_files)?,
         })
     }
 }

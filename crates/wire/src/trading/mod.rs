@@ -7,6 +7,7 @@ pub mod action;
 pub mod answer;
 pub mod balance;
 pub mod block;
+mod bots;
 pub mod breaker;
 pub mod configuration;
 pub mod delayed_switch;

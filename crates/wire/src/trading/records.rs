@@ -17,6 +17,7 @@ use crate::order::{decimal_of, decimal_text, parse_stored, parse_stored_option};
 use crate::sorted_rows::ascending_map;
 use crate::trading::balance::{balances_of, balances_row};
 use crate::trading::block::{block_rows, blocks_of};
+use crate::trading::bots::{bots_of, grants_row, hand_over_row, unsaved_order_row};
 use crate::trading::breaker::{breaker_of, breaker_row};
 use crate::trading::delayed_switch::{release_rows, releases_of};
 use crate::trading::failures::{failures_of, failures_rows};
@@ -127,6 +128,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         failures,
         releases,
         protection,
+        bots,
     } = records;
     let Switches { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = switches;
     let Counters { positions, clocks, day, notionals, last_trades, reported_trades } = counters;
@@ -195,6 +197,9 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         lease_losses: lease_losses.iter().map(lease_loss_row).collect(),
         failures: failures_rows(failures),
         releases: release_rows(releases),
+        grants: bots.grants.iter().map(grants_row).collect(),
+        unsaved_orders: bots.unsaved.iter().map(unsaved_order_row).collect(),
+        hand_overs: bots.hand_overs.iter().map(hand_over_row).collect(),
     }
 }
 
@@ -274,6 +279,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         ascending_map("TradingRow.lease_losses", row.lease_losses.into_iter().map(lease_loss_of))?;
     let releases = releases_of(row.releases)?;
     let failures = failures_of(row.failures)?;
+    let bots = bots_of(row.grants, row.unsaved_orders, row.hand_overs)?;
     Ok(TradingRecords {
         switches,
         reconciled,
@@ -290,5 +296,6 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         failures,
         releases,
         protection,
+        bots,
     })
 }

@@ -21,6 +21,7 @@ use proptest::prelude::*;
 use wire::{Payload, log};
 
 mod access;
+mod bots;
 pub(crate) mod futures;
 pub(crate) mod orders;
 mod reliability;
@@ -211,7 +212,8 @@ fn action() -> BoxedStrategy<Action> {
     let transaction = (vec(guard(), 0..4), vec(parts.clone(), 0..4))
         .prop_map(|(guards, actions)| Action::Transaction { guards, actions });
     let access = access::action().prop_map(|action| Action::Access(Box::new(action)));
-    prop_oneof![14 => parts, 6 => cluster, 3 => trading, 2 => access, 2 => transaction].boxed()
+    let bot = bots::action().prop_map(|action| Action::Bot(Box::new(action)));
+    prop_oneof![14 => parts, 6 => cluster, 3 => trading, 2 => access, 2 => bot, 2 => transaction].boxed()
 }
 
 fn side() -> impl Strategy<Value = Side> {
@@ -451,6 +453,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
         vec(orders::tombstone(), 0..4),
         access::access(),
         reliability::reliability(),
+        bots::lease_states(),
     );
     (single, checkpoint, rows, of_trading)
         .prop_map(|(single, checkpoint, rows, of_trading)| {
@@ -458,7 +461,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
             let (keys, outcomes, tenures, sealed, tail, scripts) = rows;
             let scripts: BTreeMap<Sha1, Script> =
                 scripts.into_iter().map(|script| (script.sha(), script)).collect();
-            let (configured, trading, orders, tombstones, access, reliability) = of_trading;
+            let (configured, trading, orders, tombstones, access, reliability, lease_states) = of_trading;
             let tombstones: BTreeMap<StrategyKey, Tombstone> = tombstones.into_iter().collect();
             Image {
                 epoch: Epoch::new(epoch).expect("below 512"),
@@ -477,6 +480,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
                 chain,
                 scripts: scripts.into_values().collect(),
                 scripts_flushed: Serial(flushed),
+                lease_states,
                 configured,
                 trading,
                 orders: in_order(orders),

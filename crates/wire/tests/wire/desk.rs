@@ -286,6 +286,7 @@ pub(crate) fn trading() -> TradingRecords {
         market_prices: MarketPrices::default(),
         profits: Default::default(),
         balances: BTreeMap::new(),
+        bots: Default::default(),
         counters: Counters {
             positions: [(position, name("-1.5"))].into(),
             clocks: [(limit, LogTime::from_ms(5))].into(),

@@ -27,7 +27,13 @@ use crate::desk;
 use crate::format::{batch, hex};
 
 fn submit() -> Submit {
-    Submit { intent: desk::intent(), sender: Sender::Bot, hold_ms: 5, wall_ms: Some(-6) }
+    Submit {
+        intent: desk::intent(),
+        sender: Sender::Bot,
+        hold_ms: 5,
+        wall_ms: Some(-6),
+        state: Default::default(),
+    }
 }
 
 fn report(fact: Fact) -> Report {

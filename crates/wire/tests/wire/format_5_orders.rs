@@ -57,7 +57,7 @@ fn encoding_and_digest_are_unchanged() {
 /// Returns an order command for each place that has a symbol or an asset.
 fn orders_naming(text: &str) -> [OrderAction; 4] {
     let intent = Intent { symbol: name(text), ..desk::intent() };
-    let submit = Submit { intent, sender: Sender::Bot, hold_ms: 0, wall_ms: None };
+    let submit = Submit { intent, sender: Sender::Bot, hold_ms: 0, wall_ms: None, state: Default::default() };
     let (key, fill) = desk::trade();
     let commission = Some(Commission { amount: number("1"), asset: name(text) });
     [

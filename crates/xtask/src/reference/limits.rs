@@ -8,7 +8,7 @@ use super::markdown::{Block, code_list, table, without_item_links};
 use super::source::{Source, doc};
 
 /// Each table: its marker, the crate, and the names of its constants. The other constants tune the internals.
-const TABLES: [(&str, &str, &str); 11] = [
+const TABLES: [(&str, &str, &str); 12] = [
     (
         "keys",
         "domain",
@@ -61,6 +61,12 @@ const TABLES: [(&str, &str, &str); 11] = [
         "scripts",
         "lua",
         "SOURCE_BYTES_MAX TIME MEMORY_BYTES_MAX REQUESTS_MAX RESULT_BYTES_MAX RESULT_DEPTH_MAX",
+    ),
+    (
+        "state",
+        "domain",
+        "STATE_KEY_BYTES_MAX STATE_VALUE_BYTES_MAX STATE_VALUE_BYTES_MIN STATE_CHANGE_BYTES_MAX STATE_CHANGE_KEYS_MAX \
+         LEASE_STATE_BYTES_MAX ALL_STATE_BYTES_MAX EXIT_STATE_BYTES_MAX UNSAVED_ORDERS_MAX ALL_UNSAVED_ORDERS_MAX",
     ),
     (
         "exchange port",

@@ -523,3 +523,27 @@ class Finding(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_symbol", b"_symbol"]) -> typing.Literal["symbol"] | None: ...
 
 global___Finding = Finding
+
+@typing.final
+class StateEntry(google.protobuf.message.Message):
+    """A part of a change to the state of a lease. Since 0.5.0."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    KEY_FIELD_NUMBER: builtins.int
+    VALUE_FIELD_NUMBER: builtins.int
+    key: builtins.str
+    """1 to 512 bytes. Keys that begin with `tenure:` hold state files."""
+    value: builtins.bytes
+    """At most 65536 bytes. Unset: the value is deleted."""
+    def __init__(
+        self,
+        *,
+        key: builtins.str = ...,
+        value: builtins.bytes | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_value", b"_value", "value", b"value"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_value", b"_value", "key", b"key", "value", b"value"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_value", b"_value"]) -> typing.Literal["value"] | None: ...
+
+global___StateEntry = StateEntry

@@ -12,48 +12,71 @@ from google.protobuf.internal import builder as _builder
 _sym_db = _symbol_database.Default()
 
 
+from tenure.v1 import cluster_pb2 as tenure_dot_v1_dot_cluster__pb2
 from tenure.v1 import common_pb2 as tenure_dot_v1_dot_common__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15tenure/v1/lease.proto\x12\ttenure.v1\x1a\x16tenure/v1/common.proto\"\xc5\x01\n\x05Lease\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x06holder\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x12\n\x05token\x18\x03 \x01(\x04H\x01\x88\x01\x01\x12\x13\n\x06ttl_ms\x18\x04 \x01(\x04H\x02\x88\x01\x01\x12\x19\n\x0cremaining_ms\x18\x05 \x01(\x04H\x03\x88\x01\x01\x12$\n\x08standbys\x18\x06 \x03(\x0b\x32\x12.tenure.v1.StandbyB\t\n\x07_holderB\x08\n\x06_tokenB\t\n\x07_ttl_msB\x0f\n\r_remaining_ms\"\x19\n\x07Standby\x12\x0e\n\x06holder\x18\x01 \x01(\t\".\n\x0eStandByRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06holder\x18\x02 \x01(\t\"Z\n\x0fStandByResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x1f\n\x05lease\x18\x02 \x01(\x0b\x32\x10.tenure.v1.Lease\"e\n\x0e\x41\x63quireRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\x0e\n\x06ttl_ms\x18\x03 \x01(\x04\x12\x11\n\ttake_over\x18\x04 \x01(\x08\x12\x12\n\nrequest_id\x18\x05 \x01(\x0c\"l\n\x0f\x41\x63quireResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x10\n\x08\x61\x63quired\x18\x02 \x01(\x08\x12\x1f\n\x05lease\x18\x03 \x01(\x0b\x32\x10.tenure.v1.Lease\"o\n\x0cRenewRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\r\n\x05token\x18\x03 \x01(\x04\x12\x13\n\x06ttl_ms\x18\x04 \x01(\x04H\x00\x88\x01\x01\x12\x12\n\nrequest_id\x18\x05 \x01(\x0c\x42\t\n\x07_ttl_ms\"X\n\rRenewResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x1f\n\x05lease\x18\x02 \x01(\x0b\x32\x10.tenure.v1.Lease\"a\n\x0eReleaseRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\r\n\x05token\x18\x03 \x01(\x04\x12\x12\n\nrequest_id\x18\x04 \x01(\x0c\x12\x0e\n\x06\x66\x61iled\x18\x05 \x01(\x08\"9\n\x0fReleaseResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\"\x1a\n\nGetRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\"V\n\x0bGetResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x1f\n\x05lease\x18\x02 \x01(\x0b\x32\x10.tenure.v1.Lease\";\n\x0bListRequest\x12\x0e\n\x06prefix\x18\x01 \x01(\t\x12\r\n\x05\x61\x66ter\x18\x02 \x01(\t\x12\r\n\x05limit\x18\x03 \x01(\r\"l\n\x0cListResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12 \n\x06leases\x18\x02 \x03(\x0b\x32\x10.tenure.v1.Lease\x12\x12\n\nnext_after\x18\x03 \x01(\t\".\n\x0cWatchRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08progress\x18\x02 \x01(\x08\"X\n\rWatchResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x1f\n\x05lease\x18\x02 \x01(\x0b\x32\x10.tenure.v1.Lease2\xbd\x03\n\x0cLeaseService\x12@\n\x07\x41\x63quire\x12\x19.tenure.v1.AcquireRequest\x1a\x1a.tenure.v1.AcquireResponse\x12:\n\x05Renew\x12\x17.tenure.v1.RenewRequest\x1a\x18.tenure.v1.RenewResponse\x12@\n\x07Release\x12\x19.tenure.v1.ReleaseRequest\x1a\x1a.tenure.v1.ReleaseResponse\x12\x34\n\x03Get\x12\x15.tenure.v1.GetRequest\x1a\x16.tenure.v1.GetResponse\x12@\n\x07StandBy\x12\x19.tenure.v1.StandByRequest\x1a\x1a.tenure.v1.StandByResponse\x12\x37\n\x04List\x12\x16.tenure.v1.ListRequest\x1a\x17.tenure.v1.ListResponse\x12<\n\x05Watch\x12\x17.tenure.v1.WatchRequest\x1a\x18.tenure.v1.WatchResponse0\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15tenure/v1/lease.proto\x12\ttenure.v1\x1a\x17tenure/v1/cluster.proto\x1a\x16tenure/v1/common.proto\"\xee\x01\n\x05Lease\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x06holder\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x12\n\x05token\x18\x03 \x01(\x04H\x01\x88\x01\x01\x12\x13\n\x06ttl_ms\x18\x04 \x01(\x04H\x02\x88\x01\x01\x12\x19\n\x0cremaining_ms\x18\x05 \x01(\x04H\x03\x88\x01\x01\x12$\n\x08standbys\x18\x06 \x03(\x0b\x32\x12.tenure.v1.Standby\x12\'\n\x06report\x18\x07 \x01(\x0b\x32\x17.tenure.v1.HolderReportB\t\n\x07_holderB\x08\n\x06_tokenB\t\n\x07_ttl_msB\x0f\n\r_remaining_ms\"\x83\x01\n\x0cHolderReport\x12\x17\n\nsilence_ms\x18\x01 \x01(\x04H\x00\x88\x01\x01\x12\x0f\n\x07stopped\x18\x02 \x01(\t\x12\x17\n\ncut_off_ms\x18\x03 \x01(\x04H\x01\x88\x01\x01\x12\x12\n\nsave_fault\x18\x04 \x01(\tB\r\n\x0b_silence_msB\r\n\x0b_cut_off_ms\"B\n\x07Standby\x12\x0e\n\x06holder\x18\x01 \x01(\t\x12\r\n\x05unfit\x18\x02 \x01(\t\x12\x18\n\x10reaches_exchange\x18\x03 \x01(\x08\"W\n\x0eStandByRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\r\n\x05unfit\x18\x03 \x01(\t\x12\x18\n\x10reaches_exchange\x18\x04 \x01(\x08\"Z\n\x0fStandByResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x1f\n\x05lease\x18\x02 \x01(\x0b\x32\x10.tenure.v1.Lease\"e\n\x0e\x41\x63quireRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\x0e\n\x06ttl_ms\x18\x03 \x01(\x04\x12\x11\n\ttake_over\x18\x04 \x01(\x08\x12\x12\n\nrequest_id\x18\x05 \x01(\x0c\"l\n\x0f\x41\x63quireResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x10\n\x08\x61\x63quired\x18\x02 \x01(\x08\x12\x1f\n\x05lease\x18\x03 \x01(\x0b\x32\x10.tenure.v1.Lease\"o\n\x0cRenewRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\r\n\x05token\x18\x03 \x01(\x04\x12\x13\n\x06ttl_ms\x18\x04 \x01(\x04H\x00\x88\x01\x01\x12\x12\n\nrequest_id\x18\x05 \x01(\x0c\x42\t\n\x07_ttl_ms\"X\n\rRenewResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x1f\n\x05lease\x18\x02 \x01(\x0b\x32\x10.tenure.v1.Lease\"a\n\x0eReleaseRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\r\n\x05token\x18\x03 \x01(\x04\x12\x12\n\nrequest_id\x18\x04 \x01(\x0c\x12\x0e\n\x06\x66\x61iled\x18\x05 \x01(\x08\"9\n\x0fReleaseResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\"\x1a\n\nGetRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\"V\n\x0bGetResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x1f\n\x05lease\x18\x02 \x01(\x0b\x32\x10.tenure.v1.Lease\";\n\x0bListRequest\x12\x0e\n\x06prefix\x18\x01 \x01(\t\x12\r\n\x05\x61\x66ter\x18\x02 \x01(\t\x12\r\n\x05limit\x18\x03 \x01(\r\"l\n\x0cListResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12 \n\x06leases\x18\x02 \x03(\x0b\x32\x10.tenure.v1.Lease\x12\x12\n\nnext_after\x18\x03 \x01(\t\".\n\x0cWatchRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08progress\x18\x02 \x01(\x08\"X\n\rWatchResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x1f\n\x05lease\x18\x02 \x01(\x0b\x32\x10.tenure.v1.Lease\"b\n\x10ReadStateRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06prefix\x18\x02 \x01(\t\x12\r\n\x05\x61\x66ter\x18\x03 \x01(\t\x12\r\n\x05limit\x18\x04 \x01(\r\x12\x12\n\nwith_files\x18\x05 \x01(\x08\"\xbc\x01\n\x11ReadStateResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12%\n\x06values\x18\x02 \x03(\x0b\x32\x15.tenure.v1.StateValue\x12\x12\n\nnext_after\x18\x03 \x01(\t\x12\x1b\n\x13unclaimed_order_ids\x18\x04 \x03(\x04\x12\x14\n\x0chas_position\x18\x05 \x01(\x08\x12\x11\n\ttoken_min\x18\x06 \x01(\x04\"J\n\nStateValue\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c\x12\x10\n\x08revision\x18\x03 \x01(\x04\x12\x0e\n\x06\x61ge_ms\x18\x04 \x01(\x04\"\xdf\x01\n\x11WriteStateRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05token\x18\x02 \x01(\x04\x12&\n\x07\x65ntries\x18\x03 \x03(\x0b\x32\x15.tenure.v1.StateEntry\x12$\n\x05guard\x18\x04 \x01(\x0b\x32\x15.tenure.v1.StateGuard\x12\r\n\x05\x63lear\x18\x05 \x01(\x08\x12!\n\x06reason\x18\x06 \x01(\x0b\x32\x11.tenure.v1.Reason\x12\x19\n\x11\x63laimed_order_ids\x18\x07 \x03(\x04\x12\x12\n\nrequest_id\x18\x08 \x01(\x0c\"+\n\nStateGuard\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x10\n\x08revision\x18\x02 \x01(\x04\"<\n\x12WriteStateResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\"[\n\x13ReportHolderRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05token\x18\x02 \x01(\x04\x12\'\n\x06report\x18\x03 \x01(\x0b\x32\x17.tenure.v1.HolderReport\"r\n\x14ReportHolderResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x1f\n\x05lease\x18\x02 \x01(\x0b\x32\x10.tenure.v1.Lease\x12\x11\n\thand_over\x18\x03 \x01(\x08\"V\n\x0fHandOverRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12!\n\x06reason\x18\x02 \x01(\x0b\x32\x11.tenure.v1.Reason\x12\x12\n\nrequest_id\x18\x03 \x01(\x0c\"[\n\x10HandOverResponse\x12&\n\x06header\x18\x01 \x01(\x0b\x32\x16.tenure.v1.ReplyHeader\x12\x1f\n\x05lease\x18\x02 \x01(\x0b\x32\x10.tenure.v1.Lease2\xe6\x05\n\x0cLeaseService\x12@\n\x07\x41\x63quire\x12\x19.tenure.v1.AcquireRequest\x1a\x1a.tenure.v1.AcquireResponse\x12:\n\x05Renew\x12\x17.tenure.v1.RenewRequest\x1a\x18.tenure.v1.RenewResponse\x12@\n\x07Release\x12\x19.tenure.v1.ReleaseRequest\x1a\x1a.tenure.v1.ReleaseResponse\x12\x34\n\x03Get\x12\x15.tenure.v1.GetRequest\x1a\x16.tenure.v1.GetResponse\x12@\n\x07StandBy\x12\x19.tenure.v1.StandByRequest\x1a\x1a.tenure.v1.StandByResponse\x12\x37\n\x04List\x12\x16.tenure.v1.ListRequest\x1a\x17.tenure.v1.ListResponse\x12<\n\x05Watch\x12\x17.tenure.v1.WatchRequest\x1a\x18.tenure.v1.WatchResponse0\x01\x12\x46\n\tReadState\x12\x1b.tenure.v1.ReadStateRequest\x1a\x1c.tenure.v1.ReadStateResponse\x12I\n\nWriteState\x12\x1c.tenure.v1.WriteStateRequest\x1a\x1d.tenure.v1.WriteStateResponse\x12O\n\x0cReportHolder\x12\x1e.tenure.v1.ReportHolderRequest\x1a\x1f.tenure.v1.ReportHolderResponse\x12\x43\n\x08HandOver\x12\x1a.tenure.v1.HandOverRequest\x1a\x1b.tenure.v1.HandOverResponseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'tenure.v1.lease_pb2', _globals)
 if _descriptor._USE_C_DESCRIPTORS == False:
   DESCRIPTOR._options = None
-  _globals['_LEASE']._serialized_start=61
-  _globals['_LEASE']._serialized_end=258
-  _globals['_STANDBY']._serialized_start=260
-  _globals['_STANDBY']._serialized_end=285
-  _globals['_STANDBYREQUEST']._serialized_start=287
-  _globals['_STANDBYREQUEST']._serialized_end=333
-  _globals['_STANDBYRESPONSE']._serialized_start=335
-  _globals['_STANDBYRESPONSE']._serialized_end=425
-  _globals['_ACQUIREREQUEST']._serialized_start=427
-  _globals['_ACQUIREREQUEST']._serialized_end=528
-  _globals['_ACQUIRERESPONSE']._serialized_start=530
-  _globals['_ACQUIRERESPONSE']._serialized_end=638
-  _globals['_RENEWREQUEST']._serialized_start=640
-  _globals['_RENEWREQUEST']._serialized_end=751
-  _globals['_RENEWRESPONSE']._serialized_start=753
-  _globals['_RENEWRESPONSE']._serialized_end=841
-  _globals['_RELEASEREQUEST']._serialized_start=843
-  _globals['_RELEASEREQUEST']._serialized_end=940
-  _globals['_RELEASERESPONSE']._serialized_start=942
-  _globals['_RELEASERESPONSE']._serialized_end=999
-  _globals['_GETREQUEST']._serialized_start=1001
-  _globals['_GETREQUEST']._serialized_end=1027
-  _globals['_GETRESPONSE']._serialized_start=1029
-  _globals['_GETRESPONSE']._serialized_end=1115
-  _globals['_LISTREQUEST']._serialized_start=1117
-  _globals['_LISTREQUEST']._serialized_end=1176
-  _globals['_LISTRESPONSE']._serialized_start=1178
-  _globals['_LISTRESPONSE']._serialized_end=1286
-  _globals['_WATCHREQUEST']._serialized_start=1288
-  _globals['_WATCHREQUEST']._serialized_end=1334
-  _globals['_WATCHRESPONSE']._serialized_start=1336
-  _globals['_WATCHRESPONSE']._serialized_end=1424
-  _globals['_LEASESERVICE']._serialized_start=1427
-  _globals['_LEASESERVICE']._serialized_end=1872
+  _globals['_LEASE']._serialized_start=86
+  _globals['_LEASE']._serialized_end=324
+  _globals['_HOLDERREPORT']._serialized_start=327
+  _globals['_HOLDERREPORT']._serialized_end=458
+  _globals['_STANDBY']._serialized_start=460
+  _globals['_STANDBY']._serialized_end=526
+  _globals['_STANDBYREQUEST']._serialized_start=528
+  _globals['_STANDBYREQUEST']._serialized_end=615
+  _globals['_STANDBYRESPONSE']._serialized_start=617
+  _globals['_STANDBYRESPONSE']._serialized_end=707
+  _globals['_ACQUIREREQUEST']._serialized_start=709
+  _globals['_ACQUIREREQUEST']._serialized_end=810
+  _globals['_ACQUIRERESPONSE']._serialized_start=812
+  _globals['_ACQUIRERESPONSE']._serialized_end=920
+  _globals['_RENEWREQUEST']._serialized_start=922
+  _globals['_RENEWREQUEST']._serialized_end=1033
+  _globals['_RENEWRESPONSE']._serialized_start=1035
+  _globals['_RENEWRESPONSE']._serialized_end=1123
+  _globals['_RELEASEREQUEST']._serialized_start=1125
+  _globals['_RELEASEREQUEST']._serialized_end=1222
+  _globals['_RELEASERESPONSE']._serialized_start=1224
+  _globals['_RELEASERESPONSE']._serialized_end=1281
+  _globals['_GETREQUEST']._serialized_start=1283
+  _globals['_GETREQUEST']._serialized_end=1309
+  _globals['_GETRESPONSE']._serialized_start=1311
+  _globals['_GETRESPONSE']._serialized_end=1397
+  _globals['_LISTREQUEST']._serialized_start=1399
+  _globals['_LISTREQUEST']._serialized_end=1458
+  _globals['_LISTRESPONSE']._serialized_start=1460
+  _globals['_LISTRESPONSE']._serialized_end=1568
+  _globals['_WATCHREQUEST']._serialized_start=1570
+  _globals['_WATCHREQUEST']._serialized_end=1616
+  _globals['_WATCHRESPONSE']._serialized_start=1618
+  _globals['_WATCHRESPONSE']._serialized_end=1706
+  _globals['_READSTATEREQUEST']._serialized_start=1708
+  _globals['_READSTATEREQUEST']._serialized_end=1806
+  _globals['_READSTATERESPONSE']._serialized_start=1809
+  _globals['_READSTATERESPONSE']._serialized_end=1997
+  _globals['_STATEVALUE']._serialized_start=1999
+  _globals['_STATEVALUE']._serialized_end=2073
+  _globals['_WRITESTATEREQUEST']._serialized_start=2076
+  _globals['_WRITESTATEREQUEST']._serialized_end=2299
+  _globals['_STATEGUARD']._serialized_start=2301
+  _globals['_STATEGUARD']._serialized_end=2344
+  _globals['_WRITESTATERESPONSE']._serialized_start=2346
+  _globals['_WRITESTATERESPONSE']._serialized_end=2406
+  _globals['_REPORTHOLDERREQUEST']._serialized_start=2408
+  _globals['_REPORTHOLDERREQUEST']._serialized_end=2499
+  _globals['_REPORTHOLDERRESPONSE']._serialized_start=2501
+  _globals['_REPORTHOLDERRESPONSE']._serialized_end=2615
+  _globals['_HANDOVERREQUEST']._serialized_start=2617
+  _globals['_HANDOVERREQUEST']._serialized_end=2703
+  _globals['_HANDOVERRESPONSE']._serialized_start=2705
+  _globals['_HANDOVERRESPONSE']._serialized_end=2796
+  _globals['_LEASESERVICE']._serialized_start=2799
+  _globals['_LEASESERVICE']._serialized_end=3541
 # @@protoc_insertion_point(module_scope)

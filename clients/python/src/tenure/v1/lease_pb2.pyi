@@ -12,6 +12,7 @@ import collections.abc
 import google.protobuf.descriptor
 import google.protobuf.internal.containers
 import google.protobuf.message
+import tenure.v1.cluster_pb2
 import tenure.v1.common_pb2
 import typing
 
@@ -29,6 +30,7 @@ class Lease(google.protobuf.message.Message):
     TTL_MS_FIELD_NUMBER: builtins.int
     REMAINING_MS_FIELD_NUMBER: builtins.int
     STANDBYS_FIELD_NUMBER: builtins.int
+    REPORT_FIELD_NUMBER: builtins.int
     name: builtins.str
     holder: builtins.str
     """Unset if the lease is free, as are all fields below."""
@@ -42,6 +44,10 @@ class Lease(google.protobuf.message.Message):
     def standbys(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Standby]:
         """The clients that wait for the lease, also for a free one; at most 16. Only from Get, StandBy and List. Since 0.4.0."""
 
+    @property
+    def report(self) -> global___HolderReport:
+        """The last report of the holder. Only from Get, StandBy, ReportHolder and List. Since 0.5.0."""
+
     def __init__(
         self,
         *,
@@ -51,9 +57,10 @@ class Lease(google.protobuf.message.Message):
         ttl_ms: builtins.int | None = ...,
         remaining_ms: builtins.int | None = ...,
         standbys: collections.abc.Iterable[global___Standby] | None = ...,
+        report: global___HolderReport | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_holder", b"_holder", "_remaining_ms", b"_remaining_ms", "_token", b"_token", "_ttl_ms", b"_ttl_ms", "holder", b"holder", "remaining_ms", b"remaining_ms", "token", b"token", "ttl_ms", b"ttl_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_holder", b"_holder", "_remaining_ms", b"_remaining_ms", "_token", b"_token", "_ttl_ms", b"_ttl_ms", "holder", b"holder", "name", b"name", "remaining_ms", b"remaining_ms", "standbys", b"standbys", "token", b"token", "ttl_ms", b"ttl_ms"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_holder", b"_holder", "_remaining_ms", b"_remaining_ms", "_token", b"_token", "_ttl_ms", b"_ttl_ms", "holder", b"holder", "remaining_ms", b"remaining_ms", "report", b"report", "token", b"token", "ttl_ms", b"ttl_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_holder", b"_holder", "_remaining_ms", b"_remaining_ms", "_token", b"_token", "_ttl_ms", b"_ttl_ms", "holder", b"holder", "name", b"name", "remaining_ms", b"remaining_ms", "report", b"report", "standbys", b"standbys", "token", b"token", "ttl_ms", b"ttl_ms"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_holder", b"_holder"]) -> typing.Literal["holder"] | None: ...
     @typing.overload
@@ -66,18 +73,61 @@ class Lease(google.protobuf.message.Message):
 global___Lease = Lease
 
 @typing.final
+class HolderReport(google.protobuf.message.Message):
+    """The condition of a holder's bot. Texts are cut after 512 bytes."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SILENCE_MS_FIELD_NUMBER: builtins.int
+    STOPPED_FIELD_NUMBER: builtins.int
+    CUT_OFF_MS_FIELD_NUMBER: builtins.int
+    SAVE_FAULT_FIELD_NUMBER: builtins.int
+    silence_ms: builtins.int
+    """Time since the bot's last sign of life. Unset without a watchdog."""
+    stopped: builtins.str
+    """The words with which the bot calls itself stopped. Empty while it trades."""
+    cut_off_ms: builtins.int
+    """Time for which its machine has not reached the exchange. Unset while it does."""
+    save_fault: builtins.str
+    """The reason why its state files are not saved. Empty while they are."""
+    def __init__(
+        self,
+        *,
+        silence_ms: builtins.int | None = ...,
+        stopped: builtins.str = ...,
+        cut_off_ms: builtins.int | None = ...,
+        save_fault: builtins.str = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_cut_off_ms", b"_cut_off_ms", "_silence_ms", b"_silence_ms", "cut_off_ms", b"cut_off_ms", "silence_ms", b"silence_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_cut_off_ms", b"_cut_off_ms", "_silence_ms", b"_silence_ms", "cut_off_ms", b"cut_off_ms", "save_fault", b"save_fault", "silence_ms", b"silence_ms", "stopped", b"stopped"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_cut_off_ms", b"_cut_off_ms"]) -> typing.Literal["cut_off_ms"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_silence_ms", b"_silence_ms"]) -> typing.Literal["silence_ms"] | None: ...
+
+global___HolderReport = HolderReport
+
+@typing.final
 class Standby(google.protobuf.message.Message):
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
     HOLDER_FIELD_NUMBER: builtins.int
+    UNFIT_FIELD_NUMBER: builtins.int
+    REACHES_EXCHANGE_FIELD_NUMBER: builtins.int
     holder: builtins.str
     """The first 256 bytes of the name under which it would hold the lease."""
+    unfit: builtins.str
+    """The reason why it could not start its bot; at most 512 bytes. Empty if it is fit. Since 0.5.0."""
+    reaches_exchange: builtins.bool
+    """Its machine reaches the exchange. It tries only while the holder reports `cut_off_ms`. Since 0.5.0."""
     def __init__(
         self,
         *,
         holder: builtins.str = ...,
+        unfit: builtins.str = ...,
+        reaches_exchange: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["holder", b"holder"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["holder", b"holder", "reaches_exchange", b"reaches_exchange", "unfit", b"unfit"]) -> None: ...
 
 global___Standby = Standby
 
@@ -87,15 +137,22 @@ class StandByRequest(google.protobuf.message.Message):
 
     NAME_FIELD_NUMBER: builtins.int
     HOLDER_FIELD_NUMBER: builtins.int
+    UNFIT_FIELD_NUMBER: builtins.int
+    REACHES_EXCHANGE_FIELD_NUMBER: builtins.int
     name: builtins.str
     holder: builtins.str
+    unfit: builtins.str
+    """As in Standby."""
+    reaches_exchange: builtins.bool
     def __init__(
         self,
         *,
         name: builtins.str = ...,
         holder: builtins.str = ...,
+        unfit: builtins.str = ...,
+        reaches_exchange: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["holder", b"holder", "name", b"name"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["holder", b"holder", "name", b"name", "reaches_exchange", b"reaches_exchange", "unfit", b"unfit"]) -> None: ...
 
 global___StandByRequest = StandByRequest
 
@@ -417,3 +474,292 @@ class WatchResponse(google.protobuf.message.Message):
     def ClearField(self, field_name: typing.Literal["header", b"header", "lease", b"lease"]) -> None: ...
 
 global___WatchResponse = WatchResponse
+
+@typing.final
+class ReadStateRequest(google.protobuf.message.Message):
+    """Selects a page of the values of a lease."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    PREFIX_FIELD_NUMBER: builtins.int
+    AFTER_FIELD_NUMBER: builtins.int
+    LIMIT_FIELD_NUMBER: builtins.int
+    WITH_FILES_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    prefix: builtins.str
+    """Only keys with this prefix. Empty: all."""
+    after: builtins.str
+    """The `next_after` of the previous page. Empty for the first page."""
+    limit: builtins.int
+    """As in ListRequest."""
+    with_files: builtins.bool
+    """Also returns the values that hold state files. Their keys begin with `tenure:`."""
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        prefix: builtins.str = ...,
+        after: builtins.str = ...,
+        limit: builtins.int = ...,
+        with_files: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["after", b"after", "limit", b"limit", "name", b"name", "prefix", b"prefix", "with_files", b"with_files"]) -> None: ...
+
+global___ReadStateRequest = ReadStateRequest
+
+@typing.final
+class ReadStateResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    VALUES_FIELD_NUMBER: builtins.int
+    NEXT_AFTER_FIELD_NUMBER: builtins.int
+    UNCLAIMED_ORDER_IDS_FIELD_NUMBER: builtins.int
+    HAS_POSITION_FIELD_NUMBER: builtins.int
+    TOKEN_MIN_FIELD_NUMBER: builtins.int
+    next_after: builtins.str
+    """The `after` of the next page. Empty on the last page."""
+    has_position: builtins.bool
+    """A strategy of this lease has a position beyond dust."""
+    token_min: builtins.int
+    """A smaller token is from before the last restore or recovery of the cluster."""
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def values(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___StateValue]:
+        """Sorted by key."""
+
+    @property
+    def unclaimed_order_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
+        """Orders of the lease's strategies that an ended grant has left, and that its state files may lack."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        values: collections.abc.Iterable[global___StateValue] | None = ...,
+        next_after: builtins.str = ...,
+        unclaimed_order_ids: collections.abc.Iterable[builtins.int] | None = ...,
+        has_position: builtins.bool = ...,
+        token_min: builtins.int = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["has_position", b"has_position", "header", b"header", "next_after", b"next_after", "token_min", b"token_min", "unclaimed_order_ids", b"unclaimed_order_ids", "values", b"values"]) -> None: ...
+
+global___ReadStateResponse = ReadStateResponse
+
+@typing.final
+class StateValue(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    KEY_FIELD_NUMBER: builtins.int
+    VALUE_FIELD_NUMBER: builtins.int
+    REVISION_FIELD_NUMBER: builtins.int
+    AGE_MS_FIELD_NUMBER: builtins.int
+    key: builtins.str
+    value: builtins.bytes
+    revision: builtins.int
+    """The `serial` in the header of the write that has set it."""
+    age_ms: builtins.int
+    """Time since that write. It stands still while the cluster is stopped."""
+    def __init__(
+        self,
+        *,
+        key: builtins.str = ...,
+        value: builtins.bytes = ...,
+        revision: builtins.int = ...,
+        age_ms: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["age_ms", b"age_ms", "key", b"key", "revision", b"revision", "value", b"value"]) -> None: ...
+
+global___StateValue = StateValue
+
+@typing.final
+class WriteStateRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    TOKEN_FIELD_NUMBER: builtins.int
+    ENTRIES_FIELD_NUMBER: builtins.int
+    GUARD_FIELD_NUMBER: builtins.int
+    CLEAR_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    CLAIMED_ORDER_IDS_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    token: builtins.int
+    """The token of the grant."""
+    clear: builtins.bool
+    """Deletes all values first. The audit history records that, with `reason`."""
+    request_id: builtins.bytes
+    """As in AcquireRequest."""
+    @property
+    def entries(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.StateEntry]:
+        """At most 1024 entries with distinct keys, of 256 KiB together."""
+
+    @property
+    def guard(self) -> global___StateGuard:
+        """If set, nothing changes unless it holds."""
+
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason: ...
+    @property
+    def claimed_order_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
+        """Orders that the saved state files contain, or that the bot has been shown. At most 1024."""
+
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        token: builtins.int = ...,
+        entries: collections.abc.Iterable[tenure.v1.common_pb2.StateEntry] | None = ...,
+        guard: global___StateGuard | None = ...,
+        clear: builtins.bool = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+        claimed_order_ids: collections.abc.Iterable[builtins.int] | None = ...,
+        request_id: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["guard", b"guard", "reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["claimed_order_ids", b"claimed_order_ids", "clear", b"clear", "entries", b"entries", "guard", b"guard", "name", b"name", "reason", b"reason", "request_id", b"request_id", "token", b"token"]) -> None: ...
+
+global___WriteStateRequest = WriteStateRequest
+
+@typing.final
+class StateGuard(google.protobuf.message.Message):
+    """Holds if the value of a key has this revision, or with 0 if there is no value."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    KEY_FIELD_NUMBER: builtins.int
+    REVISION_FIELD_NUMBER: builtins.int
+    key: builtins.str
+    revision: builtins.int
+    def __init__(
+        self,
+        *,
+        key: builtins.str = ...,
+        revision: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["key", b"key", "revision", b"revision"]) -> None: ...
+
+global___StateGuard = StateGuard
+
+@typing.final
+class WriteStateResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader:
+        """Its `serial` is the revision of the written values."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["header", b"header"]) -> None: ...
+
+global___WriteStateResponse = WriteStateResponse
+
+@typing.final
+class ReportHolderRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    TOKEN_FIELD_NUMBER: builtins.int
+    REPORT_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    token: builtins.int
+    """The token of the grant. The report of any other token is dropped."""
+    @property
+    def report(self) -> global___HolderReport: ...
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        token: builtins.int = ...,
+        report: global___HolderReport | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["report", b"report"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["name", b"name", "report", b"report", "token", b"token"]) -> None: ...
+
+global___ReportHolderRequest = ReportHolderRequest
+
+@typing.final
+class ReportHolderResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    LEASE_FIELD_NUMBER: builtins.int
+    HAND_OVER_FIELD_NUMBER: builtins.int
+    hand_over: builtins.bool
+    """An operator has asked this holder to stop and to release the lease."""
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def lease(self) -> global___Lease:
+        """The lease as this node has it. No quorum confirms that."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        lease: global___Lease | None = ...,
+        hand_over: builtins.bool = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header", "lease", b"lease"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["hand_over", b"hand_over", "header", b"header", "lease", b"lease"]) -> None: ...
+
+global___ReportHolderResponse = ReportHolderResponse
+
+@typing.final
+class HandOverRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    request_id: builtins.bytes
+    """As in AcquireRequest."""
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason:
+        """Kept in the audit history."""
+
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+        request_id: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["name", b"name", "reason", b"reason", "request_id", b"request_id"]) -> None: ...
+
+global___HandOverRequest = HandOverRequest
+
+@typing.final
+class HandOverResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    LEASE_FIELD_NUMBER: builtins.int
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def lease(self) -> global___Lease:
+        """The lease, with the holder that was asked."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        lease: global___Lease | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header", "lease", b"lease"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["header", b"header", "lease", b"lease"]) -> None: ...
+
+global___HandOverResponse = HandOverResponse

@@ -50,6 +50,26 @@ class LeaseServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_lease__pb2.WatchRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_lease__pb2.WatchResponse.FromString,
                 )
+        self.ReadState = channel.unary_unary(
+                '/tenure.v1.LeaseService/ReadState',
+                request_serializer=tenure_dot_v1_dot_lease__pb2.ReadStateRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_lease__pb2.ReadStateResponse.FromString,
+                )
+        self.WriteState = channel.unary_unary(
+                '/tenure.v1.LeaseService/WriteState',
+                request_serializer=tenure_dot_v1_dot_lease__pb2.WriteStateRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_lease__pb2.WriteStateResponse.FromString,
+                )
+        self.ReportHolder = channel.unary_unary(
+                '/tenure.v1.LeaseService/ReportHolder',
+                request_serializer=tenure_dot_v1_dot_lease__pb2.ReportHolderRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_lease__pb2.ReportHolderResponse.FromString,
+                )
+        self.HandOver = channel.unary_unary(
+                '/tenure.v1.LeaseService/HandOver',
+                request_serializer=tenure_dot_v1_dot_lease__pb2.HandOverRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_lease__pb2.HandOverResponse.FromString,
+                )
 
 
 class LeaseServiceServicer(object):
@@ -107,6 +127,39 @@ class LeaseServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ReadState(self, request, context):
+        """The methods below need feature level 7. Since 0.5.0.
+
+        Returns values of a lease's state, page by page. The state outlives the grants. Linearizable.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def WriteState(self, request, context):
+        """Changes the state of a lease, whole or not at all. Fails with FENCED unless the lease is held under the token, with
+        STALE_REVISION if the guard fails, and with LIMIT if the state has no room.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ReportHolder(self, request, context):
+        """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Writes nothing to the log. The
+        report is shown for 6 s, and only such a holder can be asked, so repeat the call at once.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def HandOver(self, request, context):
+        """Asks the holder to stop in order and to release the lease. Returns once the log has the request. Fails with REFUSED without a
+        fit standby, or if the holder makes no reports.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_LeaseServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -144,6 +197,26 @@ def add_LeaseServiceServicer_to_server(servicer, server):
                     servicer.Watch,
                     request_deserializer=tenure_dot_v1_dot_lease__pb2.WatchRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_lease__pb2.WatchResponse.SerializeToString,
+            ),
+            'ReadState': grpc.unary_unary_rpc_method_handler(
+                    servicer.ReadState,
+                    request_deserializer=tenure_dot_v1_dot_lease__pb2.ReadStateRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_lease__pb2.ReadStateResponse.SerializeToString,
+            ),
+            'WriteState': grpc.unary_unary_rpc_method_handler(
+                    servicer.WriteState,
+                    request_deserializer=tenure_dot_v1_dot_lease__pb2.WriteStateRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_lease__pb2.WriteStateResponse.SerializeToString,
+            ),
+            'ReportHolder': grpc.unary_unary_rpc_method_handler(
+                    servicer.ReportHolder,
+                    request_deserializer=tenure_dot_v1_dot_lease__pb2.ReportHolderRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_lease__pb2.ReportHolderResponse.SerializeToString,
+            ),
+            'HandOver': grpc.unary_unary_rpc_method_handler(
+                    servicer.HandOver,
+                    request_deserializer=tenure_dot_v1_dot_lease__pb2.HandOverRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_lease__pb2.HandOverResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -272,5 +345,73 @@ class LeaseService(object):
         return grpc.experimental.unary_stream(request, target, '/tenure.v1.LeaseService/Watch',
             tenure_dot_v1_dot_lease__pb2.WatchRequest.SerializeToString,
             tenure_dot_v1_dot_lease__pb2.WatchResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ReadState(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.LeaseService/ReadState',
+            tenure_dot_v1_dot_lease__pb2.ReadStateRequest.SerializeToString,
+            tenure_dot_v1_dot_lease__pb2.ReadStateResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def WriteState(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.LeaseService/WriteState',
+            tenure_dot_v1_dot_lease__pb2.WriteStateRequest.SerializeToString,
+            tenure_dot_v1_dot_lease__pb2.WriteStateResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ReportHolder(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.LeaseService/ReportHolder',
+            tenure_dot_v1_dot_lease__pb2.ReportHolderRequest.SerializeToString,
+            tenure_dot_v1_dot_lease__pb2.ReportHolderResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def HandOver(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.LeaseService/HandOver',
+            tenure_dot_v1_dot_lease__pb2.HandOverRequest.SerializeToString,
+            tenure_dot_v1_dot_lease__pb2.HandOverResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

@@ -71,6 +71,39 @@ class LeaseServiceStub:
     the node stops, and with NO_QUORUM when it cannot confirm the state: then watch at another node.
     """
 
+    ReadState: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.ReadStateRequest,
+        tenure.v1.lease_pb2.ReadStateResponse,
+    ]
+    """The methods below need feature level 7. Since 0.5.0.
+
+    Returns values of a lease's state, page by page. The state outlives the grants. Linearizable.
+    """
+
+    WriteState: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.WriteStateRequest,
+        tenure.v1.lease_pb2.WriteStateResponse,
+    ]
+    """Changes the state of a lease, whole or not at all. Fails with FENCED unless the lease is held under the token, with
+    STALE_REVISION if the guard fails, and with LIMIT if the state has no room.
+    """
+
+    ReportHolder: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.ReportHolderRequest,
+        tenure.v1.lease_pb2.ReportHolderResponse,
+    ]
+    """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Writes nothing to the log. The
+    report is shown for 6 s, and only such a holder can be asked, so repeat the call at once.
+    """
+
+    HandOver: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.HandOverRequest,
+        tenure.v1.lease_pb2.HandOverResponse,
+    ]
+    """Asks the holder to stop in order and to release the lease. Returns once the log has the request. Fails with REFUSED without a
+    fit standby, or if the holder makes no reports.
+    """
+
 class LeaseServiceAsyncStub:
     """Grants, extends and shows leases."""
 
@@ -118,6 +151,39 @@ class LeaseServiceAsyncStub:
     ]
     """Streams the lease: its present state, then each change of holder or token, and its release or expiry. Ends with DRAINING when
     the node stops, and with NO_QUORUM when it cannot confirm the state: then watch at another node.
+    """
+
+    ReadState: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.ReadStateRequest,
+        tenure.v1.lease_pb2.ReadStateResponse,
+    ]
+    """The methods below need feature level 7. Since 0.5.0.
+
+    Returns values of a lease's state, page by page. The state outlives the grants. Linearizable.
+    """
+
+    WriteState: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.WriteStateRequest,
+        tenure.v1.lease_pb2.WriteStateResponse,
+    ]
+    """Changes the state of a lease, whole or not at all. Fails with FENCED unless the lease is held under the token, with
+    STALE_REVISION if the guard fails, and with LIMIT if the state has no room.
+    """
+
+    ReportHolder: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.ReportHolderRequest,
+        tenure.v1.lease_pb2.ReportHolderResponse,
+    ]
+    """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Writes nothing to the log. The
+    report is shown for 6 s, and only such a holder can be asked, so repeat the call at once.
+    """
+
+    HandOver: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.HandOverRequest,
+        tenure.v1.lease_pb2.HandOverResponse,
+    ]
+    """Asks the holder to stop in order and to release the lease. Returns once the log has the request. Fails with REFUSED without a
+    fit standby, or if the holder makes no reports.
     """
 
 class LeaseServiceServicer(metaclass=abc.ABCMeta):
@@ -181,6 +247,47 @@ class LeaseServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[collections.abc.Iterator[tenure.v1.lease_pb2.WatchResponse], collections.abc.AsyncIterator[tenure.v1.lease_pb2.WatchResponse]]:
         """Streams the lease: its present state, then each change of holder or token, and its release or expiry. Ends with DRAINING when
         the node stops, and with NO_QUORUM when it cannot confirm the state: then watch at another node.
+        """
+
+    @abc.abstractmethod
+    def ReadState(
+        self,
+        request: tenure.v1.lease_pb2.ReadStateRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.lease_pb2.ReadStateResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.ReadStateResponse]]:
+        """The methods below need feature level 7. Since 0.5.0.
+
+        Returns values of a lease's state, page by page. The state outlives the grants. Linearizable.
+        """
+
+    @abc.abstractmethod
+    def WriteState(
+        self,
+        request: tenure.v1.lease_pb2.WriteStateRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.lease_pb2.WriteStateResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.WriteStateResponse]]:
+        """Changes the state of a lease, whole or not at all. Fails with FENCED unless the lease is held under the token, with
+        STALE_REVISION if the guard fails, and with LIMIT if the state has no room.
+        """
+
+    @abc.abstractmethod
+    def ReportHolder(
+        self,
+        request: tenure.v1.lease_pb2.ReportHolderRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.lease_pb2.ReportHolderResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.ReportHolderResponse]]:
+        """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Writes nothing to the log. The
+        report is shown for 6 s, and only such a holder can be asked, so repeat the call at once.
+        """
+
+    @abc.abstractmethod
+    def HandOver(
+        self,
+        request: tenure.v1.lease_pb2.HandOverRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.lease_pb2.HandOverResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.HandOverResponse]]:
+        """Asks the holder to stop in order and to release the lease. Returns once the log has the request. Fails with REFUSED without a
+        fit standby, or if the holder makes no reports.
         """
 
 def add_LeaseServiceServicer_to_server(servicer: LeaseServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -261,6 +261,30 @@ ORDER_STATUS_NEVER_PLACED: OrderStatus.ValueType  # 12
 """Closed: it is proven that the exchange never had the order."""
 global___OrderStatus = OrderStatus
 
+class _StateFiles:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _StateFilesEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_StateFiles.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    STATE_FILES_UNSPECIFIED: _StateFiles.ValueType  # 0
+    """The bot has none."""
+    STATE_FILES_SAVED: _StateFiles.ValueType  # 1
+    """If the grant ends before LeaseService.WriteState has claimed the order, it is unclaimed."""
+    STATE_FILES_UNSAVED: _StateFiles.ValueType  # 2
+    """The same, and the files have changes that the cluster lacks. An entry is refused with MODE."""
+
+class StateFiles(_StateFiles, metaclass=_StateFilesEnumTypeWrapper):
+    """The condition of a bot's state files at the time of an order. `tenure lease exec --state-file` sets it."""
+
+STATE_FILES_UNSPECIFIED: StateFiles.ValueType  # 0
+"""The bot has none."""
+STATE_FILES_SAVED: StateFiles.ValueType  # 1
+"""If the grant ends before LeaseService.WriteState has claimed the order, it is unclaimed."""
+STATE_FILES_UNSAVED: StateFiles.ValueType  # 2
+"""The same, and the files have changes that the cluster lacks. An entry is refused with MODE."""
+global___StateFiles = StateFiles
+
 class _AmendmentState:
     ValueType = typing.NewType("ValueType", builtins.int)
     V: typing_extensions.TypeAlias = ValueType
@@ -376,6 +400,8 @@ class NewOrder(google.protobuf.message.Message):
     POSITION_SIDE_FIELD_NUMBER: builtins.int
     WORKING_TYPE_FIELD_NUMBER: builtins.int
     CLOSE_POSITION_FIELD_NUMBER: builtins.int
+    STATE_FIELD_NUMBER: builtins.int
+    STATE_FILES_FIELD_NUMBER: builtins.int
     key: builtins.str
     """The idempotency key: the bot's own name for the order, unique in its strategy. Submitted again under the same key, it is the
     same order. Use keys that begin with a timestamp: a UUIDv7, or thirteen digits of milliseconds since 1970 and a `-`. Such a
@@ -434,6 +460,15 @@ class NewOrder(google.protobuf.message.Message):
     """Only for stops and take-profits on futures."""
     close_position: builtins.bool
     """Only for STOP_LOSS and TAKE_PROFIT on futures: at its trigger the order closes the whole position, whatever its size is then."""
+    state_files: global___StateFiles.ValueType
+    @property
+    def state(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.StateEntry]:
+        """The fields below need feature level 7. Since 0.5.0. An older node ignores them, as it does those above.
+
+        A change to the state of the lease, within the limits of LeaseService.WriteState. It happens once, when the order is
+        authorised: not when it is denied or held, nor when its key is repeated. The exchange can still reject the order.
+        """
+
     def __init__(
         self,
         *,
@@ -461,9 +496,11 @@ class NewOrder(google.protobuf.message.Message):
         position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
         working_type: global___WorkingType.ValueType = ...,
         close_position: builtins.bool = ...,
+        state: collections.abc.Iterable[tenure.v1.common_pb2.StateEntry] | None = ...,
+        state_files: global___StateFiles.ValueType = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_price", b"_price", "_quote_quantity", b"_quote_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "price", b"price", "quote_quantity", b"quote_quantity", "stop_price", b"stop_price", "trailing_delta_bps", b"trailing_delta_bps", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_price", b"_price", "_quote_quantity", b"_quote_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "account", b"account", "algorithm", b"algorithm", "close_position", b"close_position", "hold_ms", b"hold_ms", "key", b"key", "lease", b"lease", "position_side", b"position_side", "price", b"price", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "reduce_only", b"reduce_only", "self_trade_prevention", b"self_trade_prevention", "side", b"side", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol", "time_in_force", b"time_in_force", "token", b"token", "trader", b"trader", "trailing_delta_bps", b"trailing_delta_bps", "type", b"type", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "working_type", b"working_type"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_price", b"_price", "_quote_quantity", b"_quote_quantity", "_stop_price", b"_stop_price", "_trailing_delta_bps", b"_trailing_delta_bps", "_venue_strategy_id", b"_venue_strategy_id", "_venue_strategy_type", b"_venue_strategy_type", "account", b"account", "algorithm", b"algorithm", "close_position", b"close_position", "hold_ms", b"hold_ms", "key", b"key", "lease", b"lease", "position_side", b"position_side", "price", b"price", "quantity", b"quantity", "quote_quantity", b"quote_quantity", "reduce_only", b"reduce_only", "self_trade_prevention", b"self_trade_prevention", "side", b"side", "state", b"state", "state_files", b"state_files", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol", "time_in_force", b"time_in_force", "token", b"token", "trader", b"trader", "trailing_delta_bps", b"trailing_delta_bps", "type", b"type", "venue_strategy_id", b"venue_strategy_id", "venue_strategy_type", b"venue_strategy_type", "working_type", b"working_type"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
     @typing.overload
@@ -1270,6 +1307,49 @@ class ForceCancelRequest(google.protobuf.message.Message):
     def ClearField(self, field_name: typing.Literal["order_id", b"order_id", "reason", b"reason", "request_id", b"request_id"]) -> None: ...
 
 global___ForceCancelRequest = ForceCancelRequest
+
+@typing.final
+class AcknowledgeOrderRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ORDER_ID_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    order_id: builtins.int
+    request_id: builtins.bytes
+    """As in SubmitRequest."""
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason:
+        """Required. Kept in the audit history."""
+
+    def __init__(
+        self,
+        *,
+        order_id: builtins.int = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+        request_id: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["order_id", b"order_id", "reason", b"reason", "request_id", b"request_id"]) -> None: ...
+
+global___AcknowledgeOrderRequest = AcknowledgeOrderRequest
+
+@typing.final
+class AcknowledgeOrderResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["header", b"header"]) -> None: ...
+
+global___AcknowledgeOrderResponse = AcknowledgeOrderResponse
 
 @typing.final
 class ResolveRequest(google.protobuf.message.Message):

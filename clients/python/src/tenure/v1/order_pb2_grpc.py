@@ -90,6 +90,11 @@ class OrderServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_order__pb2.ForceCancelRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_order__pb2.CancelResponse.FromString,
                 )
+        self.Acknowledge = channel.unary_unary(
+                '/tenure.v1.OrderService/Acknowledge',
+                request_serializer=tenure_dot_v1_dot_order__pb2.AcknowledgeOrderRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_order__pb2.AcknowledgeOrderResponse.FromString,
+                )
 
 
 class OrderServiceServicer(object):
@@ -218,6 +223,14 @@ class OrderServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Acknowledge(self, request, context):
+        """Accepts on the word of an operator that no bot knows an unclaimed order, so that its strategy can enter again. Fails with
+        ORDER_STATE if the order is not unclaimed. Since 0.5.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_OrderServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -295,6 +308,11 @@ def add_OrderServiceServicer_to_server(servicer, server):
                     servicer.ForceCancel,
                     request_deserializer=tenure_dot_v1_dot_order__pb2.ForceCancelRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_order__pb2.CancelResponse.SerializeToString,
+            ),
+            'Acknowledge': grpc.unary_unary_rpc_method_handler(
+                    servicer.Acknowledge,
+                    request_deserializer=tenure_dot_v1_dot_order__pb2.AcknowledgeOrderRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_order__pb2.AcknowledgeOrderResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -559,5 +577,22 @@ class OrderService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.OrderService/ForceCancel',
             tenure_dot_v1_dot_order__pb2.ForceCancelRequest.SerializeToString,
             tenure_dot_v1_dot_order__pb2.CancelResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Acknowledge(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.OrderService/Acknowledge',
+            tenure_dot_v1_dot_order__pb2.AcknowledgeOrderRequest.SerializeToString,
+            tenure_dot_v1_dot_order__pb2.AcknowledgeOrderResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

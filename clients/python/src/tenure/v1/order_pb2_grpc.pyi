@@ -151,6 +151,14 @@ class OrderServiceStub:
     keep. Since 0.5.0.
     """
 
+    Acknowledge: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.order_pb2.AcknowledgeOrderRequest,
+        tenure.v1.order_pb2.AcknowledgeOrderResponse,
+    ]
+    """Accepts on the word of an operator that no bot knows an unclaimed order, so that its strategy can enter again. Fails with
+    ORDER_STATE if the order is not unclaimed. Since 0.5.0.
+    """
+
 class OrderServiceAsyncStub:
     """Records, authorises, cancels and shows orders."""
 
@@ -270,6 +278,14 @@ class OrderServiceAsyncStub:
     ]
     """Cancels an order of a gateway account on the word of an operator, without a lease and in any mode, also a stop that its bot must
     keep. Since 0.5.0.
+    """
+
+    Acknowledge: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.order_pb2.AcknowledgeOrderRequest,
+        tenure.v1.order_pb2.AcknowledgeOrderResponse,
+    ]
+    """Accepts on the word of an operator that no bot knows an unclaimed order, so that its strategy can enter again. Fails with
+    ORDER_STATE if the order is not unclaimed. Since 0.5.0.
     """
 
 class OrderServiceServicer(metaclass=abc.ABCMeta):
@@ -421,6 +437,16 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[tenure.v1.order_pb2.CancelResponse, collections.abc.Awaitable[tenure.v1.order_pb2.CancelResponse]]:
         """Cancels an order of a gateway account on the word of an operator, without a lease and in any mode, also a stop that its bot must
         keep. Since 0.5.0.
+        """
+
+    @abc.abstractmethod
+    def Acknowledge(
+        self,
+        request: tenure.v1.order_pb2.AcknowledgeOrderRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.order_pb2.AcknowledgeOrderResponse, collections.abc.Awaitable[tenure.v1.order_pb2.AcknowledgeOrderResponse]]:
+        """Accepts on the word of an operator that no bot knows an unclaimed order, so that its strategy can enter again. Fails with
+        ORDER_STATE if the order is not unclaimed. Since 0.5.0.
         """
 
 def add_OrderServiceServicer_to_server(servicer: OrderServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -7,8 +7,10 @@ use super::{Finding, Harm, NOTICE_MS};
 const OF_LOST_STOP: [&str; 3] = ["stop_lost", "stop_failed", "stop_canceled"];
 
 /// Problems that say nothing about an exit, which must pass in spite of them.
-const UNRELATED_TO_EXITS: [&str; 7] = [
+const UNRELATED_TO_EXITS: [&str; 9] = [
     "standbys_missing",
+    "bot_missing",
+    "bot_crash_loop",
     "no_failure_tolerance",
     "node_unreachable",
     "node_not_replicating",

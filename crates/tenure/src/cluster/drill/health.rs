@@ -68,6 +68,12 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::OrdersFailing
         | Code::PricesMissing
         | Code::StandbysMissing
+        | Code::BotMissing
+        | Code::BotCrashLoop
+        | Code::BotCutOff
+        | Code::OrdersUnclaimed
+        | Code::StateUnsaved
+        | Code::StateNearlyFull
         | Code::NotificationFailed
         // It comes with one of the next for each node.
         | Code::ExchangeDown

@@ -68,6 +68,14 @@ pub enum Order {
         #[command(flatten)]
         why: Why,
     },
+    /// Accept that no bot knows an unclaimed order, so that its strategy can enter again.
+    Acknowledge {
+        /// Order id, or its client order id at the venue.
+        id: OrderName,
+        /// Reason for the decision, kept in the audit history.
+        #[arg(long)]
+        reason: String,
+    },
     /// Cancel an order and submit its replacement. Both are authorised or neither, but the exchange can reject the new order after the cancel.
     Replace {
         #[command(flatten)]
@@ -204,6 +212,9 @@ pub struct NewOrder {
     /// Let a stop_loss or a take_profit on futures close the whole position, in place of --quantity.
     #[arg(long, conflicts_with = "quantity")]
     pub close_position: bool,
+    /// Set this value in the state of the lease once the order is authorised. Repeatable.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = state_entry)]
+    pub(super) state: Vec<v1::StateEntry>,
     /// Idempotency key, unique within the strategy: a second submission returns the same order. Use keys that begin with a
     /// timestamp, such as a UUID version 7: they do not take room forever.
     #[arg(long)]
@@ -442,6 +453,11 @@ pub fn instant(text: &str) -> Result<i64, String> {
         at.ok_or("must be a time such as 2026-12-01T08:00:00+02:00 or 2026-12-01, or an age such as 24h")?;
     let since = at.duration_since(UNIX_EPOCH).map_err(|_| "must be after 1970".to_owned())?;
     i64::try_from(since.as_millis()).map_err(|_| "is too far in the future".to_owned())
+}
+
+fn state_entry(text: &str) -> Result<v1::StateEntry, &'static str> {
+    let (key, value) = text.split_once('=').ok_or("must be KEY=VALUE")?;
+    Ok(v1::StateEntry { key: key.to_owned(), value: Some(value.to_owned().into()) })
 }
 
 #[cfg(test)]

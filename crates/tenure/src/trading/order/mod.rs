@@ -56,6 +56,7 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
             let filter = Filter { account, strategy, symbol, status: Vec::new(), include_owned: false };
             cancel::all(client, filter, authority, format).await
         }
+        Order::Acknowledge { id, reason } => acknowledge(client, id, reason, format).await,
         Order::Replace { new, waiting } => replace(client, new, &waiting, format).await,
         Order::Amend(amend) => amend::run(client, amend, format).await,
         Order::Get { id, key, strategy } => {
@@ -173,6 +174,7 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
         position_side,
         working_type,
         close_position,
+        state,
     } = order;
     let Authority { lease, token } = authority;
     v1::NewOrder {
@@ -201,7 +203,22 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
         position_side: position_side.unwrap_or_default().into(),
         working_type: working_type.unwrap_or_default().into(),
         close_position,
+        state,
+        state_files: v1::StateFiles::Unspecified.into(),
     }
+}
+
+/// Acknowledges an unclaimed order, and prints it.
+async fn acknowledge(client: &Client, id: args::OrderName, reason: String, format: Format) -> Result<()> {
+    client.require_state_level("an acknowledgement").await?;
+    let order = read::get(client, read::which(Some(id), None)).await?;
+
+    let reason = Some(cli_common::audit::audit_reason(reason));
+    let request = &v1::AcknowledgeOrderRequest { order_id: order.order_id, reason, request_id: request_id() };
+    client
+        .call_repeatable(|node| async move { Client::orders(node).acknowledge(request.clone()).await })
+        .await?;
+    Ok(print(&order.into(), format)?)
 }
 
 /// Replaces an order. Omitted values are those of the old order.
@@ -236,6 +253,7 @@ async fn replace(client: &Client, new: Replace, waiting: &Waiting, format: Forma
         venue_strategy_type: old.venue_strategy_type,
         position_side: old.position_side,
         working_type: old.working_type,
+        ..Default::default()
     };
     let into_failure = failure_with_lookup(&order);
     let which = Some(id.which(Which::OrderId, Which::ClientOrderId));

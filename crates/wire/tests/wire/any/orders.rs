@@ -173,8 +173,9 @@ fn target() -> impl Strategy<Value = Target> {
 
 pub(crate) fn order_action() -> BoxedStrategy<OrderAction> {
     let submit = || {
-        (intent(), sender(), any::<u64>(), option::of(any::<i64>()))
-            .prop_map(|(intent, sender, hold_ms, wall_ms)| Submit { intent, sender, hold_ms, wall_ms })
+        (intent(), sender(), any::<u64>(), option::of(any::<i64>()), super::bots::bot_state()).prop_map(
+            |(intent, sender, hold_ms, wall_ms, state)| Submit { intent, sender, hold_ms, wall_ms, state },
+        )
     };
     let authority = prop_oneof![
         (lease_name(), token()).prop_map(|(lease, token)| Authority::Lease { lease, token }),
@@ -541,6 +542,7 @@ pub(crate) fn reason() -> BoxedStrategy<Reason> {
         1 => (limit_scope(), any::<u64>(), any::<u64>())
             .prop_map(|(scope, window_ms, age_ms)| Reason::Duplicate { scope, window_ms, age_ms }),
         1 => order_id().prop_map(Reason::DuplicateKey),
+        1 => prop_oneof![order_id().prop_map(Reason::Unclaimed), select(vec![Reason::StateUnsaved, Reason::StateFull])],
     ]
     .boxed()
 }

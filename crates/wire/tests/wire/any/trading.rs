@@ -605,6 +605,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
             btree_map(name(), futures::books(), 0..2),
             btree_map(subject(), serial(), 0..3).prop_map(Releases),
             failures(),
+            super::bots::bots(),
         ),
     )
         .prop_map(
@@ -618,7 +619,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                 profits,
                 balances,
                 protection,
-                (futures, releases, failures),
+                (futures, releases, failures, bots),
             )| {
                 let (incidents, reserves, lease_losses, protection) = protection;
                 TradingRecords {
@@ -627,6 +628,7 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
                     lease_losses,
                     failures,
                     releases,
+                    bots,
                     protection,
                     profits,
                     balances,

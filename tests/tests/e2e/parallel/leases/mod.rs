@@ -7,3 +7,4 @@ mod exec_failover;
 mod exec_faults;
 mod holder_and_leader_killed;
 mod standbys;
+mod take_over;

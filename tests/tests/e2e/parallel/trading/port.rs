@@ -33,6 +33,16 @@ fn standby_replaces_a_frozen_bot() {
 }
 
 #[test]
+fn standby_takes_over_with_the_state() {
+    parallel("standby", &["TakeOver"]);
+}
+
+#[test]
+fn state_files_lose_no_version() {
+    parallel("standby", &["Versions"]);
+}
+
+#[test]
 fn futures_port_answers_and_refuses_requests() {
     parallel("futures", &["Requests"]);
 }

@@ -3,6 +3,9 @@
 //! The exit code is 6 if another holder has the lease, and 3 if the lease to read or renew is free. A watch continues at another
 //! node when its node fails.
 
+mod hand_over;
+mod state;
+
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
@@ -10,12 +13,15 @@ use clap::Subcommand;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, or_dash};
 use lease_exec::Exec;
-use serde::Serialize;
 use tenure_client::{Client, Error, request_id};
+use tenure_json::lease::{HolderReport, Standby, View};
 use wire::v1;
 
 /// Pause of `acquire --wait` after an attempt that reached no leader.
 const ACQUIRE_RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// The columns that every table of leases has.
+const COLUMNS_MIN: usize = 5;
 
 #[derive(Subcommand, Debug)]
 pub enum Lease {
@@ -73,65 +79,57 @@ pub enum Lease {
         /// Name of the lease.
         name: String,
     },
-    /// Run a program only while a lease is held. Exit code: the program's, 75 if never acquired, 76 if lost.
+    /// Ask the holder to stop in order, and wait until its standby has the lease.
+    HandOver(hand_over::HandOver),
+    /// Read and change the state that a lease keeps for its next holder.
+    #[command(subcommand)]
+    State(state::State),
+    /// Run a program only while a lease is held. Exit code: the program's, 75 if never acquired, 76 if lost or given up.
     Exec(Box<Exec>),
 }
 
-/// A lease as scripts read it. The holder is null if the lease is free.
-#[derive(Serialize)]
-struct View {
-    name: String,
-    holder: Option<String>,
-    token: Option<u64>,
-    ttl_ms: Option<u64>,
-    remaining_ms: Option<u64>,
-    /// Only where a lease is read or listed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    standbys: Option<Vec<Standby>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    acquired: Option<bool>,
+/// Returns a lease as a write or a watch shows it: without standbys.
+fn view(lease: v1::Lease) -> View {
+    View::new(lease.name.clone(), Some(lease))
 }
 
-#[derive(Serialize)]
-struct Standby {
-    holder: String,
-}
-
-impl View {
-    fn with_standbys(lease: v1::Lease) -> Self {
-        let standbys =
-            lease.standbys.iter().map(|standby| Standby { holder: standby.holder.clone() }).collect();
-        Self { standbys: Some(standbys), ..lease.into() }
-    }
-}
-
-impl From<v1::Lease> for View {
-    fn from(lease: v1::Lease) -> Self {
-        let v1::Lease { name, holder, token, ttl_ms, remaining_ms, standbys: _ } = lease;
-        Self { name, holder, token, ttl_ms, remaining_ms, standbys: None, acquired: None }
-    }
-}
-
+/// Returns a table with the columns `standbys` and `bot` only if a lease has something for them.
 fn table(leases: &[View]) -> Table {
-    let standbys =
-        |lease: &View| Vec::from_iter(lease.standbys.iter().flatten().map(|standby| standby.holder.clone()));
-    let head = ["name", "holder", "token", "ttl_ms", "remaining_ms", "standbys"];
-    let has_standbys = leases.iter().any(|lease| !standbys(lease).is_empty());
-    let columns = if has_standbys { head.len() } else { head.len() - 1 };
-
-    let mut table = Table::with_head(&head[..columns]);
-    for lease in leases {
-        let cells = [
+    let head = ["name", "holder", "token", "ttl_ms", "remaining_ms", "standbys", "bot"];
+    let rows = Vec::from_iter(leases.iter().map(|lease| {
+        [
             lease.name.clone(),
             lease.holder.clone().unwrap_or_else(|| "(free)".into()),
             or_dash(lease.token),
             or_dash(lease.ttl_ms),
             or_dash(lease.remaining_ms),
-            standbys(lease).join(", "),
-        ];
-        table.row(cells.into_iter().take(columns));
+            Vec::from_iter(lease.standbys.iter().flatten().map(standby_cell)).join(", "),
+            lease.report.as_ref().map(report_cell).unwrap_or_default(),
+        ]
+    }));
+
+    let is_shown = |column: &usize| *column < COLUMNS_MIN || rows.iter().any(|row| !row[*column].is_empty());
+    let columns = Vec::from_iter((0..head.len()).filter(is_shown));
+
+    let mut table = Table::with_head(&Vec::from_iter(columns.iter().map(|column| head[*column])));
+    for row in &rows {
+        table.row(columns.iter().map(|column| row[*column].clone()));
     }
     table
+}
+
+fn standby_cell(Standby { holder, unfit }: &Standby) -> String {
+    if unfit.is_empty() { holder.clone() } else { format!("{holder} (unfit: {unfit})") }
+}
+
+fn report_cell(HolderReport { silence_ms, stopped, cut_off_ms, save_fault }: &HolderReport) -> String {
+    let facts = [
+        silence_ms.map(|silence_ms| format!("alive {} s ago", silence_ms / 1000)),
+        (!stopped.is_empty()).then(|| stopped.clone()),
+        cut_off_ms.map(|cut_off_ms| format!("no exchange for {} s", cut_off_ms / 1000)),
+        (!save_fault.is_empty()).then(|| format!("unsaved: {save_fault}")),
+    ];
+    Vec::from_iter(facts.into_iter().flatten()).join("; ")
 }
 
 fn print(format: Format, lease: &View) -> std::io::Result<()> {
@@ -149,7 +147,7 @@ pub async fn run(client: &Client, lease: Lease, format: Format) -> Result<()> {
             let request = v1::RenewRequest { name, holder, token, ttl_ms, request_id };
             let response =
                 client.call_repeatable(|c| async { Client::leases(c).renew(request.clone()).await }).await?;
-            Ok(print(format, &response.lease.unwrap_or_default().into())?)
+            Ok(print(format, &view(response.lease.unwrap_or_default()))?)
         }
         Lease::Release { name, holder, token } => {
             let request = v1::ReleaseRequest {
@@ -161,10 +159,10 @@ pub async fn run(client: &Client, lease: Lease, format: Format) -> Result<()> {
             };
             client.call_repeatable(|c| async { Client::leases(c).release(request.clone()).await }).await?;
             let free = v1::Lease { name, ..v1::Lease::default() };
-            Ok(print(format, &free.into())?)
+            Ok(print(format, &view(free))?)
         }
         Lease::Get { name } => {
-            let view = View::with_standbys(client.get_lease(&name).await?);
+            let view = View::from(client.get_lease(&name).await?);
             print(format, &view)?;
             if view.holder.is_none() {
                 return Err(free(&view.name).into());
@@ -173,6 +171,8 @@ pub async fn run(client: &Client, lease: Lease, format: Format) -> Result<()> {
         }
         Lease::List => list(client, format).await,
         Lease::Watch { name } => watch(client, name, format).await,
+        Lease::HandOver(asked) => hand_over::run(client, asked, format).await,
+        Lease::State(state) => state::run(client, state, format).await,
         Lease::Exec(_) => unreachable!("handled before"),
     }
 }
@@ -213,7 +213,7 @@ async fn acquire(
             let _ = tokio::time::timeout(left, client.stand_by(&lease, &holder)).await;
             continue;
         }
-        let mut view: View = lease.into();
+        let mut view = view(lease);
         view.acquired = Some(response.acquired);
         print(format, &view)?;
         if response.acquired {
@@ -233,7 +233,7 @@ async fn list(client: &Client, format: Format) -> Result<()> {
         let request = v1::ListRequest { prefix: String::new(), after: after.clone(), limit: 0 };
         let page =
             client.call_repeatable(|c| async { Client::leases(c).list(request.clone()).await }).await?;
-        leases.extend(page.leases.into_iter().map(View::with_standbys));
+        leases.extend(page.leases.into_iter().map(View::from));
         if page.next_after.is_empty() {
             return Ok(format.many(&leases, table)?);
         }
@@ -245,7 +245,7 @@ async fn watch(client: &Client, name: String, format: Format) -> Result<()> {
     let mut changes = client.watch_lease(&name).await?;
     changes.on_outage(report_outage);
     loop {
-        let view: View = changes.message().await?.into();
+        let view = view(changes.message().await?);
         match format {
             // A stream is one document a line, with `json` too.
             Format::Json | Format::Jsonl => Format::Jsonl.many(&[view], table)?,

@@ -1,0 +1,111 @@
+//! The problems of bots: none runs, they keep failing, one is cut off or cannot save its state, or it has left orders behind.
+
+use std::collections::BTreeMap;
+
+use consensus::Standbys;
+use diagnosis::Code;
+use domain::limits::{BOT_MISSING_MS, CRASH_LOOP_FAILURES, CRASH_LOOP_WINDOW_MS};
+use domain::orders::OrderId;
+use domain::trading::PositionKey;
+use domain::trading::strategy::Strategy;
+use domain::{Key, State};
+use wire::v1;
+
+use crate::lease::DATABASE;
+use crate::limits::CUT_OFF_MS;
+use crate::risk::{limit_notes, named};
+
+/// Returns the warnings about all bots.
+pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> {
+    let mut reports = BTreeMap::new();
+    for (lease, token, report) in standbys.reports() {
+        let held = state.lease(&Key::new(DATABASE, lease.as_bytes()), state.now()).ok().flatten();
+        if held.is_some_and(|held| held.token.as_u64() == token) {
+            reports.insert(lease, report);
+        }
+    }
+
+    let strategies = || state.trading().configuration.strategies();
+    let report_of = |strategy: &Strategy| reports.get(strategy.lease.as_str());
+    let mut by_code: [Vec<v1::TradingNote>; 5] = [
+        state.unclaimed_orders().map(|(order, position)| unclaimed(state, order, position)).collect(),
+        strategies().filter_map(|strategy| missing(state, strategy, report_of(strategy))).collect(),
+        strategies().filter(|strategy| state.is_in_crash_loop(strategy)).map(crash_loop).collect(),
+        strategies().filter_map(|strategy| cut_off(strategy, report_of(strategy)?)).collect(),
+        reports.iter().filter_map(|(lease, report)| unsaved(lease, report)).collect(),
+    ];
+
+    by_code.iter_mut().for_each(limit_notes);
+    by_code.concat()
+}
+
+fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingNote {
+    let (effect, next) = match state.orders().get(id).filter(|order| order.is_open()) {
+        Some(_) => ("is open", format!("tenure order cancel {id} --force --reason WHY")),
+        None => (
+            "has traded; tell the bot of it, or undo the trade",
+            format!("tenure order acknowledge {id} --reason WHY"),
+        ),
+    };
+    let what = format!(
+        "the bot of {} has ended before it saved order {id}, so its successor may not know it, and only exits pass there; the order {effect}",
+        named(position)
+    );
+    note(Code::OrdersUnclaimed, id, what, next)
+}
+
+fn missing(state: &State, strategy: &Strategy, report: Option<&v1::HolderReport>) -> Option<v1::TradingNote> {
+    let Strategy { id, lease, standbys_min, .. } = strategy;
+    let stopped = report.map(|report| report.stopped.as_str()).filter(|words| !words.is_empty());
+
+    let cause = match stopped {
+        Some(words) if *standbys_min > 0 && state.needs_bot(strategy) => format!("its bot reports {words:?}"),
+        None if state.is_bot_missing(strategy) => {
+            format!("its lease {lease} has been free for more than {} s", BOT_MISSING_MS / 1000)
+        }
+        _ => return None,
+    };
+    let what = format!("no bot manages the position or the open orders of strategy {id}: {cause}");
+    let next =
+        format!("start the bot, or close all: tenure kill-switch engage --scope strategy:{id} --flatten");
+    Some(note(Code::BotMissing, id, what, next))
+}
+
+fn crash_loop(Strategy { id, lease, .. }: &Strategy) -> v1::TradingNote {
+    let what = format!(
+        "the bots of strategy {id} keep failing: at least {CRASH_LOOP_FAILURES} grants of the lease {lease} have failed or expired within {} minutes",
+        CRASH_LOOP_WINDOW_MS / 60_000
+    );
+    let next = "read the bot's log on its machines; this ends once a bot has run for a minute".into();
+    note(Code::BotCrashLoop, id, what, next)
+}
+
+fn cut_off(strategy: &Strategy, report: &v1::HolderReport) -> Option<v1::TradingNote> {
+    let Strategy { id, lease, accounts, .. } = strategy;
+    let seconds = report.cut_off_ms.filter(|time_ms| *time_ms >= CUT_OFF_MS)? / 1000;
+
+    let what =
+        format!("the machine of the bot of strategy {id} has not reached the exchange for {seconds} s");
+    let next = format!("check its network, or: tenure lease hand-over {lease}");
+
+    // With the account, an outage of the exchange explains this problem.
+    let account = accounts.iter().next().map(ToString::to_string);
+    Some(v1::TradingNote { account, ..note(Code::BotCutOff, id, what, next) })
+}
+
+fn unsaved(lease: &str, report: &v1::HolderReport) -> Option<v1::TradingNote> {
+    let fault = Some(&report.save_fault).filter(|fault| !fault.is_empty())?;
+    let what = format!("the state files of lease {lease} are not saved, so only exits pass: {fault}");
+    Some(note(Code::StateUnsaved, lease, what, "remove that cause; saving continues by itself".into()))
+}
+
+fn note(code: Code, subject: impl ToString, what: String, next: String) -> v1::TradingNote {
+    v1::TradingNote {
+        is_warning: true,
+        code: code.as_str().into(),
+        what,
+        next,
+        account: None,
+        subject: subject.to_string(),
+    }
+}

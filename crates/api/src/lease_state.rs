@@ -1,0 +1,242 @@
+//! Reads and writes of the state of a lease, and the warning when it fills up.
+//!
+//! Each limit is checked here as well, because a refusal by the log cannot name the value.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use consensus::Replica;
+use diagnosis::Code;
+use domain::limits::{
+    ALL_STATE_BYTES_MAX, LEASE_STATE_BYTES_MAX, STATE_CHANGE_BYTES_MAX, STATE_CHANGE_KEYS_MAX,
+    STATE_KEY_BYTES_MAX, STATE_VALUE_BYTES_MAX,
+};
+use domain::orders::OrderId;
+use domain::{
+    Action, Answer, Audit, BotAction, LeaseName, LogTime, Refusal, Serial, State, StateChange, StateWrite,
+    Token,
+};
+use tonic::Status;
+use wire::v1;
+
+use crate::call::{header, propose_refusable, read_state, require_state_level, reused_request_id};
+use crate::faults::RequestErrors;
+use crate::lease::{lease_name, token};
+use crate::limits::{CLAIMED_ORDERS_MAX, LIST_BYTES_MAX, LIST_ROWS_MAX, STATE_WARNING_PERCENT};
+use crate::refusal::{Reason, from_read, from_refusal};
+use crate::write_id::WriteId;
+
+/// Name of these requests in a refusal.
+const STATE: &str = "the state of a lease";
+
+/// Beginning of the keys that hold state files.
+const FILES_PREFIX: &str = "tenure:";
+
+const MIB: usize = 1024 * 1024;
+
+pub(crate) async fn read(
+    replica: &Replica,
+    request: v1::ReadStateRequest,
+) -> Result<v1::ReadStateResponse, Status> {
+    let lease = lease_name(&request.name)?;
+    require_state_level(replica, STATE).await?;
+
+    let reading = replica.read().await.map_err(from_read)?;
+    let (header, page) = read_state(replica, &reading, |state, now| page(state, now, &lease, &request));
+    Ok(v1::ReadStateResponse { header: Some(header), ..page })
+}
+
+fn page(
+    state: &State,
+    now: LogTime,
+    lease: &LeaseName,
+    request: &v1::ReadStateRequest,
+) -> v1::ReadStateResponse {
+    let v1::ReadStateRequest { name: _, prefix, after, limit, with_files } = request;
+    let rows_max = if *limit == 0 { LIST_ROWS_MAX } else { LIST_ROWS_MAX.min(*limit as usize) };
+
+    let mut page = v1::ReadStateResponse {
+        unclaimed_order_ids: state.unclaimed_under(lease).into_iter().map(|order| order.0.0).collect(),
+        has_position: state.has_position_under(lease),
+        token_min: Token::new(state.epoch(), Serial(0)).as_u64(),
+        ..Default::default()
+    };
+
+    let values = state.lease_states().of(lease, prefix.max(after));
+    let mut bytes = 0;
+    for (key, value) in values.take_while(|(key, _)| key.starts_with(prefix.as_str())) {
+        if **key == **after || (!with_files && key.starts_with(FILES_PREFIX)) {
+            continue;
+        }
+
+        bytes += key.len() + value.bytes.len();
+        if let Some(last) =
+            page.values.last().filter(|_| page.values.len() == rows_max || bytes > LIST_BYTES_MAX)
+        {
+            page.next_after = last.key.clone();
+            break;
+        }
+
+        page.values.push(v1::StateValue {
+            key: key.to_string(),
+            value: Bytes::from_owner(value.bytes.clone()),
+            revision: value.revision.0,
+            age_ms: now.as_ns().saturating_sub(value.written_at.as_ns()) / 1_000_000,
+        });
+    }
+    page
+}
+
+/// Executes a write. `wall_ms` dates its record in the audit history, if it has one.
+pub(crate) async fn write(
+    replica: &Replica,
+    id: &WriteId,
+    request: v1::WriteStateRequest,
+    wall_ms: i64,
+) -> Result<v1::WriteStateResponse, Status> {
+    let write = parse_write(request, wall_ms)?;
+    let lease = write.lease.clone();
+    require_state_level(replica, STATE).await?;
+
+    let outcome = propose_refusable(replica, id, Action::Bot(Box::new(BotAction::WriteState(write)))).await?;
+    match &outcome.answer {
+        Answer::Lease { granted: true, .. } => {
+            Ok(v1::WriteStateResponse { header: Some(header(replica, &outcome)) })
+        }
+        Answer::Lease { granted: false, lease } => Err(fenced(lease.as_ref())),
+        Answer::Conflict => {
+            Err(Reason::StaleRevision.status("guard: the value has another revision; nothing was written"))
+        }
+        Answer::Refused(Refusal::Full) => Err(no_room(&replica.local(), &lease)),
+        // The change itself was checked before.
+        Answer::Refused(Refusal::TooLarge) => Err(Reason::Invalid.status("reason: too long")),
+        Answer::Refused(refusal) => Err(from_refusal(*refusal)),
+        _ => Err(reused_request_id()),
+    }
+}
+
+fn parse_write(request: v1::WriteStateRequest, wall_ms: i64) -> Result<StateWrite, Status> {
+    let v1::WriteStateRequest {
+        name,
+        token: number,
+        entries,
+        guard,
+        clear,
+        reason,
+        claimed_order_ids,
+        request_id: _,
+    } = request;
+    let lease = lease_name(&name)?;
+    let token = token(number)?;
+
+    let mut faults = RequestErrors::default();
+    let change = parse_change("entries", &entries, &mut faults);
+    if claimed_order_ids.len() > CLAIMED_ORDERS_MAX {
+        let count = claimed_order_ids.len();
+        faults
+            .add_error("claimed_order_ids", format!("{count} ids exceed the limit of {CLAIMED_ORDERS_MAX}"));
+    }
+    faults.into_result(Reason::Invalid)?;
+
+    let v1::Reason { actor, text } = reason.unwrap_or_default();
+    let audit = Audit { wall_ms, actor, action: "lease state delete".into(), subject: name, reason: text };
+    Ok(StateWrite {
+        lease,
+        token,
+        guard: guard.map(|v1::StateGuard { key, revision }| (key.into(), Serial(revision))),
+        clear: clear.then(|| Box::new(audit)),
+        change,
+        claimed: claimed_order_ids.into_iter().map(|id| OrderId(Serial(id))).collect(),
+    })
+}
+
+/// Parses the entries in a field of a request, and adds an error for each limit that they exceed.
+pub(crate) fn parse_change(
+    field: &str,
+    entries: &[v1::StateEntry],
+    faults: &mut RequestErrors,
+) -> StateChange {
+    if entries.len() > STATE_CHANGE_KEYS_MAX {
+        faults
+            .add_error(field, format!("{} keys exceed the limit of {STATE_CHANGE_KEYS_MAX}", entries.len()));
+        return StateChange::default();
+    }
+
+    let mut change = BTreeMap::new();
+    for entry @ v1::StateEntry { key, value } in entries {
+        if let Err(why) = check_state_entry(entry) {
+            faults.add_error(field, why);
+        } else if change.insert(key.as_str().into(), value.as_deref().map(Arc::from)).is_some() {
+            faults.add_error(field, format!("the key {key:?} is repeated"));
+        }
+    }
+
+    let change = StateChange(change);
+    if change.bytes() > STATE_CHANGE_BYTES_MAX {
+        let why =
+            format!("{} bytes exceed the limit of {STATE_CHANGE_BYTES_MAX} for one change", change.bytes());
+        faults.add_error(field, why);
+    }
+    change
+}
+
+/// Returns the limit that the key or the value of an entry exceeds.
+pub fn check_state_entry(entry: &v1::StateEntry) -> Result<(), String> {
+    let (key, value_bytes) = (&entry.key, entry.value().len());
+    if !(1..=STATE_KEY_BYTES_MAX).contains(&key.len()) {
+        return Err(format!("a key must have 1 to {STATE_KEY_BYTES_MAX} bytes, not {}", key.len()));
+    }
+    if value_bytes > STATE_VALUE_BYTES_MAX {
+        return Err(format!(
+            "the value of {key:?} has {value_bytes} bytes, limit {STATE_VALUE_BYTES_MAX}; split it"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the refusal of a token that is not the present one. `lease` is the lease as it is.
+pub(crate) fn fenced(lease: Option<&domain::Lease>) -> Status {
+    Reason::Fenced.status(match lease {
+        Some(lease) => {
+            format!("fenced: the lease is now held under token {}; nothing was changed", lease.token)
+        }
+        None => "fenced: the grant has ended, and the lease is free; nothing was changed".to_owned(),
+    })
+}
+
+/// Returns the refusal of a change for which the state has no room.
+fn no_room(state: &State, lease: &LeaseName) -> Status {
+    let states = state.lease_states();
+    Reason::Limit.status(format!(
+        "the state is full: lease {lease} has {} of {} MiB, and all leases {} of {} MiB; delete values, or see `tenure lease state delete`",
+        states.sizes().get(lease).copied().unwrap_or_default().div_ceil(MIB),
+        LEASE_STATE_BYTES_MAX / MIB,
+        states.size().div_ceil(MIB),
+        ALL_STATE_BYTES_MAX / MIB,
+    ))
+}
+
+/// Returns a warning if all state, or that of one lease, is near its limit.
+pub(crate) fn notes(state: &State) -> Option<v1::TradingNote> {
+    let states = state.lease_states();
+    let (largest, its_size) = states.sizes().iter().max_by_key(|(_, size)| **size)?;
+
+    let is_near = |size: usize, limit: usize| size * 100 >= limit * STATE_WARNING_PERCENT;
+    let is_filling = is_near(states.size(), ALL_STATE_BYTES_MAX) || is_near(*its_size, LEASE_STATE_BYTES_MAX);
+    is_filling.then(|| v1::TradingNote {
+        is_warning: true,
+        code: Code::StateNearlyFull.as_str().into(),
+        what: format!(
+            "the state of all leases takes {} of {} MiB; the largest, that of {largest}, {} of {} MiB",
+            states.size() / MIB,
+            ALL_STATE_BYTES_MAX / MIB,
+            its_size / MIB,
+            LEASE_STATE_BYTES_MAX / MIB,
+        ),
+        next:
+            "delete the state of leases that you no longer use: tenure lease state delete NAME --reason WHY"
+                .into(),
+        ..Default::default()
+    })
+}

@@ -1,0 +1,118 @@
+//! The port of a bot with state files: saves them before an order, and claims the unclaimed orders that a query shows.
+//!
+//! An order is *unclaimed* if an earlier bot has ended before its files held the order. Only an order's own grant can add it to
+//! those, so the port reads them once.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+use tenure_client::v1::{self, StateFiles};
+use tenure_client::{Client, Error, request_id};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+use crate::Port;
+use crate::cluster::Deadline;
+use crate::limits::EXIT_SAVE_WAIT;
+use crate::place::Outcome;
+use crate::placement::Placement;
+use crate::refusal::Refusal;
+
+/// The fields in which the rows of both dialects have the cluster's id of an order.
+const ID_FIELDS: [&str; 2] = ["orderId", "algoId"];
+
+impl Port {
+    /// Runs a placement. No entry leaves before the state files that preceded it, and no exit waits behind such an entry.
+    pub(crate) async fn place_after_save(
+        self: &Arc<Self>,
+        placement: &Placement,
+        answer: &watch::Sender<Option<Outcome>>,
+    ) -> Outcome {
+        if self.files.is_none() {
+            return self.run_placement(placement, StateFiles::Unspecified, answer).await;
+        }
+
+        // Only the cluster knows whether the order is an exit.
+        if self.save_files(Instant::now() + EXIT_SAVE_WAIT).await.is_err() {
+            let as_exit = self.run_placement(placement, StateFiles::Unsaved, answer).await;
+            if !matches!(&as_exit, Outcome::Refused(refusal) if refusal.is_temporary()) {
+                return as_exit;
+            }
+            if let Err(refusal) = self.save_files(placement.deadline.retry_deadline).await {
+                return Outcome::Refused(refusal);
+            }
+        }
+        self.run_placement(placement, StateFiles::Saved, answer).await
+    }
+
+    /// Saves the changes that the bot has committed, but waits only until the deadline. Returns the refusal for an entry otherwise.
+    async fn save_files(&self, deadline: Instant) -> Result<(), Refusal> {
+        let Some(saver) = &self.files else { return Ok(()) };
+        let fault = match timeout_at(deadline, saver.save()).await {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(fault)) => fault,
+            Err(_) => saver.fault().unwrap_or_else(|| "their upload has not finished".into()),
+        };
+        Err(Refusal::temporary(
+            "MODE",
+            format_args!("the state files are not saved, so only exits pass: {fault}"),
+        ))
+    }
+
+    pub(crate) async fn load_unclaimed(&self) -> Result<(), Error> {
+        if self.files.is_some() {
+            let request =
+                v1::ReadStateRequest { name: self.settings.lease.clone(), limit: 1, ..Default::default() };
+            *self.unclaimed.lock() =
+                self.client.read_state(request).await?.unclaimed_order_ids.into_iter().collect();
+        }
+        Ok(())
+    }
+
+    /// Claims the unclaimed orders in the answer to a query. After a failure the next query does it.
+    pub(crate) async fn claim_shown(&self, answer: &Value, deadline: Deadline) {
+        let Some(files) = &self.files else { return };
+        let mut shown = Vec::new();
+        collect_ids(answer, &mut shown);
+        shown.sort_unstable();
+        shown.dedup();
+
+        // For an order of this grant whose answer was lost, the first query takes the place of that answer.
+        let is_news = |id: &u64| self.view.is_undelivered(*id) && self.answered_by_query.lock().insert(*id);
+        let answered = Vec::from_iter(shown.iter().copied().filter(is_news));
+        if !answered.is_empty() {
+            files.note_answer(answered);
+        }
+
+        let claimed_order_ids =
+            Vec::from_iter(shown.into_iter().filter(|id| self.unclaimed.lock().contains(id)));
+        if claimed_order_ids.is_empty() {
+            return;
+        }
+
+        let request = &v1::WriteStateRequest {
+            name: self.settings.lease.clone(),
+            token: self.token,
+            claimed_order_ids,
+            request_id: request_id(),
+            ..Default::default()
+        };
+        let write = |node| async move { Client::leases(node).write_state(request.clone()).await };
+        if self.client.call_until(deadline.retry_deadline, deadline.limit, write).await.is_ok() {
+            tracing::info!(orders = ?request.claimed_order_ids, "the bot has been shown orders of its predecessor");
+            self.unclaimed.lock().retain(|id| !request.claimed_order_ids.contains(id));
+        }
+    }
+}
+
+/// Adds each id that an answer has, in a row or in the legs of a list.
+fn collect_ids(answer: &Value, found: &mut Vec<u64>) {
+    if let Value::Array(rows) = answer {
+        return rows.iter().for_each(|row| collect_ids(row, found));
+    }
+
+    found.extend(ID_FIELDS.iter().filter_map(|field| answer[field].as_u64()));
+    if let Some(legs) = answer.get("orders") {
+        collect_ids(legs, found);
+    }
+}

@@ -1,0 +1,145 @@
+//! `--own-balances`: narrows the account's balances to the strategy's *own coins*.
+//!
+//! These are the assets that the strategy trades and never pays with. Their balance is the strategy's position in the log, so a bot
+//! notices a flatten, and sells neither holdings nor the coins of another strategy. It never exceeds the account's balance.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+use serde_json::Value;
+use tenure_client::{Client, Error, v1};
+use tokio::time::sleep;
+
+use super::routes::ACCOUNT;
+use super::wallet::{ALL_COINS, USER_ASSETS};
+use crate::Port;
+use crate::cluster::Deadline;
+use crate::desk::Desk;
+use crate::json::parsed;
+use crate::limits::BACKGROUND_PAUSE;
+use crate::order::decimal;
+use crate::refusal::Refusal;
+use crate::routes::Reply;
+
+/// The names of the asset, the free amount and the locked amount in a row of balances.
+type Fields = [&'static str; 3];
+
+const OF_ACCOUNT: Fields = ["asset", "free", "locked"];
+const OF_WALLET: Fields = ["coin", "free", "locked"];
+const OF_EVENT: Fields = ["a", "f", "l"];
+
+#[derive(PartialEq, Eq)]
+struct OwnCoins(BTreeMap<String, Own>);
+
+#[derive(Default, PartialEq, Eq)]
+struct Own {
+    held: Decimal,
+    on_sale: Decimal,
+}
+
+impl OwnCoins {
+    fn of(desk: &Desk, positions: &[v1::Position]) -> Self {
+        let traded = || desk.symbols.iter().filter_map(|symbol| desk.rules.get(symbol));
+        let is_paid_with = |asset: &String| traded().any(|instrument| instrument.quote == *asset);
+
+        let mut coins = BTreeMap::<String, Own>::new();
+        for instrument in traded().filter(|instrument| !is_paid_with(&instrument.base)) {
+            let own = coins.entry(instrument.base.clone()).or_default();
+            for position in positions.iter().filter(|position| position.symbol == instrument.symbol) {
+                own.held += decimal(&position.quantity);
+                own.on_sale += decimal(&position.open_sell);
+            }
+        }
+        Self(coins)
+    }
+
+    fn narrow(&self, rows: &mut Value, [asset, free, locked]: Fields) {
+        for row in rows.as_array_mut().into_iter().flatten() {
+            let Some(own) = row[asset].as_str().and_then(|asset| self.0.get(asset)) else { continue };
+            let amount = |field: &str| decimal(row[field].as_str().unwrap_or_default());
+
+            let total = own.held.min(amount(free) + amount(locked)).max(Decimal::ZERO);
+            let own_locked = own.on_sale.min(total);
+
+            row[free] = format!("{:.8}", total - own_locked).into();
+            row[locked] = format!("{own_locked:.8}").into();
+        }
+    }
+}
+
+impl Port {
+    /// Narrows the balances in the answer to a signed read, if the settings ask for that.
+    pub(super) async fn narrowed(
+        &self,
+        path: &str,
+        reply: Reply,
+        deadline: Deadline,
+    ) -> Result<Reply, Refusal> {
+        let (pointer, fields) = match path {
+            _ if !self.settings.own_balances => return Ok(reply),
+            ACCOUNT => ("/balances", OF_ACCOUNT),
+            USER_ASSETS => ("", OF_ACCOUNT),
+            ALL_COINS => ("", OF_WALLET),
+            _ => return Ok(reply),
+        };
+        let answer = match &reply {
+            Reply::Json(answer) => Some(answer.clone()),
+            Reply::Raw(answer) => parsed(answer),
+            Reply::Nothing => None,
+        };
+        let Some(mut answer) = answer else { return Ok(reply) };
+
+        let coins = self.own_coins(deadline).await?;
+        if let Some(rows) = answer.pointer_mut(pointer) {
+            coins.narrow(rows, fields);
+        }
+        Ok(answer.into())
+    }
+
+    /// Narrows a balance event. A deposit or a withdrawal of an own coin changes no position, so it has no event.
+    pub(crate) async fn narrowed_event(&self, event: &str) -> Result<Option<String>, Error> {
+        let Ok(mut event) = serde_json::from_str::<Value>(event) else { return Ok(None) };
+        let coins = self.own_coins(Deadline::from_now()).await?;
+
+        if event["a"].as_str().is_some_and(|asset| coins.0.contains_key(asset)) {
+            return Ok(None);
+        }
+        if let Some(rows) = event.get_mut("B") {
+            coins.narrow(rows, OF_EVENT);
+        }
+        Ok(Some(event.to_string()))
+    }
+
+    /// Publishes all balances after each change of the own coins. The exchange's event can precede the fill in the log, and an
+    /// adjustment of the position has none.
+    pub(crate) async fn follow_own_coins(self: Arc<Self>) {
+        let mut published = None;
+        loop {
+            sleep(BACKGROUND_PAUSE).await;
+            if !self.view.events.are_wanted() {
+                continue;
+            }
+
+            if let Ok(coins) = self.own_coins(Deadline::from_now()).await
+                && published.as_ref() != Some(&coins)
+            {
+                self.publish_balances().await;
+                published = Some(coins);
+            }
+        }
+    }
+
+    async fn own_coins(&self, Deadline { retry_deadline, limit }: Deadline) -> Result<OwnCoins, Error> {
+        let request = &v1::PositionsRequest {
+            account: self.settings.account.clone(),
+            strategy: self.settings.strategy.clone(),
+            ..Default::default()
+        };
+        let read = |node| async move { Client::accounts(node).positions(request.clone()).await };
+
+        let mut positions = self.client.call_until(retry_deadline, limit, read).await?.positions;
+        positions.retain(|position| position.strategy() == request.strategy);
+        Ok(OwnCoins::of(&self.last_desk(), &positions))
+    }
+}

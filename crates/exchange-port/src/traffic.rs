@@ -1,0 +1,69 @@
+//! What the bot's requests show about its surroundings: whether it waits for the port, and whether its machine reaches the exchange.
+//!
+//! `lease exec` reads this to tell a bot that hangs from one that waits for a fault that all machines share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// A handle that the port and its keeper share.
+#[derive(Clone, Default)]
+pub struct Traffic(Arc<Mutex<Facts>>);
+
+#[derive(Default)]
+struct Facts {
+    pending_requests: usize,
+    last_answer_at: Option<Instant>,
+    last_temporary_error_at: Option<Instant>,
+    /// The beginning of the first attempt to reach the exchange that has failed since the last success.
+    cut_off_since: Option<Instant>,
+}
+
+/// A request that counts as pending until this is dropped.
+pub(crate) struct Pending<'a> {
+    traffic: &'a Traffic,
+    /// Whether the bot will sleep and try again. So it does after a request that it has given up, which gets no reply.
+    pub(crate) is_temporary_error: bool,
+}
+
+impl Traffic {
+    /// Returns the time since the last answer, or `None` while a request is pending.
+    pub fn idle_time(&self) -> Option<Duration> {
+        let facts = self.0.lock();
+        (facts.pending_requests == 0).then(|| facts.last_answer_at.map_or(Duration::MAX, |at| at.elapsed()))
+    }
+
+    /// Returns the time since the last error after which a bot sleeps and retries.
+    pub fn time_since_temporary_error(&self) -> Option<Duration> {
+        self.0.lock().last_temporary_error_at.map(|at| at.elapsed())
+    }
+
+    /// Returns the time for which every attempt to reach the exchange has failed.
+    pub fn cut_off_time(&self) -> Option<Duration> {
+        self.0.lock().cut_off_since.map(|since| since.elapsed())
+    }
+
+    pub(crate) fn begin_request(&self) -> Pending<'_> {
+        self.0.lock().pending_requests += 1;
+        Pending { traffic: self, is_temporary_error: true }
+    }
+
+    /// Notes an attempt to reach the exchange. Any answer is a success, also an error.
+    pub(crate) fn note_attempt(&self, began: Instant, is_answered: bool) {
+        let mut facts = self.0.lock();
+        facts.cut_off_since = if is_answered { None } else { facts.cut_off_since.or(Some(began)) };
+    }
+}
+
+impl Drop for Pending<'_> {
+    fn drop(&mut self) {
+        let mut facts = self.traffic.0.lock();
+        facts.pending_requests -= 1;
+        facts.last_answer_at = Some(Instant::now());
+        if self.is_temporary_error {
+            facts.last_temporary_error_at = facts.last_answer_at;
+        }
+    }
+}

@@ -1,0 +1,237 @@
+//! The keeper while the program runs: passes each renewal on to the guard, and stops the program when it must end.
+//!
+//! A *planned* stop follows a signal or a hand-over. It waits for a quiet moment, and the lease is renewed until the program has
+//! ended. A lost lease or a hung bot is stopped at once, and killed after the grace period.
+
+use std::io;
+
+use anyhow::Result;
+use futures_util::FutureExt;
+use futures_util::future::Fuse;
+use rustix::process::Signal;
+use tenure_client::{BootTime, Client, LeaseGuard, v1};
+use tokio::time::{MissedTickBehavior, interval, timeout};
+
+use crate::LOG_TARGET;
+use crate::boot_clock::BootTimer;
+use crate::guard_link::{ExitReport, GuardCommand, GuardLink};
+use crate::limits::{HAND_OVER_STOP_MAX, KILLS_WITHIN, LAST_WORD_WITHIN, LOOK_INTERVAL, QUIET_WAIT_MAX};
+use crate::progress::Progress;
+use crate::stop_signals::StopSignals;
+use crate::terms::{Deadlines, Terms};
+
+/// Exit code of a program that SIGKILL ended, as shells report it.
+pub(crate) const KILLED: u8 = 137;
+
+/// The end of the program.
+pub(crate) struct End {
+    pub(crate) cause: Cause,
+    /// `None` if the guard has reported none.
+    pub(crate) code: Option<u8>,
+}
+
+pub(crate) enum Cause {
+    /// The program exited by itself.
+    Exited,
+    /// It ended after a forwarded signal.
+    Signaled,
+    HandedOver(&'static str),
+    Hung(String),
+    Lost(String),
+    /// The guard was killed.
+    Unguarded,
+}
+
+pub(crate) struct Holder<'a> {
+    lease: &'a LeaseGuard,
+    terms: Terms,
+    /// The deadlines that the guard got last.
+    deadlines: Deadlines,
+    guard: GuardLink,
+    progress: Progress,
+    /// The cause for which the program is being stopped.
+    cause: Option<Cause>,
+    /// The signal of a planned stop, and the time until which it waits for a quiet moment.
+    pending_signal: Option<(Signal, BootTime)>,
+    /// The time at which a program that ignores a hand-over is killed.
+    kill_at: Option<BootTime>,
+    /// Deadline for the guard's report that the program has ended. After it the keeper kills the program itself.
+    cover_at: Option<BootTime>,
+    is_asked_to_stop: bool,
+    is_killed: bool,
+}
+
+impl<'a> Holder<'a> {
+    pub(crate) fn new(lease: &'a LeaseGuard, terms: Terms, guard: GuardLink, progress: Progress) -> Self {
+        Self {
+            lease,
+            terms,
+            deadlines: terms.leash(lease.valid_until()),
+            guard,
+            progress,
+            cause: None,
+            pending_signal: None,
+            kill_at: None,
+            cover_at: None,
+            is_asked_to_stop: false,
+            is_killed: false,
+        }
+    }
+
+    /// Starts the program, and returns when it has ended or must be ended.
+    pub(crate) async fn run(mut self, client: &Client, stops: &mut StopSignals) -> Result<End> {
+        let alarm = BootTimer::new()?;
+        let mut looks = interval(LOOK_INTERVAL);
+        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
+        let lease = self.lease;
+        let mut report = Box::pin(Fuse::terminated());
+        let mut is_report_due = true;
+
+        let mut told = self.guard.tell(&GuardCommand::Hold(self.deadlines));
+        loop {
+            let now = BootTime::now();
+            if told.and_then(|()| self.check_lease(now)).is_err() {
+                return Ok(self.last_word().await);
+            }
+            if self.cover_at.is_some_and(|at| now >= at) {
+                return Ok(self.end(None));
+            }
+            alarm.set(self.cover_at.unwrap_or(self.deadlines.stop_at))?;
+
+            if std::mem::take(&mut is_report_due) {
+                report.set(client.report_holder(lease, self.progress.report()).fuse());
+            }
+
+            told = tokio::select! {
+                biased;
+                ended = self.guard.next() => return Ok(self.end(ended)),
+                signal = stops.next() => self.on_signal(signal),
+                extended = lease.extended(self.deadlines.stop_at), if !self.is_lost() => match extended {
+                    Ok(valid_until) => self.on_renewal(valid_until),
+                    Err(loss) => self.lose(BootTime::now(), loss.to_string()),
+                },
+                rang = alarm.expired() => Ok(rang?),
+                answer = &mut report => {
+                    // After a request to hand over, a node would answer each report at once.
+                    let answer = answer.unwrap_or_default();
+                    is_report_due = !answer.hand_over;
+                    self.on_answer(answer)
+                }
+                _ = looks.tick() => self.look(BootTime::now()),
+            };
+        }
+    }
+
+    fn is_lost(&self) -> bool {
+        matches!(self.cause, Some(Cause::Lost(_)))
+    }
+
+    fn check_lease(&mut self, now: BootTime) -> io::Result<()> {
+        match self.lease.check() {
+            Err(loss) if !self.is_lost() => self.lose(now, loss.to_string()),
+            _ => Ok(()),
+        }
+    }
+
+    fn on_renewal(&mut self, valid_until: BootTime) -> io::Result<()> {
+        self.deadlines = self.terms.leash(valid_until);
+        self.guard.tell(&GuardCommand::Hold(self.deadlines))
+    }
+
+    fn on_signal(&mut self, signal: Signal) -> io::Result<()> {
+        // SIGHUP usually means that the program is to reload its configuration, so it never counts as a request to stop.
+        if signal == Signal::HUP {
+            return self.guard.tell(&GuardCommand::Signal(signal.as_raw()));
+        }
+        if std::mem::replace(&mut self.is_asked_to_stop, true) {
+            return self.kill();
+        }
+        self.plan_stop(Cause::Signaled, signal)
+    }
+
+    fn on_answer(&mut self, answer: v1::ReportHolderResponse) -> io::Result<()> {
+        self.progress.note_standbys(&answer.lease.unwrap_or_default().standbys, BootTime::now());
+        if answer.hand_over { self.hand_over("an operator has asked for it") } else { Ok(()) }
+    }
+
+    fn look(&mut self, now: BootTime) -> io::Result<()> {
+        let is_stopped_at_once = self.cover_at.is_some();
+        if let Some(why) = self.progress.look(now).filter(|_| !is_stopped_at_once) {
+            tracing::error!(target: LOG_TARGET, lease = self.lease.name(), why, "the program hangs; stopping it");
+            return self.stop_at_once(now, Cause::Hung(why));
+        }
+
+        if self.kill_at.take_if(|at| now >= *at).is_some() {
+            return self.kill();
+        }
+        if self.progress.should_give_way(now) {
+            self.hand_over("this machine does not reach the exchange, and a standby does")?;
+        }
+        self.send_pending_signal(now)
+    }
+
+    fn hand_over(&mut self, why: &'static str) -> io::Result<()> {
+        if self.cause.is_some() {
+            return Ok(());
+        }
+
+        tracing::info!(target: LOG_TARGET, lease = self.lease.name(), why, "handing the lease over; stopping the program");
+        self.kill_at = Some(BootTime::now() + HAND_OVER_STOP_MAX);
+        self.plan_stop(Cause::HandedOver(why), Signal::TERM)
+    }
+
+    fn plan_stop(&mut self, cause: Cause, signal: Signal) -> io::Result<()> {
+        let now = BootTime::now();
+        self.cause.get_or_insert(cause);
+        self.pending_signal.get_or_insert((signal, now + QUIET_WAIT_MAX));
+        self.send_pending_signal(now)
+    }
+
+    fn send_pending_signal(&mut self, now: BootTime) -> io::Result<()> {
+        let due = self.pending_signal.take_if(|(_, until)| now >= *until || self.progress.can_stop());
+        let Some((signal, _)) = due else { return Ok(()) };
+
+        self.progress.note_stop();
+        self.guard.tell(&GuardCommand::Signal(signal.as_raw()))
+    }
+
+    fn lose(&mut self, now: BootTime, why: String) -> io::Result<()> {
+        let (lease, token) = (self.lease.name(), self.lease.token());
+        tracing::error!(target: LOG_TARGET, lease, token, why, "lost the lease; stopping the program");
+        self.stop_at_once(now, Cause::Lost(why))
+    }
+
+    fn stop_at_once(&mut self, now: BootTime, cause: Cause) -> io::Result<()> {
+        self.cause = Some(cause);
+        self.pending_signal = None;
+        self.cover_at = Some(self.deadlines.killed_if_stopped(now) + self.deadlines.slack / 2);
+
+        self.progress.note_stop();
+        self.guard.tell(&GuardCommand::Stop)
+    }
+
+    fn kill(&mut self) -> io::Result<()> {
+        self.is_killed = true;
+        self.cover_at.get_or_insert(BootTime::now() + KILLS_WITHIN);
+        self.guard.tell(&GuardCommand::Kill)
+    }
+
+    /// Returns the end when the guard no longer reads. It may have reported it before.
+    async fn last_word(mut self) -> End {
+        let last = timeout(LAST_WORD_WITHIN, self.guard.next()).await;
+        self.end(last.ok().flatten())
+    }
+
+    fn end(self, report: Option<ExitReport>) -> End {
+        let cause = match (self.cause, report) {
+            (Some(cause @ (Cause::Lost(_) | Cause::Hung(_))), _) => cause,
+            (_, Some(ExitReport { overdue: true, .. })) => {
+                Cause::Lost("no renewal succeeded in time, or this process was stopped".into())
+            }
+            (_, None) if !self.is_killed => Cause::Unguarded,
+            (cause, _) => cause.unwrap_or(Cause::Exited),
+        };
+        End { cause, code: report.map(|report| report.code) }
+    }
+}

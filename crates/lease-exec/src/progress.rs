@@ -1,0 +1,104 @@
+//! The progress of a running bot: its watchdog, its machine's route to the exchange, and the reports of both to the cluster.
+//!
+//! A fault that all machines share must move nothing. So a bot that waits for its port is not hung, and a holder without a route
+//! gives way only to a standby that has one.
+
+use std::time::Duration;
+
+use exchange_port::Traffic;
+use state_file::Saver;
+use tenure_client::{BootTime, v1};
+
+use crate::limits::{CUT_OFF_MAX, LOOK_GAP_MAX, PAUSE_AFTER_TEMPORARY_ERROR, QUIET_TIME, STANDBY_REACH_MIN};
+use crate::signs::{Sign, Signs};
+use crate::watchdog::Watchdog;
+
+pub(crate) struct Progress {
+    watchdog: Option<(Watchdog, Signs)>,
+    /// Without a port it shows no request, ever.
+    traffic: Traffic,
+    files: Option<Saver>,
+    looked_at: BootTime,
+    /// The end of the cooldown, in which the holder does not give way for its route.
+    stays_until: BootTime,
+    /// The first and the last time at which a standby was seen with a route that this machine lacks.
+    better_standby: Option<(BootTime, BootTime)>,
+}
+
+impl Progress {
+    pub(crate) fn new(
+        watchdog: Option<(Watchdog, Signs)>,
+        traffic: Traffic,
+        files: Option<Saver>,
+        cooldown: Duration,
+    ) -> Self {
+        let now = BootTime::now();
+        Self { watchdog, traffic, files, looked_at: now, stays_until: now + cooldown, better_standby: None }
+    }
+
+    /// Takes the bot's signs of life. Returns why the bot counts as hung.
+    pub(crate) fn look(&mut self, now: BootTime) -> Option<String> {
+        let passed = std::mem::replace(&mut self.looked_at, now).until(now);
+        let is_waiting = self.is_waiting_for_port();
+        let (watchdog, signs) = self.watchdog.as_mut()?;
+
+        if !is_waiting {
+            watchdog.count(passed.min(LOOK_GAP_MAX));
+        }
+        while let Some(sign) = signs.take() {
+            watchdog.hear(sign);
+        }
+        watchdog.verdict()
+    }
+
+    /// Notes the standbys in the answer to a report.
+    pub(crate) fn note_standbys(&mut self, standbys: &[v1::Standby], now: BootTime) {
+        let is_better = |standby: &v1::Standby| standby.reaches_exchange && standby.unfit.is_empty();
+        let has_better = self.traffic.cut_off_time().is_some() && standbys.iter().any(is_better);
+
+        let first_seen = self.better_standby.map_or(now, |(first_seen, _)| first_seen);
+        self.better_standby = has_better.then_some((first_seen, now));
+    }
+
+    /// Returns whether the lease should go to a standby, because only that reaches the exchange.
+    pub(crate) fn should_give_way(&self, now: BootTime) -> bool {
+        self.watchdog.is_some()
+            && now >= self.stays_until
+            && self.traffic.cut_off_time().is_some_and(|time| time >= CUT_OFF_MAX)
+            && self.better_standby.is_some_and(|(first, last)| first.until(last) >= STANDBY_REACH_MIN)
+    }
+
+    /// Returns whether a signal to stop would leave no order unclaimed.
+    pub(crate) fn can_stop(&self) -> bool {
+        let is_between_turns = || self.traffic.idle_time().is_some_and(|time| time >= QUIET_TIME);
+        self.files.as_ref().is_none_or(|files| is_between_turns() && files.follows_all_orders())
+    }
+
+    /// Notes that the bot is about to get a signal to stop.
+    pub(crate) fn note_stop(&mut self) {
+        if let Some(files) = &self.files {
+            files.note_stop();
+        }
+        if let Some((watchdog, _)) = &mut self.watchdog {
+            watchdog.hear(Sign::Restarting);
+        }
+    }
+
+    pub(crate) fn report(&self) -> v1::HolderReport {
+        let watchdog = self.watchdog.as_ref().map(|(watchdog, _)| watchdog);
+        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+
+        v1::HolderReport {
+            silence_ms: watchdog.map(Watchdog::silence).map(millis),
+            stopped: watchdog.map(Watchdog::stopped).unwrap_or_default().to_owned(),
+            cut_off_ms: self.traffic.cut_off_time().map(millis),
+            save_fault: self.files.as_ref().and_then(Saver::fault).unwrap_or_default(),
+        }
+    }
+
+    fn is_waiting_for_port(&self) -> bool {
+        let is_backing_off =
+            self.traffic.time_since_temporary_error().is_some_and(|time| time < PAUSE_AFTER_TEMPORARY_ERROR);
+        self.traffic.idle_time().is_none() || is_backing_off
+    }
+}

@@ -1,0 +1,130 @@
+//! The watchdog of `lease exec`: decides when a bot counts as hung. Without I/O; the time is an argument.
+//!
+//! It counts *silence*: the time since the last sign of life, without the time in which the bot waits for its exchange port. A bot
+//! is *starting* until its second sign, because the first one precedes the first turn of its loop, which loads its data.
+
+use std::time::Duration;
+
+use crate::signs::Sign;
+
+#[derive(Debug)]
+pub(crate) struct Watchdog {
+    timeout: Duration,
+    start_timeout: Duration,
+    /// The signs of life that the bot must still give before its start is over.
+    signs_to_start: u8,
+    silence: Duration,
+    is_triggered: bool,
+    /// The bot's last status, if that calls it stopped.
+    stopped: String,
+}
+
+const SIGNS_TO_START: u8 = 2;
+
+impl Watchdog {
+    pub(crate) fn new(timeout: Duration, start_timeout: Duration) -> Self {
+        Self {
+            timeout,
+            start_timeout: start_timeout.max(timeout),
+            signs_to_start: SIGNS_TO_START,
+            silence: Duration::ZERO,
+            is_triggered: false,
+            stopped: String::new(),
+        }
+    }
+
+    pub(crate) fn hear(&mut self, sign: Sign) {
+        match sign {
+            Sign::Alive => {
+                self.signs_to_start = self.signs_to_start.saturating_sub(1);
+                self.silence = Duration::ZERO;
+            }
+            Sign::Restarting => {
+                self.signs_to_start = SIGNS_TO_START;
+                self.silence = Duration::ZERO;
+            }
+            Sign::Failed => self.is_triggered = true,
+            Sign::Status(words) => {
+                let is_stopped =
+                    words.split(|letter: char| !letter.is_alphabetic()).any(|word| word == "STOPPED");
+                self.stopped = if is_stopped { words } else { String::new() };
+            }
+        }
+    }
+
+    /// Counts a time in which the bot did not wait for its port.
+    pub(crate) fn count(&mut self, time: Duration) {
+        self.silence += time;
+    }
+
+    /// Returns why the bot counts as hung.
+    pub(crate) fn verdict(&self) -> Option<String> {
+        let (limit, phase) = if self.signs_to_start > 0 {
+            (self.start_timeout, " during its start")
+        } else {
+            (self.timeout, "")
+        };
+
+        if self.is_triggered {
+            Some("it has reported its own failure".to_owned())
+        } else if self.silence >= limit {
+            Some(format!("it has given no sign of life for {}{phase}", humantime::format_duration(limit)))
+        } else {
+            None
+        }
+    }
+
+    pub(crate) fn silence(&self) -> Duration {
+        self.silence
+    }
+
+    pub(crate) fn stopped(&self) -> &str {
+        &self.stopped
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TIMEOUT: Duration = Duration::from_secs(10);
+    const START: Duration = Duration::from_secs(120);
+    const MOMENT: Duration = Duration::from_millis(1);
+
+    /// Returns whether the bot counts as hung after exactly this much more silence.
+    fn expires_after(watchdog: &mut Watchdog, silence: Duration) -> bool {
+        watchdog.count(silence - MOMENT);
+        let is_early = watchdog.verdict().is_some();
+        watchdog.count(MOMENT);
+        !is_early && watchdog.verdict().is_some()
+    }
+
+    #[test]
+    fn start_lasts_until_second_sign() {
+        let mut watchdog = Watchdog::new(TIMEOUT, START);
+        assert!(expires_after(&mut watchdog, START));
+        watchdog.hear(Sign::Alive);
+        assert!(expires_after(&mut watchdog, START));
+        watchdog.hear(Sign::Alive);
+        assert!(expires_after(&mut watchdog, TIMEOUT));
+    }
+
+    #[test]
+    fn reload_is_another_start() {
+        let mut watchdog = Watchdog::new(TIMEOUT, START);
+        for sign in [Sign::Alive, Sign::Alive, Sign::Restarting, Sign::Alive] {
+            watchdog.hear(sign);
+        }
+        assert!(expires_after(&mut watchdog, START));
+    }
+
+    #[test]
+    fn stopped_bot_is_reported_not_hung() {
+        let mut watchdog = Watchdog::new(TIMEOUT, START);
+        watchdog.hear(Sign::Status("State: STOPPED.".into()));
+        assert_eq!((watchdog.stopped(), watchdog.verdict()), ("State: STOPPED.", None));
+
+        watchdog.hear(Sign::Status("2 trades stopped out".into()));
+        assert_eq!(watchdog.stopped(), "");
+    }
+}

@@ -1,0 +1,94 @@
+//! Decides whether a bot starts with the file on its machine, or with the cluster's version. Without I/O.
+//!
+//! A marker and a head of one lineage are ordered by their tokens, which grow with every grant, also across a restore.
+
+use crate::local::Marker;
+use crate::version::Head;
+
+/// The contents with which a bot starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Choice {
+    /// The file on this machine.
+    Local,
+    /// The cluster's version. A file on this machine is set aside.
+    Cluster,
+    /// No file: the bot creates it.
+    Empty,
+}
+
+/// A case that only an operator can decide.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Doubt {
+    /// The cluster has never seen the local file, and has another.
+    UnknownFile,
+    /// No file exists, and a bot without one would not know its position.
+    NoFile,
+}
+
+pub(crate) struct Facts<'a> {
+    pub(crate) has_file: bool,
+    pub(crate) marker: Option<&'a Marker>,
+    pub(crate) head: Option<&'a Head>,
+    pub(crate) has_position: bool,
+}
+
+pub(crate) fn choose(Facts { has_file, marker, head, has_position }: Facts<'_>) -> Result<Choice, Doubt> {
+    match (has_file, head) {
+        (true, Some(head)) => match marker.filter(|marker| marker.lineage == head.lineage) {
+            Some(marker) if marker.token >= head.token => Ok(Choice::Local),
+            Some(_) => Ok(Choice::Cluster),
+            None => Err(Doubt::UnknownFile),
+        },
+        (true, None) => Ok(Choice::Local),
+        (false, Some(_)) => Ok(Choice::Cluster),
+        (false, None) if has_position && !marker.is_some_and(|marker| marker.may_be_absent) => {
+            Err(Doubt::NoFile)
+        }
+        (false, None) => Ok(Choice::Empty),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::version::{Contents, Upload};
+
+    fn marker(lineage: &str, token: u64) -> Marker {
+        Marker {
+            lease: "trend".into(),
+            lineage: lineage.into(),
+            token,
+            may_be_absent: false,
+            is_overtaken: false,
+        }
+    }
+
+    #[test]
+    fn local_file_must_continue_the_version() {
+        let contents = Contents { bytes: Vec::new(), is_database: false, mode: 0o600 };
+        let head = Upload::plan("file", None, &contents, ("first", 20)).head;
+        let with = |marker: Option<Marker>| {
+            choose(Facts { has_file: true, marker: marker.as_ref(), head: Some(&head), has_position: false })
+        };
+
+        assert_eq!(with(Some(marker("first", 20))), Ok(Choice::Local), "a restart on the same machine");
+        assert_eq!(with(Some(marker("first", 30))), Ok(Choice::Local), "a restore of the cluster");
+        assert_eq!(with(Some(marker("first", 10))), Ok(Choice::Cluster), "a later holder has overtaken it");
+        assert_eq!(with(Some(marker("other", 30))), Err(Doubt::UnknownFile));
+        assert_eq!(with(None), Err(Doubt::UnknownFile));
+    }
+
+    #[test]
+    fn position_needs_a_file_or_a_decision() {
+        let with = |has_position, marker: Option<Marker>| {
+            choose(Facts { has_file: false, marker: marker.as_ref(), head: None, has_position })
+        };
+
+        assert_eq!(with(false, None), Ok(Choice::Empty));
+        assert_eq!(with(true, Some(marker("first", 20))), Err(Doubt::NoFile));
+        assert_eq!(
+            with(true, Some(Marker { may_be_absent: true, ..marker("first", 20) })),
+            Ok(Choice::Empty)
+        );
+    }
+}

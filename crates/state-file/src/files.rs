@@ -1,0 +1,227 @@
+//! All state files of a lease before its bot starts: whether this machine could start it, and the start itself.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use tenure_client::{Client, v1};
+
+use crate::Error;
+use crate::choice::{Choice, Doubt, Facts, choose};
+use crate::limits::FILES_BYTES_MAX;
+use crate::local::{LocalFile, Marker};
+use crate::rounds::Tracked;
+use crate::source::Source;
+use crate::stored::Stored;
+use crate::version::{HEADS, Head, head_key};
+
+/// The files that follow a lease on this machine.
+#[derive(Clone, Debug)]
+pub struct StateFiles {
+    pub(crate) lease: String,
+    files: Vec<LocalFile>,
+}
+
+/// The condition of a machine that can put its state files in place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Readiness {
+    Ready,
+    /// A restore has taken the newest version from the cluster, and this machine lacks it too. The last holder should go first.
+    Outdated,
+}
+
+impl StateFiles {
+    pub fn new(lease: &str, paths: &[PathBuf]) -> Result<Self, Error> {
+        let files = paths.iter().map(|path| LocalFile::new(path)).collect::<Result<Vec<_>, _>>()?;
+
+        let mut names = BTreeSet::new();
+        if let Some(file) = files.iter().find(|file| !names.insert(&file.name)) {
+            return Err(Error::Usage(format!(
+                "two state files have the name {}; each needs its own",
+                file.name
+            )));
+        }
+        Ok(Self { lease: lease.to_owned(), files })
+    }
+
+    /// Checks that this machine could put the right files in place. It changes no file, and reads no blocks.
+    pub async fn check(&self, client: &Client) -> Result<Readiness, Error> {
+        let heads = self.read_heads(client).await?;
+        let mut readiness = Readiness::Ready;
+        let mut bytes = 0;
+
+        for file in &self.files {
+            let head = head_in(&heads, file)?;
+            match (self.choice(file, head.as_ref(), heads.has_position)?, head) {
+                (Choice::Cluster, Some(head)) => {
+                    file.check_room(head.length)?;
+                    bytes += head.length;
+                    if head.token < heads.token_min {
+                        readiness = Readiness::Outdated;
+                    }
+                    self.note_overtaken(file, &head)?;
+                }
+                _ => {
+                    file.check_room(0)?;
+                    if file.marker(&self.lease).is_some_and(|marker| marker.is_overtaken) {
+                        readiness = Readiness::Outdated;
+                    }
+                    bytes += file.length()?.unwrap_or_default();
+                }
+            }
+
+            if bytes > FILES_BYTES_MAX {
+                return Err(Error::TooLarge { path: file.path.clone(), bytes });
+            }
+        }
+        Ok(readiness)
+    }
+
+    /// Records an operator's decision for each file. The contents that were not chosen are kept aside. No bot may run on the files.
+    pub async fn choose(&self, client: &Client, choice: Choice) -> Result<(), Error> {
+        for file in &self.files {
+            let stored = Stored::download(client, &self.lease, &file.name).await?;
+            let has_file = file.length()?.is_some();
+            let (lineage, token) = stored
+                .head
+                .as_ref()
+                .map_or_else(|| (new_lineage(), 0), |head| (head.lineage.clone(), head.token));
+
+            let refusal = match (choice, has_file, &stored.head) {
+                (Choice::Local, false, _) => Some("it does not exist"),
+                (Choice::Cluster, _, None) => Some("the cluster has no version of it"),
+                (Choice::Empty, _, Some(_)) => {
+                    Some("the cluster has a version of it; delete the lease's state first")
+                }
+                _ => None,
+            };
+            if let Some(why) = refusal {
+                return Err(Error::Usage(format!("{}: {why}", file.path.display())));
+            }
+
+            match (choice, stored.contents()) {
+                (Choice::Local, Ok(contents)) => {
+                    let aside = file.keep_aside(contents)?;
+                    tracing::info!(kept_as = %aside.display(), "kept the cluster's version aside");
+                }
+                (Choice::Local, Err(_)) => {}
+                (Choice::Cluster | Choice::Empty, _) => file.set_aside()?,
+            }
+            file.mark(&Marker {
+                lease: self.lease.clone(),
+                lineage,
+                token,
+                may_be_absent: choice == Choice::Empty,
+                is_overtaken: false,
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Puts each file in place for the grant with this token, and begins to watch it.
+    pub(crate) async fn put_in_place(
+        &self,
+        client: &Client,
+        token: u64,
+    ) -> Result<Vec<(Source, Tracked)>, Error> {
+        let has_position = self.read_heads(client).await?.has_position;
+
+        let mut placed = Vec::new();
+        for file in &self.files {
+            let stored = Stored::download(client, &self.lease, &file.name).await?;
+            let choice = self.choice(file, stored.head.as_ref(), has_position)?;
+            let choice = if choice == Choice::Local { unless_damaged(file, &stored)? } else { choice };
+
+            match choice {
+                Choice::Local => {}
+                Choice::Cluster => file.replace(stored.contents()?)?,
+                // SQLite would apply an old log to the new database.
+                Choice::Empty => file.set_aside()?,
+            }
+
+            let marker = self.next_marker(file, stored.head.as_ref(), choice, token);
+            file.mark(&marker)?;
+            tracing::info!(file = %file.path.display(), from = ?choice, "the state file is in place");
+
+            let source = Source::watch(file.clone(), is_database(&stored))?;
+            placed.push((source, Tracked::new(file.name.clone(), marker.lineage, stored)));
+        }
+        Ok(placed)
+    }
+
+    fn note_overtaken(&self, file: &LocalFile, head: &Head) -> Result<(), Error> {
+        match file.marker(&self.lease) {
+            Some(marker) if marker.token < head.token && !marker.is_overtaken => {
+                file.mark(&Marker { is_overtaken: true, ..marker })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn next_marker(&self, file: &LocalFile, head: Option<&Head>, choice: Choice, token: u64) -> Marker {
+        let old = file.marker(&self.lease);
+        let may_be_absent = choice == Choice::Empty && old.as_ref().is_some_and(|old| old.may_be_absent);
+
+        // The other machines know the lineage of a file that a restore has taken from the cluster.
+        let own_lineage = old.filter(|_| choice == Choice::Local).map(|old| old.lineage);
+        let lineage = head.map(|head| head.lineage.clone()).or(own_lineage).unwrap_or_else(new_lineage);
+        Marker { lease: self.lease.clone(), lineage, token, may_be_absent, is_overtaken: false }
+    }
+
+    fn choice(&self, file: &LocalFile, head: Option<&Head>, has_position: bool) -> Result<Choice, Error> {
+        let marker = file.marker(&self.lease);
+        let facts = Facts { has_file: file.length()?.is_some(), marker: marker.as_ref(), head, has_position };
+
+        match (choose(facts), head) {
+            (Ok(choice), _) => Ok(choice),
+            (Err(Doubt::UnknownFile), Some(head)) if file.equals(head)? => Ok(Choice::Local),
+            (Err(doubt), _) => Err(Error::Undecided(self.explain(doubt, &file.path))),
+        }
+    }
+
+    fn explain(&self, doubt: Doubt, path: &Path) -> String {
+        let (cause, choices) = match doubt {
+            Doubt::UnknownFile => ("the cluster has never seen this file, and has another", "cluster|local"),
+            Doubt::NoFile => (
+                "neither the cluster nor this machine has the file, and the strategy has a position",
+                "empty",
+            ),
+        };
+        let path = path.display();
+        format!(
+            "{cause}; decide there: tenure lease state choose {} --state-file {path} --use {choices}",
+            self.lease
+        )
+    }
+
+    async fn read_heads(&self, client: &Client) -> Result<v1::ReadStateResponse, Error> {
+        let name = self.lease.clone();
+        let request =
+            v1::ReadStateRequest { name, prefix: HEADS.into(), with_files: true, ..Default::default() };
+        Ok(client.read_all_state(request).await?)
+    }
+}
+
+/// Chooses the local file if it is sound, and else the cluster's version if there is one.
+fn unless_damaged(file: &LocalFile, stored: &Stored) -> Result<Choice, Error> {
+    match Source::watch(file.clone(), is_database(stored))?.read() {
+        Err(damage @ Error::Damaged { .. }) if stored.contents().is_ok() => {
+            tracing::warn!(error = %damage, "the bot starts with the cluster's version");
+            Ok(Choice::Cluster)
+        }
+        read => read.map(|_| Choice::Local),
+    }
+}
+
+fn is_database(stored: &Stored) -> bool {
+    stored.head.as_ref().is_some_and(|head| head.is_database)
+}
+
+fn head_in(heads: &v1::ReadStateResponse, file: &LocalFile) -> Result<Option<Head>, Error> {
+    let key = head_key(&file.name);
+    let Some(value) = heads.values.iter().find(|value| value.key == key) else { return Ok(None) };
+    Head::parse(&value.value).map_err(|why| Error::DamagedVersion { name: file.name.clone(), why })
+}
+
+fn new_lineage() -> String {
+    format!("{:016x}", rand::random::<u64>())
+}

@@ -1,0 +1,187 @@
+//! A state file on this machine: its marker, and the ways to replace it that destroy nothing.
+//!
+//! The *marker* is a small file beside it, `NAME.tenure`. It records under which grant this machine's bot has last run on the file.
+
+use std::ffi::OsString;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use rustix::fs::Access;
+use serde::{Deserialize, Serialize};
+
+use crate::Error;
+use crate::version::{Contents, Head, checksum};
+
+/// Endings of the files that SQLite keeps beside a database. An old log beside a new database would bring old rows back, and
+/// pass every check.
+const SIDE_FILES: [&str; 3] = ["-wal", "-shm", "-journal"];
+
+const MARKER: &str = ".tenure";
+const MARKER_MODE: u32 = 0o644;
+
+#[derive(Clone, Debug)]
+pub(crate) struct LocalFile {
+    /// Absolute, and no symbolic link.
+    pub(crate) path: PathBuf,
+    /// The name under which the cluster has the file. Machines can keep it in different directories.
+    pub(crate) name: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Marker {
+    pub(crate) lease: String,
+    /// As in the head of the version that the file continues.
+    pub(crate) lineage: String,
+    pub(crate) token: u64,
+    /// An operator has decided that the bot may start without the file.
+    pub(crate) may_be_absent: bool,
+    /// This machine has seen the version of a later holder. A restore can take that from the cluster.
+    pub(crate) is_overtaken: bool,
+}
+
+impl LocalFile {
+    pub(crate) fn new(path: &Path) -> Result<Self, Error> {
+        let name = path.file_name().and_then(|name| name.to_str()).filter(|_| !path.is_dir());
+        let Some(name) = name else {
+            return Err(Error::Usage(format!("{} must be a file, with a name in UTF-8", path.display())));
+        };
+
+        let resolved =
+            fs::canonicalize(path).or_else(|_| std::path::absolute(path)).map_err(Error::at(path))?;
+        Ok(Self { path: resolved, name: name.to_owned() })
+    }
+
+    pub(crate) fn directory(&self) -> &Path {
+        self.path.parent().expect("an absolute path with a name has a parent")
+    }
+
+    /// Returns the size of the file; `None` if there is none.
+    pub(crate) fn length(&self) -> Result<Option<usize>, Error> {
+        match fs::metadata(&self.path) {
+            Ok(metadata) => Ok(Some(usize::try_from(metadata.len()).unwrap_or(usize::MAX))),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(Error::at(&self.path)(error)),
+        }
+    }
+
+    /// Returns whether the file is a copy of this version, byte for byte.
+    pub(crate) fn equals(&self, head: &Head) -> Result<bool, Error> {
+        let has_side_files = SIDE_FILES.iter().any(|ending| self.beside(ending).exists());
+        if has_side_files || self.length()? != Some(head.length) {
+            return Ok(false);
+        }
+        Ok(checksum(&fs::read(&self.path).map_err(Error::at(&self.path))?) == head.checksum)
+    }
+
+    /// Fails unless this process could write a new file of this size into the directory.
+    pub(crate) fn check_room(&self, bytes: usize) -> Result<(), Error> {
+        let directory = self.directory();
+        rustix::fs::access(directory, Access::WRITE_OK | Access::EXEC_OK).map_err(Error::at(directory))?;
+
+        // The marker needs a block too.
+        let space = rustix::fs::statvfs(directory).map_err(Error::at(directory))?;
+        if space.f_bavail.saturating_mul(space.f_frsize) <= bytes as u64 {
+            return Err(Error::at(directory)(rustix::io::Errno::NOSPC));
+        }
+        Ok(())
+    }
+
+    /// Returns the marker, unless it is missing, unreadable, or of another lease.
+    pub(crate) fn marker(&self, lease: &str) -> Option<Marker> {
+        let marker: Marker = serde_json::from_slice(&fs::read(self.beside(MARKER)).ok()?).ok()?;
+        (marker.lease == lease).then_some(marker)
+    }
+
+    pub(crate) fn mark(&self, marker: &Marker) -> Result<(), Error> {
+        let bytes = serde_json::to_vec(marker).expect("a marker has only numbers and texts");
+        let new = self.write_new(&bytes, MARKER_MODE)?;
+        self.rename(&new, &self.beside(MARKER))
+    }
+
+    /// Puts contents in the place of the file, which is set aside.
+    pub(crate) fn replace(&self, contents: &Contents) -> Result<(), Error> {
+        let new = self.write_new(&contents.bytes, contents.mode)?;
+        self.set_aside()?;
+        self.rename(&new, &self.path)
+    }
+
+    /// Keeps contents beside the file, as if they had been set aside.
+    pub(crate) fn keep_aside(&self, contents: &Contents) -> Result<PathBuf, Error> {
+        let new = self.write_new(&contents.bytes, contents.mode)?;
+        let aside = self.beside(&aside_ending());
+        self.rename(&new, &aside).map(|()| aside)
+    }
+
+    /// Moves the file and SQLite's files beside it to names with the present time. They still open as one database there.
+    pub(crate) fn set_aside(&self) -> Result<(), Error> {
+        let aside = aside_ending();
+        for ending in std::iter::once("").chain(SIDE_FILES) {
+            let old = self.beside(ending);
+            if old.exists() {
+                let new = self.beside(&format!("{aside}{ending}"));
+                self.rename(&old, &new)?;
+                tracing::info!(file = %old.display(), kept_as = %new.display(), "set a file aside");
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes a durable file under a temporary name, and returns that. Nothing is left of it after a failure.
+    fn write_new(&self, bytes: &[u8], mode: u32) -> Result<PathBuf, Error> {
+        let new = self.beside(".tenure-new");
+        let _ = fs::remove_file(&new);
+
+        let written = OpenOptions::new().write(true).create_new(true).mode(mode & 0o777).open(&new);
+        if let Err(error) = written.and_then(|mut file| file.write_all(bytes).and_then(|()| file.sync_all()))
+        {
+            let _ = fs::remove_file(&new);
+            return Err(Error::at(&new)(error));
+        }
+        Ok(new)
+    }
+
+    /// Renames durably.
+    fn rename(&self, from: &Path, to: &Path) -> Result<(), Error> {
+        fs::rename(from, to).map_err(Error::at(from))?;
+        File::open(self.directory())
+            .and_then(|directory| directory.sync_all())
+            .map_err(Error::at(self.directory()))
+    }
+
+    fn beside(&self, ending: &str) -> PathBuf {
+        let mut path = OsString::from(&self.path);
+        path.push(ending);
+        path.into()
+    }
+}
+
+fn aside_ending() -> String {
+    format!(".aside-{}", humantime::format_rfc3339_micros(SystemTime::now())).replace(':', "")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replaced_database_keeps_its_log() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = LocalFile::new(&directory.path().join("trades")).unwrap();
+        fs::write(&file.path, "old").unwrap();
+        fs::write(file.beside("-wal"), "log").unwrap();
+
+        file.replace(&Contents { bytes: b"new".to_vec(), is_database: true, mode: 0o600 }).unwrap();
+
+        let mut paths =
+            Vec::from_iter(fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().path()));
+        paths.sort();
+        assert_eq!(
+            Vec::from_iter(paths.iter().map(|path| fs::read_to_string(path).unwrap())),
+            ["new", "old", "log"]
+        );
+        assert_eq!(format!("{}-wal", paths[1].display()), paths[2].display().to_string());
+    }
+}

@@ -1,0 +1,213 @@
+//! The state files while their bot runs: which changes are saved, and which orders those changes follow.
+//!
+//! The *generation* counts the looks at the files that have found a change. An order whose answer came in an earlier generation is
+//! followed by a change, so the bot has had its chance to write the order down.
+
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
+use tenure_client::{Client, ConnectOptions};
+use tokio::sync::{Notify, oneshot, watch};
+use tokio::time::sleep;
+
+use crate::limits::{BUSY_PAUSE, CLAIMS_PER_WRITE};
+use crate::rounds::Rounds;
+use crate::source::Source;
+use crate::stored::Grant;
+use crate::{Error, StateFiles};
+
+/// A handle to the thread that saves the files of one grant. The thread ends with the process.
+#[derive(Clone)]
+pub struct Saver(Arc<Shared>);
+
+pub(crate) struct Shared {
+    pub(crate) watched: Mutex<Watched>,
+    /// Begins the next round at once.
+    pub(crate) wake: Notify,
+    pub(crate) last_round: watch::Sender<RoundResult>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RoundResult {
+    pub(crate) number: u64,
+    pub(crate) fault: Option<String>,
+}
+
+pub(crate) struct Watched {
+    pub(crate) files: Vec<WatchedFile>,
+    generation: u64,
+    /// The orders that no saved version follows yet, each with the generation of its answer.
+    pub(crate) answered: Vec<(u64, u64)>,
+    /// The generation of the first stop signal. A bot that is ending can commit without its last order.
+    stopped_in: Option<u64>,
+    pub(crate) end: Option<BotEnd>,
+    /// The number of the last round that has begun.
+    pub(crate) round: u64,
+    /// Whether a request of the bot waits for the next round, which proves that the bot has outlived its last write.
+    pub(crate) is_awaited: bool,
+}
+
+pub(crate) struct WatchedFile {
+    pub(crate) source: Source,
+    /// Whether it may have a change that no round has read.
+    pub(crate) is_dirty: bool,
+}
+
+/// The way in which a bot has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BotEnd {
+    Exited,
+    /// A signal or an error has ended it, perhaps in the middle of a write.
+    Failed,
+}
+
+impl Saver {
+    /// Puts the files in place for the grant with this token, and saves their changes from then on.
+    ///
+    /// It has a thread and connections of its own, so that no upload delays a renewal of the lease.
+    pub async fn start(
+        files: StateFiles,
+        (endpoints, options): (Vec<String>, ConnectOptions),
+        token: u64,
+    ) -> Result<Self, Error> {
+        let (started, result) = oneshot::channel();
+        let run = async move {
+            let opened = async {
+                let client = Client::new(endpoints, options)?;
+                let placed = files.put_in_place(&client, token).await?;
+                Ok((Grant { client, lease: files.lease.clone(), token }, placed))
+            };
+
+            match opened.await {
+                Ok((grant, placed)) => {
+                    let (sources, tracked) = placed.into_iter().unzip();
+                    let shared = Arc::new(Shared::new(sources));
+                    let _ = started.send(Ok(Self(shared.clone())));
+                    Rounds { grant, shared, tracked }.run().await;
+                }
+                Err(error) => drop(started.send(Err(error))),
+            }
+        };
+
+        let no_thread = Error::at("the thread that saves state files".as_ref());
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(&no_thread)?;
+        let thread = std::thread::Builder::new().name("state-files".into());
+        thread.spawn(move || runtime.block_on(run)).map_err(&no_thread)?;
+        result.await.map_err(|ended| no_thread(std::io::Error::other(ended)))?
+    }
+
+    /// Waits until the cluster has every change that is complete now, and returns the fault otherwise. Without a change it returns
+    /// at once. Cancel safe.
+    pub async fn save(&self) -> Result<(), String> {
+        let mut results = self.0.last_round.subscribe();
+        let awaited = {
+            let mut watched = self.lock_between_reads().await;
+            watched.look();
+            watched.is_awaited = true;
+            watched.round + u64::from(watched.is_dirty())
+        };
+
+        if results.borrow().number < awaited {
+            self.0.wake.notify_one();
+        }
+        let result =
+            results.wait_for(|result| result.number >= awaited).await.expect("this handle has the sender");
+        result.fault.clone().map_or(Ok(()), Err)
+    }
+
+    /// Notes that the bot is about to get the answer to these orders.
+    pub fn note_answer(&self, orders: impl IntoIterator<Item = u64>) {
+        let mut watched = self.0.watched.lock();
+
+        // A file that cannot be looked at may hide a change from before the answer.
+        let is_certain = watched.look();
+        let generation = watched.generation + u64::from(!is_certain);
+        watched.answered.extend(orders.into_iter().map(|order| (order, generation)));
+
+        // The cluster has forgotten the oldest, too.
+        let surplus = watched.answered.len().saturating_sub(CLAIMS_PER_WRITE);
+        watched.answered.drain(..surplus);
+        self.0.wake.notify_one();
+    }
+
+    /// Returns whether a change has followed the answer to each order.
+    pub fn follows_all_orders(&self) -> bool {
+        let mut watched = self.0.watched.lock();
+        watched.look();
+        watched.claimable().len() == watched.answered.len()
+    }
+
+    /// Notes that the bot is about to get a signal to stop. Later changes are saved, but claim no order.
+    pub fn note_stop(&self) {
+        let mut watched = self.0.watched.lock();
+        watched.look();
+        watched.stopped_in = watched.stopped_in.or(Some(watched.generation));
+    }
+
+    /// Saves the last changes of a bot that has ended.
+    pub async fn finish(&self, end: BotEnd) -> Result<(), String> {
+        self.0.watched.lock().end = Some(end);
+        self.save().await
+    }
+
+    /// Returns the reason why the last attempt to save has failed.
+    pub fn fault(&self) -> Option<String> {
+        self.0.last_round.borrow().fault.clone()
+    }
+
+    /// A round holds the lock while it reads a file. That must not block the caller's thread, whose timeout could then not end the wait.
+    async fn lock_between_reads(&self) -> MutexGuard<'_, Watched> {
+        loop {
+            if let Some(watched) = self.0.watched.try_lock() {
+                return watched;
+            }
+            sleep(BUSY_PAUSE).await;
+        }
+    }
+}
+
+impl Shared {
+    fn new(sources: Vec<Source>) -> Self {
+        let files = sources.into_iter().map(|source| WatchedFile { source, is_dirty: false }).collect();
+        let watched = Watched {
+            files,
+            generation: 0,
+            answered: Vec::new(),
+            stopped_in: None,
+            end: None,
+            round: 0,
+            is_awaited: false,
+        };
+        Self { watched: Mutex::new(watched), wake: Notify::new(), last_round: watch::Sender::default() }
+    }
+}
+
+impl Watched {
+    /// Looks for changes. Returns false if a file could not be looked at; the next round then reports why.
+    pub(crate) fn look(&mut self) -> bool {
+        let mut is_certain = true;
+        for file in &mut self.files {
+            let has_changed = file.source.has_changed();
+            is_certain &= has_changed.is_ok();
+            file.is_dirty |= !matches!(has_changed, Ok(false));
+
+            if matches!(has_changed, Ok(true)) {
+                self.generation += 1;
+                self.is_awaited = false;
+            }
+        }
+        is_certain
+    }
+
+    pub(crate) fn is_dirty(&self) -> bool {
+        self.files.iter().any(|file| file.is_dirty)
+    }
+
+    /// Returns the orders that the changes so far follow.
+    pub(crate) fn claimable(&self) -> Vec<u64> {
+        let last_generation = self.stopped_in.unwrap_or(self.generation);
+        let followed = self.answered.iter().filter(|(_, answered_in)| *answered_in < last_generation);
+        followed.map(|(order, _)| *order).collect()
+    }
+}

@@ -1,0 +1,157 @@
+//! One file in the cluster: downloads its version, and uploads the next.
+//!
+//! Every write also sets the head, on the condition that its revision is the known one. So the writes form a chain, and one whose
+//! outcome was unknown cannot land after a later one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tenure_client::{Client, request_id, v1};
+use tokio::time::Instant;
+
+use crate::Error;
+use crate::limits::{BLOCKS_PER_WRITE, DELETES_PER_WRITE, WRITE_TIMEOUT};
+use crate::version::{Contents, Head, Upload, blocks_prefix, head_key};
+
+/// The grant under which files are written.
+pub(crate) struct Grant {
+    pub(crate) client: Client,
+    pub(crate) lease: String,
+    pub(crate) token: u64,
+}
+
+/// The cluster's values of one file, as they were read or written last. After a failed write they must be read again.
+pub(crate) struct Stored {
+    name: String,
+    /// Revision of the head's value; 0 if there is none.
+    revision: u64,
+    pub(crate) head: Option<Head>,
+    /// `Err` with the reason if there is no version, or a damaged one.
+    contents: Result<Contents, String>,
+    /// Keys of stored blocks that the version does not need.
+    strays: BTreeSet<String>,
+}
+
+impl Grant {
+    /// Writes under the grant, and repeats that through a failover. Returns the revision of the written values.
+    pub(crate) async fn write(&self, request: v1::WriteStateRequest) -> Result<u64, Error> {
+        let request = &v1::WriteStateRequest {
+            name: self.lease.clone(),
+            token: self.token,
+            request_id: request_id(),
+            ..request
+        };
+        let call = |node| async move { Client::leases(node).write_state(request.clone()).await };
+
+        let deadline = Instant::now() + WRITE_TIMEOUT;
+        let reply = self.client.call_until(deadline, deadline, call).await?;
+        Ok(reply.header.unwrap_or_default().serial)
+    }
+}
+
+impl Stored {
+    pub(crate) async fn download(client: &Client, lease: &str, name: &str) -> Result<Self, Error> {
+        let read = |prefix| {
+            client.read_all_state(v1::ReadStateRequest {
+                name: lease.into(),
+                prefix,
+                with_files: true,
+                ..Default::default()
+            })
+        };
+
+        let key = head_key(name);
+        let value = read(key.clone()).await?.values.into_iter().find(|value| value.key == key);
+        let revision = value.as_ref().map_or(0, |value| value.revision);
+        let head = value.map(|value| Head::parse(&value.value)).transpose();
+        let head = head.map_err(|why| Error::DamagedVersion { name: name.into(), why })?.flatten();
+
+        let values = read(blocks_prefix(name)).await?.values;
+        let blocks: BTreeMap<&str, &[u8]> =
+            values.iter().map(|block| (block.key.as_str(), &*block.value)).collect();
+        let contents = head.as_ref().map_or(Err("it is missing".into()), |head| head.join(name, &blocks));
+
+        let mut strays: BTreeSet<String> = blocks.into_keys().map(str::to_owned).collect();
+        for key in head.iter().flat_map(|head| head.block_keys(name)) {
+            strays.remove(&key);
+        }
+        Ok(Self { name: name.into(), revision, head, contents, strays })
+    }
+
+    pub(crate) fn contents(&self) -> Result<&Contents, Error> {
+        self.contents
+            .as_ref()
+            .map_err(|why| Error::DamagedVersion { name: self.name.clone(), why: why.clone() })
+    }
+
+    /// Makes these contents the file's version. The same write claims the orders.
+    pub(crate) async fn upload(
+        &mut self,
+        grant: &Grant,
+        (contents, lineage): (Contents, &str),
+        claimed_order_ids: Vec<u64>,
+    ) -> Result<(), Error> {
+        // An interrupted upload has left them, and they may take the room that this one needs.
+        self.delete_strays(grant).await?;
+
+        let old_bytes = self.contents.as_ref().map_or(&[][..], |old| &old.bytes);
+        let old = self.head.as_ref().map(|head| (head, old_bytes));
+        let Upload { head, blocks, obsolete } =
+            Upload::plan(&self.name, old, &contents, (lineage, grant.token));
+        if self.head.as_ref() == Some(&head) && claimed_order_ids.is_empty() {
+            return Ok(());
+        }
+
+        let mut batches = blocks.chunks(BLOCKS_PER_WRITE).map(entries_of);
+        let mut last_batch = batches.next_back().unwrap_or_default();
+        for batch in batches {
+            self.write(grant, batch, Vec::new()).await?;
+        }
+
+        // Most changes are small, and take this one write.
+        self.head = Some(head);
+        self.strays = obsolete;
+        last_batch.extend(self.next_deletes());
+        self.write(grant, last_batch, claimed_order_ids).await?;
+
+        self.contents = Ok(contents);
+        self.delete_strays(grant).await
+    }
+
+    async fn delete_strays(&mut self, grant: &Grant) -> Result<(), Error> {
+        while !self.strays.is_empty() {
+            let deletes = self.next_deletes();
+            self.write(grant, deletes, Vec::new()).await?;
+        }
+        Ok(())
+    }
+
+    fn next_deletes(&mut self) -> Vec<v1::StateEntry> {
+        let keys = std::iter::from_fn(|| self.strays.pop_first()).take(DELETES_PER_WRITE);
+        keys.map(|key| v1::StateEntry { key, value: None }).collect()
+    }
+
+    /// Writes entries together with the head.
+    async fn write(
+        &mut self,
+        grant: &Grant,
+        mut entries: Vec<v1::StateEntry>,
+        claimed_order_ids: Vec<u64>,
+    ) -> Result<(), Error> {
+        let key = head_key(&self.name);
+        let head = serde_json::to_vec(&self.head).expect("a head has only numbers and texts");
+        entries.push(v1::StateEntry { key: key.clone(), value: Some(head.into()) });
+
+        let guard = Some(v1::StateGuard { key, revision: self.revision });
+        self.revision = grant
+            .write(v1::WriteStateRequest { entries, guard, claimed_order_ids, ..Default::default() })
+            .await?;
+        Ok(())
+    }
+}
+
+fn entries_of(blocks: &[(String, &[u8])]) -> Vec<v1::StateEntry> {
+    blocks
+        .iter()
+        .map(|(key, block)| v1::StateEntry { key: key.clone(), value: Some(block.to_vec().into()) })
+        .collect()
+}

@@ -1,0 +1,78 @@
+//! The state of a lease: named values that outlive its grants. Only the present token writes them.
+
+use bytes::Bytes;
+
+use crate::failover::Hedge;
+use crate::{Client, Error, LeaseGuard, request_id, v1};
+
+/// Name of these requests in a refusal.
+const STATE: &str = "the state of a lease";
+
+/// The state of leases. To change it together with an order, set [`v1::NewOrder::state`].
+impl Client {
+    /// Returns a value of a lease's state. Linearizable.
+    pub async fn state(&self, lease: &str, key: &str) -> Result<Option<Bytes>, Error> {
+        // A key sorts before all others that begin with it.
+        let request = v1::ReadStateRequest {
+            name: lease.into(),
+            prefix: key.into(),
+            limit: 1,
+            with_files: true,
+            ..Default::default()
+        };
+        let first = self.read_state(request).await?.values.into_iter().next();
+        Ok(first.filter(|value| value.key == key).map(|value| value.value))
+    }
+
+    /// Sets a value of the state of a held lease, or with `None` deletes it. It fails with [a lost lease](Error::is_lease_lost)
+    /// once another grant may have begun.
+    pub async fn set_state(&self, lease: &LeaseGuard, key: &str, value: Option<Bytes>) -> Result<(), Error> {
+        let request = v1::WriteStateRequest {
+            name: lease.name().into(),
+            token: lease.token(),
+            entries: vec![v1::StateEntry { key: key.into(), value }],
+            ..Default::default()
+        };
+        self.write_state(request).await.map(drop)
+    }
+
+    /// Returns a page of the values of a lease, sorted by key. Linearizable.
+    pub async fn read_state(&self, request: v1::ReadStateRequest) -> Result<v1::ReadStateResponse, Error> {
+        self.require_state_level(STATE).await?;
+        let request = &request;
+        let call = |node| async move { Self::leases(node).read_state(request.clone()).await };
+        self.call_hedged(Hedge::Read, call).await
+    }
+
+    /// Returns all pages as one, with the header of the first. A value whose revision exceeds its serial was written in between.
+    pub async fn read_all_state(
+        &self,
+        request: v1::ReadStateRequest,
+    ) -> Result<v1::ReadStateResponse, Error> {
+        let mut all = self.read_state(request.clone()).await?;
+        while !all.next_after.is_empty() {
+            let page =
+                self.read_state(v1::ReadStateRequest { after: all.next_after, ..request.clone() }).await?;
+            all.values.extend(page.values);
+            all.next_after = page.next_after;
+        }
+        Ok(all)
+    }
+
+    /// Changes the state of a lease, whole or not at all. An empty `request_id` is replaced by a new one.
+    ///
+    /// It goes to one node only, which has just answered: a silent node could execute it much later, and undo a later write.
+    pub async fn write_state(
+        &self,
+        mut request: v1::WriteStateRequest,
+    ) -> Result<v1::WriteStateResponse, Error> {
+        self.require_state_level(STATE).await?;
+        if request.request_id.is_empty() {
+            request.request_id = request_id();
+        }
+
+        let request = &request;
+        self.call_repeatable(|node| async move { Self::leases(node).write_state(request.clone()).await })
+            .await
+    }
+}
