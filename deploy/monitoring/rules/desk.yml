@@ -117,6 +117,17 @@ groups:
           summary: "A position has lost its stop: {{ $labels.code }}."
           runbook: docs/runbooks.md#tenurestopfailed
 
+      - alert: TenureBotFailing
+        expr: |
+          max by (cluster, code) (
+            tenure_problems{code=~"bot_missing|bot_crash_loop|bot_cut_off|orders_unclaimed|state_unsaved"} unless on (cluster, instance) instance:tenure_cut_off
+          ) > 0
+        for: 15s
+        labels: { severity: critical, team: desk }
+        annotations:
+          summary: "A bot cannot manage its trades: {{ $labels.code }}."
+          runbook: docs/runbooks.md#tenurebotfailing
+
       - alert: TenureRiskLimitNear
         expr: max by (cluster, account, limit) (tenure_limit_use_ratio unless on (cluster, instance) instance:tenure_cut_off) > 0.9
         for: 2m

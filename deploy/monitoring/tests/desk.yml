@@ -176,6 +176,20 @@ tests:
             exp_annotations: { summary: "A futures symbol takes only reducing orders: position_liquidated.", runbook: "docs/runbooks.md#tenuresymbolrestricted" }
       - { alertname: TenureProblem, eval_time: 9m, exp_alerts: [] }
 
+  - name: a bot has left an order, and its successor keeps crashing
+    interval: 1m
+    input_series:
+      - { series: 'tenure_problems{cluster="a", instance="a1", code="orders_unclaimed"}', values: 0 1 0x7 }
+      - { series: 'tenure_problems{cluster="a", instance="a1", code="bot_crash_loop"}', values: 0 0 1x7 }
+    alert_rule_test:
+      - { alertname: TenureBotFailing, eval_time: 45s, exp_alerts: [] }
+      - alertname: TenureBotFailing
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { cluster: a, code: bot_crash_loop, severity: critical, team: desk }
+            exp_annotations: { summary: "A bot cannot manage its trades: bot_crash_loop.", runbook: "docs/runbooks.md#tenurebotfailing" }
+      - { alertname: TenureProblem, eval_time: 9m, exp_alerts: [] }
+
   - name: a limit is almost used, and the leader changes
     interval: 1m
     input_series:

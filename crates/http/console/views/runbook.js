@@ -25,6 +25,7 @@ const RUNBOOKS = Object.entries({
   "TenureLiquidationNear": ["liquidation_near"],
   "TenureSymbolRestricted": ["position_liquidated", "position_differs"],
   "TenureStopFailed": ["stop_failed", "stop_lost", "stop_canceled"],
+  "TenureBotFailing": ["bot_missing", "bot_crash_loop", "bot_cut_off", "orders_unclaimed", "state_unsaved"],
   "TenureKillSwitchEngaged": ["kill_switch_engaged"],
   "TenureDeskProblem": ["symbols_closed", "mode_restricted", "loss_limit_reached", "events_interrupted", "comparison_failed", "settings_differ"],
 });
