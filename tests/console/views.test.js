@@ -254,6 +254,23 @@ test("transfer and drain move the leader", async () => {
   await act(page, `End drain ${name}`, "End the drain", "updated");
 });
 
+test("hand-over reaches the holder", async () => {
+  const { token } = await cluster.acquire("spare", "first");
+  const report = async () => {
+    await cluster.post("leases/spare/stand-by", { holder: "second" });
+    await cluster.post("leases/spare/stand-by", { holder: "third", unfit: "no program" });
+    return (await cluster.post("leases/spare/report", { token, report: { silence_ms: 3000 } })).hand_over;
+  };
+  const bot = (async () => {
+    while (!(await report()));
+  })();
+
+  await show(page, "leases");
+  await agree(async () => (await rows(page, "Leases", "Sign of life", "Standbys")).at(-1), ["3.0 s ago", "second, third (unfit: no program)"]);
+  assert.equal(await act(page, "Hand over spare", "Hand over", "new version"), "first was asked to give way.");
+  await bot;
+});
+
 test("kill switch empties the book", async () => {
   const book = async () => (await cluster.exchange("ledger")).orders.filter((it) => it.account === "main" && it.status === "NEW").length;
   assert.equal(await book(), 3);

@@ -1,6 +1,6 @@
 // The changes that the console can make, each with the effect that its confirmation names.
 
-/** @import {FlattenPlan, LeftPosition, Member, Order} from "./types.js" */
+/** @import {FlattenPlan, Lease, LeftPosition, Member, Order} from "./types.js" */
 
 import { desk, getOnce, login } from "./api.js";
 import { confirm } from "./dialog.js";
@@ -127,6 +127,17 @@ export function resolveOrder({ order_id, client_order_id, venue }) {
       `First look up ${client_order_id} at ${venue}: if it is still open there, it can be filled beyond your limits.`,
     request: () => [`orders/${order_id}/resolve`],
     done: ({ status }) => `Order ${order_id} is resolved: ${status}.`,
+  });
+}
+
+/** @param {Lease} lease */
+export function handOver({ name, holder }) {
+  confirm({
+    title: `Hand over ${printable(name)}`,
+    verb: "Hand over",
+    effect: () => `${printable(holder)} stops, saves its state and releases the lease. A standby then starts; open orders stay at the exchange.`,
+    request: () => [`leases/${segment(name)}/hand-over`],
+    done: ({ holder }) => `${printable(holder)} was asked to give way.`,
   });
 }
 

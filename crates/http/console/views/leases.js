@@ -1,12 +1,13 @@
-// Leases: the holder, the fencing token and the time that is left.
+// Leases: the holder with its last sign of life, the fencing token, the time that is left, and the standbys.
 
 /** @import {Answer} from "../api.js" */
 /** @import {Lease} from "../types.js" */
 
+import { handOver } from "../actions.js";
 import { get, isStale } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, duration, printable } from "../format.js";
-import { ROWS_MAX, bar, filters, pages, panel, table } from "../parts.js";
+import { ROWS_MAX, action, bar, filters, pages, panel, table } from "../parts.js";
 
 /** @param {URLSearchParams} query */
 export function leases(query) {
@@ -24,7 +25,9 @@ export function leases(query) {
         ["Token", ({ token }) => token, "number"],
         ["TTL", ({ ttl_ms }) => (ttl_ms === null ? NONE : duration(ttl_ms)), "number"],
         ["Time left", left],
-        ["Standbys", ({ standbys = [] }) => standbys.map(({ holder }) => printable(holder)).join(", ") || NONE, "prose"],
+        ["Sign of life", (lease) => (isStale(answer) ? "unknown" : lastSign(lease))],
+        ["Standbys", standbys, "prose"],
+        ["", (lease) => lease.report && action("Hand over", printable(lease.name), () => handOver(lease)), "number"],
       ],
       query.size ? "No held lease matches." : "No lease is held.",
     );
@@ -37,4 +40,15 @@ function timeLeft({ ttl_ms, remaining_ms }) {
   // A holder renews after a third of the time.
   const share = remaining_ms / ttl_ms;
   return h("span.usage", {}, bar(share, share < 1 / 3 ? "warn" : "info"), duration(remaining_ms));
+}
+
+/** @param {Lease} lease */
+function lastSign({ report }) {
+  const silenceMs = report?.silence_ms ?? null;
+  return silenceMs === null ? NONE : `${duration(silenceMs)} ago`;
+}
+
+/** @param {Lease} lease */
+function standbys({ standbys = [] }) {
+  return standbys.map(({ holder, unfit }) => printable(unfit ? `${holder} (unfit: ${unfit})` : holder)).join(", ") || NONE;
 }

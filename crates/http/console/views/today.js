@@ -146,7 +146,7 @@ function stateOf({ strategy, accounts, lease, standbys_min, figures }, verdicts)
 /** @param {StrategyOverview} strategy */
 function standbys({ lease, standbys_min }) {
   if (!lease) return NONE;
-  const holders = (lease.standbys ?? []).map(({ holder }) => holder);
+  const holders = (lease.standbys ?? []).filter(({ unfit }) => !unfit).map(({ holder }) => holder);
   const missing = (standbys_min ?? 0) - holders.length;
   if (missing <= 0) return named(holders);
   return [holders.length > 0 && `${named(holders)} `, badge("warn", `${missing} missing`)];
