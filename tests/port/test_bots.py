@@ -16,14 +16,17 @@ class FreqtradeBot:
     """Freqtrade has one trade at a time: an entry, a stop at the exchange, and an exit. Its state is in its database."""
 
     strategy = "grid"
+    flags = "--ttl 30s"
     environment: dict[str, str] = {}
+    wanted: dict[str, int] | None = None
 
-    def __init__(self, test):
-        self.directory, self.wanted = test.desk.directory, {"entries": 0, "exits": 0, "is_resting": False}
+    def __init__(self, test, directory=None):
+        self.directory = directory or test.desk.directory
+        self.wanted = self.wanted or {"entries": 0, "exits": 0, "is_resting": False}
         self.want()
         (self.directory / "user_data").mkdir(exist_ok=True)
         program = [sys.executable, "-B", "-m", "freqtrade", "trade", "--config", HERE / "bots/freqtrade.json", "--strategy-path", HERE / "bots"]
-        self.holder = Holder(test, test.desk, program, self.strategy, "--ttl 30s --preset freqtrade", **self.environment)
+        self.holder = Holder(test, test.desk, program, self.strategy, f"{self.flags} --preset freqtrade", self.directory, **self.environment)
 
     def want(self, **changes):
         self.wanted |= changes

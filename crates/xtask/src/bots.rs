@@ -1,5 +1,5 @@
 //! `cargo xtask bots`: unmodified Freqtrade and NautilusTrader trade through the exchange port, on Spot and on futures, in a network
-//! with only loopback. Then Freqtrade with a trailing stop meets each obstacle before a fall of the market.
+//! with only loopback. Then Freqtrade with a trailing stop meets each obstacle before a fall of the market, and takes over from itself.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ pub(crate) fn test(program: &Path, only: Option<&str>) -> Result<bool> {
     )?;
     let mut run = network::in_new_namespaces(Path::new("sh"));
     run.args(["-c", "ip link set lo up && \"$0\" \"$@\""]).arg(python);
-    run.args(["-B", "-m", "unittest", "--verbose", "test_bots", "test_trailing_stop"]);
+    run.args(["-B", "-m", "unittest", "--verbose", "test_bots", "test_trailing_stop", "test_take_over"]);
     run.args(only.into_iter().flat_map(|text| ["-k", text]));
     succeeds(run.current_dir(tests).env("TENURE_BIN", program.canonicalize()?))
 }
