@@ -282,7 +282,7 @@ def test_continued_process_knows_loss(dev, desk):
 
 @repeated_after_failover
 def test_tutorial_bot_reaches_target(desk, dev):
-    [program] = re.findall(r"```py\n(.*?)```", (REPOSITORY / "docs/first-bot.md").read_text(), re.DOTALL)
+    program, _ = re.findall(r"```py\n(.*?)```", (REPOSITORY / "docs/first-bot.md").read_text(), re.DOTALL)
     assert len(program.splitlines()) < 20
 
     held = sum(position.quantity for position in desk.positions(strategy="manual", symbol="BTCUSDT") if position.strategy)
