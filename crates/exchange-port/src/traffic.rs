@@ -1,4 +1,4 @@
-//! What the bot's requests show about its surroundings: whether it waits for the port, and whether its machine reaches the exchange.
+//! The bot's requests as evidence: whether it waits for the port, and whether its machine reaches the exchange.
 //!
 //! `lease exec` reads this to tell a bot that hangs from one that waits for a fault that all machines share.
 
