@@ -7,6 +7,7 @@
 
 mod install;
 mod login;
+mod program;
 mod strategy;
 mod unit;
 

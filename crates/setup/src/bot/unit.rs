@@ -12,9 +12,14 @@ pub(super) fn directory(bot: &str) -> String {
     format!("/etc/tenure/bots/{bot}")
 }
 
+/// Returns the only directory that the bot can write.
+pub(super) fn own_directory(bot: &str) -> String {
+    format!("/var/lib/tenure-bot-{bot}")
+}
+
 /// Returns the unit that runs `command`, whose first word is the program.
 pub(super) fn text(bot: &str, trader: &str, command: &[String]) -> String {
-    let (unit, directory) = (name(bot), directory(bot));
+    let (unit, directory, own_directory) = (name(bot), directory(bot), own_directory(bot));
     let command = Vec::from_iter(command.iter().map(|argument| quote(argument))).join(" ");
     format!(
         "# The bot {bot}, active on one machine at a time. `tenure setup bot` writes this file.
@@ -48,8 +53,10 @@ Environment=PYTHONUNBUFFERED=1
 DynamicUser=yes
 StateDirectory=tenure-bot-{bot}
 StateDirectoryMode=0700
-WorkingDirectory=/var/lib/tenure-bot-{bot}
-Environment=HOME=/var/lib/tenure-bot-{bot}
+WorkingDirectory={own_directory}
+Environment=HOME={own_directory}
+# Since systemd 257 a program in that directory would not be executable otherwise.
+ExecPaths={own_directory}
 # A core file would contain the token.
 LimitCORE=1
 UMask=0077
