@@ -24,7 +24,7 @@ const TAIL_BYTES: u64 = 500;
 type Variables = BTreeMap<&'static str, String>;
 
 /// Returns the variables with the addresses of the relays and the key of the account `sim`.
-pub(crate) fn variables(base_port: u16, copy: u16) -> Variables {
+pub(crate) fn variables(base_port: u16, copy: u16, directory: &Path) -> Variables {
     let ports = Ports::from_base(base_port, NODES);
     let all = |scheme: &str, listener| {
         ports.ids().map(|id| format!("{scheme}{}", ports.node(id, listener))).collect::<Vec<_>>().join(",")
@@ -34,6 +34,7 @@ pub(crate) fn variables(base_port: u16, copy: u16) -> Variables {
         ("TENURE_BASE_PORT", base_port.to_string()),
         ("TENURE_BOT_COPY", copy.to_string()),
         ("TENURE_ENDPOINTS", all("", Listener::Api)),
+        ("TENURE_EXPERIMENT_DIRECTORY", directory.display().to_string()),
         ("TENURE_HTTP_URLS", all("http://", Listener::Http)),
         ("TENURE_REDIS_ADDRESSES", all("", Listener::Redis)),
         ("TENURE_SENTINELS", all("", Listener::Sentinel)),
@@ -69,14 +70,15 @@ pub(crate) struct BotCopy {
 impl BotCopy {
     /// Prepares a copy with a home directory of its own below `logs`.
     pub(crate) fn new(plan: &Plan, number: u16, base_port: u16, logs: &Path) -> Result<BotCopy> {
-        let variables = variables(base_port, number);
+        let variables = variables(base_port, number, &std::path::absolute(&plan.directory)?);
         let expand = |text: &String| expand(text, &variables).map_err(anyhow::Error::msg);
         let (home, log) = (logs.join(format!("bot{number}")), logs.join(format!("bot{number}.log")));
         std::fs::create_dir(&home)?;
         let output = File::options().create(true).append(true).open(&log)?;
         let program = std::env::current_exe()?;
         let mut command = Command::new(&program);
-        command.args(["experiment", "keeper", "--"]).current_dir(&plan.directory);
+        command.args(["experiment", "keeper", "--"]);
+        command.current_dir(if plan.bot.own_directories { &home } else { &plan.directory });
         command.args(plan.bot.command.iter().map(expand).collect::<Result<Vec<_>>>()?);
         command.env_clear().envs(&variables).env("PATH", search_path(&program)?).env("HOME", home);
         // Python would lose its buffered output when it is killed.
@@ -130,6 +132,13 @@ impl BotCopy {
                 return;
             }
         }
+    }
+
+    /// Freezes the programs that the copy runs under `lease exec`. Returns whether it has any.
+    pub(crate) fn hang(&self) -> bool {
+        let programs = self.pid().map(lease_exec::programs_below).unwrap_or_default();
+        let frozen = programs.into_iter().filter(|pid| kill_process(*pid, Signal::STOP).is_ok());
+        frozen.count() > 0
     }
 
     /// Kills every process of the copy and waits for them.

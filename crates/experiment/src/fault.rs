@@ -23,6 +23,8 @@ pub(crate) struct Fault {
 pub(crate) enum Action {
     Kill(Target),
     Freeze(Target),
+    /// Freezes only the program under `lease exec`, which goes on renewing the lease.
+    Hang(Target),
     Link([Target; 2], Impairment),
     Exchange(Control),
 }
@@ -81,6 +83,7 @@ pub(crate) struct Written {
     lasts: Option<Span>,
     kill: Option<Target>,
     freeze: Option<Target>,
+    hang: Option<Target>,
     cut: Option<Vec<Target>>,
     delay: Option<Delay>,
     narrow: Option<Narrow>,
@@ -107,6 +110,7 @@ impl Written {
         let actions = [
             self.kill.map(|target| process(target, copies).map(Action::Kill)),
             self.freeze.map(|target| process(target, copies).map(Action::Freeze)),
+            self.hang.map(|target| bot(target, copies).map(Action::Hang)),
             self.cut.map(|ends| link(&ends, Impairment::Cut, copies)),
             self.delay.map(|delay| link(&delay.between, Impairment::Delay(delay.by.0), copies)),
             self.narrow
@@ -115,7 +119,7 @@ impl Written {
         ];
         let mut actions = actions.into_iter().flatten();
         let (Some(action), None) = (actions.next(), actions.next()) else {
-            return Err("set exactly one of kill, freeze, cut, delay, narrow and exchange".into());
+            return Err("set exactly one of kill, freeze, hang, cut, delay, narrow and exchange".into());
         };
         if self.lasts.is_some_and(|lasts| lasts.0.is_zero()) {
             return Err("`for` must be above 0s; leave it out for a fault that never ends".into());
@@ -129,6 +133,13 @@ fn process(target: Target, copies: u16) -> Result<Target, String> {
         return Err(
             "the exchange keeps the evidence and must run; use `cut`, or `exchange` with /firewall".into()
         );
+    }
+    existing(target, copies)
+}
+
+fn bot(target: Target, copies: u16) -> Result<Target, String> {
+    if !target.is_bot() {
+        return Err(format!("only a bot can hang; use `freeze` for {target}"));
     }
     existing(target, copies)
 }
@@ -183,6 +194,7 @@ impl fmt::Display for Action {
         match self {
             Self::Kill(target) => write!(f, "kill {target}"),
             Self::Freeze(target) => write!(f, "freeze {target}"),
+            Self::Hang(target) => write!(f, "hang {target}"),
             Self::Link([one, other], Impairment::Cut) => write!(f, "cut between {one} and {other}"),
             Self::Link([one, other], Impairment::Delay(by)) => {
                 write!(f, "delay by {by:?} between {one} and {other}")

@@ -33,6 +33,8 @@ struct Active {
     ends: Option<Instant>,
     /// The processes that it has killed or frozen.
     victims: Vec<Party>,
+    /// The bots whose programs it has frozen. Their watchdogs can end them, and they can then start again.
+    hung: Vec<Party>,
 }
 
 impl<'a> Injector<'a> {
@@ -91,7 +93,7 @@ impl<'a> Injector<'a> {
         number: usize,
         may_wait: bool,
     ) -> Result<Option<String>> {
-        let (fault, mut victims) = (&self.plan.faults[number], Vec::new());
+        let (fault, mut victims, mut hung) = (&self.plan.faults[number], Vec::new(), Vec::new());
         let detail = match &fault.action {
             Action::Kill(target) | Action::Freeze(target) => {
                 let Some([parties]) = self.resolve(testbed, [*target], may_wait).await? else {
@@ -109,6 +111,20 @@ impl<'a> Injector<'a> {
                 }
                 format!(": {}", list(&victims))
             }
+            Action::Hang(target) => {
+                let Some([parties]) = self.resolve(testbed, [*target], may_wait).await? else {
+                    return Ok(None);
+                };
+                hung.extend(parties.into_iter().filter(|party| testbed.hang(*party)));
+                if hung.is_empty() {
+                    ensure!(
+                        may_wait,
+                        "it runs no program under `tenure lease exec`; use `freeze` for such a bot"
+                    );
+                    return Ok(None);
+                }
+                format!(": {}", list(&hung))
+            }
             Action::Link(ends, impairment) => {
                 let Some([one, other]) = self.resolve(testbed, *ends, may_wait).await? else {
                     return Ok(None);
@@ -124,7 +140,8 @@ impl<'a> Injector<'a> {
             }
         };
         self.pending.remove(&number);
-        self.active.insert(number, Active { ends: fault.lasts.map(|lasts| Instant::now() + lasts), victims });
+        self.active
+            .insert(number, Active { ends: fault.lasts.map(|lasts| Instant::now() + lasts), victims, hung });
         Ok(Some(detail))
     }
 
@@ -143,8 +160,12 @@ impl<'a> Injector<'a> {
     }
 
     async fn end(&mut self, testbed: &mut Testbed, number: usize) -> Result<String> {
-        let mut victims = self.active.remove(&number).map(|active| active.victims).unwrap_or_default();
+        let Some(Active { mut victims, mut hung, .. }) = self.active.remove(&number) else {
+            return Ok(String::new());
+        };
         victims.retain(|party| !self.holds(*party));
+        hung.retain(|party| !self.holds(*party));
+
         match &self.plan.faults[number].action {
             // After overlapping faults a frozen process can be dead.
             Action::Kill(_) | Action::Freeze(_) => {
@@ -153,6 +174,7 @@ impl<'a> Injector<'a> {
                     testbed.start(party)?;
                 }
             }
+            Action::Hang(_) => hung.into_iter().for_each(|party| testbed.signal(party, Signal::CONT)),
             Action::Link(..) => testbed.network.repair(number),
             Action::Exchange(Control { path, undo: Some(undo), .. }) => {
                 self.observer.control(path, undo.0.clone()).await?;

@@ -60,6 +60,9 @@ pub(crate) struct Bot {
     pub copies: u16,
     /// Delay before a copy that exited by itself is started again. Default: never.
     pub restart_after: Option<Time>,
+    /// Each copy runs in its home directory, as on a machine of its own.
+    #[serde(default)]
+    pub own_directories: bool,
     #[serde(default)]
     pub environment: BTreeMap<String, String>,
 }
@@ -211,7 +214,7 @@ impl Bot {
             return Err(format!("bot.environment: {name:?} is not the name of a variable"));
         }
         // Only the names count here.
-        let variables = bot::variables(0, 1);
+        let variables = bot::variables(0, 1, Path::new("/"));
         self.command
             .iter()
             .chain(self.environment.values())

@@ -166,6 +166,11 @@ impl Testbed {
         }
     }
 
+    /// Freezes the programs that a bot runs under `lease exec`. Returns whether it has any.
+    pub(crate) fn hang(&self, party: Party) -> bool {
+        matches!(party, Party::Bot(copy) if self.bots[index(copy)].hang())
+    }
+
     /// Returns the bots that have exited by themselves since the last call, each with a message. Fails if another process has.
     pub(crate) fn exits(&mut self) -> Result<Vec<(Party, String)>> {
         for process in self.nodes.iter_mut().chain([&mut self.venue]) {

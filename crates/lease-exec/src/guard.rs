@@ -173,3 +173,12 @@ fn spawn(command: &[OsString], stdin: OwnedFd, format: Format) -> Result<Pid> {
     let child = program.stdin(Stdio::from(stdin)).process_group(0).spawn()?;
     Pid::from_raw(i32::try_from(child.id())?).context("no process has the id 0")
 }
+
+/// Returns the processes of the programs that run under a `lease exec` below this process.
+pub fn programs_below(root: Pid) -> Vec<Pid> {
+    let is_guard = |pid: &Pid| {
+        let command = std::fs::read(format!("/proc/{}/cmdline", pid.as_raw_nonzero())).unwrap_or_default();
+        command.split(|byte| *byte == 0).take_while(|word| *word != b"--").any(|word| word == VERB.as_bytes())
+    };
+    process_tree::descendants(root).into_iter().filter(is_guard).flat_map(process_tree::descendants).collect()
+}

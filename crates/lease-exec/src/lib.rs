@@ -46,7 +46,7 @@ mod waiting;
 mod watchdog;
 
 pub use args::{Exec, Guard};
-pub use guard::run as run_guard;
+pub use guard::{programs_below, run as run_guard};
 pub use keeper::run;
 
 /// The target of the keeper's log lines. Operators filter by it, so it does not follow the name of the crate.

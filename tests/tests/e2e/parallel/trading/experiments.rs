@@ -124,6 +124,35 @@ fn manual_bot_passes() {
 }
 
 #[test]
+fn standby_continues_from_hung_bot() {
+    suite::parallel("experiment_hangs", async {
+        // Each bot adds the number of its copy to the file, and touches `alive` for the watchdog.
+        let file = r#"
+            hypothesis = "h"
+            observe_for = "12s"
+            steady_state = { orders = 0, within = "60s" }
+            fault = [{ at = "3s", hang = "active bot" }]
+
+            [bot]
+            lease = "desk"
+            copies = 2
+            own_directories = true
+            command = ["tenure", "lease", "exec", "desk", "--watchdog", "3s", "--check", "rm alive", "--state-file", "copies", "--",
+                "sh", "-c", "echo $TENURE_BOT_COPY >> copies; while :; do touch alive; sleep 0.1; done"]
+        "#;
+        let (verdict, _) = Experiment::start(file, &[])?.verdict("passed").await?;
+        ensure!(verdict["timeline"].to_string().contains("exited with code 76"), "{verdict:#}");
+
+        let logs = PathBuf::from(verdict["logs"].as_str().context("no logs")?);
+        let read = |copy| std::fs::read_to_string(logs.join(copy).join("copies"));
+        let mut lengths = [read("bot1")?, read("bot2")?].map(|copies| copies.lines().count());
+        lengths.sort_unstable();
+        ensure!(lengths == [1, 2], "{lengths:?}");
+        Ok(())
+    });
+}
+
+#[test]
 fn bot_that_ignores_lease_fails() {
     let Some(python) = suite::tool("experiment_fails", "TENURE_PYTHON") else { return };
     suite::parallel("experiment_fails", async {
