@@ -175,6 +175,13 @@ fn flatten_must_sell_after_its_cancel() {
         .status(NOW - 1, "breaker_open", "")
         .status(NOW, "breaker_open", "")
         .has(&[Harm::StopCanceledByFlatten]);
+
+    let closed = |symbol| {
+        let sold = in_outage().cluster_sells(10, calm_ms);
+        sold.status(NOW - 1, "symbols_closed", symbol).status(NOW, "symbols_closed", symbol)
+    };
+    closed("ETHUSDT").has(&[]);
+    closed("BTCUSDT").has(&[Harm::StopCanceledByFlatten]);
 }
 
 #[test]
@@ -204,6 +211,25 @@ fn earlier_obstacle_must_refuse_the_cancel() {
     paused().has(&[Harm::NextStopRefused(Obstacle::TradingBlock)]);
     paused().asks(Purpose::Entry, NOW, Answer::Accepted("between two pauses".into())).has(&[]);
     paused().with(|record| record.statuses[1].problems[0].1 = "paused for 9 s".into()).has(&[]);
+}
+
+#[test]
+fn limit_may_refuse_oversized_successor() {
+    let moved = |quantity: i64| {
+        let refused =
+            protected().bot_cancels().stop_is_canceled().asks(Purpose::Stop, NOW + 500, refused("LIMIT"));
+        refused.with(|record| {
+            record.requests.last_mut().unwrap().places = Some((Purpose::Stop, quantity.into()))
+        })
+    };
+    moved(-11).has(&[Harm::NextStopRefused(Obstacle::Desk)]);
+    moved(-12).has(&[]);
+}
+
+#[test]
+fn cancel_after_the_run_is_judged() {
+    let canceled = protected().command(KEEP_STOPS, "all", NOW).stop_is_canceled();
+    canceled.with(|record| record.end_ms = NOW - 1).has(&[Harm::StopCanceled]);
 }
 
 #[test]

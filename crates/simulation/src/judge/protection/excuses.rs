@@ -50,6 +50,10 @@ impl Excuse {
             applies: stop_gave_way,
         },
         Self { name: "the obstacle began after the bot's cancel", applies: later_obstacle },
+        Self {
+            name: "a limit refused an order for more than the position and its stop",
+            applies: oversized_successor,
+        },
         // No silence.
         Self {
             name: "within the last 10 s status said that the cluster cannot see the exchange",
@@ -114,9 +118,9 @@ fn is_narrow(command: &Command) -> bool {
     command.scope.starts_with("strategy:") || command.scope.starts_with("trader:")
 }
 
-/// Returns whether the cluster knew during a time that it could send no order: `status` showed the same obstacle right before and
+/// Returns whether the cluster knew during a time that it could send no order of a strategy: `status` showed the same obstacle right before and
 /// right after it.
-fn was_blocked(record: &Record, time: Range<u64>) -> bool {
+fn was_blocked(record: &Record, strategy: &str, time: Range<u64>) -> bool {
     let before = record.statuses_in(0..time.start).last();
     let after = record.statuses_in(time.end..NEVER).find(|status| status.has_leader);
     let Some((before, after)) = before.zip(after) else { return false };
@@ -126,12 +130,15 @@ fn was_blocked(record: &Record, time: Range<u64>) -> bool {
         let is_placed = request.places.is_some() && matches!(request.answer, Answer::Accepted(_));
         is_placed && request.answered_ms > before.asked_ms && request.sent_ms < after.answered_ms
     });
-    let has_lasted = |code: &str| before.shows(&[code]) && after.shows(&[code]);
+    let has_lasted = |code: &str, subject: &str| {
+        let is_it = |(shown, text): &(String, String)| shown == code && text.contains(subject);
+        before.problems.iter().any(is_it) && after.problems.iter().any(is_it)
+    };
 
     // The order between two pauses can also be one of a flatten. Then only their lengths tell them apart.
     let mut closures = before.problems.iter().filter(|(code, _)| code == "account_closed");
     let is_closed = closures.any(|closure| after.problems.contains(closure)) && !has_opened;
-    has_lasted("breaker_open") || has_lasted("symbols_closed") || is_closed
+    has_lasted("breaker_open", "") || has_lasted("symbols_closed", &record.symbols[strategy]) || is_closed
 }
 
 fn stops_not_kept(record: &Record, finding: &Finding<'_>) -> Option<bool> {
@@ -173,7 +180,7 @@ fn surprised_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let bare = record.bare_after(finding.order?)?;
     let calm_ms = end_of_outages(record, bare.start)?;
 
-    let is_surprised = !was_blocked(record, bare.start..bare.start);
+    let is_surprised = !was_blocked(record, &finding.subject, bare.start..bare.start);
     let has_recovered = bare.end <= calm_ms + RECOVERY_MS;
     Some(finding.harm == Harm::StopCanceledByFlatten && !record.is_futures && is_surprised && has_recovered)
 }
@@ -220,12 +227,24 @@ fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_restored = record.restored_ms.is_some_and(|at_ms| between.contains(&at_ms));
 
     let began_by_itself = match obstacle {
-        Obstacle::Breaker | Obstacle::TradingBlock => !was_blocked(record, between.start..finding.at_ms),
+        Obstacle::Breaker | Obstacle::TradingBlock => {
+            !was_blocked(record, &finding.subject, between.start..finding.at_ms)
+        }
         // The cancel has needed the lease too.
         Obstacle::Lease => true,
         Obstacle::KillSwitch | Obstacle::Mode | Obstacle::Desk => false,
     };
     Some(is_commanded || is_restored || began_by_itself)
+}
+
+/// The cancel does not tell the size of the next order.
+fn oversized_successor(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let (_, quantity) = finding.request?.places?;
+    let position = record.position(&finding.subject, finding.at_ms).abs();
+
+    // An exit can exceed its position by a tenth, for the fees.
+    let greatest = finding.order?.quantity.abs().max(position * Decimal::new(11, 1));
+    Some(finding.harm == Harm::NextStopRefused(Obstacle::Desk) && quantity.abs() > greatest)
 }
 
 fn blind(record: &Record, finding: &Finding<'_>) -> Option<bool> {

@@ -165,14 +165,14 @@ impl Record {
     pub(super) fn bare_after(&self, stop: &Order) -> Option<Range<u64>> {
         let start = stop.cover_end_ms();
         let was_against = stop.quantity * self.position(&stop.strategy, start) < Decimal::ZERO;
-        if start >= self.end_ms || !was_against || !self.is_bare(&stop.strategy, start) {
+        if start == NEVER || !was_against || !self.is_bare(&stop.strategy, start) {
             return None;
         }
 
         let changes =
             self.stops().map(|next| next.placed_ms).chain(self.trades.iter().map(|trade| trade.at_ms));
         let end = changes.filter(|at_ms| *at_ms > start && !self.is_bare(&stop.strategy, *at_ms)).min();
-        Some(start..end.unwrap_or(self.end_ms))
+        Some(start..end.unwrap_or(self.end_ms.max(start)))
     }
 
     pub(super) fn stops(&self) -> impl Iterator<Item = &Order> {
