@@ -65,10 +65,9 @@ impl Run {
         let position = report.order.position;
         let is_other_stop = |order: &Order| order.request.position == position && order.request.is_stop();
 
-        // A reducing stop without a position had nothing to protect. The log can have made it reducing, to let it pass a limit.
-        let is_reducing = self.cluster.log.order(report.order.label).is_some_and(|row| row.is_reducing());
-        let was_needless =
-            (is_reducing || report.order.is_reducing()) && self.model.books.quantity(position) == 0;
+        // A reducing stop without a position had nothing to protect. The model has it as it was sent, perhaps made reducing.
+        let is_reducing = self.model.orders[&report.order.label].request.is_reducing();
+        let was_needless = is_reducing && self.model.books.quantity(position) == 0;
         if was_needless || self.model.open_orders().any(is_other_stop) {
             return;
         }
