@@ -40,12 +40,21 @@ pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> 
 }
 
 fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingNote {
+    let cancel = format!("tenure order cancel {id} --force --reason WHY");
+    let acknowledge = format!("tenure order acknowledge {id} --reason WHY");
     let (effect, next) = match state.orders().get(id).filter(|order| order.is_open()) {
-        Some(_) => ("is open", format!("tenure order cancel {id} --force --reason WHY")),
-        None => (
-            "has traded; tell the bot of it, or undo the trade",
-            format!("tenure order acknowledge {id} --reason WHY"),
+        Some(order) if !state.gives_needed_cover(order) => ("is open", cancel),
+        Some(stop) if state.leaves_room_for_successor(stop) => (
+            "is the stop of its position, and must stay until the successor places its own",
+            format!(
+                "let the successor place its stop; or enter this one in its records, then: {acknowledge}"
+            ),
         ),
+        Some(_) => (
+            "is the stop of its position, and locks the coins that the successor needs for its own",
+            format!("make sure that the successor runs, and places a stop after: {cancel}"),
+        ),
+        None => ("has traded; tell the bot of it, or undo the trade", acknowledge),
     };
     let what = format!(
         "the bot of {} has ended before it saved order {id}, so its successor may not know it, and only exits pass there; the order {effect}",

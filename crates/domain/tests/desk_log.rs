@@ -154,6 +154,8 @@ scripts! { Script, "tests/desk_log",
     order_by_amount
     order_by_amount_without_price
     orphaned
+    oversized_stop_is_kept
+    passed_stop_stays_lost
     positions
     reference_price
     removed_strategy_keeps_stop
@@ -171,6 +173,7 @@ scripts! { Script, "tests/desk_log",
     restored_position_lacks_stop
     restored_purchase_can_be_sold
     restored_stop_gives_way
+    restored_stop_has_any_trader
     restored_stop_is_kept
     rounded_amounts
     sale_by_hand
@@ -197,6 +200,7 @@ scripts! { Script, "tests/desk_log",
     trusted_bots
     two_claims
     unclaimed_order
+    unclaimed_stop_gives_way
     undated_fills
     unsaved_state
     untrusted_reports

@@ -118,6 +118,12 @@ bugs! {
     /// A fill counts again when a second report adds a field to it.
     FillCountedTwice = "fill-counted-twice",
 
+    // State of leases.
+    /// Any token writes the state of a lease that is held.
+    FencedStateWritten = "fenced-state-written",
+    /// A replacement is authorised without the state that it carries.
+    OrderWithoutState = "order-without-state",
+
     // Forwarding of commands.
     /// A repeated command gets a new id.
     ForwardedUnderNewId = "forwarded-under-new-id",

@@ -96,6 +96,9 @@ fn ended(state: &State, order: OrderId, end: StopEnd) -> String {
         StopEnd::ByBot | StopEnd::NotReplaced => {
             format!("its bot has canceled stop {order}, and the next stop or exit has failed")
         }
+        StopEnd::Passed => {
+            format!("the market had passed the limit of stop {order} when its bot canceled it")
+        }
         StopEnd::ByOperator => format!("an operator has canceled stop {order}"),
         StopEnd::ByCluster => format!("the cluster has canceled stop {order}"),
         StopEnd::AtExchange => {

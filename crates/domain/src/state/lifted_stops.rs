@@ -20,7 +20,7 @@ use crate::orders::status::Status;
 use crate::orders::table::Row;
 use crate::trading::flatten::LiftedStop;
 use crate::trading::protection::StopEnd;
-use crate::trading::{PositionKey, Subject, Total};
+use crate::trading::{Market, PositionKey, Subject, Total};
 use crate::{Answer, Position, Refusal, Serial};
 
 // Commands.
@@ -168,8 +168,8 @@ impl State {
         (intent.faults().is_empty() && self.known(&intent).is_none()).then_some(intent)
     }
 
-    /// Runs `submit` for a strategy's order. If the order is an exit that needs the coins of reinstated or restored stops, it is
-    /// checked without them, and its authorisation lifts them. The bot does not know these stops, so it would never cancel them.
+    /// Runs `submit` for a strategy's order. If the order is an exit that needs the coins of stops that its bot does not know, it is
+    /// checked without them, and its authorisation lifts them. The bot would never cancel them.
     pub(super) fn submit_past_stops(
         &mut self,
         at: Position,
@@ -257,7 +257,7 @@ impl State {
         reasons
     }
 
-    /// Returns the reinstated and the restored stops without which a new order is an exit.
+    /// Returns the reinstated, restored and unclaimed stops without which a new order is an exit.
     pub(super) fn stops_in_the_way(&self, intent: &Intent) -> Vec<Row> {
         if intent.side != Side::Sell {
             return Vec::new();
@@ -270,6 +270,7 @@ impl State {
             .collect();
         stops.retain(|stop| stop.is_closing && stop.end_at_venue().is_none() && self.is_gateway_order(stop));
         stops.extend(self.restored_stops_of(&PositionKey::of(intent)));
+        stops.extend(self.unclaimed_stops_of(&PositionKey::of(intent)));
         if stops.is_empty() {
             return stops;
         }
@@ -281,6 +282,28 @@ impl State {
         if is_exit(locked) && !is_exit(Total::ZERO) { stops } else { Vec::new() }
     }
 
+    /// Returns whether the successor of a bot can place its own stop while this unclaimed one is open.
+    pub fn leaves_room_for_successor(&self, stop: &Order) -> bool {
+        let giving_way = self.unclaimed_stops_of(&stop.position_key());
+        stop.market == Market::Linear || giving_way.iter().any(|other| other.id == stop.id)
+    }
+
+    /// Returns the plain Spot stops that an earlier bot has placed for a protected position, and has not saved.
+    fn unclaimed_stops_of(&self, key: &PositionKey) -> Vec<Row> {
+        if self.unclaimed_orders().all(|(_, position)| position != key) || !self.protects(key) {
+            return Vec::new();
+        }
+
+        let plain = self.stop_losses(key).filter(|stop| stop.market == Market::Spot && stop.list().is_none());
+        plain.filter(|stop| stop.venue.is_alive() && self.is_unclaimed(stop.id)).cloned().collect()
+    }
+
+    /// Returns whether a flatten has placed a stop, a restore has lost the id under which its bot knew it, or that bot has ended
+    /// before it saved the stop.
+    fn is_unknown_to_bot(&self, stop: &Order) -> bool {
+        stop.is_closing || stop.restored_id().is_some() || self.is_unclaimed(stop.id)
+    }
+
     /// Returns the stops that must be canceled before a strategy's order is sent, each with the serial of its cancel.
     pub fn stops_giving_way(&self, order: &Order) -> Vec<(OrderId, Serial)> {
         if self.trading.switches.lifted_stops.is_empty()
@@ -290,13 +313,21 @@ impl State {
             return Vec::new();
         }
 
+        let Some(authorized) = order.authorization.map(|authorization| authorization.serial) else {
+            return Vec::new();
+        };
+
+        // An unclaimed stop can have been claimed since this order has lifted it.
+        let gives_way = |stop: &Order, cancel: Serial| {
+            cancel == authorized || (cancel > authorized && self.is_unknown_to_bot(stop))
+        };
+
         let lifted = self.lifted_stops_of(&order.position_key()).into_iter();
-        let open = lifted.filter(|(stop, _)| is_unknown_to_bot(stop) && stop.end_at_venue().is_none());
-        let cancels = open.filter_map(|(stop, lifted)| Some((stop.id, lifted.cancel?)));
+        let open = lifted.filter(|(stop, _)| stop.end_at_venue().is_none());
+        let cancels = open.filter_map(|(stop, lifted)| Some((stop, lifted.cancel?)));
         cancels
-            .filter(|(_, cancel)| {
-                order.authorization.is_some_and(|authorization| authorization.serial <= *cancel)
-            })
+            .filter(|(stop, cancel)| gives_way(stop, *cancel))
+            .map(|(stop, cancel)| (stop.id, cancel))
             .collect()
     }
 
@@ -323,12 +354,7 @@ impl State {
                 && order.position_key() == *key
         };
         let is_replaced =
-            is_unknown_to_bot(stop) && self.orders.resting(&key.account, &key.symbol).any(is_successor);
+            self.is_unknown_to_bot(stop) && self.orders.resting(&key.account, &key.symbol).any(is_successor);
         is_missing && !is_replaced && self.is_closed_by(key, Side::Sell)
     }
-}
-
-/// Returns whether a flatten has placed a stop, or a restore has lost the id under which its bot knew it.
-fn is_unknown_to_bot(stop: &Order) -> bool {
-    stop.is_closing || stop.restored_id().is_some()
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use super::State;
 use crate::limits::UNCOVERED_MS_MAX;
 use crate::orders::id::OrderId;
+use crate::orders::order::Order;
 use crate::orders::reason::Mode;
 use crate::trading::command::TradingAnswer;
 use crate::trading::protection::{EndedStop, StopEnd};
@@ -64,19 +65,24 @@ impl State {
             return Some(LostStop::Ended(order, end));
         }
 
-        // These causes last, so an acknowledgement must hide them. It does not hide the loss of a later stop.
-        let acknowledged = watch.and_then(|watch| watch.acknowledged);
-        let mut confirmed = self.stop_losses(key).filter(|stop| stop.venue.is_alive());
-        if let Some(stop) = confirmed.find(|stop| self.is_passed(stop) && Some(stop.id.0) > acknowledged) {
+        if let Some(stop) = self.stop_losses(key).find(|stop| self.is_lost_to_market(key, stop)) {
             return Some(LostStop::Passed(stop.id));
         }
 
+        // These causes last, so an acknowledgement must hide them.
+        let acknowledged = watch.and_then(|watch| watch.acknowledged);
         if acknowledged.is_none() && self.is_bare_after_recovery(key) {
             return Some(LostStop::Unknown);
         }
 
         let is_overdue = watch?.uncovered_since?.plus_ms(UNCOVERED_MS_MAX) <= self.now;
         (is_overdue && acknowledged.is_none()).then_some(LostStop::Missing)
+    }
+
+    /// Returns whether the market has passed the limit of a confirmed stop. An acknowledgement hides that, but not for a later stop.
+    pub(super) fn is_lost_to_market(&self, key: &PositionKey, stop: &Order) -> bool {
+        let acknowledged = self.trading.protection.watches.get(key).and_then(|watch| watch.acknowledged);
+        stop.venue.is_alive() && self.is_passed(stop) && Some(stop.id.0) > acknowledged
     }
 
     /// Returns whether a protected position has no stop at all while the kill switch of a restore is engaged, for no known cause.

@@ -33,10 +33,13 @@ impl State {
 
         change.check_limits()?;
 
+        let is_replacement = matches!(action, OrderAction::Replace(_));
         let answer = self.order_action(at, action)?;
         let Some(order) = authorized_order(&answer) else { return Ok(answer) };
 
-        self.lease_states.change(&lease, change, self.serial, self.now);
+        if !(is_replacement && planted::is_active(planted::Bug::OrderWithoutState)) {
+            self.lease_states.change(&lease, change, self.serial, self.now);
+        }
         if files != StateFiles::None {
             self.note_unsaved(order);
         }
@@ -126,6 +129,10 @@ impl State {
         unclaimed.map(|(id, order)| (*id, &order.position))
     }
 
+    pub(super) fn is_unclaimed(&self, id: OrderId) -> bool {
+        self.unclaimed_orders().any(|(unclaimed, _)| unclaimed == id)
+    }
+
     /// Returns the unclaimed orders of the strategies that trade under a lease.
     pub fn unclaimed_under(&self, lease: &LeaseName) -> Vec<OrderId> {
         let own = self.unclaimed_orders().filter(|(_, position)| self.is_traded_under(position, lease));
@@ -149,7 +156,7 @@ impl State {
         id: OrderId,
         audit: Audit,
     ) -> Result<Answer, Refusal> {
-        if !self.unclaimed_orders().any(|(unclaimed, _)| unclaimed == id) {
+        if !self.is_unclaimed(id) {
             return Ok(Answer::Changed(false));
         }
 

@@ -43,6 +43,9 @@ impl State {
 
         let mut reasons = desk.obstacles_to_exit(&key, trader, request);
         reasons.extend(self.disagreement());
+        if reasons.is_empty() && stop.restored_id().is_some() {
+            reasons = desk.switches_against_unknown_bot(&key);
+        }
 
         // The position can have moved to another strategy, and the stop's own bot can place nothing for it.
         if reasons.is_empty() && stop.intent().is_some() {
@@ -70,8 +73,8 @@ impl State {
         if !reasons.is_empty() && self.is_needed(&key, stop) { reasons } else { Vec::new() }
     }
 
-    /// Returns the controls that would refuse the next stop, because trades by hand have made the position smaller than its bot
-    /// believes, or may have.
+    /// Returns the controls that would refuse the next stop as an entry, because the position is smaller than its bot believes, or
+    /// trades by hand may have made it so.
     fn reasons_against_successor(
         &self,
         key: &PositionKey,
@@ -81,10 +84,12 @@ impl State {
         let desk = self.desk();
         let Some(intent) = stop.intent() else { return Vec::new() };
         if desk.all_unassigned_against(key, intent.side).is_zero() {
-            return self.reasons_against_size(stop);
+            let long_only = self.reasons_against_size(stop);
+            if !long_only.is_empty() || self.room_below(stop).is_none() {
+                return long_only;
+            }
         }
 
-        // Until the trades are assigned, the next stop counts as an entry.
         let Some(overlap) = self.conditional_overlap(stop, intent) else { return Vec::new() };
         let mut reasons = desk.replace(intent, overlap, intent, request).err().unwrap_or_default();
         reasons.retain(Reason::spares_exits);
@@ -93,20 +98,24 @@ impl State {
 
     /// Returns each `long_only` that would refuse another Spot stop for the open quantity of this one.
     pub(super) fn reasons_against_size(&self, stop: &Order) -> Vec<Reason> {
-        let key = &self.heir_of(stop.position_key());
-        let is_guarded = stop.market == Market::Spot && stop.side() == Some(Side::Sell) && self.protects(key);
-        let Some(intent) = stop.intent().filter(|_| is_guarded) else { return Vec::new() };
+        let Some((intent, sellable)) = stop.intent().zip(self.room_below(stop)) else { return Vec::new() };
 
         let desk = self.desk();
-        let sellable = desk.closable(key, Side::Sell);
-        if Total::from(stop.open_quantity().unwrap_or_default()) <= sellable {
-            return Vec::new();
-        }
-
         let long_only = desk.limits(intent).filter(|(_, limits)| limits.long_only);
         long_only
             .map(|(key, _)| Reason::LongOnly { scope: key.scope(), sellable: sellable.decimal() })
             .collect()
+    }
+
+    /// Returns the quantity that the exits of a protected Spot position can have, if that is less than its stop would sell.
+    fn room_below(&self, stop: &Order) -> Option<Total> {
+        let key = &self.heir_of(stop.position_key());
+        if stop.market != Market::Spot || stop.side() != Some(Side::Sell) || !self.protects(key) {
+            return None;
+        }
+
+        let sellable = self.desk().closable(key, Side::Sell);
+        (sellable < stop.open_quantity().unwrap_or_default().into()).then_some(sellable)
     }
 
     /// Returns the message rates without room for a cancel and an order. They pass at the latest when the allowance has room again.
@@ -118,6 +127,12 @@ impl State {
             }
         }
         reasons
+    }
+
+    /// Returns whether the cancel of an order would take cover from a position. For a list, either leg stands for the stop.
+    pub fn gives_needed_cover(&self, order: &Order) -> bool {
+        let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return false };
+        self.position_behind(stop).is_some_and(|key| self.is_needed(&key, stop))
     }
 
     /// Returns whether a position would have less cover without a stop, once that is confirmed.
@@ -158,7 +173,7 @@ impl State {
 
     pub(super) fn position_awaiting_successor(&self, order: &Order) -> Option<PositionKey> {
         let (key, end) = self.position_losing_stop(order)?;
-        matches!(end, StopEnd::ByBot | StopEnd::NotReplaced).then_some(key)
+        matches!(end, StopEnd::ByBot | StopEnd::NotReplaced | StopEnd::Passed).then_some(key)
     }
 
     /// Returns the protected position that a pending cancel would leave without a stop, and who has asked for that. A mass cancel

@@ -26,6 +26,8 @@ struct Submission {
     sender: Sender,
     wall_ms: i64,
     state: BotState,
+    /// Whether its authorisation cancels stops that its bot does not know.
+    displaces_stops: bool,
 }
 
 /// Valuation of each leg, or every reason against any of them.
@@ -60,7 +62,13 @@ impl State {
     ) -> Vec<Reason> {
         let submission = self.prepared(
             present,
-            Submission { legs: vec![intent], sender, wall_ms, state: BotState::default() },
+            Submission {
+                legs: vec![intent],
+                sender,
+                wall_ms,
+                state: BotState::default(),
+                displaces_stops: false,
+            },
         );
         self.check_new(present, &submission).err().unwrap_or_default()
     }
@@ -71,9 +79,12 @@ impl State {
             return Err(Refusal::TooLarge);
         }
 
-        let submission = Submission { legs, sender: submit.sender, wall_ms, state: submit.state.clone() };
-        let submission = self.prepared(self.present(at), submission);
+        let state = submit.state.clone();
+        let submission = Submission { legs, sender: submit.sender, wall_ms, state, displaces_stops: false };
+        let mut submission = self.prepared(self.present(at), submission);
+
         let stops = self.stops_in_the_way(&submission.legs[0]);
+        submission.displaces_stops = !stops.is_empty();
         let key = PositionKey::of(&submission.legs[0]);
         let answer =
             self.submit_past_stops(at, (&key, stops), |state| match state.known_legs(&submission.legs) {
@@ -221,10 +232,17 @@ impl State {
         submission: &Submission,
         check_more: impl Fn(&Intent, Checked) -> Checked,
     ) -> CheckedLegs {
-        let Submission { legs, sender, wall_ms, state } = submission;
+        let Submission { legs, sender, wall_ms, state, displaces_stops } = submission;
         let lease = self.lease_of(&legs[0].lease);
         let request = self.request(present, *sender, lease.as_ref(), *wall_ms);
-        let check_rest = |leg: &Intent, checked| {
+        let check_rest = |leg: &Intent, mut checked: Checked| {
+            // Whatever keeps a stop from its bot's cancel also keeps it from this one, although a waiver may let the order pass.
+            if *displaces_stops && checked.is_ok() {
+                let obstacles =
+                    self.desk().obstacles_to_exit(&PositionKey::of(leg), Some(&leg.trader), &request);
+                checked = if obstacles.is_empty() { checked } else { Err(obstacles) };
+            }
+
             let checked = self.with_saved_state((leg, submission.overlap()), state, checked);
             check_more(leg, self.with_agreement(checked))
         };

@@ -77,6 +77,10 @@ impl State {
             return;
         }
 
+        // Only confirmed cover ends the problem of a passed stop, and not its bot's cancel.
+        let end =
+            if end == StopEnd::ByBot && self.is_lost_to_market(&key, stop) { StopEnd::Passed } else { end };
+
         let (covered, uncovered) = (cover.quantity.plus(lost), cover.uncovered.minus(lost));
         self.change_watch(&key, |watch| match &mut watch.ended_stop {
             // The first loss stays the cause, and the cover from before it the goal.

@@ -56,6 +56,8 @@ pub enum StopEnd {
     ByCluster,
     /// It has expired, or was canceled at the exchange without the cluster.
     AtExchange,
+    /// The market had passed its limit when its bot canceled it, so it was lost already.
+    Passed,
 }
 
 /// Exits of a position that have failed in a row.

@@ -15,7 +15,7 @@ use crate::trading::position::{key_of, key_row};
 use crate::{DecodeError, log};
 
 alike! {
-    StopEnd as StopEnd { ByBot, NotReplaced, ByOperator, ByCluster, AtExchange }
+    StopEnd as StopEnd { ByBot, NotReplaced, ByOperator, ByCluster, AtExchange, Passed }
 }
 
 pub(crate) fn message(position: &PositionKey, audit: &Audit) -> log::AcknowledgeLostStop {

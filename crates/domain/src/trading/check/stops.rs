@@ -12,7 +12,7 @@ use crate::trading::breaker::{Breaker, Phase};
 use crate::trading::configuration::Configuration;
 use crate::trading::controls::{Choices, Class, Control};
 use crate::trading::desk::DeskView;
-use crate::trading::scope::{PositionKey, Subject};
+use crate::trading::scope::{Holder, PositionKey, Subject};
 use crate::{Symbol, TraderId, level};
 
 impl DeskView<'_> {
@@ -58,6 +58,27 @@ impl DeskView<'_> {
 
         objections.add_faults(self.trading.configuration.missing_name(key).map(Reason::NotPermitted));
         objections.reasons
+    }
+
+    /// Returns the switches and modes that may refuse the exits of a restored order's bot. The log knows neither its trader nor its
+    /// strategy, so those of every trader count, and those of every strategy with a position beside it.
+    pub(crate) fn switches_against_unknown_bot(&self, key: &PositionKey) -> Vec<Reason> {
+        let may_cover = |subject: &Subject| match subject {
+            Subject::Trader(_) => true,
+            Subject::Strategy(id) => !self.trading.held(&key.held_by(Holder::Strategy(id.clone()))).is_zero(),
+            _ => false,
+        };
+
+        let switches = &self.trading.switches;
+        let kills = switches.kills.keys().filter(|subject| may_cover(subject));
+        let modes = switches
+            .modes
+            .iter()
+            .filter(|(subject, (mode, _))| may_cover(subject) && *mode >= Mode::CancelOnly);
+
+        let mut reasons = Vec::from_iter(kills.map(|subject| Reason::Killed(subject.scope())));
+        reasons.extend(modes.map(|(subject, (mode, _))| Reason::Mode(subject.scope(), *mode)));
+        reasons
     }
 
     /// Adds the reasons of kill switches and modes.

@@ -646,9 +646,9 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
 }
 
 fn protection() -> BoxedStrategy<Protection> {
-    use StopEnd::{AtExchange, ByBot, ByCluster, ByOperator, NotReplaced};
+    use StopEnd::{AtExchange, ByBot, ByCluster, ByOperator, NotReplaced, Passed};
 
-    let end = select(vec![ByBot, NotReplaced, ByOperator, ByCluster, AtExchange]);
+    let end = select(vec![ByBot, NotReplaced, ByOperator, ByCluster, AtExchange, Passed]);
     let ended = (serial().prop_map(OrderId), end, total(), total())
         .prop_map(|(order, end, covered, uncovered)| EndedStop { order, end, covered, uncovered });
     let failed =
