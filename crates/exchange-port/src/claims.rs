@@ -35,7 +35,7 @@ impl Port {
         // Only the cluster knows whether the order is an exit.
         if self.save_files(Instant::now() + EXIT_SAVE_WAIT).await.is_err() {
             let as_exit = self.run_placement(placement, StateFiles::Unsaved, answer).await;
-            if !matches!(&as_exit, Outcome::Refused(refusal) if refusal.is_temporary()) {
+            if !matches!(&as_exit, Outcome::Refused(refusal) if refusal.is_for_unsaved_state()) {
                 return as_exit;
             }
             if let Err(refusal) = self.save_files(placement.deadline.retry_deadline).await {
@@ -78,10 +78,11 @@ impl Port {
         shown.dedup();
 
         // For an order of this grant whose answer was lost, the first query takes the place of that answer.
-        let is_news = |id: &u64| self.view.is_undelivered(*id) && self.answered_by_query.lock().insert(*id);
+        let is_news = |id: &u64| self.view.is_undelivered(*id) && !self.answered_by_query.lock().contains(id);
         let answered = Vec::from_iter(shown.iter().copied().filter(is_news));
         if !answered.is_empty() {
-            files.note_answer(answered);
+            files.note_answer(answered.clone()).await;
+            self.answered_by_query.lock().extend(answered);
         }
 
         let claimed_order_ids =

@@ -18,6 +18,7 @@
 //! | `place`, `check`, `disowned` | new orders; test orders; those that the bot does not know of |
 //! | `cancel`, `query` | cancels; the search for orders and trades |
 //! | `claims`, `traffic` | the orders of a bot with state files; what its requests show to its watchdog |
+//! | `lost_ids` | queries of orders whose ids a restore has lost |
 //! | `cluster`, `view`, `order`, `group` | the strategy's orders and lists as the log has them |
 //! | `relay`, `public`, `rules` | signed reads through the leader; market data from the exchange; the desk's rules in it |
 //! | `json`, `refusal`, `limits` | building blocks of answers; errors; every limit with its reason |
@@ -35,6 +36,7 @@ mod group;
 mod json;
 mod key;
 mod limits;
+mod lost_ids;
 mod name;
 mod order;
 mod params;

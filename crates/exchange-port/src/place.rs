@@ -132,18 +132,23 @@ impl Port {
         let outcome = self.outcome_of(placement).await;
 
         // The answer counts as delivered here: if the bot had disconnected, this future would have been dropped.
-        self.note_delivered(&outcome);
+        self.note_delivered(std::slice::from_ref(&outcome)).await;
         outcome
     }
 
-    /// Notes that the bot gets this answer. The names of its order are then free as soon as that is closed.
-    pub(crate) fn note_delivered(&self, outcome: &Outcome) {
-        if let Outcome::Accepted(group) = outcome {
-            self.view.note_delivered(group);
-            if let Some(files) = &self.files {
-                files.note_answer(group.orders().iter().map(|order| order.id));
-            }
+    /// Notes that the bot gets these answers, all or none. The names of an order are then free as soon as that is closed.
+    pub(crate) async fn note_delivered(&self, outcomes: &[Outcome]) {
+        let accepted = outcomes.iter().filter_map(|outcome| match outcome {
+            Outcome::Accepted(group) => Some(group),
+            _ => None,
+        });
+        let groups = Vec::from_iter(accepted);
+
+        if let Some(files) = self.files.as_ref().filter(|_| !groups.is_empty()) {
+            let orders = Vec::from_iter(groups.iter().flat_map(|group| group.orders()).map(|order| order.id));
+            files.note_answer(orders).await;
         }
+        groups.into_iter().for_each(|group| self.view.note_delivered(group));
     }
 
     /// Places an order as [`Self::place`] does, for a caller that does not know yet whether the bot gets the answer.

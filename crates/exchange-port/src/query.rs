@@ -113,7 +113,10 @@ impl Port {
     ) -> Result<Arc<Order>, Refusal> {
         let group = self.find_or_search(selector, deadline).await?;
         let order = group.iter().flat_map(Group::orders).find(|order| selector.selects(order));
-        order.cloned().ok_or_else(Refusal::no_such_order)
+        match order {
+            Some(order) => Ok(order.clone()),
+            None => self.find_restored(selector, deadline).await?.ok_or_else(Refusal::no_such_order),
+        }
     }
 
     /// Returns the open and closed orders of one symbol or of all in a range, of those that the route shows.

@@ -86,6 +86,11 @@ impl Refusal {
         self.code == TEMPORARY
     }
 
+    /// Whether the cluster has refused an entry because the bot's state files are not saved. Only the message differs from that of a mode.
+    pub(crate) fn is_for_unsaved_state(&self) -> bool {
+        self.is_temporary() && self.msg.contains("state files are not saved")
+    }
+
     /// Returns an error after which the same request can succeed later.
     pub(crate) fn temporary(reason: &str, text: impl Display) -> Self {
         Self::new(TEMPORARY, format!("tenure: {reason}: {text}"))

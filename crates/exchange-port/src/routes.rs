@@ -213,6 +213,8 @@ fn is_temporary_error(reply: &Result<Reply, Refusal>) -> bool {
         Ok(Reply::Json(_)) => false,
         Ok(Reply::Raw(answer)) => is_temporary(answer.status),
         Ok(Reply::Nothing) => true,
+        // Freqtrade takes a missing order for a lag of the exchange, and retries for 35 s.
+        Err(refusal) if *refusal == Refusal::no_such_order() => true,
         Err(refusal) => refusal.is_temporary() || is_temporary(refusal.status),
     }
 }

@@ -95,7 +95,7 @@ impl Waiter<'_> {
         let files = self.fitness.borrow().files.clone();
         match files {
             Ok(Readiness::Ready) => {}
-            Ok(Readiness::Outdated) => {
+            Ok(Readiness::FromBackup) => {
                 let give_precedence = async {
                     sleep(OUTDATED_WAIT).await;
                     Ok(())

@@ -23,6 +23,8 @@ pub(crate) enum Doubt {
     UnknownFile,
     /// No file exists, and a bot without one would not know its position.
     NoFile,
+    /// A restore has taken a newer version from the cluster. Only its holder's machine still has it.
+    Outdated,
 }
 
 pub(crate) struct Facts<'a> {
@@ -30,9 +32,18 @@ pub(crate) struct Facts<'a> {
     pub(crate) marker: Option<&'a Marker>,
     pub(crate) head: Option<&'a Head>,
     pub(crate) has_position: bool,
+    /// Every token from before the last restore is below this.
+    pub(crate) token_min: u64,
 }
 
-pub(crate) fn choose(Facts { has_file, marker, head, has_position }: Facts<'_>) -> Result<Choice, Doubt> {
+pub(crate) fn choose(
+    Facts { has_file, marker, head, has_position, token_min }: Facts<'_>,
+) -> Result<Choice, Doubt> {
+    let newest_seen = marker.map_or(0, |marker| marker.newest_seen);
+    if newest_seen < token_min && head.map_or(0, |head| head.token) < newest_seen {
+        return Err(Doubt::Outdated);
+    }
+
     match (has_file, head) {
         (true, Some(head)) => match marker.filter(|marker| marker.lineage == head.lineage) {
             Some(marker) if marker.token >= head.token => Ok(Choice::Local),
@@ -54,13 +65,7 @@ mod tests {
     use crate::version::{Contents, Upload};
 
     fn marker(lineage: &str, token: u64) -> Marker {
-        Marker {
-            lease: "trend".into(),
-            lineage: lineage.into(),
-            token,
-            may_be_absent: false,
-            is_overtaken: false,
-        }
+        Marker { lease: "trend".into(), lineage: lineage.into(), token, may_be_absent: false, newest_seen: 0 }
     }
 
     #[test]
@@ -68,20 +73,28 @@ mod tests {
         let contents = Contents { bytes: Vec::new(), is_database: false, mode: 0o600 };
         let head = Upload::plan("file", None, &contents, ("first", 20)).head;
         let with = |marker: Option<Marker>| {
-            choose(Facts { has_file: true, marker: marker.as_ref(), head: Some(&head), has_position: false })
+            choose(Facts {
+                has_file: true,
+                marker: marker.as_ref(),
+                head: Some(&head),
+                has_position: false,
+                token_min: 100,
+            })
         };
+        let having_seen = |newest_seen| with(Some(Marker { newest_seen, ..marker("first", 10) }));
 
         assert_eq!(with(Some(marker("first", 20))), Ok(Choice::Local), "a restart on the same machine");
         assert_eq!(with(Some(marker("first", 30))), Ok(Choice::Local), "a restore of the cluster");
         assert_eq!(with(Some(marker("first", 10))), Ok(Choice::Cluster), "a later holder has overtaken it");
         assert_eq!(with(Some(marker("other", 30))), Err(Doubt::UnknownFile));
         assert_eq!(with(None), Err(Doubt::UnknownFile));
+        assert_eq!([having_seen(20), having_seen(30)], [Ok(Choice::Cluster), Err(Doubt::Outdated)]);
     }
 
     #[test]
     fn position_needs_a_file_or_a_decision() {
         let with = |has_position, marker: Option<Marker>| {
-            choose(Facts { has_file: false, marker: marker.as_ref(), head: None, has_position })
+            choose(Facts { has_file: false, marker: marker.as_ref(), head: None, has_position, token_min: 0 })
         };
 
         assert_eq!(with(false, None), Ok(Choice::Empty));

@@ -25,8 +25,8 @@ pub struct StateFiles {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Readiness {
     Ready,
-    /// A restore has taken the newest version from the cluster, and this machine lacks it too. The last holder should go first.
-    Outdated,
+    /// Its bot would start with the version of a backup. The last holder may have a newer one, and should go first.
+    FromBackup,
 }
 
 impl StateFiles {
@@ -51,20 +51,21 @@ impl StateFiles {
 
         for file in &self.files {
             let head = head_in(&heads, file)?;
-            match (self.choice(file, head.as_ref(), heads.has_position)?, head) {
-                (Choice::Cluster, Some(head)) => {
+            let choice = self.choice(file, head.as_ref(), &heads)?;
+            if let Some(head) = &head {
+                self.note_version(file, head)?;
+            }
+
+            match head.filter(|_| choice == Choice::Cluster) {
+                Some(head) => {
                     file.check_room(head.length)?;
                     bytes += head.length;
                     if head.token < heads.token_min {
-                        readiness = Readiness::Outdated;
+                        readiness = Readiness::FromBackup;
                     }
-                    self.note_overtaken(file, &head)?;
                 }
-                _ => {
+                None => {
                     file.check_room(0)?;
-                    if file.marker(&self.lease).is_some_and(|marker| marker.is_overtaken) {
-                        readiness = Readiness::Outdated;
-                    }
                     bytes += file.length()?.unwrap_or_default();
                 }
             }
@@ -111,7 +112,7 @@ impl StateFiles {
                 lineage,
                 token,
                 may_be_absent: choice == Choice::Empty,
-                is_overtaken: false,
+                newest_seen: 0,
             })?;
         }
         Ok(())
@@ -123,12 +124,12 @@ impl StateFiles {
         client: &Client,
         token: u64,
     ) -> Result<Vec<(Source, Tracked)>, Error> {
-        let has_position = self.read_heads(client).await?.has_position;
+        let heads = self.read_heads(client).await?;
 
         let mut placed = Vec::new();
         for file in &self.files {
             let stored = Stored::download(client, &self.lease, &file.name).await?;
-            let choice = self.choice(file, stored.head.as_ref(), has_position)?;
+            let choice = self.choice(file, stored.head.as_ref(), &heads)?;
             let choice = if choice == Choice::Local { unless_damaged(file, &stored)? } else { choice };
 
             match choice {
@@ -148,13 +149,22 @@ impl StateFiles {
         Ok(placed)
     }
 
-    fn note_overtaken(&self, file: &LocalFile, head: &Head) -> Result<(), Error> {
-        match file.marker(&self.lease) {
-            Some(marker) if marker.token < head.token && !marker.is_overtaken => {
-                file.mark(&Marker { is_overtaken: true, ..marker })
-            }
-            _ => Ok(()),
+    /// Remembers the cluster's version, so that this machine notices if a restore takes it away.
+    fn note_version(&self, file: &LocalFile, head: &Head) -> Result<(), Error> {
+        // The marker of a machine that has never held the lease belongs to no lineage.
+        let first = || Marker {
+            lease: self.lease.clone(),
+            lineage: String::new(),
+            token: 0,
+            may_be_absent: false,
+            newest_seen: 0,
+        };
+
+        let marker = file.marker(&self.lease).unwrap_or_else(first);
+        if head.token <= marker.newest_seen.max(marker.token) {
+            return Ok(());
         }
+        file.mark(&Marker { newest_seen: head.token, ..marker })
     }
 
     fn next_marker(&self, file: &LocalFile, head: Option<&Head>, choice: Choice, token: u64) -> Marker {
@@ -162,14 +172,26 @@ impl StateFiles {
         let may_be_absent = choice == Choice::Empty && old.as_ref().is_some_and(|old| old.may_be_absent);
 
         // The other machines know the lineage of a file that a restore has taken from the cluster.
-        let own_lineage = old.filter(|_| choice == Choice::Local).map(|old| old.lineage);
+        let own_lineage =
+            old.filter(|old| choice == Choice::Local && !old.lineage.is_empty()).map(|old| old.lineage);
         let lineage = head.map(|head| head.lineage.clone()).or(own_lineage).unwrap_or_else(new_lineage);
-        Marker { lease: self.lease.clone(), lineage, token, may_be_absent, is_overtaken: false }
+        Marker { lease: self.lease.clone(), lineage, token, may_be_absent, newest_seen: 0 }
     }
 
-    fn choice(&self, file: &LocalFile, head: Option<&Head>, has_position: bool) -> Result<Choice, Error> {
+    fn choice(
+        &self,
+        file: &LocalFile,
+        head: Option<&Head>,
+        heads: &v1::ReadStateResponse,
+    ) -> Result<Choice, Error> {
         let marker = file.marker(&self.lease);
-        let facts = Facts { has_file: file.length()?.is_some(), marker: marker.as_ref(), head, has_position };
+        let facts = Facts {
+            has_file: file.length()?.is_some(),
+            marker: marker.as_ref(),
+            head,
+            has_position: heads.has_position,
+            token_min: heads.token_min,
+        };
 
         match (choose(facts), head) {
             (Ok(choice), _) => Ok(choice),
@@ -184,6 +206,10 @@ impl StateFiles {
             Doubt::NoFile => (
                 "neither the cluster nor this machine has the file, and the strategy has a position",
                 "empty",
+            ),
+            Doubt::Outdated => (
+                "a restore has taken a newer version from the cluster, so the machine of the last holder must start, unless that is lost",
+                "cluster|local|empty",
             ),
         };
         let path = path.display();

@@ -38,8 +38,9 @@ pub(crate) struct Marker {
     pub(crate) token: u64,
     /// An operator has decided that the bot may start without the file.
     pub(crate) may_be_absent: bool,
-    /// This machine has seen the version of a later holder. A restore can take that from the cluster.
-    pub(crate) is_overtaken: bool,
+    /// The token of the newest version that this machine has seen in the cluster. A restore can take that version away.
+    #[serde(default)]
+    pub(crate) newest_seen: u64,
 }
 
 impl LocalFile {

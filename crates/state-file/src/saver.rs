@@ -4,6 +4,7 @@
 //! followed by a change, so the bot has had its chance to write the order down.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 use tenure_client::{Client, ConnectOptions};
@@ -22,6 +23,7 @@ pub struct Saver(Arc<Shared>);
 
 pub(crate) struct Shared {
     pub(crate) watched: Mutex<Watched>,
+    is_stopping: Arc<AtomicBool>,
     /// Begins the next round at once.
     pub(crate) wake: Notify,
     pub(crate) last_round: watch::Sender<RoundResult>,
@@ -38,8 +40,9 @@ pub(crate) struct Watched {
     generation: u64,
     /// The orders that no saved version follows yet, each with the generation of its answer.
     pub(crate) answered: Vec<(u64, u64)>,
-    /// The generation of the first stop signal. A bot that is ending can commit without its last order.
-    stopped_in: Option<u64>,
+    /// The last generation before the first stop signal. A bot that is ending can commit without its last order.
+    last_trusted: u64,
+    is_stopping: Arc<AtomicBool>,
     pub(crate) end: Option<BotEnd>,
     /// The number of the last round that has begun.
     pub(crate) round: u64,
@@ -117,8 +120,8 @@ impl Saver {
     }
 
     /// Notes that the bot is about to get the answer to these orders.
-    pub fn note_answer(&self, orders: impl IntoIterator<Item = u64>) {
-        let mut watched = self.0.watched.lock();
+    pub async fn note_answer(&self, orders: Vec<u64>) {
+        let mut watched = self.lock_between_reads().await;
 
         // A file that cannot be looked at may hide a change from before the answer.
         let is_certain = watched.look();
@@ -131,18 +134,20 @@ impl Saver {
         self.0.wake.notify_one();
     }
 
-    /// Returns whether a change has followed the answer to each order.
+    /// Returns whether a change has followed the answer to each order. That is unknown while a file is being read.
     pub fn follows_all_orders(&self) -> bool {
-        let mut watched = self.0.watched.lock();
+        let Some(mut watched) = self.0.watched.try_lock() else { return false };
         watched.look();
         watched.claimable().len() == watched.answered.len()
     }
 
     /// Notes that the bot is about to get a signal to stop. Later changes are saved, but claim no order.
     pub fn note_stop(&self) {
-        let mut watched = self.0.watched.lock();
-        watched.look();
-        watched.stopped_in = watched.stopped_in.or(Some(watched.generation));
+        // The signal must not wait for the read of a file. Then the changes since the last look count as later ones.
+        if let Some(mut watched) = self.0.watched.try_lock() {
+            watched.look();
+        }
+        self.0.is_stopping.store(true, Ordering::SeqCst);
     }
 
     /// Saves the last changes of a bot that has ended.
@@ -170,16 +175,23 @@ impl Saver {
 impl Shared {
     fn new(sources: Vec<Source>) -> Self {
         let files = sources.into_iter().map(|source| WatchedFile { source, is_dirty: false }).collect();
+        let is_stopping = Arc::new(AtomicBool::new(false));
         let watched = Watched {
             files,
             generation: 0,
             answered: Vec::new(),
-            stopped_in: None,
+            last_trusted: 0,
+            is_stopping: is_stopping.clone(),
             end: None,
             round: 0,
             is_awaited: false,
         };
-        Self { watched: Mutex::new(watched), wake: Notify::new(), last_round: watch::Sender::default() }
+        Self {
+            watched: Mutex::new(watched),
+            is_stopping,
+            wake: Notify::new(),
+            last_round: watch::Sender::default(),
+        }
     }
 }
 
@@ -197,6 +209,10 @@ impl Watched {
                 self.is_awaited = false;
             }
         }
+
+        if !self.is_stopping.load(Ordering::SeqCst) {
+            self.last_trusted = self.generation;
+        }
         is_certain
     }
 
@@ -206,8 +222,7 @@ impl Watched {
 
     /// Returns the orders that the changes so far follow.
     pub(crate) fn claimable(&self) -> Vec<u64> {
-        let last_generation = self.stopped_in.unwrap_or(self.generation);
-        let followed = self.answered.iter().filter(|(_, answered_in)| *answered_in < last_generation);
+        let followed = self.answered.iter().filter(|(_, answered_in)| *answered_in < self.last_trusted);
         followed.map(|(order, _)| *order).collect()
     }
 }

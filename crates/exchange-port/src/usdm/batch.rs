@@ -33,7 +33,7 @@ pub(super) async fn place(port: &Arc<Port>, params: &Params, deadline: Deadline)
     let answers = outcomes.iter().map(|outcome| super::place::answer(Family::Orders, outcome.clone()));
     let Some(answers) = answers.collect() else { return Ok(Reply::Nothing) };
 
-    outcomes.iter().for_each(|outcome| port.note_delivered(outcome));
+    port.note_delivered(&outcomes).await;
     Ok(rows(answers).into())
 }
 
