@@ -1,5 +1,7 @@
 //! The planned switch to a standby: an operator's request, and the reports of the holder, whose answers deliver it.
 
+use std::time::Duration;
+
 use consensus::Replica;
 use domain::{Action, Answer, Audit, BotAction};
 use tokio::time::{Instant, sleep};
@@ -10,8 +12,8 @@ use crate::call::{header, local_header, propose, read_state, require_state_level
 use crate::lease::{lease_name, to_wire, token};
 use crate::limits::{HAND_OVER_POLL_INTERVAL, REPORT_WAIT};
 use crate::refusal::{Reason, from_read, from_refusal};
-use crate::standby;
 use crate::write_id::WriteId;
+use crate::{bot_progress, standby};
 
 /// Asks the holder of a lease to give way. `wall_ms` dates the record in the audit history.
 pub(crate) async fn ask(
@@ -88,10 +90,15 @@ pub(crate) async fn report(
     let token = token(number)?;
 
     // This node may not have applied the grant yet, so a report counts by its token only when it is read.
-    replica.standbys().report(&name, number, report.unwrap_or_default());
+    let report = report.unwrap_or_default();
+    replica.standbys().report(&name, number, report.clone());
+
+    // The holder of a hung bot releases the lease after the answer.
+    let wait = if report.phase() == v1::BotPhase::Hung { Duration::ZERO } else { REPORT_WAIT };
+    let answer_at = Instant::now() + wait;
+    bot_progress::record(replica, &lease, token, &report).await;
 
     // A watch of the log would wake every holder for every order.
-    let answer_at = Instant::now() + REPORT_WAIT;
     let is_asked = || replica.local().is_handing_over(&lease, token);
     while !is_asked() && Instant::now() < answer_at {
         // Another node must take the report: this one is about to stop, or would not learn of a request.

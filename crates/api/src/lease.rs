@@ -89,8 +89,10 @@ impl Leases {
 
     fn look(&self, reading: &Reading, name: &str) -> Result<(v1::ReplyHeader, v1::Lease), Status> {
         let key = Key::new(DATABASE, name.as_bytes());
-        let (header, lease) = read_state(&self.replica, reading, |state, now| state.lease(&key, now));
-        Ok((header, to_wire(name, lease.map_err(from_refusal)?)))
+        let (header, (lease, state_age_ms)) = read_state(&self.replica, reading, |state, now| {
+            (state.lease(&key, now), lease_state::age_ms(state, now, name))
+        });
+        Ok((header, v1::Lease { state_age_ms, ..to_wire(name, lease.map_err(from_refusal)?) }))
     }
 }
 
@@ -106,6 +108,7 @@ pub(crate) fn to_wire(name: &str, lease: Option<domain::Lease>) -> v1::Lease {
             remaining_ms: lease.remaining_ms,
             standbys: Vec::new(),
             report: None,
+            state_age_ms: None,
         },
     }
 }
@@ -277,9 +280,9 @@ impl LeaseService for Leases {
         let reading = self.replica.read().await.map_err(from_read)?;
         let request = request.into_inner();
         let _turn = self.listings.acquire().await.expect("the semaphore is never closed");
-        let (header, (mut leases, next_after)) =
-            read_state(&self.replica, &reading, |state, now| page(state, now, &request));
-        leases.iter_mut().for_each(|lease| standby::add_to(lease, self.replica.standbys()));
+        let (header, (leases, next_after)) = read_state(&self.replica, &reading, |state, now| {
+            page(state, now, self.replica.standbys(), &request)
+        });
         Ok(Response::new(v1::ListResponse { header: Some(header), leases, next_after }))
     }
 

@@ -88,6 +88,13 @@ fn page(
     page
 }
 
+/// Returns the time since a value of a lease was last written; `None` if it has none.
+pub(crate) fn age_ms(state: &State, now: LogTime, lease: &str) -> Option<u64> {
+    let states = Some(state.lease_states()).filter(|states| !states.is_empty())?;
+    let written_at = states.written_at(&LeaseName::new(lease)?)?;
+    Some(now.as_ns().saturating_sub(written_at.as_ns()) / 1_000_000)
+}
+
 /// Executes a write. `wall_ms` dates its record in the audit history, if it has one.
 pub(crate) async fn write(
     replica: &Replica,

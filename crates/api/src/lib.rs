@@ -7,6 +7,7 @@
 pub mod access;
 pub mod account;
 pub mod backup;
+mod bot_progress;
 mod bots;
 mod bounds;
 mod call;

@@ -4,19 +4,23 @@
 
 use std::ops::Bound;
 
+use consensus::Standbys;
 use domain::{LogTime, State};
-use wire::v1;
+use wire::{Message, v1};
 
 use crate::lease::{DATABASE, to_wire};
 use crate::limits::{LIST_BYTES_MAX, LIST_LOOKS_MAX, LIST_ROWS_MAX};
-
-/// Maximum size of a lease without its texts.
-const ROW_BYTES: usize = 64;
+use crate::{lease_state, standby};
 
 /// Returns the matching leases, and the name after which the next page begins. An empty name means that this is the last page.
 /// Skips keys that only the Redis protocol can use: those without a name, with a name that is not UTF-8, or with a value that is
 /// not a string.
-pub(crate) fn page(state: &State, clock: LogTime, request: &v1::ListRequest) -> (Vec<v1::Lease>, String) {
+pub(crate) fn page(
+    state: &State,
+    clock: LogTime,
+    standbys: &Standbys,
+    request: &v1::ListRequest,
+) -> (Vec<v1::Lease>, String) {
     let v1::ListRequest { prefix, after, limit } = request;
     let limit = if *limit == 0 { LIST_ROWS_MAX } else { (*limit as usize).min(LIST_ROWS_MAX) };
     let from = if after.is_empty() || after < prefix {
@@ -39,8 +43,11 @@ pub(crate) fn page(state: &State, clock: LogTime, request: &v1::ListRequest) -> 
         }
         (looks, looked_at) = (looks + 1, name);
         let Ok(lease) = entry.lease(clock) else { continue };
-        let lease = to_wire(name, Some(lease));
-        bytes += ROW_BYTES + name.len() + lease.holder.as_ref().map_or(0, String::len);
+        let mut lease =
+            v1::Lease { state_age_ms: lease_state::age_ms(state, clock, name), ..to_wire(name, Some(lease)) };
+        standby::add_to(&mut lease, standbys);
+
+        bytes += lease.encoded_len();
         // The first lease is on the page whatever its size, so that each page makes progress.
         if let Some(last) = leases.last()
             && (leases.len() == limit || bytes > LIST_BYTES_MAX)
@@ -77,7 +84,7 @@ mod tests {
         let mut request = v1::ListRequest { prefix: prefix.into(), after: String::new(), limit };
         let mut pages = Vec::new();
         loop {
-            let (leases, next_after) = page(state, LogTime::ZERO, &request);
+            let (leases, next_after) = page(state, LogTime::ZERO, &Standbys::default(), &request);
             pages.push(leases.into_iter().map(|lease| lease.name).collect());
             if next_after.is_empty() {
                 return pages;
@@ -99,7 +106,7 @@ mod tests {
         // Begin after a name that has been released since, and after one before the prefix.
         for (after, expected) in [("b/15", "b/2"), ("a", "b/1")] {
             let request = v1::ListRequest { prefix: "b/".into(), after: after.into(), limit: 1 };
-            assert_eq!(page(&state, LogTime::ZERO, &request).0[0].name, expected);
+            assert_eq!(page(&state, LogTime::ZERO, &Standbys::default(), &request).0[0].name, expected);
         }
     }
 
@@ -120,6 +127,24 @@ mod tests {
         assert_eq!(pages(&many, "", 0).iter().map(Vec::len).collect::<Vec<_>>(), [1000, 1000, 500]);
         let long = state((0..40).map(|n| (0, format!("{n:02}").into_bytes(), vec![b'x'; VALUE_BYTES_MAX])));
         assert_eq!(pages(&long, "", 0).iter().map(Vec::len).collect::<Vec<_>>(), [15, 15, 10]);
+    }
+
+    #[tokio::test]
+    async fn standbys_count_towards_a_page() {
+        let names = Vec::from_iter((0..200).map(|number| format!("{number:03}")));
+        let state = state(names.iter().map(|name| (0, name.clone().into_bytes(), b"me".to_vec())));
+
+        let standbys = Standbys::default();
+        for (name, holder) in names.iter().flat_map(|name| (0..16).map(move |holder| (name, holder))) {
+            standbys.announce(
+                name,
+                v1::Standby { holder: holder.to_string(), unfit: "x".repeat(512), ..Default::default() },
+            );
+        }
+
+        let (leases, next_after) = page(&state, LogTime::ZERO, &standbys, &v1::ListRequest::default());
+        assert!(leases.iter().map(Message::encoded_len).sum::<usize>() <= LIST_BYTES_MAX);
+        assert_eq!(next_after, leases.last().unwrap().name);
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::lease_state::StateChange;
 use crate::orders::id::OrderId;
+use crate::reliability::bot_gaps::Progress;
 use crate::{Audit, LeaseName, Serial, Token};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,6 +15,8 @@ pub enum BotAction {
     HandOver { lease: LeaseName, token: Token, audit: Box<Audit> },
     /// Accepts that no bot knows an unclaimed order. Answers whether the order was unclaimed.
     Acknowledge { order: OrderId, audit: Box<Audit> },
+    /// Records that the bot of this grant has started or stopped working. Answers whether that was news.
+    NoteProgress { lease: LeaseName, token: Token, progress: Progress },
 }
 
 /// Changes the state of a lease, if it is held under `token`.
@@ -45,6 +48,7 @@ impl BotAction {
             }
             Self::HandOver { lease, audit, .. } => lease.as_str().len() + audit.bytes(),
             Self::Acknowledge { audit, .. } => audit.bytes(),
+            Self::NoteProgress { lease, .. } => lease.as_str().len(),
         }
     }
 
@@ -53,6 +57,7 @@ impl BotAction {
         match self {
             Self::WriteState(write) => write.change.only_deletes(),
             Self::HandOver { .. } | Self::Acknowledge { .. } => true,
+            Self::NoteProgress { .. } => false,
         }
     }
 }

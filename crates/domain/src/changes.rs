@@ -92,7 +92,7 @@ impl Changes {
         let single = usize::from(self.configured.is_some())
             + usize::from(self.trading.is_some())
             + usize::from(self.access.is_some())
-            + self.reliability.as_ref().map_or(0, |it| 1 + usize::from(!it.stops.is_empty()));
+            + self.reliability.as_ref().map_or(0, |it| 1 + usize::from(it.has_periods()));
         let of_trading = orders.len() + tombstones.len() + self.watermarks.len() + single;
         let of_leases = keys.len() + self.lease_states.len() + scripts.len();
         of_leases + outcomes.len() + tenures.len() + sealed.len() + audits.len() + of_trading

@@ -40,6 +40,8 @@ pub struct LeaseStates {
     rows: BTreeMap<StateKey, StateValue>,
     /// Size of the state of each lease that has any.
     sizes: BTreeMap<LeaseName, usize>,
+    /// Time of the last write to each of them. It is derived from the rows, and only shown.
+    written_at: BTreeMap<LeaseName, LogTime>,
     size: usize,
     sum: Sum,
     pub(crate) touched: ChangeTracker<StateKey>,
@@ -89,6 +91,11 @@ impl LeaseStates {
     ) -> impl Iterator<Item = (&'a Arc<str>, &'a StateValue)> + use<'a> {
         let rows = self.rows.range((Bound::Included((lease.clone(), from.into())), Bound::Unbounded));
         rows.take_while(move |((of, _), _)| of == lease).map(|((_, key), value)| (key, value))
+    }
+
+    /// Returns the time at which the newest value of a lease was written.
+    pub fn written_at(&self, lease: &LeaseName) -> Option<LogTime> {
+        self.written_at.get(lease).copied()
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&StateKey, &StateValue)> {
@@ -164,6 +171,9 @@ impl LeaseStates {
         self.size += size;
         *self.sizes.entry(key.0.clone()).or_default() += size;
 
+        let newest = self.written_at.entry(key.0.clone()).or_default();
+        *newest = value.written_at.max(*newest);
+
         self.sum.add(hash(&key, &value));
         self.touched.note(&key);
         self.rows.insert(key, value);
@@ -180,6 +190,7 @@ impl LeaseStates {
         *own_size -= size;
         if *own_size == 0 {
             self.sizes.remove(&key.0);
+            self.written_at.remove(&key.0);
         }
     }
 }

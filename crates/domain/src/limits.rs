@@ -102,6 +102,14 @@ pub const OUTAGES_MAX: usize = 1000;
 pub const STOPS_PER_ACCOUNT_MAX: usize = 1000;
 pub const STOPS_MAX: usize = 16_384;
 
+/// Times without a working bot that the cluster keeps for each strategy, and for all. A strategy's records then begin after its last
+/// dropped one.
+pub const BOT_GAPS_PER_STRATEGY_MAX: usize = 200;
+pub const BOT_GAPS_MAX: usize = 16_384;
+
+/// Time for which a successor must work before it fails. Otherwise it has not taken over.
+pub const BOT_WORK_MS_MIN: u64 = 1000;
+
 /// Number of symbols of an account whose stops are recorded at the same time. Others are recorded when these have opened.
 pub const STOPPED_SYMBOLS_MAX: usize = 16;
 

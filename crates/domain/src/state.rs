@@ -8,6 +8,7 @@ mod accounting;
 mod activity;
 mod advice;
 mod amend;
+mod bot_gaps;
 mod bots;
 mod cover;
 mod exits;
@@ -191,7 +192,7 @@ impl State {
             self.keys_ended += 1;
             self.note_expiry(&key);
         }
-        self.follow_desk_leases(GrantEnd::Failure);
+        self.follow_desk_leases(GrantEnd::Expiry);
         self.outcomes.remove_expired(self.now);
         self.deny_expired_holds();
         self.advance_key_store(at);
@@ -327,6 +328,7 @@ impl State {
                 self.keys.block_leases(change);
                 self.note_new_epoch(share);
                 self.begin_recovery();
+                self.follow_bot_gaps(GrantEnd::Failure);
                 // The bots must come back to a recovered cluster, and get the whole delay for it.
                 self.update_lease_timers(GrantEnd::Ordinary);
                 Answer::Changed(true)

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use domain::reliability::bot_gaps::{Gap, GapCause, Phase, PresentBot, StrategyGaps};
 use domain::reliability::jobs::LastJob;
 use domain::reliability::stops::{AccountStops, Stop, StopKey};
 use domain::reliability::uptime::Interruption;
 use domain::trading::StopCause;
 use domain::{
-    Image, Job, JobKind, NodeId, Outage, OutageCause, Reliability, TermClock, Uptime, WallClockOffset,
+    Image, Job, JobKind, NodeId, Outage, OutageCause, Reliability, TermClock, Token, Uptime, WallClockOffset,
 };
 
 use crate::digest::Change;
@@ -56,6 +57,17 @@ pub(crate) const CHANGES: &[Change] = &[
     ("stops.ended", |image| end_stop(image, 0, 0)),
     ("stops.ended, start", |image| end_stop(image, 1, 0)),
     ("stops.ended, end", |image| end_stop(image, 0, 1)),
+    ("bot_gaps.strategy", |image| _ = gaps(image)),
+    ("bot_gaps.since_ms", |image| gaps(image).since_ms = 1),
+    ("bot_gaps.bot", |image| set_bot(image, 1, 0, Phase::Granted)),
+    ("bot_gaps.bot, token", |image| set_bot(image, 2, 0, Phase::Granted)),
+    ("bot_gaps.bot, TTL", |image| set_bot(image, 1, 1, Phase::Granted)),
+    ("bot_gaps.bot, phase", |image| set_bot(image, 1, 0, Phase::Working)),
+    ("bot_gaps.gap", |image| gaps(image).gaps.push_back(GAP)),
+    ("bot_gaps.gap, cause", |image| gaps(image).gaps.push_back(Gap { cause: GapCause::Hung, ..GAP })),
+    ("bot_gaps.gap, start", |image| gaps(image).gaps.push_back(Gap { start_ms: 1, ..GAP })),
+    ("bot_gaps.gap, watchdog", |image| gaps(image).gaps.push_back(Gap { watchdog_ms: 1, ..GAP })),
+    ("bot_gaps.gap, end", |image| gaps(image).gaps.push_back(Gap { end_ms: Some(0), ..GAP })),
     ("job.kind", |image| change_job(image, |last| last.job.kind = JobKind::RestoreDrill)),
     ("job.passed", |image| change_job(image, |last| last.job.passed = true)),
     ("job.duration_ms", |image| change_job(image, |last| last.job.duration_ms += 1)),
@@ -63,6 +75,17 @@ pub(crate) const CHANGES: &[Change] = &[
     ("job.wall_ms", |image| change_job(image, |last| last.job.wall_ms += 1)),
     ("job.passed_ms", |image| change_job(image, |last| last.passed_ms = Some(0))),
 ];
+
+const GAP: Gap = Gap { cause: GapCause::Failed, start_ms: 0, watchdog_ms: 0, end_ms: None };
+
+fn gaps(image: &mut Image) -> &mut StrategyGaps {
+    let records = Arc::make_mut(&mut image.reliability).bot_gaps.0.entry("mm".parse().expect("a name"));
+    records.or_insert(StrategyGaps { since_ms: 0, bot: None, gaps: [].into() })
+}
+
+fn set_bot(image: &mut Image, token: u64, ttl_ms: u64, phase: Phase) {
+    gaps(image).bot = Some(PresentBot { token: Token::from_u64(token).expect("a token"), ttl_ms, phase });
+}
 
 fn stops(image: &mut Image) -> &mut AccountStops {
     Arc::make_mut(&mut image.reliability).stops.0.entry("main".parse().expect("a name")).or_default()

@@ -103,6 +103,7 @@
  *   objective: number,
  *   outages: Array<Outage>,
  *   quorum: boolean,
+ *   strategies: Array<StrategyAvailability>,
  *   to: string | null,
  *   trading: Array<AccountAvailability>,
  *   unknown: Array<Outage>,
@@ -124,6 +125,10 @@
  *   state: string,
  *   transfers: string,
  * }} Balance
+ */
+
+/**
+ * @typedef {"starting" | "working" | "stopping" | "hung" | "cut_off"} BotPhase
  */
 
 /**
@@ -308,6 +313,7 @@
 /**
  * @typedef {{
  *   cut_off_ms?: number | null,
+ *   phase?: BotPhase,
  *   save_fault?: string,
  *   silence_ms?: number | null,
  *   stopped?: string,
@@ -379,6 +385,7 @@
  *   remaining_ms: number | null,
  *   report?: HolderReport,
  *   standbys?: Array<Standby>,
+ *   state_age_ms?: number,
  *   token: number | null,
  *   ttl_ms: number | null,
  * }} Lease
@@ -729,6 +736,15 @@
 
 /**
  * @typedef {{
+ *   recorded_ms: number,
+ *   strategy: string,
+ *   take_overs: Array<TakeOver>,
+ *   without_bot_ms: number,
+ * }} StrategyAvailability
+ */
+
+/**
+ * @typedef {{
  *   accounts: Array<string>,
  *   figures: Array<Figures>,
  *   lease: Lease | null,
@@ -743,6 +759,17 @@
  *   leverage?: number | null,
  *   margin_type?: MarginType | null,
  * }} SymbolMargin
+ */
+
+/**
+ * @typedef {{
+ *   at: string | null,
+ *   cause: string,
+ *   duration_ms: number,
+ *   ongoing: boolean,
+ *   planned: boolean,
+ *   watchdog_ms: number,
+ * }} TakeOver
  */
 
 /**

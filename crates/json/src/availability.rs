@@ -29,6 +29,37 @@ pub struct Availability {
     /// The last backup and the last drills, whatever the period.
     jobs: Vec<LastJob>,
     trading: Vec<AccountAvailability>,
+    strategies: Vec<StrategyAvailability>,
+}
+
+record! {
+    /// The times in which a strategy with `standbys_min` had no working bot.
+    #[derive(Serialize, ToSchema)]
+    pub struct StrategyAvailability from v1::StrategyAvailability {
+        pub strategy: String,
+        /// The time of the period with records.
+        pub recorded_ms: u64,
+        pub without_bot_ms: u64,
+        /// Those that touch the period, the oldest first.
+        pub take_overs: Vec<TakeOver> = list(take_overs),
+    }
+}
+
+record! {
+    /// The time from a bot's last sign of life to its successor's first.
+    #[derive(Serialize, ToSchema)]
+    pub struct TakeOver from v1::TakeOver {
+        pub at: Option<String> = rfc3339(at_unix_ms),
+        pub duration_ms: u64,
+        /// The first part of it, until the watchdog expired. The objective leaves that out.
+        pub watchdog_ms: u64,
+        /// docs/service-levels.md lists the causes.
+        pub cause: String,
+        /// The bot was stopped in order.
+        pub planned: bool,
+        /// No successor works yet.
+        pub ongoing: bool,
+    }
 }
 
 /// The availability of trading on an account in a period.
@@ -132,6 +163,7 @@ impl From<v1::AvailabilityResponse> for Availability {
             quorum: outage.quorum,
             jobs: outage.jobs.into_iter().map(Into::into).collect(),
             trading: outage.trading.into_iter().map(Into::into).collect(),
+            strategies: list(outage.strategies),
         }
     }
 }

@@ -24,6 +24,10 @@ pub struct View {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub report: Option<HolderReport>,
+    /// Time since a value of its state was last written, if it has state. Only where a lease is read or listed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub state_age_ms: Option<u64>,
     /// Only in the reply to an acquire: whether the caller got the lease.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -54,6 +58,19 @@ pub struct HolderReport {
     pub cut_off_ms: Option<u64>,
     /// The reason why its state files are not saved. Empty while they are.
     pub save_fault: String,
+    pub phase: BotPhase,
+}
+
+/// The phase of a holder's bot. The reliability report times each take-over by its changes.
+#[derive(Clone, Copy, Default, Deserialize, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum BotPhase {
+    Starting,
+    #[default]
+    Working,
+    Stopping,
+    Hung,
+    CutOff,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -72,14 +89,29 @@ pub struct HolderReported {
 }
 
 impl From<v1::HolderReport> for HolderReport {
-    fn from(v1::HolderReport { silence_ms, stopped, cut_off_ms, save_fault }: v1::HolderReport) -> Self {
-        Self { silence_ms, stopped, cut_off_ms, save_fault }
+    fn from(report: v1::HolderReport) -> Self {
+        let phase = match report.phase() {
+            v1::BotPhase::Starting => BotPhase::Starting,
+            v1::BotPhase::Unspecified => BotPhase::Working,
+            v1::BotPhase::Stopping => BotPhase::Stopping,
+            v1::BotPhase::Hung => BotPhase::Hung,
+            v1::BotPhase::CutOff => BotPhase::CutOff,
+        };
+        let v1::HolderReport { silence_ms, stopped, cut_off_ms, save_fault, phase: _ } = report;
+        Self { silence_ms, stopped, cut_off_ms, save_fault, phase }
     }
 }
 
 impl From<HolderReport> for v1::HolderReport {
-    fn from(HolderReport { silence_ms, stopped, cut_off_ms, save_fault }: HolderReport) -> Self {
-        Self { silence_ms, stopped, cut_off_ms, save_fault }
+    fn from(HolderReport { silence_ms, stopped, cut_off_ms, save_fault, phase }: HolderReport) -> Self {
+        let phase = match phase {
+            BotPhase::Starting => v1::BotPhase::Starting,
+            BotPhase::Working => v1::BotPhase::Unspecified,
+            BotPhase::Stopping => v1::BotPhase::Stopping,
+            BotPhase::Hung => v1::BotPhase::Hung,
+            BotPhase::CutOff => v1::BotPhase::CutOff,
+        };
+        Self { silence_ms, stopped, cut_off_ms, save_fault, phase: phase.into() }
     }
 }
 
@@ -87,7 +119,17 @@ impl View {
     /// Creates the view without standbys. A missing lease counts as free, although the service always returns one.
     pub fn new(name: String, lease: Option<v1::Lease>) -> Self {
         let v1::Lease { holder, token, ttl_ms, remaining_ms, .. } = lease.unwrap_or_default();
-        Self { name, holder, token, ttl_ms, remaining_ms, standbys: None, report: None, acquired: None }
+        Self {
+            name,
+            holder,
+            token,
+            ttl_ms,
+            remaining_ms,
+            standbys: None,
+            report: None,
+            state_age_ms: None,
+            acquired: None,
+        }
     }
 }
 
@@ -96,7 +138,8 @@ impl From<v1::Lease> for View {
         let standbys = std::mem::take(&mut lease.standbys).into_iter();
         let standbys = standbys.map(|v1::Standby { holder, unfit, .. }| Standby { holder, unfit }).collect();
         let report = lease.report.take().map(Into::into);
-        Self { standbys: Some(standbys), report, ..Self::new(lease.name.clone(), Some(lease)) }
+        let state_age_ms = lease.state_age_ms;
+        Self { standbys: Some(standbys), report, state_age_ms, ..Self::new(lease.name.clone(), Some(lease)) }
     }
 }
 

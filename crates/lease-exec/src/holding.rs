@@ -15,13 +15,18 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 use crate::LOG_TARGET;
 use crate::boot_clock::BootTimer;
 use crate::guard_link::{ExitReport, GuardCommand, GuardLink};
-use crate::limits::{HAND_OVER_STOP_MAX, KILLS_WITHIN, LAST_WORD_WITHIN, LOOK_INTERVAL, QUIET_WAIT_MAX};
+use crate::limits::{
+    HAND_OVER_STOP_MAX, KILLS_WITHIN, LAST_REPORT_WITHIN, LAST_WORD_WITHIN, LOOK_INTERVAL, QUIET_WAIT_MAX,
+};
 use crate::progress::Progress;
 use crate::stop_signals::StopSignals;
 use crate::terms::{Deadlines, Terms};
 
 /// Exit code of a program that SIGKILL ended, as shells report it.
 pub(crate) const KILLED: u8 = 137;
+
+/// Reason of a hand-over that no operator has asked for.
+const CUT_OFF: &str = "this machine does not reach the exchange, and a standby does";
 
 /// The end of the program.
 pub(crate) struct End {
@@ -80,6 +85,18 @@ impl<'a> Holder<'a> {
 
     /// Starts the program, and returns when it has ended or must be ended.
     pub(crate) async fn run(mut self, client: &Client, stops: &mut StopSignals) -> Result<End> {
+        let report = self.watch(client, stops).await?;
+
+        // A program can end before the report of the cause has arrived. The release alone would count as a crash, or as planned.
+        if matches!(self.progress.phase(), v1::BotPhase::Hung | v1::BotPhase::CutOff) {
+            let _ =
+                timeout(LAST_REPORT_WITHIN, client.report_holder(self.lease, self.progress.report())).await;
+        }
+        Ok(self.end(report))
+    }
+
+    /// Returns the guard's report on the end of the program, if it makes one.
+    async fn watch(&mut self, client: &Client, stops: &mut StopSignals) -> Result<Option<ExitReport>> {
         let alarm = BootTimer::new()?;
         let mut looks = interval(LOOK_INTERVAL);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -87,6 +104,7 @@ impl<'a> Holder<'a> {
         let lease = self.lease;
         let mut report = Box::pin(Fuse::terminated());
         let mut is_report_due = true;
+        let mut reported_phase = self.progress.phase();
 
         let mut told = self.guard.tell(&GuardCommand::Hold(self.deadlines));
         loop {
@@ -95,17 +113,19 @@ impl<'a> Holder<'a> {
                 return Ok(self.last_word().await);
             }
             if self.cover_at.is_some_and(|at| now >= at) {
-                return Ok(self.end(None));
+                return Ok(None);
             }
             alarm.set(self.cover_at.unwrap_or(self.deadlines.stop_at))?;
 
-            if std::mem::take(&mut is_report_due) {
+            // The cluster times a take-over by the changes of phase.
+            if std::mem::take(&mut is_report_due) || self.progress.phase() != reported_phase {
+                reported_phase = self.progress.phase();
                 report.set(client.report_holder(lease, self.progress.report()).fuse());
             }
 
             told = tokio::select! {
                 biased;
-                ended = self.guard.next() => return Ok(self.end(ended)),
+                ended = self.guard.next() => return Ok(ended),
                 signal = stops.next() => self.on_signal(signal),
                 extended = lease.extended(self.deadlines.stop_at), if !self.is_lost() => match extended {
                     Ok(valid_until) => self.on_renewal(valid_until),
@@ -113,9 +133,9 @@ impl<'a> Holder<'a> {
                 },
                 rang = alarm.expired() => Ok(rang?),
                 answer = &mut report => {
-                    // After a request to hand over, a node would answer each report at once.
+                    // After a request to hand over or a hang, a node would answer each report at once.
                     let answer = answer.unwrap_or_default();
-                    is_report_due = !answer.hand_over;
+                    is_report_due = !answer.hand_over && reported_phase != v1::BotPhase::Hung;
                     self.on_answer(answer)
                 }
                 _ = looks.tick() => self.look(BootTime::now()),
@@ -166,7 +186,7 @@ impl<'a> Holder<'a> {
             return self.kill();
         }
         if self.progress.should_give_way(now) {
-            self.hand_over("this machine does not reach the exchange, and a standby does")?;
+            self.hand_over(CUT_OFF)?;
         }
         self.send_pending_signal(now)
     }
@@ -192,7 +212,8 @@ impl<'a> Holder<'a> {
         let due = self.pending_signal.take_if(|(_, until)| now >= *until || self.progress.can_stop());
         let Some((signal, _)) = due else { return Ok(()) };
 
-        self.progress.note_stop();
+        let is_cut_off = matches!(self.cause, Some(Cause::HandedOver(CUT_OFF)));
+        self.progress.note_stop(if is_cut_off { v1::BotPhase::CutOff } else { v1::BotPhase::Stopping });
         self.guard.tell(&GuardCommand::Signal(signal.as_raw()))
     }
 
@@ -203,11 +224,14 @@ impl<'a> Holder<'a> {
     }
 
     fn stop_at_once(&mut self, now: BootTime, cause: Cause) -> io::Result<()> {
+        // The end of a lost grant is in the log already, or its expiry will be.
+        let phase = if matches!(cause, Cause::Hung(_)) { v1::BotPhase::Hung } else { self.progress.phase() };
+
         self.cause = Some(cause);
         self.pending_signal = None;
         self.cover_at = Some(self.deadlines.killed_if_stopped(now) + self.deadlines.slack / 2);
 
-        self.progress.note_stop();
+        self.progress.note_stop(phase);
         self.guard.tell(&GuardCommand::Stop)
     }
 
@@ -217,10 +241,9 @@ impl<'a> Holder<'a> {
         self.guard.tell(&GuardCommand::Kill)
     }
 
-    /// Returns the end when the guard no longer reads. It may have reported it before.
-    async fn last_word(mut self) -> End {
-        let last = timeout(LAST_WORD_WITHIN, self.guard.next()).await;
-        self.end(last.ok().flatten())
+    /// Returns the report that a guard has made before it stopped reading.
+    async fn last_word(&mut self) -> Option<ExitReport> {
+        timeout(LAST_WORD_WITHIN, self.guard.next()).await.ok().flatten()
     }
 
     fn end(self, report: Option<ExitReport>) -> End {

@@ -15,10 +15,11 @@ use cli_common::output::{Format, rfc3339};
 use cli_common::target::{LOGIN_VARIABLES, Target};
 use exchange_port::Traffic;
 use state_file::{BotEnd, Saver, StateFiles};
-use tenure_client::{Client, LeaseGuard};
+use tenure_client::{Client, LeaseGuard, v1};
 use tokio::time::timeout;
 
 use crate::fitness::Needs;
+use crate::guard_link::GuardLink;
 use crate::holding::{Cause, End, Holder, KILLED};
 use crate::limits::{GIVE_WAY_COOLDOWN, LAST_SAVE_WITHIN};
 use crate::port::BoundPort;
@@ -97,8 +98,31 @@ impl Keeper<'_> {
         Ok(grant)
     }
 
-    /// Starts the program under its guard, and returns when it has ended or must be ended.
+    /// Runs the program, and returns when it has ended or must be ended.
     async fn hold(&mut self, grant: &Grant, port: Option<BoundPort>) -> Result<End> {
+        // Without this report, a start that fails would count as a take-over.
+        let client = self.client.clone();
+        let report_start = async {
+            let report = v1::HolderReport { phase: v1::BotPhase::Starting.into(), ..Default::default() };
+            let _ = client.report_holder(&grant.lease, report).await;
+            std::future::pending().await
+        };
+
+        let (guard, progress) = tokio::select! {
+            started = self.start_program(grant, port) => started?,
+            never = report_start => never,
+        };
+        Holder::new(&grant.lease, Terms::of(self.exec.ttl), guard, progress)
+            .run(&self.client, &mut self.stops)
+            .await
+    }
+
+    /// Puts the state files in place, opens the exchange port, and starts the guard of the program.
+    async fn start_program(
+        &mut self,
+        grant: &Grant,
+        port: Option<BoundPort>,
+    ) -> Result<(GuardLink, Progress)> {
         let exec = self.exec;
         let token = grant.lease.token();
         let (mut environment, hidden) = self.variables(grant, port.is_some())?;
@@ -124,10 +148,7 @@ impl Keeper<'_> {
         }
 
         let cooldown = if grant.follows_cut_off_holder { GIVE_WAY_COOLDOWN } else { Duration::ZERO };
-        let progress = Progress::new(watchdog, traffic, self.saver.clone(), cooldown);
-        Holder::new(&grant.lease, Terms::of(exec.ttl), guard, progress)
-            .run(&self.client, &mut self.stops)
-            .await
+        Ok((guard, Progress::new(watchdog, traffic, self.saver.clone(), cooldown)))
     }
 
     /// Returns the variables that the program gets, and the names of those that it must not inherit.

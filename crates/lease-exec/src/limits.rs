@@ -11,6 +11,9 @@ pub(crate) const LAST_ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// Timeout of the release. Without it the lease expires.
 pub(crate) const RELEASE_WITHIN: Duration = Duration::from_secs(2);
 
+/// Time for which the report of a hang or a lost route can delay the release.
+pub(crate) const LAST_REPORT_WITHIN: Duration = Duration::from_millis(300);
+
 /// Time for the guard to confirm that it has killed the program. After that the keeper kills both.
 pub(crate) const KILLS_WITHIN: Duration = Duration::from_secs(1);
 

@@ -19,10 +19,14 @@ pub(crate) struct Progress {
     traffic: Traffic,
     files: Option<Saver>,
     looked_at: BootTime,
+    /// The time of the last sign of life, or of the start.
+    heard_at: BootTime,
     /// The end of the cooldown, in which the holder does not give way for its route.
     stays_until: BootTime,
     /// The first and the last time at which a standby was seen with a route that this machine lacks.
     better_standby: Option<(BootTime, BootTime)>,
+    /// The cause for which the bot is being stopped, and the whole time from its last sign of life until then.
+    ending: Option<(v1::BotPhase, Option<Duration>)>,
 }
 
 impl Progress {
@@ -33,7 +37,16 @@ impl Progress {
         cooldown: Duration,
     ) -> Self {
         let now = BootTime::now();
-        Self { watchdog, traffic, files, looked_at: now, stays_until: now + cooldown, better_standby: None }
+        Self {
+            watchdog,
+            traffic,
+            files,
+            looked_at: now,
+            heard_at: now,
+            stays_until: now + cooldown,
+            better_standby: None,
+            ending: None,
+        }
     }
 
     /// Takes the bot's signs of life. Returns why the bot counts as hung.
@@ -46,6 +59,9 @@ impl Progress {
             watchdog.count(passed.min(LOOK_GAP_MAX));
         }
         while let Some(sign) = signs.take() {
+            if matches!(sign, Sign::Alive) {
+                self.heard_at = now;
+            }
             watchdog.hear(sign);
         }
         watchdog.verdict()
@@ -75,7 +91,10 @@ impl Progress {
     }
 
     /// Notes that the bot is about to get a signal to stop.
-    pub(crate) fn note_stop(&mut self) {
+    pub(crate) fn note_stop(&mut self, phase: v1::BotPhase) {
+        let silence = self.watchdog.is_some().then(|| self.heard_at.until(BootTime::now()));
+        self.ending.get_or_insert((phase, silence));
+
         if let Some(files) = &self.files {
             files.note_stop();
         }
@@ -84,12 +103,22 @@ impl Progress {
         }
     }
 
+    pub(crate) fn phase(&self) -> v1::BotPhase {
+        match (self.ending, &self.watchdog) {
+            (Some((phase, _)), _) => phase,
+            (None, Some((watchdog, _))) if !watchdog.has_given_sign() => v1::BotPhase::Starting,
+            (None, _) => v1::BotPhase::Unspecified,
+        }
+    }
+
     pub(crate) fn report(&self) -> v1::HolderReport {
         let watchdog = self.watchdog.as_ref().map(|(watchdog, _)| watchdog);
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let silence = self.ending.map_or(watchdog.map(Watchdog::silence), |(_, silence)| silence);
 
         v1::HolderReport {
-            silence_ms: watchdog.map(Watchdog::silence).map(millis),
+            phase: self.phase().into(),
+            silence_ms: silence.map(millis),
             stopped: watchdog.map(Watchdog::stopped).unwrap_or_default().to_owned(),
             cut_off_ms: self.traffic.cut_off_time().map(millis),
             save_fault: self.files.as_ref().and_then(Saver::fault).unwrap_or_default(),

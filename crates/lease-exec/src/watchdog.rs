@@ -14,6 +14,7 @@ pub(crate) struct Watchdog {
     /// The signs of life that the bot must still give before its start is over.
     signs_to_start: u8,
     silence: Duration,
+    has_given_sign: bool,
     is_triggered: bool,
     /// The bot's last status, if that calls it stopped.
     stopped: String,
@@ -28,6 +29,7 @@ impl Watchdog {
             start_timeout: start_timeout.max(timeout),
             signs_to_start: SIGNS_TO_START,
             silence: Duration::ZERO,
+            has_given_sign: false,
             is_triggered: false,
             stopped: String::new(),
         }
@@ -36,6 +38,7 @@ impl Watchdog {
     pub(crate) fn hear(&mut self, sign: Sign) {
         match sign {
             Sign::Alive => {
+                self.has_given_sign = true;
                 self.signs_to_start = self.signs_to_start.saturating_sub(1);
                 self.silence = Duration::ZERO;
             }
@@ -72,6 +75,10 @@ impl Watchdog {
         } else {
             None
         }
+    }
+
+    pub(crate) fn has_given_sign(&self) -> bool {
+        self.has_given_sign
     }
 
     pub(crate) fn silence(&self) -> Duration {

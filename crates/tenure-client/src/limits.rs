@@ -50,5 +50,8 @@ pub(crate) const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) const REPORT_HEDGE_AFTER: Duration = Duration::from_millis(2500);
 pub(crate) const REPORT_TIMEOUT: Duration = Duration::from_secs(8);
 
+/// Time for which the report of a hang can delay the release.
+pub(crate) const HANG_REPORT_TIMEOUT: Duration = Duration::from_millis(300);
+
 /// The shortest timeout of a watchdog: 1 s. A busy machine can stop any program for a shorter time.
 pub const WATCHDOG_MIN: Duration = Duration::from_secs(1);

@@ -3,6 +3,7 @@
 use domain::orders::command::{BotState, StateFiles};
 use domain::{Action, BotAction, LogTime, Serial, StateChange, StateKey, StateValue, StateWrite};
 
+use crate::bot_gaps::{progress_message, progress_of};
 use crate::error::enum_of;
 use crate::key::{bytes_of, token_of, value_of};
 use crate::log::command::Action as Kind;
@@ -34,6 +35,11 @@ pub(crate) fn message(action: &BotAction) -> Kind {
         BotAction::Acknowledge { order, audit } => {
             Kind::AcknowledgeOrder(log::AcknowledgeOrder { order: order.0.0, audit: Some((&**audit).into()) })
         }
+        BotAction::NoteProgress { lease, token, progress } => Kind::NoteProgress(log::NoteProgress {
+            lease: lease.to_string(),
+            token: token.as_u64(),
+            ..progress_message(*progress)
+        }),
     }
 }
 
@@ -64,6 +70,14 @@ pub(crate) fn acknowledgement_of(message: log::AcknowledgeOrder) -> Result<Actio
     let log::AcknowledgeOrder { order, audit } = message;
     let audit = audit_of("AcknowledgeOrder.audit", audit)?;
     Ok(Action::Bot(Box::new(BotAction::Acknowledge { order: order_of(order), audit })))
+}
+
+pub(crate) fn progress_note_of(message: &log::NoteProgress) -> Result<Action, DecodeError> {
+    Ok(Action::Bot(Box::new(BotAction::NoteProgress {
+        lease: lease_name_of("NoteProgress.lease", &message.lease)?,
+        token: token_of("NoteProgress.token", message.token)?,
+        progress: progress_of(message)?,
+    })))
 }
 
 /// Returns the two fields of an order that hold the state of its bot.

@@ -281,6 +281,7 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::WriteState(write) => bot::write_of(write)?,
             kind::Action::HandOver(hand_over) => bot::hand_over_of(hand_over)?,
             kind::Action::AcknowledgeOrder(acknowledgement) => bot::acknowledgement_of(acknowledgement)?,
+            kind::Action::NoteProgress(note) => bot::progress_note_of(&note)?,
 
             kind::Action::Configure(log::Configure { configuration, tag, audit, expected }) => {
                 trading(TradingAction::Configure {

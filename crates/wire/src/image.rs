@@ -59,8 +59,7 @@ pub fn encode_state(image: &Image, digest: Digest) -> impl Iterator<Item = Bytes
     let tombstones = image.tombstones.iter().map(|(key, row)| Row::Tombstone(tombstone_row(key, row)));
     let access = Some(&*image.access).filter(|access| **access != Access::default());
     let access = access.into_iter().flat_map(access_parts);
-    let stops = Some(&image.reliability.stops).filter(|stops| !stops.is_empty());
-    let stops = stops.into_iter().flat_map(stops_parts);
+    let stops = stops_parts(&image.reliability);
     let long = configured.chain(trading).chain(orders).chain(access).chain(stops).map(Row::Long);
     let reliability = (!image.reliability.is_empty()).then(|| Row::Reliability((&*image.reliability).into()));
     let watermarks = image.watermarks.iter().map(|(id, row)| Row::Watermark(watermark_row(id, row)));
@@ -257,11 +256,13 @@ impl StateDecoder {
             }
             Row::Reliability(row) => {
                 // The row of the stops comes before this one.
-                let stops = std::mem::take(&mut Arc::make_mut(&mut self.image.reliability).stops);
+                let earlier = Arc::make_mut(&mut self.image.reliability);
+                let (stops, bot_gaps) =
+                    (std::mem::take(&mut earlier.stops), std::mem::take(&mut earlier.bot_gaps));
                 if !self.image.reliability.is_empty() {
                     return Err(DecodeError::new("ReliabilityRow", "repeated"));
                 }
-                self.image.reliability = Arc::new(Reliability { stops, ..row.try_into()? });
+                self.image.reliability = Arc::new(Reliability { stops, bot_gaps, ..row.try_into()? });
             }
             Row::Watermark(row) => {
                 let (strategy, watermark) = watermark_of(row)?;
@@ -282,7 +283,10 @@ impl StateDecoder {
             CompleteRow::Configuration(row) => self.image.configured = Some(configured_of(row)?),
             CompleteRow::Trading(row) => self.image.trading = trading_of(*row)?,
             CompleteRow::Access(row) => self.image.access = Arc::new(row.try_into()?),
-            CompleteRow::Stops(row) => Arc::make_mut(&mut self.image.reliability).stops = row.try_into()?,
+            CompleteRow::Stops(row) => {
+                let records = Arc::make_mut(&mut self.image.reliability);
+                (records.stops, records.bot_gaps) = row.try_into()?;
+            }
             CompleteRow::Order(row) => {
                 let order = Order::try_from(*row)?;
                 let last = self.image.orders.last().map(|order| order.id);

@@ -12,6 +12,7 @@
 
 pub mod access;
 pub mod bot;
+mod bot_gaps;
 mod command;
 pub mod error;
 pub mod fingerprint;

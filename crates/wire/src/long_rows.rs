@@ -5,10 +5,9 @@
 //! they are read. The decoder rejects parts that are missing, repeated or out of order.
 
 use bytes::{Bytes, BytesMut};
-use domain::Access;
 use domain::image::{Configured, TradingRecords};
 use domain::orders::Order;
-use domain::reliability::stops::Stops;
+use domain::{Access, Reliability};
 use prost::Message;
 
 use crate::error::{decode_message, enum_of};
@@ -46,8 +45,9 @@ pub(crate) fn access_parts(access: &Access) -> impl Iterator<Item = LongRow> + u
     parts(LongRowKind::Access, 0, log::AccessRow::from(access).encode_to_vec())
 }
 
-pub(crate) fn stops_parts(stops: &Stops) -> impl Iterator<Item = LongRow> + use<> {
-    parts(LongRowKind::Stops, 0, log::StopsRow::from(stops).encode_to_vec())
+pub(crate) fn stops_parts(records: &Reliability) -> impl Iterator<Item = LongRow> + use<> {
+    let row = records.has_periods().then(|| log::StopsRow::from(records).encode_to_vec());
+    row.into_iter().flat_map(|row| parts(LongRowKind::Stops, 0, row))
 }
 
 fn parts(kind: LongRowKind, id: u64, whole: Vec<u8>) -> impl Iterator<Item = LongRow> + use<> {

@@ -33,8 +33,10 @@ same_variants!(JobKind: Backup, FailoverDrill, RestoreDrill);
 same_variants!(OutageCause: Crash, Timeout, Transfer, Drain, Quorum, Stall, Restart, Recovery, Restore, Clock);
 
 impl From<&Reliability> for log::ReliabilityRow {
-    /// The stops are a row of their own.
-    fn from(Reliability { uptime, jobs, lacks_voters, is_disk_low, stops: _ }: &Reliability) -> Self {
+    /// The stops and the gaps are a row of their own.
+    fn from(
+        Reliability { uptime, jobs, lacks_voters, is_disk_low, stops: _, bot_gaps: _ }: &Reliability,
+    ) -> Self {
         let last = |LastJob { job, passed_ms }: &LastJob| log::LastJob {
             job: Some(job.into()),
             passed_ms: *passed_ms,

@@ -96,10 +96,7 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         None => long(ORDERS, id.0.0, std::iter::empty(), order_parts_max(changes.removed_order_bytes_max)),
     });
     let access = changes.access.iter().flat_map(move |it| long(ACCESS, 0, access_parts(it), old_parts));
-    let stops = changes.reliability.iter().flat_map(move |it| {
-        let parts = Some(&it.stops).filter(|stops| !stops.is_empty()).into_iter().flat_map(stops_parts);
-        long(STOPS, 0, parts, old_parts)
-    });
+    let stops = changes.reliability.iter().flat_map(move |it| long(STOPS, 0, stops_parts(it), old_parts));
     let tombstones = changes.tombstones.iter().map(|(key, row)| {
         let row = row.as_ref().map(|row| Row::Tombstone(tombstone_row(key, row)));
         stored(TOMBSTONES, strategy_key_bytes(key), row)

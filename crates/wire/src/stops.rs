@@ -1,16 +1,18 @@
-//! Conversions of the records of stops of trading.
+//! Conversions of the row with the stops of trading and the times without a bot.
 
 use std::collections::BTreeMap;
 
+use domain::Reliability;
+use domain::reliability::bot_gaps::BotGaps;
 use domain::reliability::stops::{AccountStops, Stop, StopKey, Stops};
 use domain::trading::StopCause;
 
 use crate::order::parse_stored;
 use crate::sorted_rows::ascending;
-use crate::{DecodeError, log};
+use crate::{DecodeError, bot_gaps, log};
 
-impl From<&Stops> for log::StopsRow {
-    fn from(stops: &Stops) -> Self {
+impl From<&Reliability> for log::StopsRow {
+    fn from(Reliability { stops, bot_gaps, .. }: &Reliability) -> Self {
         let mut accounts = Vec::new();
         for (account, AccountStops { since_ms, ongoing, ended }) in &stops.0 {
             accounts.push(log::AccountStops {
@@ -20,11 +22,11 @@ impl From<&Stops> for log::StopsRow {
                 ended: ended.iter().map(|stop| stop_row(&stop.key, stop.start_ms, stop.end_ms)).collect(),
             });
         }
-        Self { accounts }
+        Self { accounts, strategies: bot_gaps::rows(bot_gaps) }
     }
 }
 
-impl TryFrom<log::StopsRow> for Stops {
+impl TryFrom<log::StopsRow> for (Stops, BotGaps) {
     type Error = DecodeError;
 
     fn try_from(row: log::StopsRow) -> Result<Self, DecodeError> {
@@ -43,7 +45,7 @@ impl TryFrom<log::StopsRow> for Stops {
             let ended = ended.into_iter().map(stop_of).collect::<Result<_, _>>()?;
             accounts.insert(account, AccountStops { since_ms, ongoing, ended });
         }
-        Ok(Self(accounts))
+        Ok((Stops(accounts), bot_gaps::gaps_of(row.strategies)?))
     }
 }
 

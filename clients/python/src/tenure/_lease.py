@@ -25,6 +25,7 @@ from tenure._limits import (
     ACQUIRE_PAUSE,
     DRIFT,
     EXIT_RELEASE_TIME,
+    HANG_REPORT_TIMEOUT,
     HEDGE_AFTER,
     LEASE_CALL_TIMEOUT_MAX,
     REPORT_HEDGE_AFTER,
@@ -373,7 +374,7 @@ class BaseLease:
 
         def check() -> None:
             if watchdog.silence >= watchdog.timeout:
-                self._give_up(f"the bot has given no sign of life for {watchdog.timeout:g} s", failed=True)
+                self._give_up(f"the bot has given no sign of life for {watchdog.timeout:g} s", silence=watchdog.silence)
             self.check()
 
         try:
@@ -395,6 +396,15 @@ class BaseLease:
                 _log.debug("the holder of lease %s is not listed: %s", self.name, error)
             yield Wait(next_at)
 
+    def _report_hang(self, silence: float) -> Plan[None]:
+        """Reports how long the bot has not worked. Without that, its release would count as a crash."""
+        report = lease_pb2.HolderReport(silence_ms=round(silence * 1000), phase=lease_pb2.BOT_PHASE_HUNG)
+        request = lease_pb2.ReportHolderRequest(name=self.name, token=self.token, report=report)
+        try:
+            yield from _failover.call(self._session.leases, "LeaseService.ReportHolder", request, HANG_REPORT_TIMEOUT, REPORT_HEDGE_AFTER)
+        except (Error, Closed) as error:
+            _log.debug("the hang of the holder of lease %s is not recorded: %s", self.name, error)
+
     def _check_while_idle(self) -> None:
         """Does the same as `check`, at a point where the bot can end for a hand-over."""
         self._give_way_if_asked()
@@ -402,10 +412,10 @@ class BaseLease:
 
     def _give_way_if_asked(self) -> None:
         if self._watchdog and self._watchdog.is_asked_to_give_way:
-            self._give_up("an operator has asked for a hand-over", failed=False)
+            self._give_up("an operator has asked for a hand-over")
 
-    def _give_up(self, why: str, *, failed: bool) -> None:
-        """Marks a valid lease as lost, and releases it in the background."""
+    def _give_up(self, why: str, *, silence: float | None = None) -> None:
+        """Marks a valid lease as lost, and releases it in the background: as a failure if the bot has hung for `silence` seconds."""
         released = Signal()
         with self._lock:
             if not self.is_valid:
@@ -415,7 +425,9 @@ class BaseLease:
 
         def release() -> Plan[None]:
             try:
-                yield from self._release_grant(self.token, failed)
+                if silence is not None:
+                    yield from self._report_hang(silence)
+                yield from self._release_grant(self.token, failed=silence is not None)
             finally:
                 self._held.discard(self)
                 released.set()

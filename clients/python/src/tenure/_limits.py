@@ -47,6 +47,9 @@ REPORT_INTERVAL = 2.0
 REPORT_HEDGE_AFTER = 2.5
 REPORT_TIMEOUT = 8.0
 
+# The report of a hang can delay the release for this time.
+HANG_REPORT_TIMEOUT = 0.3
+
 # Pause after a failed attempt to acquire a lease.
 ACQUIRE_PAUSE = 0.5
 

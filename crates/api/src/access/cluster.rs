@@ -39,6 +39,13 @@ guarded! {
         let sight = request.extensions().get().cloned().unwrap_or_else(|| self.gate.sight(&Caller::current()));
         let mut period = self.service.availability(request).await?;
         period.get_mut().trading.retain(|it| it.account.parse().is_ok_and(|account| sight.has_account(&account)));
+
+        let state = self.replica.local();
+        let is_in_sight = |it: &v1::StrategyAvailability| {
+            let strategy = it.strategy.parse().ok().and_then(|id| state.trading().configuration.strategy(&id));
+            strategy.is_some_and(|strategy| strategy.accounts.iter().all(|account| sight.has_account(account)))
+        };
+        period.get_mut().strategies.retain(is_in_sight);
         Ok(period)
     }
 

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use tonic::Status;
 use wire::v1;
 
-use super::{Cluster, job, trading_availability};
+use super::{Cluster, job, take_overs, trading_availability};
 use crate::call::{leader_wall_ms, local_header};
 use crate::limits::{AVAILABILITY_PERIOD_MS, AVAILABILITY_QUORUM_WAIT};
 use crate::refusal::Reason;
@@ -39,11 +39,13 @@ impl Cluster {
         });
         let jobs = state.jobs().iter().map(job::last_to_wire).collect();
         let (leases, stops) = (of_period(records, from_ms, to_ms), state.stops());
+        let strategies =
+            state.bot_gaps().0.iter().map(|(id, gaps)| take_overs::of(id, gaps, &leases)).collect();
         drop(state);
 
         let trading =
             stops.0.iter().map(|(id, records)| trading_availability::of(id, records, &leases)).collect();
-        Ok(v1::AvailabilityResponse { header, quorum, jobs, trading, ..leases })
+        Ok(v1::AvailabilityResponse { header, quorum, jobs, trading, strategies, ..leases })
     }
 }
 

@@ -29,6 +29,7 @@ mod gateway;
 mod job;
 mod status;
 mod survey;
+mod take_overs;
 mod trading_availability;
 mod voters;
 

@@ -20,13 +20,17 @@ impl State {
             BotAction::WriteState(write) => self.write_state(at, write),
             BotAction::HandOver { lease, token, audit } => self.ask_for_hand_over(at, lease, token, *audit),
             BotAction::Acknowledge { order, audit } => self.acknowledge_order(at, order, *audit),
+            BotAction::NoteProgress { lease, token, progress } => {
+                Ok(self.note_progress(&lease, token, progress))
+            }
         }
     }
 
     fn write_state(&mut self, at: Position, write: StateWrite) -> Result<Answer, Refusal> {
         let StateWrite { lease: name, token, guard, clear, change, claimed } = write;
         let lease = self.lease_of(&name);
-        if !is_held_under(lease.as_ref(), token) {
+        let passes_by_bug = lease.is_some() && planted::is_active(planted::Bug::FencedStateWritten);
+        if !is_held_under(lease.as_ref(), token) && !passes_by_bug {
             return Ok(Answer::Lease { granted: false, lease });
         }
 
@@ -92,6 +96,7 @@ impl State {
         }
 
         self.trading_touched.records |= self.trading.bots.grants != before;
+        self.follow_bot_gaps(end);
     }
 }
 

@@ -256,16 +256,19 @@ impl State {
         Answer::Changed(true)
     }
 
-    /// Changes the records of outages, if they have begun. The stops follow a step back of their wall clock.
+    /// Changes the records of outages, if they have begun. The stops and the gaps follow a step back of their wall clock.
     fn change_uptime(&mut self, change: impl FnOnce(&mut Uptime)) {
         let now = self.now;
         let Some(before_ms) = self.uptime().map(|uptime| uptime.last_entry_ms(now)) else { return };
-        let Reliability { uptime: Some(uptime), stops, .. } = self.reliability_mut() else { return };
+        let Reliability { uptime: Some(uptime), stops, bot_gaps, .. } = self.reliability_mut() else {
+            return;
+        };
         change(uptime);
 
         let after_ms = uptime.last_entry_ms(now);
         if after_ms.saturating_add_unsigned(CLOCK_STEP_MS) < before_ms {
             stops.step_back(after_ms, before_ms.abs_diff(after_ms));
+            bot_gaps.step_back(after_ms, before_ms.abs_diff(after_ms));
         }
     }
 

@@ -74,7 +74,7 @@ impl Grants {
             }
 
             // A new token without a release in between is a restart that has taken over its own lease.
-            if end == GrantEnd::Failure || token.is_some() {
+            if end != GrantEnd::Ordinary || token.is_some() {
                 self.count_failure(now);
             }
             self.ended_at = now;

@@ -29,8 +29,9 @@ pub struct Grant {
 pub enum GrantEnd {
     /// The holder has released the lease, or a Redis client has deleted it.
     Ordinary,
-    /// The lease has expired, or its holder has released it after a failure.
+    /// The holder has released the lease after a failure.
     Failure,
+    Expiry,
 }
 
 impl LeaseLoss {

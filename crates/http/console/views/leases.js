@@ -1,4 +1,4 @@
-// Leases: the holder with its last sign of life, the fencing token, the time that is left, and the standbys.
+// Leases: the holder with its last sign of life, the fencing token, the time that is left, the age of the state, and the standbys.
 
 /** @import {Answer} from "../api.js" */
 /** @import {Lease} from "../types.js" */
@@ -26,6 +26,7 @@ export function leases(query) {
         ["TTL", ({ ttl_ms }) => (ttl_ms === null ? NONE : duration(ttl_ms)), "number"],
         ["Time left", left],
         ["Sign of life", (lease) => (isStale(answer) ? "unknown" : lastSign(lease))],
+        ["State saved", (lease) => (isStale(answer) ? "unknown" : ago(lease.state_age_ms))],
         ["Standbys", standbys, "prose"],
         ["", (lease) => lease.report && action("Hand over", printable(lease.name), () => handOver(lease)), "number"],
       ],
@@ -44,8 +45,12 @@ function timeLeft({ ttl_ms, remaining_ms }) {
 
 /** @param {Lease} lease */
 function lastSign({ report }) {
-  const silenceMs = report?.silence_ms ?? null;
-  return silenceMs === null ? NONE : `${duration(silenceMs)} ago`;
+  return report?.phase === "starting" ? "none yet" : ago(report?.silence_ms);
+}
+
+/** @param {number | null} [ms] */
+function ago(ms = null) {
+  return ms === null ? NONE : `${duration(ms)} ago`;
 }
 
 /** @param {Lease} lease */

@@ -26,6 +26,10 @@ pub(super) struct DeskData {
     /// For each strategy, 1 if its lease has a holder.
     held: Vec<(StrategyId, u64)>,
     standbys: Vec<(StrategyId, u64)>,
+    /// For each strategy with `standbys_min` that has had a bot, 1 while one works.
+    working: Vec<(StrategyId, u64)>,
+    unclaimed: Vec<(StrategyId, u64)>,
+    state_bytes: Vec<(StrategyId, u64)>,
     /// For each account, 1 unless its verdict is *stopped*.
     trading: Vec<(String, u64)>,
     /// For each account, 1 unless it has a stop that counts against the objective.
@@ -53,10 +57,26 @@ impl DeskData {
         let trades = |verdict: &Verdict| serves && verdict.state() != TradingState::Stopped;
         let is_available =
             |it| serves && state.present_stops(it, status.term).iter().all(|stop| stop.cause.is_planned());
+        let unclaimed = |id: &StrategyId| {
+            state.unclaimed_orders().filter(|(_, position)| position.holder.strategy() == Some(id)).count()
+                as u64
+        };
+        let state_bytes = |lease| state.lease_states().sizes().get(lease).map_or(0, |bytes| *bytes as u64);
         let verdicts = diagnosis::verdict::of_state(&state, status.term);
         Self {
             counts,
             standbys: configuration.strategies().map(|it| (it.id.clone(), standbys(it))).collect(),
+            working: state
+                .bot_gaps()
+                .0
+                .iter()
+                .map(|(id, it)| (id.clone(), it.ongoing().is_none().into()))
+                .collect(),
+            unclaimed: configuration.strategies().map(|it| (it.id.clone(), unclaimed(&it.id))).collect(),
+            state_bytes: configuration
+                .strategies()
+                .map(|it| (it.id.clone(), state_bytes(&it.lease)))
+                .collect(),
             trading: verdicts.iter().map(|it| (it.account.clone(), trades(it).into())).collect(),
             available: configuration.accounts().map(|it| (it.id.clone(), is_available(it).into())).collect(),
             gateways: state.gateway_accounts(TermAndTime { term: status.term, now }),
@@ -167,6 +187,21 @@ pub(super) const ACCOUNTS: &[Instrument] = &[
     gauge("tenure_strategy_standbys", "Processes that wait for the lease of this strategy.", |seen| {
         labelled("strategy", seen.desk.standbys.clone())
     }),
+    gauge(
+        "tenure_strategy_bot_working",
+        "1 while this strategy has a working bot, 0 during a take-over. Only for a strategy with `standbys_min` that has had a bot.",
+        |seen| labelled("strategy", seen.desk.working.clone()),
+    ),
+    gauge(
+        "tenure_strategy_unclaimed_orders",
+        "Orders that an earlier bot of this strategy has not saved.",
+        |seen| labelled("strategy", seen.desk.unclaimed.clone()),
+    ),
+    gauge(
+        "tenure_strategy_state_bytes",
+        "Size of the state of this strategy's lease, with its files.",
+        |seen| labelled("strategy", seen.desk.state_bytes.clone()),
+    ),
     gauge(
         "tenure_account_reconciled",
         "1 if this gateway account is reconciled in the current term and takes orders.",

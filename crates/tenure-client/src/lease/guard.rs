@@ -6,6 +6,7 @@
 use std::convert::Infallible;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -18,7 +19,7 @@ use super::renewals::{Next, Renewals};
 use super::watchdog::Watchdog;
 use super::{LeaseOptions, no_answer, reports};
 use crate::failover::{Hedge, Nodes};
-use crate::limits::{CALL_TIMEOUT, REPORT_INTERVAL};
+use crate::limits::{CALL_TIMEOUT, HANG_REPORT_TIMEOUT, REPORT_INTERVAL};
 use crate::{BootTime, Client, Error, Reason, request_id, v1};
 
 /// A held lease. A task renews it after a third of its TTL, and asks the next node whenever one is silent.
@@ -188,11 +189,16 @@ impl Grant {
         let Some(watchdog) = &self.watchdog else { return self.keep(granted).await };
 
         let mut state = self.state.subscribe();
-        tokio::select! {
-            () = self.keep(granted) => {}
+        let silence = tokio::select! {
+            () = self.keep(granted) => None,
             never = self.report(watchdog) => match never {},
-            timeout = watchdog.expired() => self.give_up(&format!("the bot has given no sign of life for {timeout:?}"), true),
-            _ = state.wait_for(State::is_refused) => {}
+            timeout = watchdog.expired() => Some(timeout),
+            _ = state.wait_for(State::is_refused) => None,
+        };
+        if let Some(silence) = silence {
+            // The report comes first, because a program that learns of the loss ends this task.
+            self.report_hang(silence).await;
+            self.give_up(&format!("the bot has given no sign of life for {silence:?}"), true);
         }
 
         // If this fails, the lease expires.
@@ -215,6 +221,15 @@ impl Grant {
                 sleep(REPORT_INTERVAL).await;
             }
         }
+    }
+
+    /// Reports how long the bot has not worked. Without that, its release would count as a crash.
+    async fn report_hang(&self, silence: Duration) {
+        let silence_ms = u64::try_from(silence.as_millis()).ok();
+        let report = v1::HolderReport { silence_ms, phase: v1::BotPhase::Hung.into(), ..Default::default() };
+        let _ =
+            timeout(HANG_REPORT_TIMEOUT, reports::send(&self.nodes, &self.options.name, self.token, report))
+                .await;
     }
 
     fn give_up(&self, why: &str, has_failed: bool) {

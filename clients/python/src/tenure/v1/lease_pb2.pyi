@@ -11,12 +11,47 @@ import builtins
 import collections.abc
 import google.protobuf.descriptor
 import google.protobuf.internal.containers
+import google.protobuf.internal.enum_type_wrapper
 import google.protobuf.message
+import sys
 import tenure.v1.cluster_pb2
 import tenure.v1.common_pb2
 import typing
 
+if sys.version_info >= (3, 10):
+    import typing as typing_extensions
+else:
+    import typing_extensions
+
 DESCRIPTOR: google.protobuf.descriptor.FileDescriptor
+
+class _BotPhase:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _BotPhaseEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_BotPhase.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    BOT_PHASE_UNSPECIFIED: _BotPhase.ValueType  # 0
+    """It works."""
+    BOT_PHASE_STARTING: _BotPhase.ValueType  # 1
+    """It has given no sign of life yet."""
+    BOT_PHASE_STOPPING: _BotPhase.ValueType  # 2
+    """It is being stopped: in order, by its watchdog, or because only a standby reaches the exchange."""
+    BOT_PHASE_HUNG: _BotPhase.ValueType  # 3
+    BOT_PHASE_CUT_OFF: _BotPhase.ValueType  # 4
+
+class BotPhase(_BotPhase, metaclass=_BotPhaseEnumTypeWrapper):
+    """The phase of a holder's bot. The reliability report times each take-over by its changes, so report one at once."""
+
+BOT_PHASE_UNSPECIFIED: BotPhase.ValueType  # 0
+"""It works."""
+BOT_PHASE_STARTING: BotPhase.ValueType  # 1
+"""It has given no sign of life yet."""
+BOT_PHASE_STOPPING: BotPhase.ValueType  # 2
+"""It is being stopped: in order, by its watchdog, or because only a standby reaches the exchange."""
+BOT_PHASE_HUNG: BotPhase.ValueType  # 3
+BOT_PHASE_CUT_OFF: BotPhase.ValueType  # 4
+global___BotPhase = BotPhase
 
 @typing.final
 class Lease(google.protobuf.message.Message):
@@ -31,6 +66,7 @@ class Lease(google.protobuf.message.Message):
     REMAINING_MS_FIELD_NUMBER: builtins.int
     STANDBYS_FIELD_NUMBER: builtins.int
     REPORT_FIELD_NUMBER: builtins.int
+    STATE_AGE_MS_FIELD_NUMBER: builtins.int
     name: builtins.str
     holder: builtins.str
     """Unset if the lease is free, as are all fields below."""
@@ -40,6 +76,8 @@ class Lease(google.protobuf.message.Message):
     """The duration of the last grant or renewal. Unset if the lease does not expire."""
     remaining_ms: builtins.int
     """Time until the lease expires, at least 1. Unset if the lease does not expire."""
+    state_age_ms: builtins.int
+    """Time since a value of its state was last written. Unset without state. Not in the answer to a write. Since 0.5.0."""
     @property
     def standbys(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Standby]:
         """The clients that wait for the lease, also for a free one; at most 16. Only from Get, StandBy and List. Since 0.4.0."""
@@ -58,13 +96,16 @@ class Lease(google.protobuf.message.Message):
         remaining_ms: builtins.int | None = ...,
         standbys: collections.abc.Iterable[global___Standby] | None = ...,
         report: global___HolderReport | None = ...,
+        state_age_ms: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_holder", b"_holder", "_remaining_ms", b"_remaining_ms", "_token", b"_token", "_ttl_ms", b"_ttl_ms", "holder", b"holder", "remaining_ms", b"remaining_ms", "report", b"report", "token", b"token", "ttl_ms", b"ttl_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_holder", b"_holder", "_remaining_ms", b"_remaining_ms", "_token", b"_token", "_ttl_ms", b"_ttl_ms", "holder", b"holder", "name", b"name", "remaining_ms", b"remaining_ms", "report", b"report", "standbys", b"standbys", "token", b"token", "ttl_ms", b"ttl_ms"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_holder", b"_holder", "_remaining_ms", b"_remaining_ms", "_state_age_ms", b"_state_age_ms", "_token", b"_token", "_ttl_ms", b"_ttl_ms", "holder", b"holder", "remaining_ms", b"remaining_ms", "report", b"report", "state_age_ms", b"state_age_ms", "token", b"token", "ttl_ms", b"ttl_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_holder", b"_holder", "_remaining_ms", b"_remaining_ms", "_state_age_ms", b"_state_age_ms", "_token", b"_token", "_ttl_ms", b"_ttl_ms", "holder", b"holder", "name", b"name", "remaining_ms", b"remaining_ms", "report", b"report", "standbys", b"standbys", "state_age_ms", b"state_age_ms", "token", b"token", "ttl_ms", b"ttl_ms"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_holder", b"_holder"]) -> typing.Literal["holder"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_remaining_ms", b"_remaining_ms"]) -> typing.Literal["remaining_ms"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_state_age_ms", b"_state_age_ms"]) -> typing.Literal["state_age_ms"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_token", b"_token"]) -> typing.Literal["token"] | None: ...
     @typing.overload
@@ -82,6 +123,7 @@ class HolderReport(google.protobuf.message.Message):
     STOPPED_FIELD_NUMBER: builtins.int
     CUT_OFF_MS_FIELD_NUMBER: builtins.int
     SAVE_FAULT_FIELD_NUMBER: builtins.int
+    PHASE_FIELD_NUMBER: builtins.int
     silence_ms: builtins.int
     """Time since the bot's last sign of life. Unset without a watchdog."""
     stopped: builtins.str
@@ -90,6 +132,7 @@ class HolderReport(google.protobuf.message.Message):
     """Time for which its machine has not reached the exchange. Unset while it does."""
     save_fault: builtins.str
     """The reason why its state files are not saved. Empty while they are."""
+    phase: global___BotPhase.ValueType
     def __init__(
         self,
         *,
@@ -97,9 +140,10 @@ class HolderReport(google.protobuf.message.Message):
         stopped: builtins.str = ...,
         cut_off_ms: builtins.int | None = ...,
         save_fault: builtins.str = ...,
+        phase: global___BotPhase.ValueType = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_cut_off_ms", b"_cut_off_ms", "_silence_ms", b"_silence_ms", "cut_off_ms", b"cut_off_ms", "silence_ms", b"silence_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cut_off_ms", b"_cut_off_ms", "_silence_ms", b"_silence_ms", "cut_off_ms", b"cut_off_ms", "save_fault", b"save_fault", "silence_ms", b"silence_ms", "stopped", b"stopped"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_cut_off_ms", b"_cut_off_ms", "_silence_ms", b"_silence_ms", "cut_off_ms", b"cut_off_ms", "phase", b"phase", "save_fault", b"save_fault", "silence_ms", b"silence_ms", "stopped", b"stopped"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_cut_off_ms", b"_cut_off_ms"]) -> typing.Literal["cut_off_ms"] | None: ...
     @typing.overload

@@ -145,8 +145,9 @@ class LeaseServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def ReportHolder(self, request, context):
-        """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Writes nothing to the log. The
-        report is shown for 6 s, and only such a holder can be asked, so repeat the call at once.
+        """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Only a change of `phase` enters
+        the log, and a hung bot's report does not wait. The report is shown for 6 s, and only such a holder can be asked, so repeat the
+        call at once.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -92,8 +92,9 @@ class LeaseServiceStub:
         tenure.v1.lease_pb2.ReportHolderRequest,
         tenure.v1.lease_pb2.ReportHolderResponse,
     ]
-    """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Writes nothing to the log. The
-    report is shown for 6 s, and only such a holder can be asked, so repeat the call at once.
+    """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Only a change of `phase` enters
+    the log, and a hung bot's report does not wait. The report is shown for 6 s, and only such a holder can be asked, so repeat the
+    call at once.
     """
 
     HandOver: grpc.UnaryUnaryMultiCallable[
@@ -174,8 +175,9 @@ class LeaseServiceAsyncStub:
         tenure.v1.lease_pb2.ReportHolderRequest,
         tenure.v1.lease_pb2.ReportHolderResponse,
     ]
-    """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Writes nothing to the log. The
-    report is shown for 6 s, and only such a holder can be asked, so repeat the call at once.
+    """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Only a change of `phase` enters
+    the log, and a hung bot's report does not wait. The report is shown for 6 s, and only such a holder can be asked, so repeat the
+    call at once.
     """
 
     HandOver: grpc.aio.UnaryUnaryMultiCallable[
@@ -276,8 +278,9 @@ class LeaseServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.lease_pb2.ReportHolderRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.lease_pb2.ReportHolderResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.ReportHolderResponse]]:
-        """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Writes nothing to the log. The
-        report is shown for 6 s, and only such a holder can be asked, so repeat the call at once.
+        """Reports the condition of the holder's bot, and waits 2 s for a request to hand the lease over. Only a change of `phase` enters
+        the log, and a hung bot's report does not wait. The report is shown for 6 s, and only such a holder can be asked, so repeat the
+        call at once.
         """
 
     @abc.abstractmethod

@@ -88,6 +88,7 @@ class AvailabilityResponse(google.protobuf.message.Message):
     QUORUM_FIELD_NUMBER: builtins.int
     JOBS_FIELD_NUMBER: builtins.int
     TRADING_FIELD_NUMBER: builtins.int
+    STRATEGIES_FIELD_NUMBER: builtins.int
     from_unix_ms: builtins.int
     to_unix_ms: builtins.int
     availability: builtins.float
@@ -118,6 +119,10 @@ class AvailabilityResponse(google.protobuf.message.Message):
     def trading(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___AccountAvailability]:
         """The accounts that have been open since feature level 6. Since 0.4.0."""
 
+    @property
+    def strategies(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___StrategyAvailability]:
+        """The strategies with `standbys_min` that have had a bot since feature level 7. Since 0.5.0."""
+
     def __init__(
         self,
         *,
@@ -136,12 +141,78 @@ class AvailabilityResponse(google.protobuf.message.Message):
         quorum: builtins.bool = ...,
         jobs: collections.abc.Iterable[global___LastJob] | None = ...,
         trading: collections.abc.Iterable[global___AccountAvailability] | None = ...,
+        strategies: collections.abc.Iterable[global___StrategyAvailability] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_availability", b"_availability", "availability", b"availability", "header", b"header"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_availability", b"_availability", "availability", b"availability", "downtime_ms", b"downtime_ms", "error_budget_left_ms", b"error_budget_left_ms", "error_budget_ms", b"error_budget_ms", "from_unix_ms", b"from_unix_ms", "header", b"header", "jobs", b"jobs", "objective", b"objective", "outages", b"outages", "quorum", b"quorum", "to_unix_ms", b"to_unix_ms", "trading", b"trading", "unknown", b"unknown", "unknown_ms", b"unknown_ms", "up_ms", b"up_ms"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_availability", b"_availability", "availability", b"availability", "downtime_ms", b"downtime_ms", "error_budget_left_ms", b"error_budget_left_ms", "error_budget_ms", b"error_budget_ms", "from_unix_ms", b"from_unix_ms", "header", b"header", "jobs", b"jobs", "objective", b"objective", "outages", b"outages", "quorum", b"quorum", "strategies", b"strategies", "to_unix_ms", b"to_unix_ms", "trading", b"trading", "unknown", b"unknown", "unknown_ms", b"unknown_ms", "up_ms", b"up_ms"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_availability", b"_availability"]) -> typing.Literal["availability"] | None: ...
 
 global___AvailabilityResponse = AvailabilityResponse
+
+@typing.final
+class StrategyAvailability(google.protobuf.message.Message):
+    """The times in which a strategy had no working bot."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    STRATEGY_FIELD_NUMBER: builtins.int
+    RECORDED_MS_FIELD_NUMBER: builtins.int
+    WITHOUT_BOT_MS_FIELD_NUMBER: builtins.int
+    TAKE_OVERS_FIELD_NUMBER: builtins.int
+    strategy: builtins.str
+    recorded_ms: builtins.int
+    """The time of the period with records, and the part of it without a working bot."""
+    without_bot_ms: builtins.int
+    @property
+    def take_overs(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___TakeOver]:
+        """Those that touch the period, the oldest first."""
+
+    def __init__(
+        self,
+        *,
+        strategy: builtins.str = ...,
+        recorded_ms: builtins.int = ...,
+        without_bot_ms: builtins.int = ...,
+        take_overs: collections.abc.Iterable[global___TakeOver] | None = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["recorded_ms", b"recorded_ms", "strategy", b"strategy", "take_overs", b"take_overs", "without_bot_ms", b"without_bot_ms"]) -> None: ...
+
+global___StrategyAvailability = StrategyAvailability
+
+@typing.final
+class TakeOver(google.protobuf.message.Message):
+    """The time from a bot's last sign of life to its successor's first."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    AT_UNIX_MS_FIELD_NUMBER: builtins.int
+    DURATION_MS_FIELD_NUMBER: builtins.int
+    WATCHDOG_MS_FIELD_NUMBER: builtins.int
+    CAUSE_FIELD_NUMBER: builtins.int
+    PLANNED_FIELD_NUMBER: builtins.int
+    ONGOING_FIELD_NUMBER: builtins.int
+    at_unix_ms: builtins.int
+    duration_ms: builtins.int
+    watchdog_ms: builtins.int
+    """The first part of it, until the watchdog expired. The objective leaves that out."""
+    cause: builtins.str
+    """released, failed, expired, hung or cut_off."""
+    planned: builtins.bool
+    ongoing: builtins.bool
+    """No successor works yet."""
+    def __init__(
+        self,
+        *,
+        at_unix_ms: builtins.int = ...,
+        duration_ms: builtins.int = ...,
+        watchdog_ms: builtins.int = ...,
+        cause: builtins.str = ...,
+        planned: builtins.bool = ...,
+        ongoing: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["at_unix_ms", b"at_unix_ms", "cause", b"cause", "duration_ms", b"duration_ms", "ongoing", b"ongoing", "planned", b"planned", "watchdog_ms", b"watchdog_ms"]) -> None: ...
+
+global___TakeOver = TakeOver
 
 @typing.final
 class AccountAvailability(google.protobuf.message.Message):

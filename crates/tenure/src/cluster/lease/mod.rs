@@ -14,7 +14,7 @@ use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, or_dash};
 use lease_exec::Exec;
 use tenure_client::{Client, Error, request_id};
-use tenure_json::lease::{HolderReport, Standby, View};
+use tenure_json::lease::{BotPhase, HolderReport, Standby, View};
 use wire::v1;
 
 /// Pause of `acquire --wait` after an attempt that reached no leader.
@@ -122,9 +122,15 @@ fn standby_cell(Standby { holder, unfit }: &Standby) -> String {
     if unfit.is_empty() { holder.clone() } else { format!("{holder} (unfit: {unfit})") }
 }
 
-fn report_cell(HolderReport { silence_ms, stopped, cut_off_ms, save_fault }: &HolderReport) -> String {
+fn report_cell(HolderReport { silence_ms, stopped, cut_off_ms, save_fault, phase }: &HolderReport) -> String {
+    let sign = match phase {
+        BotPhase::Starting => Some("starting".to_owned()),
+        BotPhase::Working => silence_ms.map(|silence_ms| format!("alive {} s ago", silence_ms / 1000)),
+        BotPhase::Stopping | BotPhase::CutOff => Some("stopping".to_owned()),
+        BotPhase::Hung => Some("hung".to_owned()),
+    };
     let facts = [
-        silence_ms.map(|silence_ms| format!("alive {} s ago", silence_ms / 1000)),
+        sign,
         (!stopped.is_empty()).then(|| stopped.clone()),
         cut_off_ms.map(|cut_off_ms| format!("no exchange for {} s", cut_off_ms / 1000)),
         (!save_fault.is_empty()).then(|| format!("unsaved: {save_fault}")),

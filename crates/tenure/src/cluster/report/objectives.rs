@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use tenure_json::availability::TakeOver;
 use wire::v1;
 
 use super::document::{duration, percent};
@@ -16,6 +17,9 @@ pub(super) const ACCOUNTS_OPEN_MIN: f64 = 0.999;
 
 /// Longest time from a failure until trading goes on.
 pub(super) const RECOVERY_MS_MAX: u64 = 30_000;
+
+/// Longest time from the failure of a bot until its standby works.
+const TAKE_OVER_MS_MAX: u64 = 30_000;
 
 /// Longest time for a restore.
 const RESTORE_MS_MAX: u64 = 15 * 60_000;
@@ -49,6 +53,7 @@ pub(super) fn judge(records: &Records, outages: &[Outage]) -> Vec<Objective> {
         ("failover_time", "trading again within 30 s of a failure", failover_time(records, outages)),
         ("restore_time", "a restore within 15 minutes", restore_time(records)),
         ("data_loss", "a restore loses at most 2 hours", data_loss(records)),
+        ("take_over_time", "a standby bot works within 30 s of a failure", take_over_time(&records.leases)),
     ];
     rows.map(|(name, objective, (met, measured))| Objective { name, objective, measured, met }).into()
 }
@@ -121,6 +126,34 @@ fn failover_time(records: &Records, outages: &[Outage]) -> Verdict {
     let (count, longest) = (failures().count(), duration(longest_ms));
     let at_least = if is_complete { "" } else { "at least " };
     let measured = format!("{late} of {count} failures took longer; the longest took {at_least}{longest}");
+    (if late > 0 { Some(false) } else { is_complete.then_some(true) }, measured)
+}
+
+/// Returns whether a take-over has missed its objective. A hang counts from the expiry of the watchdog.
+pub(super) fn is_late(take_over: &TakeOver) -> bool {
+    !take_over.planned && judged_ms(take_over) > TAKE_OVER_MS_MAX
+}
+
+fn judged_ms(take_over: &TakeOver) -> u64 {
+    take_over.duration_ms.saturating_sub(take_over.watchdog_ms)
+}
+
+fn take_over_time(period: &v1::AvailabilityResponse) -> Verdict {
+    if period.strategies.iter().all(|strategy| strategy.recorded_ms == 0) {
+        return (None, "no strategy with standbys_min has had a bot".into());
+    }
+
+    let all = period.strategies.iter().flat_map(|strategy| strategy.take_overs.clone());
+    let failures = Vec::from_iter(all.map(TakeOver::from).filter(|take_over| !take_over.planned));
+    let Some(longest_ms) = failures.iter().map(judged_ms).max() else {
+        return (Some(true), "no failure is recorded".into());
+    };
+
+    let late = failures.iter().filter(|take_over| is_late(take_over)).count();
+    let is_complete = failures.iter().all(|take_over| !take_over.ongoing);
+    let (count, longest) = (failures.len(), duration(longest_ms));
+    let at_least = if is_complete { "" } else { "at least " };
+    let measured = format!("{late} of {count} take-overs took longer; the longest took {at_least}{longest}");
     (if late > 0 { Some(false) } else { is_complete.then_some(true) }, measured)
 }
 

@@ -3,7 +3,7 @@
 use cli_common::output::rfc3339;
 use serde::Serialize;
 use tenure_json::account::Finding;
-use tenure_json::availability::AccountAvailability;
+use tenure_json::availability::{AccountAvailability, StrategyAvailability};
 use wire::v1;
 
 use super::document::{Document, duration};
@@ -35,6 +35,7 @@ pub(super) struct Reliability {
     pub(super) outages: Vec<Outage>,
     pub(super) unknown: Vec<Unknown>,
     pub(super) trading: Vec<AccountAvailability>,
+    pub(super) strategies: Vec<StrategyAvailability>,
     /// Counts only the outages that were not planned.
     pub(super) time_to_recover: TimeToRecover,
     pub(super) breaker_openings: Option<Vec<BreakerOpening>>,
@@ -140,6 +141,7 @@ impl Reliability {
             error_budget_left_ms: leases.error_budget_left_ms,
             unknown: leases.unknown.iter().map(unknown).collect(),
             trading: leases.trading.iter().cloned().map(Into::into).collect(),
+            strategies: leases.strategies.iter().cloned().map(Into::into).collect(),
             time_to_recover: TimeToRecover::new(&outages),
             breaker_openings: has_audits.then(|| trading::breaker_openings(records)),
             findings: findings.cloned().map(Finding::from).collect(),
@@ -166,6 +168,7 @@ impl Reliability {
         document.plot(plot::states(&records.leases));
         document.plot(plot::error_budget(&records.leases));
         sections::trading(&mut document, self);
+        sections::bots(&mut document, self);
         document.heading("Outages");
         sections::outages(&mut document, self, &records.leases);
         sections::time_to_recover(&mut document, self);

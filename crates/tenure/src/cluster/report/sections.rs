@@ -1,17 +1,17 @@
 //! The sections of the reports for people.
 
 use domain::trading::StopCause;
-use tenure_json::availability::{AccountAvailability, TradingStop};
+use tenure_json::availability::{AccountAvailability, StrategyAvailability, TakeOver, TradingStop};
 use wire::v1;
 
 use super::document::{Document, duration, percent};
-use super::objectives::ACCOUNTS_OPEN_MIN;
+use super::objectives::{ACCOUNTS_OPEN_MIN, is_late};
 use super::plot;
 use super::reliability::{Durations, Outage, Reliability};
 
 const WITHOUT_AUDITS: &str = "Unknown: the audit history cannot be read.";
 
-/// Returns the meaning of the cause of an outage, of a stop or of unknown time.
+/// Returns the meaning of the cause of an outage, of a stop, of a take-over or of unknown time.
 pub(super) fn explanation(cause: &str) -> &str {
     match cause {
         "crash" => "the connection to the leader broke",
@@ -26,6 +26,11 @@ pub(super) fn explanation(cause: &str) -> &str {
         "restore" => "the cluster was restored from a backup",
         "clock" => "the leader's wall clock skipped this time",
         "unconfirmed" => "the node has no later log entry",
+        "released" => "the bot was stopped in order",
+        "failed" => "the bot ended with an error, or was restarted",
+        "expired" => "the lease was no longer renewed",
+        "hung" => "the watchdog stopped the bot",
+        "cut_off" => "the bot's machine did not reach the exchange",
         // Without a meaning, it is a cause of a newer version.
         cause => StopCause::from_name(cause).map_or(cause, |cause| cause.meaning()),
     }
@@ -92,6 +97,37 @@ pub(super) fn trading(document: &mut Document, report: &Reliability) {
     let mut stops = Vec::from_iter(stops(report));
     stops.sort_by_key(|(_, stop)| &stop.at);
     document.table(["start", "scope", "duration", "cause", "planned"], stops.into_iter().map(row));
+}
+
+pub(super) fn bots(document: &mut Document, report: &Reliability) {
+    if report.strategies.is_empty() {
+        return;
+    }
+
+    document.heading("Bots");
+    let row = |it: &StrategyAvailability| {
+        [it.strategy.clone(), duration(it.recorded_ms), duration(it.without_bot_ms)]
+    };
+    document.table(["strategy", "recorded", "without a working bot"], report.strategies.iter().map(row));
+
+    document.heading("Take-overs");
+    let row = |strategy: &str, it: &TakeOver| {
+        let cells = [
+            it.at.clone().unwrap_or_default(),
+            strategy.to_owned(),
+            format!("{}{}", if it.ongoing { "so far " } else { "" }, duration(it.duration_ms)),
+            if it.watchdog_ms > 0 { duration(it.watchdog_ms) } else { String::new() },
+            format!("{}: {}", it.cause, explanation(&it.cause)),
+        ];
+        (is_late(it).then_some(false), cells)
+    };
+    let rows =
+        report.strategies.iter().flat_map(|it| it.take_overs.iter().map(|each| row(&it.strategy, each)));
+    document.judged_table(
+        ["last sign of life", "strategy", "duration", "of that the watchdog", "cause"],
+        2,
+        rows,
+    );
 }
 
 /// Returns the stops of all accounts, each with the name of its account.

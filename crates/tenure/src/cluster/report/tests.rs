@@ -117,6 +117,23 @@ fn failover_objective_ends_at_30_seconds() {
 }
 
 #[test]
+fn take_over_objective_ends_at_30_seconds() {
+    let verdict = |take_over: v1::TakeOver| {
+        let mut records = day(&[], vec![]);
+        let strategy =
+            v1::StrategyAvailability { recorded_ms: 1, take_overs: vec![take_over], ..Default::default() };
+        records.leases.strategies.push(strategy);
+        met(&records, "take_over_time")
+    };
+    let lasting = |duration_ms| v1::TakeOver { duration_ms, ..Default::default() };
+
+    assert_eq!([verdict(lasting(30_000)), verdict(lasting(30_001))], [Some(true), Some(false)]);
+    assert_eq!(verdict(v1::TakeOver { watchdog_ms: 20_000, ..lasting(50_000) }), Some(true));
+    assert_eq!(verdict(v1::TakeOver { planned: true, ..lasting(50_000) }), Some(true));
+    assert_eq!(verdict(v1::TakeOver { ongoing: true, ..lasting(1) }), None);
+}
+
+#[test]
 fn objectives_without_records_have_no_verdict() {
     assert!(Reliability::new(&Records::default()).objectives.iter().all(|objective| objective.met.is_none()));
     assert_eq!(met(&day(&[(0, 8_640, "quorum", 1)], vec![]), "lease_availability"), Some(true));
@@ -170,7 +187,7 @@ fn html_marks_missed_objectives() {
     assert_eq!(marks(&html(700)), (0, 0));
     assert_eq!(marks(&html(30_000)), (2, 0), "the alert, and the availability of leases");
     assert_eq!(marks(&html(30_001)), (4, 1), "also the time of the failover, and its outage");
-    assert!(html(30_001).contains("<b>2 of 6 objectives missed</b>"));
+    assert!(html(30_001).contains("<b>2 of 7 objectives missed</b>"));
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use domain::lease_state::{StateKey, StateValue};
 use domain::orders::command::{BotState, StateFiles};
+use domain::reliability::bot_gaps::{BotGaps, Gap, GapCause, Phase, PresentBot, Progress, StrategyGaps};
 use domain::trading::bots::{Bots, Grants, UnsavedOrder};
 use domain::trading::lease_loss::Grant;
 use domain::{BotAction, StateChange, StateWrite};
@@ -37,6 +38,11 @@ pub(super) fn action() -> BoxedStrategy<BotAction> {
             audit
         }),
         (order_id(), audit()).prop_map(|(order, audit)| BotAction::Acknowledge { order, audit }),
+        (lease_name(), token(), progress()).prop_map(|(lease, token, progress)| BotAction::NoteProgress {
+            lease,
+            token,
+            progress
+        }),
     ]
     .boxed()
 }
@@ -78,4 +84,24 @@ fn key() -> impl Strategy<Value = Arc<str>> {
 
 fn change() -> impl Strategy<Value = StateChange> {
     btree_map(key(), option::of(value()), 0..3).prop_map(StateChange)
+}
+
+fn progress() -> impl Strategy<Value = Progress> {
+    let ended = (select(GapCause::ALL.to_vec()), any::<u64>());
+    prop_oneof![
+        select(vec![Progress::Starting, Progress::Working]),
+        ended.prop_map(|(cause, idle_ms)| Progress::Ended(cause, idle_ms)),
+    ]
+}
+
+pub(super) fn gaps() -> BoxedStrategy<BotGaps> {
+    let phase = select(vec![Phase::Granted, Phase::Starting, Phase::Working, Phase::Ended]);
+    let bot =
+        (token(), any::<u64>(), phase).prop_map(|(token, ttl_ms, phase)| PresentBot { token, ttl_ms, phase });
+    let gap = (select(GapCause::ALL.to_vec()), any::<(i64, u64, Option<i64>)>())
+        .prop_map(|(cause, (start_ms, watchdog_ms, end_ms))| Gap { cause, start_ms, watchdog_ms, end_ms });
+
+    let records = (any::<i64>(), option::of(bot), vec(gap, 0..3))
+        .prop_map(|(since_ms, bot, gaps)| StrategyGaps { since_ms, bot, gaps: gaps.into() });
+    btree_map(name(), records, 0..3).prop_map(BotGaps).boxed()
 }

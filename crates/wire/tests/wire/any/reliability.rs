@@ -46,11 +46,12 @@ pub(super) fn reliability() -> BoxedStrategy<Reliability> {
             Uptime { since_ms, clock, ahead_ms, interruption, outages }
         });
     let last = (job(), any::<Option<i64>>()).prop_map(|(job, passed_ms)| LastJob { job, passed_ms });
-    (option::of(uptime), vec(last, 0..4), stops(), any::<(bool, bool)>())
-        .prop_map(|(uptime, jobs, stops, (lacks_voters, is_disk_low))| Reliability {
+    (option::of(uptime), vec(last, 0..4), stops(), super::bots::gaps(), any::<(bool, bool)>())
+        .prop_map(|(uptime, jobs, stops, bot_gaps, (lacks_voters, is_disk_low))| Reliability {
             uptime,
             jobs: jobs.into_iter().collect(),
             stops,
+            bot_gaps,
             lacks_voters,
             is_disk_low,
         })

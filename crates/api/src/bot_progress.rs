@@ -1,0 +1,30 @@
+//! Writes to the log when a holder reports that its bot has started or stopped working. The reliability report needs those times.
+
+use consensus::Replica;
+use domain::reliability::bot_gaps::{GapCause, Progress};
+use domain::{Action, BotAction, LeaseName, Token};
+use tokio::time::timeout;
+use wire::v1;
+
+use crate::limits::REPORT_WAIT;
+
+/// Records the phase of a report, if that is news. After a failure the holder's next report does it.
+pub(crate) async fn record(replica: &Replica, lease: &LeaseName, token: Token, report: &v1::HolderReport) {
+    let progress = progress_of(report);
+    if replica.local().strategies_awaiting(lease, token, progress).is_empty() {
+        return;
+    }
+
+    let action = Action::Bot(Box::new(BotAction::NoteProgress { lease: lease.clone(), token, progress }));
+    let _ = timeout(REPORT_WAIT / 2, replica.propose(vec![action])).await;
+}
+
+fn progress_of(report: &v1::HolderReport) -> Progress {
+    match report.phase() {
+        v1::BotPhase::Unspecified => Progress::Working,
+        v1::BotPhase::Starting => Progress::Starting,
+        v1::BotPhase::Stopping => Progress::Ended(GapCause::Released, 0),
+        v1::BotPhase::Hung => Progress::Ended(GapCause::Hung, report.silence_ms()),
+        v1::BotPhase::CutOff => Progress::Ended(GapCause::CutOff, report.cut_off_ms()),
+    }
+}

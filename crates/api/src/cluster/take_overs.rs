@@ -1,0 +1,55 @@
+//! The take-overs of one strategy in a period, and its time without a working bot.
+
+use domain::StrategyId;
+use domain::reliability::bot_gaps::{Gap, GapCause, StrategyGaps};
+use wire::v1;
+
+/// `leases` is the availability of leases in the period.
+pub(super) fn of(
+    strategy: &StrategyId,
+    records: &StrategyGaps,
+    leases: &v1::AvailabilityResponse,
+) -> v1::StrategyAvailability {
+    let (from_ms, to_ms) = (leases.from_unix_ms.max(records.since_ms), leases.to_unix_ms);
+    let end_ms = |gap: &Gap| gap.end_ms.unwrap_or(to_ms);
+    let in_period = || records.gaps.iter().filter(|gap| gap.start_ms < to_ms && end_ms(gap) >= from_ms);
+
+    // A take-over is judged whole, also if only a part of it lies in the period.
+    let take_over = |gap: &Gap| v1::TakeOver {
+        at_unix_ms: gap.start_ms,
+        duration_ms: length_ms(gap.start_ms, end_ms(gap)),
+        watchdog_ms: gap.watchdog_ms,
+        cause: gap.cause.as_str().into(),
+        planned: gap.cause == GapCause::Released,
+        ongoing: gap.end_ms.is_none(),
+    };
+
+    v1::StrategyAvailability {
+        strategy: strategy.to_string(),
+        recorded_ms: length_ms(from_ms, to_ms),
+        without_bot_ms: in_period()
+            .map(|gap| length_ms(gap.start_ms.max(from_ms), end_ms(gap).min(to_ms)))
+            .sum(),
+        take_overs: in_period().map(take_over).collect(),
+    }
+}
+
+fn length_ms(start_ms: i64, end_ms: i64) -> u64 {
+    end_ms.max(start_ms).abs_diff(start_ms)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_sum_is_cut_to_the_period() {
+        let gap = |start_ms, end_ms| Gap { cause: GapCause::Expired, start_ms, watchdog_ms: 0, end_ms };
+        let gaps = [gap(10, Some(20)), gap(90, Some(110)), gap(170, None)].into();
+        let period = v1::AvailabilityResponse { from_unix_ms: 100, to_unix_ms: 200, ..Default::default() };
+
+        let it = of(&"grid".parse().unwrap(), &StrategyGaps { since_ms: 0, bot: None, gaps }, &period);
+        let listed = Vec::from_iter(it.take_overs.iter().map(|it| (it.duration_ms, it.ongoing)));
+        assert_eq!((it.recorded_ms, it.without_bot_ms, listed), (100, 40, vec![(20, false), (30, true)]));
+    }
+}

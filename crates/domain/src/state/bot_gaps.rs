@@ -1,0 +1,100 @@
+//! The part of `apply` that records the times in which a strategy with `standbys_min` has no working bot.
+
+use super::State;
+use crate::reliability::bot_gaps::{BotGaps, GapCause, Progress, StrategyGaps};
+use crate::trading::lease_loss::GrantEnd;
+use crate::trading::strategy::Strategy;
+use crate::{Answer, LeaseName, StrategyId, Token, Uptime, level};
+
+impl State {
+    pub fn bot_gaps(&self) -> &BotGaps {
+        &self.reliability.bot_gaps
+    }
+
+    /// Returns the strategies whose records a report of this holder would change.
+    pub fn strategies_awaiting(
+        &self,
+        lease: &LeaseName,
+        token: Token,
+        progress: Progress,
+    ) -> Vec<StrategyId> {
+        let awaits = |(id, records): &(&StrategyId, &StrategyGaps)| {
+            let strategy = self.trading.configuration.strategy(id);
+            strategy.is_some_and(|strategy| strategy.lease == *lease) && records.awaits(token, progress)
+        };
+        self.bot_gaps().0.iter().filter(awaits).map(|(id, _)| id.clone()).collect()
+    }
+
+    pub(super) fn note_progress(&mut self, lease: &LeaseName, token: Token, progress: Progress) -> Answer {
+        let Some(at_ms) = self.uptime().map(|uptime| uptime.last_entry_ms(self.now)) else {
+            return Answer::Changed(false);
+        };
+
+        let strategies = self.strategies_awaiting(lease, token, progress);
+        for strategy in &strategies {
+            self.gaps_mut(strategy, at_ms).note_progress(progress, at_ms);
+            self.reliability_mut().bot_gaps.drop_oldest();
+        }
+        Answer::Changed(!strategies.is_empty())
+    }
+
+    /// Brings the records in step with the leases and the configuration.
+    pub(super) fn follow_bot_gaps(&mut self, end: GrantEnd) {
+        if self.level < level::STANDBYS {
+            return;
+        }
+
+        let configuration = self.trading.configuration.clone();
+        let is_followed = |id: &StrategyId| configuration.strategy(id).is_some_and(|it| it.standbys_min > 0);
+        if !self.bot_gaps().0.keys().all(is_followed) {
+            self.reliability_mut().bot_gaps.0.retain(|id, _| is_followed(id));
+        }
+
+        for strategy in configuration.strategies().filter(|strategy| strategy.standbys_min > 0) {
+            self.follow_bot_of(strategy, end);
+        }
+    }
+
+    fn follow_bot_of(&mut self, strategy: &Strategy, end: GrantEnd) {
+        let Some(uptime) = self.uptime() else { return };
+        let lease = self.lease_of(&strategy.lease);
+        let recorded = self.bot_gaps().0.get(&strategy.id).and_then(|records| records.bot);
+        if recorded.map(|bot| bot.token) == lease.as_ref().map(|lease| lease.token) {
+            return;
+        }
+
+        let at_ms = uptime.last_entry_ms(self.now);
+        let ended = recorded.map(|bot| match end {
+            GrantEnd::Expiry => (GapCause::Expired, last_renewal_ms(uptime, at_ms, bot.ttl_ms)),
+            GrantEnd::Ordinary if lease.is_none() => (GapCause::Released, at_ms),
+            // A new token without a release in between is a restart that has taken over its own lease.
+            GrantEnd::Ordinary | GrantEnd::Failure => (GapCause::Failed, at_ms),
+        });
+
+        let records = self.gaps_mut(&strategy.id, at_ms);
+        if let Some((cause, alive_ms)) = ended {
+            records.note_end(cause, alive_ms);
+        }
+        if let Some(lease) = lease {
+            records.note_grant(lease.token, lease.ttl_ms.unwrap_or_default(), at_ms);
+        }
+        self.reliability_mut().bot_gaps.drop_oldest();
+    }
+
+    fn gaps_mut(&mut self, strategy: &StrategyId, at_ms: i64) -> &mut StrategyGaps {
+        let records = &mut self.reliability_mut().bot_gaps.0;
+        records.entry(strategy.clone()).or_insert_with(|| StrategyGaps::begin(at_ms))
+    }
+}
+
+/// Returns the time of the last renewal of a lease that has just expired. Each change of leader since has extended it.
+fn last_renewal_ms(uptime: &Uptime, expired_ms: i64, ttl_ms: u64) -> i64 {
+    let mut renewed_ms = expired_ms.saturating_sub_unsigned(ttl_ms);
+    for (place, outage) in uptime.outages.iter().enumerate().rev() {
+        let has_same_leader = place > 0 && uptime.outages[place - 1].term == outage.term;
+        if outage.end_ms > renewed_ms && !has_same_leader {
+            renewed_ms = renewed_ms.saturating_sub_unsigned(outage.end_ms.abs_diff(outage.start_ms));
+        }
+    }
+    renewed_ms
+}
