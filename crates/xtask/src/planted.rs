@@ -26,7 +26,7 @@ const PLANTED_SEEDS_MAX: u64 = 200;
 
 /// Bugs that every test run searches for, from all subsystems. Many seeds find each of them. Any change of timing can make a
 /// known seed miss its bug; the search then goes on with the next seeds.
-const COMMON: [Bug; 11] = [
+const COMMON: [Bug; 12] = [
     Bug::AckBeforeSync,
     Bug::StateStoreTrusted,
     Bug::OwnTimeBase,
@@ -37,6 +37,7 @@ const COMMON: [Bug; 11] = [
     Bug::RepeatedAtFallback,
     Bug::FeeLeftOut,
     Bug::FillCountedTwice,
+    Bug::OrderWithoutState,
     Bug::LastStopCanceled,
 ];
 

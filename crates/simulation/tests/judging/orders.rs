@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rust_decimal::Decimal;
 use simulation::judge::orders::record::{
     CallOutcome, CancelCall, Listing, Order, OrderRequest, OrderTerms, OrderView, ReportCall, ReportContent,
-    Subject, Switch, SwitchKind, VenueOrder,
+    StateWrite, Subject, Switch, SwitchKind, VenueOrder,
 };
 use simulation::judge::orders::{DeskConfiguration, Limits, OrderRule, Record, examine};
 use simulation::judge::{Call, History, Lease, Operation, Outcome, Reply};
@@ -337,4 +337,29 @@ fn nodes_show_orders_as_exchange_does() {
     assert_eq!(changed(|record| with(record, never_there)), both);
     let apart = changed(|record| record.ends[0].1.get_mut(&12).unwrap().serial = 31);
     assert_eq!(apart, [OrderRule::NodesDiffer]);
+}
+
+#[test]
+fn order_and_state_go_together() {
+    let with_keys = |record: &mut Record, keys: &[&str]| {
+        record.state = Some([("desk-1".into(), keys.iter().map(ToString::to_string).collect())].into());
+    };
+    assert_eq!(changed(|record| with_keys(record, &["k1"])), []);
+    assert_eq!(changed(|record| with_keys(record, &[])), [OrderRule::StateApart]);
+
+    let of_denied_order = changed(|record| {
+        with(record, OrderView { authorized_serial: None, status: "DENIED".into(), ..shown(13, "k2") });
+        with_keys(record, &["k1", "k2"]);
+    });
+    assert_eq!(of_denied_order, [OrderRule::StateApart]);
+}
+
+#[test]
+fn fenced_write_of_state_is_reported() {
+    let write_at = |serial| {
+        changed(|record| {
+            record.state_writes.push(StateWrite { lease: "desk-1".into(), token: FIRST, serial })
+        })
+    };
+    assert_eq!([write_at(SECOND - 1), write_at(SECOND + 1)], [vec![], vec![OrderRule::FencedServed]]);
 }

@@ -106,6 +106,7 @@ pub(super) fn new_order(wanted: &OrderTerms, hold_ms: u64) -> v1::NewOrder {
         lease: wanted.lease.clone(),
         token: wanted.token,
         hold_ms,
+        state: vec![v1::StateEntry { key: wanted.key.clone(), value: Some("placed".into()) }],
         ..v1::NewOrder::default()
     }
 }

@@ -1,6 +1,7 @@
 //! Final reads after trading has ended. They list the orders, read the exchange's ledger, report everything in it to
 //! the log, and list the orders at every node again. A mass cancel of all orders comes last.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -10,6 +11,7 @@ use tokio::time::sleep;
 use wire::v1;
 use wire::v1::account_service_client::AccountServiceClient;
 use wire::v1::config_service_client::ConfigServiceClient;
+use wire::v1::lease_service_client::LeaseServiceClient;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::caller::Caller;
@@ -70,6 +72,9 @@ pub(super) async fn look(desk: &Arc<SharedDesk>, mut random: StdRng) {
     });
     join_all(tellers.collect::<Vec<_>>()).await;
 
+    let leases = kept.values().map(|order| order.lease.clone()).filter(|lease| !lease.is_empty());
+    let state = state_keys(&mut caller, leases.collect()).await;
+
     let (ledger, ends) = ledger_and_listings(desk, &mut caller).await;
     let breaker_turned = breaker_turned(&mut caller).await;
     let positions = positions(desk, &mut caller).await;
@@ -80,9 +85,29 @@ pub(super) async fn look(desk: &Arc<SharedDesk>, mut random: StdRng) {
     }
     let mut record = desk.record.lock();
     (record.breaker_turned, record.positions) = (breaker_turned, positions);
-    record.rounded_balance = rounded_balance;
+    (record.rounded_balance, record.state) = (rounded_balance, Some(state));
     (record.kept, record.ends) = (kept, ends);
     (record.ledger, record.switched) = (ledger, Some(switches));
+}
+
+/// Returns the keys in the state of each lease.
+async fn state_keys(caller: &mut Caller, leases: BTreeSet<String>) -> BTreeMap<String, BTreeSet<String>> {
+    let mut state = BTreeMap::new();
+    for name in leases {
+        let keys: &mut BTreeSet<String> = state.entry(name.clone()).or_default();
+        let mut request = v1::ReadStateRequest { name, ..Default::default() };
+        loop {
+            let read = async |channel| LeaseServiceClient::new(channel).read_state(request.clone()).await;
+            let page = caller.call_until_answered(read).await;
+            keys.extend(page.values.into_iter().map(|value| value.key));
+
+            request.after = page.next_after;
+            if request.after.is_empty() {
+                break;
+            }
+        }
+    }
+    state
 }
 
 /// Returns the exchange's ledger, and the orders as each node shows them.

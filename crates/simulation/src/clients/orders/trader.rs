@@ -6,6 +6,7 @@ mod gateway;
 mod oco;
 mod requests;
 mod sending;
+mod state;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -178,7 +179,8 @@ impl Trader {
             66..=72 => self.replace(held.token).await,
             73..=76 => self.batch(held.token).await,
             77..=79 => self.ask_wrongly(held.token).await,
-            80..=90 => self.look().await,
+            80..=86 => self.look().await,
+            87..=90 => self.write_state(held.token).await,
             91..=93 => self.release(held.token).await,
             94..=97 => self.renew(held.token).await,
             _ => sleep(Duration::from_millis(self.random.random_range(STALL_MS))).await,

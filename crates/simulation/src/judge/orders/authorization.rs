@@ -1,10 +1,11 @@
-//! Checks authorisation: orders and cancels are authorised under the token that the lease has at their serial, and
+//! Checks authorisation: orders, cancels and writes of state are authorised under the token that the lease has at their serial, and
 //! never while a switch forbids them. Refusals as fenced or switched off must have a cause.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::record::{
-    CallOutcome, CancelCall, OrderRequest, OrderTerms, OrderView, Record, Subject, Switch, SwitchKind,
+    CallOutcome, CancelCall, OrderRequest, OrderTerms, OrderView, Record, StateWrite, Subject, Switch,
+    SwitchKind,
 };
 use super::{DeskConfiguration, OrderRule, OrderViolation};
 use crate::judge::history::{Call, History, Outcome, Reply, serial_of_token};
@@ -27,6 +28,9 @@ pub(super) fn examine(record: &Record, history: &History, desk: &DeskConfigurati
             order.and_then(|shown| switched(shown, *serial, &spans, desk, |what| what == SwitchKind::Halted)),
         );
     }
+    for StateWrite { lease, token, serial } in &record.state_writes {
+        wrong.extend(tenures.judge(&Act { what: "a write of state", lease, token: *token, serial: *serial }));
+    }
     wrong.extend(without_reason(record, &tenures, desk));
     wrong
 }
@@ -41,7 +45,7 @@ pub(super) fn entry_in_reduce_only(
     switched(entry, entry.authorized_serial?, &spans, desk, |what| what == SwitchKind::ReduceOnly)
 }
 
-/// Authorised order or cancel.
+/// Authorised order, cancel or write of state.
 struct Act<'a> {
     what: &'a str,
     lease: &'a str,

@@ -48,6 +48,7 @@ impl Figures {
                 ledger.orders.iter().filter(|order| order.order_type.starts_with("STOP_LOSS")).count(),
             ),
             ("rounded_fills", rounded_fills),
+            ("state_writes", record.state_writes.len()),
             ("incidents", record.incidents),
             ("openings", record.openings.len()),
             ("fills", ledger.fills.values().map(BTreeMap::len).sum()),

@@ -6,7 +6,7 @@
 //! for one order), `authorization` (authorisation: tokens and switches), `limits`, `durability` (acknowledged data is never lost),
 //! `ledger` (the log against the ledger), `sending` (requests of the elected node), `opening` (symbols after a take-over),
 //! `cancels` (mass cancels and lost leases), `exits` (reducing orders and the daily loss), `eviction` (keys in a full key store),
-//! `lists` (both legs of an OCO).
+//! `lists` (both legs of an OCO), `state` (an order and its state).
 //!
 //! A check never accuses on doubt: where an unknown outcome allows two possibilities, it assumes the correct one.
 
@@ -23,6 +23,7 @@ mod names;
 mod opening;
 pub mod record;
 mod sending;
+mod state;
 
 use std::fmt;
 
@@ -136,6 +137,8 @@ pub enum OrderRule {
     NewKeyRefused,
     /// lists: only one leg of a list was recorded, authorised or placed.
     ListSplit,
+    /// state: an order was authorised without the state that it carried, or the other way round.
+    StateApart,
 }
 
 /// Runs all checkers. `history` shows which tokens were granted.
@@ -151,6 +154,7 @@ pub fn examine(record: &Record, history: &History, desk: &DeskConfiguration) -> 
     wrong.extend(exits::examine(record, desk));
     wrong.extend(eviction::examine(record));
     wrong.extend(lists::examine(record));
+    wrong.extend(state::examine(record));
     wrong
 }
 
@@ -189,6 +193,7 @@ impl OrderRule {
             Self::KeyForgotten => "used key forgotten",
             Self::NewKeyRefused => "new key refused",
             Self::ListSplit => "list split",
+            Self::StateApart => "order and state apart",
         }
     }
 }

@@ -41,6 +41,17 @@ pub struct Record {
     pub lists: Vec<[String; 2]>,
     /// Balance of the gateway account in the asset whose amounts the exchange rounds, after the last reports.
     pub rounded_balance: Option<BookedBalance>,
+    pub state_writes: Vec<StateWrite>,
+    /// Keys in the state of each lease, read after [`Record::kept`] and before [`Record::ends`].
+    pub state: Option<BTreeMap<String, BTreeSet<String>>>,
+}
+
+/// Acknowledged write to the state of a lease.
+#[derive(Clone, Debug)]
+pub struct StateWrite {
+    pub lease: String,
+    pub token: u64,
+    pub serial: u64,
 }
 
 /// Balance as the log expects it.
