@@ -105,3 +105,15 @@ def test_tutorial_grid_continues(dev, desk):
     while set(turn()) != wanted:
         assert time.monotonic() < deadline
     assert turn() == sorted(wanted)
+
+
+@repeated_after_failover
+def test_entry_price_is_that_of_newest_purchases(desk):
+    with desk.lease("manual", TTL) as lease:
+        strategy = lease.strategy("manual", account="main", trader="ann")
+        last = decided(strategy.buy, "BTCUSDT", "0.002", hold=TIMEOUT).wait(TIMEOUT)
+
+        # Less than that purchase remains.
+        surplus = decided(strategy.position, "BTCUSDT").quantity - Decimal("0.001")
+        decided(strategy.sell, "BTCUSDT", round(surplus, 4), hold=TIMEOUT).wait(TIMEOUT)
+        assert decided(strategy.entry_price, "BTCUSDT") == pytest.approx(last.average_price)

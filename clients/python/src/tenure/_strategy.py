@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Iterable
+from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Generic, Literal, get_args
 
 from tenure import _clock
@@ -284,6 +285,33 @@ class BaseStrategy(Generic[OrderT]):
         if any((position.position_side == "BOTH") != (side == POSITION_SIDES.number("BOTH")) and position.quantity for position in own):
             raise ValueError(f"account {self.account} has no position side {position_side}; its position in {symbol} is {own[0].position_side}")
         return Position._of(account_pb2.Position(account=self.account, strategy=self.name, symbol=symbol, position_side=side))
+
+    def _entry_price(self, symbol: str, position_side: PositionSide = "BOTH") -> Plan[Decimal | None]:
+        """Returns the average price at which the position was opened, before fees.
+
+        On futures it is the exchange's figure. On Spot it is that of the strategy's newest orders that add up to the position, as
+        if the oldest coins were sold first. It is None without a position, and if those orders are less, as after an adjustment.
+        """
+        position = yield from self._position(symbol, position_side)
+        if position.funding is not None or not position.quantity:
+            return position.margin.entry_price if position.margin and position.quantity else None
+
+        side = "BUY" if position.quantity > 0 else "SELL"
+        missing, cost = abs(position.quantity), Decimal(0)
+        request = order_pb2.ListOrdersRequest(account=self.account, strategy=self.name, symbol=symbol)
+        while True:
+            page: order_pb2.ListOrdersResponse = yield from self._session.call("OrderService.List", request)
+            for order in map(self._order, page.orders):
+                if order.side == side and order.average_price:
+                    part = min(missing, order.filled_quantity)
+                    missing -= part
+                    cost += part * order.average_price
+
+            if not missing:
+                return cost / abs(position.quantity)
+            if not page.next_before:
+                return None
+            request.before = page.next_before
 
     def _submit(self, side: Side, symbol: str, quantity: Amount | None, hold: float, terms: Terms) -> Plan[OrderT]:
         request = order_pb2.SubmitRequest(order=new_order(side, symbol, quantity, terms))

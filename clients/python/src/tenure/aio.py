@@ -73,6 +73,7 @@ class Strategy(BaseStrategy[Order]):
     get_order = awaitable(BaseStrategy[Order]._get_order)
     open_orders = awaitable(BaseStrategy[Order]._open_orders)
     position = awaitable(BaseStrategy[Order]._position)
+    entry_price = awaitable(BaseStrategy[Order]._entry_price)
 
     @property
     def state(self) -> State:
