@@ -34,9 +34,9 @@ NEW_ORDER = {"method": "POST", "path": "/api/v3/order"}
 LATE = {"engine_delay": {"ms": 9000, "answer": {"signal": "backend_timeout"}}}
 
 
-def eventually(check):
+def eventually(check, timeout_s=TIMEOUT_S):
     """Repeats a check until it no longer raises and returns something other than False. Returns that."""
-    deadline = time.monotonic() + TIMEOUT_S
+    deadline = time.monotonic() + timeout_s
     while True:
         try:
             result = check()
@@ -174,12 +174,12 @@ class Desk(Exchange):
 class Holder:
     """A program under `lease exec` with an exchange port. Its standard error goes to the file `log`."""
 
-    def __init__(self, test, desk, program, strategy="grid", flags="--ttl 60s", directory=None, **environment):
+    def __init__(self, test, desk, program, strategy="grid", flags="--ttl 60s", directory=None, launcher=(), **environment):
         words = f"lease exec {strategy} --exchange-port 0 --strategy {strategy} --account {desk.account} {flags} --".split()
         with tempfile.NamedTemporaryFile(dir=desk.directory, suffix=".log", delete=False) as log:
             self.log = Path(log.name)
             options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log, "text": True, "cwd": directory or desk.directory}
-            self.process = subprocess.Popen([TENURE, *words, *program], env=desk.environment | environment, **options)
+            self.process = subprocess.Popen([*launcher, TENURE, *words, *program], env=desk.environment | environment, **options)
         test.addCleanup(self.stop)
 
     def stop(self):

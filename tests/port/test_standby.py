@@ -9,6 +9,7 @@ import os
 import random
 import signal
 import sqlite3
+import subprocess
 import sys
 import time
 import unittest
@@ -16,6 +17,7 @@ from contextlib import closing
 
 from desk import HERE, TIMEOUT_S, DeskTest, Holder, Port, descendants, eventually
 from rest import MARKET, RESTING, Socket
+from route import Route
 
 KILLS = int(os.environ.get("TENURE_KILLS", "5"))
 SEED = 26
@@ -32,7 +34,10 @@ class StandbyTest(DeskTest):
     def setUp(self):
         super().setUp()
         self.name = self._testMethodName.removeprefix("test_").replace("_", "-")[:30].strip("-")
-        self.desk.configure(lambda desk: desk["strategies"].update({self.name: {"accounts": ["main"], "lease": self.name}}))
+        self.configure()
+
+    def configure(self, **settings):
+        self.desk.configure(lambda desk: desk["strategies"].update({self.name: {"accounts": ["main"], "lease": self.name, **settings}}))
 
     def directory(self, machine):
         directory = self.desk.directory / self.name / machine
@@ -80,9 +85,20 @@ class StandbyTest(DeskTest):
     def follow_advice(self, problem):
         self.desk.run(problem["next"].removeprefix("tenure "))
 
+    def take_overs(self):
+        """Returns the strategy's take-overs in the reliability report, once the last has ended."""
+
+        def ended():
+            (records,) = (it for it in self.desk.run("report reliability")["strategies"] if it["strategy"] == self.name)
+            assert not records["take_overs"][-1]["ongoing"]
+            return records["take_overs"]
+
+        return eventually(ended)
+
 
 class TakeOver(StandbyTest):
     def test_trades_follow_the_lease(self):
+        self.configure(standbys_min=1)
         first = self.start("a", "--ttl 10s")
         trades = [self.trade(first)]
         second = self.start_standby("b")
@@ -104,7 +120,12 @@ class TakeOver(StandbyTest):
         self.assertEqual(sorted(self.desk.orders(self.name)), trades)
         self.assertEqual(self.problems("orders_unclaimed"), [])
 
+        expiry, hand_over = self.take_overs()
+        self.assertEqual([(it["cause"], it["planned"]) for it in (expiry, hand_over)], [("expired", False), ("released", True)])
+        self.assertGreaterEqual(expiry["duration_ms"], 9_000)
+
     def test_hung_bot_gives_way(self):
+        self.configure(standbys_min=1)
         first = self.start("a", "--ttl 60s --watchdog 6s")
         trades = [self.trade(first)]
         second = self.start_standby("b")
@@ -118,6 +139,38 @@ class TakeOver(StandbyTest):
         self.assertEqual(second.ask("trades"), trades)
         self.assertEqual(first.process.wait(TIMEOUT_S), LOST)
         self.assertIn("no sign of life for 6s", first.log.read_text())
+
+        (hang,) = self.take_overs()
+        self.assertEqual(hang["cause"], "hung")
+        self.assertTrue(6_000 <= hang["watchdog_ms"] < hang["duration_ms"], hang)
+
+    def test_cut_off_machine_gives_way(self):
+        self.configure(standbys_min=1)
+        route = Route(self, self.desk.port)
+        first = self.start("a", f"--ttl 60s --watchdog 60s --exchange-url {route.url}")
+        trades = [self.trade(first)]
+        second = self.start_standby("b")
+
+        route.cut()
+        self.assertNotEqual(first.ask("read_book 1"), [200])
+        self.assertEqual(second.ask("trades"), trades)
+        self.assertEqual(first.process.wait(TIMEOUT_S), LOST)
+        self.assertEqual([it["cause"] for it in self.take_overs()], ["cut_off"])
+
+    def test_unclaimed_stop_gives_way(self):
+        self.configure(protect_positions=True)
+        first = self.start("a")
+        self.trade(first)
+        old = first.ask("send_stop 58000")["orderId"]
+        first.stop()
+
+        (problem,) = self.problems("orders_unclaimed")
+        self.assertNotIn("cancel", problem["next"])
+
+        new = self.start("b").ask("send_stop 58100")["orderId"]
+        orders = self.desk.orders(self.name)
+        self.assertEqual([orders[old]["status"], orders[new]["status"]], ["CANCELED", "OPEN"])
+        self.assertEqual(self.problems("orders_unclaimed"), [])
 
     def test_unsaved_fill_stops_entries(self):
         first = self.start("a")
@@ -232,13 +285,30 @@ class Versions(StandbyTest):
 
         bot.ask(f"resize {FILES_MEBIBYTES_MAX}")
         self.assertIn("exceed the limit of 64 MiB", eventually(lambda: self.problems("state_unsaved")[0])["what"])
-        self.assertIn("only exits pass", bot.ask("trade entry")["msg"])
+        self.assertRegex(bot.ask("trade entry")["msg"], "only exits pass: .* exceed the limit")
+        with self.desk.switched(f"kill-switch engage --scope strategy:{self.name} --yes", f"kill-switch release --scope strategy:{self.name}"):
+            self.assertIn("KILLED", bot.ask("trade exit")["msg"])
         trades.append(bot.ask("trade exit")["orderId"])
         self.assertEqual(len(self.export().splitlines()), len(before.splitlines()))
 
         bot.ask("resize 0")
         eventually(lambda: not self.problems("state_unsaved"))
         bot.stop()
+        self.assertEqual(self.start("b").ask("trades"), trades)
+
+    def test_full_disk_starts_no_bot(self):
+        mount = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount -t tmpfs -o size=1m none "$PWD" && cd "$PWD" && exec "$@"', "sh"]
+        if subprocess.run([*mount, "true"], cwd=self.directory("full"), capture_output=True).returncode:
+            self.skipTest("this user cannot mount a small disk")
+
+        bot = self.start("a")
+        bot.ask("resize 2")
+        trades = [self.trade(bot)]
+        bot.stop()
+
+        full = self.start("full", "--wait 0s", launcher=mount)
+        self.assertNotEqual(full.process.wait(TIMEOUT_S), 0)
+        self.assertIn("No space left on device", full.log.read_text())
         self.assertEqual(self.start("b").ask("trades"), trades)
 
     def test_damaged_file_is_set_aside(self):

@@ -1,7 +1,7 @@
 """Unmodified Freqtrade with SQLite on two machines that share nothing: `cargo xtask bots --only take_over`.
 
-Each take-over strikes while the bot moves its stop. The successor must trail that stop, and close the trade. The exchange's ledger
-decides. TENURE_TAKE_OVERS sets their number for each market.
+The successor must trail the stop and close the trade, and no trade may be entered twice. The exchange's ledger decides.
+TENURE_TAKE_OVERS sets the number of take-overs for each market, and TENURE_MINUTES the length of the faults that both machines share.
 """
 
 import contextlib
@@ -10,33 +10,47 @@ import json
 import os
 import random
 import signal
+import statistics
 import time
 import unittest
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from decimal import Decimal
 
 import test_trailing_stop as trailing
-from desk import TIMEOUT_S, descendants, eventually, frozen
-from secured_desk import HOSTS, SecuredDesk
+from desk import TIMEOUT_S, descendants, eventually, frozen, http
+from route import Route
+from secured_desk import CONTROL_PORT, EXCHANGE_PORT, HOSTS, SecuredDesk
 from test_bots import FreqtradeBot
 
 TAKE_OVERS = int(os.environ.get("TENURE_TAKE_OVERS", "20"))
+MINUTES = float(os.environ.get("TENURE_MINUTES", "30"))
 SEED = 26
 
-FAULTS = ("machine killed", "planned", "bot hung", "machine frozen", "machine and leader killed")
+FAULTS = ("machine killed", "planned", "bot hung", "machine frozen", "cut off", "machine and leader killed")
+
+# The first limits of `tenure setup` allow about five trades a day.
+TAKE_OVERS_A_TRADE = 5
+
+# Kills between an order and the bot's record of it, and the time for which that order is held back on its way.
+KILLS_BEFORE_COMMIT = 5
+ORDER_DELAY_MS = 1200
 
 # Freqtrade begins a turn every second.
 TURN_S = 1
+
+# A holder that has followed one without a route keeps the lease for a minute.
+COOLDOWN_S = 60
 
 
 class Machine(FreqtradeBot):
     """Freqtrade in a directory of its own. It is a standby until it gets the lease."""
 
-    def __init__(self, test: "Spot", name: str) -> None:
+    def __init__(self, test: "Machines", name: str) -> None:
         self.name = name
         self.strategy = test.desk.strategy
         self.wanted = test.wanted
-        self.flags = f"--holder {name} --ttl 10s --watchdog 15s --state-file tradesv3.sqlite"
+        self.route = Route(test, EXCHANGE_PORT)
+        self.flags = f"--holder {name} --ttl 10s --watchdog 15s --state-file tradesv3.sqlite --exchange-url {self.route.url}"
         self.environment = test.settings | {key: str(test.desk.directory / path) for key, path in test.paths.items()}
 
         directory = test.desk.directory / name
@@ -47,8 +61,14 @@ class Machine(FreqtradeBot):
     def has_turned(self) -> bool:
         return (self.directory / "turn").exists()
 
+    def finish_turn(self) -> None:
+        (self.directory / "turn").unlink(missing_ok=True)
+        eventually(self.has_turned)
 
-class Spot(unittest.TestCase):
+
+class Machines(unittest.TestCase):
+    """A desk whose bot has one open trade with its stop."""
+
     product = "spot"
     settings = trailing.Spot.settings
 
@@ -57,41 +77,167 @@ class Spot(unittest.TestCase):
         self.market = self.desk.market
         self.paths = self.desk.bot_login | {"TENURE_TLS_AUTHORITY": self.desk.environment["TENURE_TLS_AUTHORITY"]}
         self.wanted = {"entries": 1, "exits": 0, "is_resting": False}
-        self.chance = random.Random(SEED)
+        self.random = random.Random(SEED)
+        self.undone_entries = 0
 
-    def test_take_overs(self) -> None:
-        holder = Machine(self, "one")
+        self.holder = Machine(self, "one")
         eventually(lambda: self.market.stops()[0])
+
+    def start_standby(self) -> Machine:
+        standby = Machine(self, "two" if self.holder.name == "one" else "one")
+        eventually(lambda: self.lease()["standbys"] == [{"holder": standby.name}])
+        return standby
+
+    def lease(self) -> dict:
+        """Returns the lease, also a free one."""
+        return json.loads(self.desk.command(f"lease get {self.desk.strategy}").stdout or "{}")
+
+    def status(self) -> dict:
+        return json.loads(self.desk.command("status").stdout)
+
+    def kill_leader(self) -> None:
+        leader = list(HOSTS)[eventually(lambda: (self.status()["leader"] or 0) or False) - 1]
+        self.desk.nodes[leader].kill()
+        self.desk.nodes[leader].wait()
+        self.desk.start(leader)
+
+    def unclaimed(self) -> list[dict]:
+        return [problem for problem in self.status()["problems"] if problem["code"] == "orders_unclaimed"]
+
+    def settle_unclaimed(self) -> int:
+        """Lets the successor work, then follows the advice of each problem `orders_unclaimed`. Returns their number."""
+        self.holder.finish_turn()
+        self.holder.finish_turn()
+
+        problems = self.unclaimed()
+        for problem in problems:
+            advice = problem["next"].removeprefix("tenure ")
+            self.desk.run(f"{advice} --yes" if "--force" in advice else advice)
+        eventually(lambda: not self.unclaimed())
+        return len(problems)
+
+    def move_market(self) -> None:
+        self.market.move_to(int(self.market.price * trailing.RISE))
+
+    def trail_stop(self) -> None:
+        self.move_market()
+        self.await_moved_stop()
+        eventually(lambda: len(self.market.stops()) == 1)
+
+    def await_moved_stop(self) -> None:
+        least = self.market.price * Decimal("0.98") / trailing.RISE.sqrt()
+        eventually(lambda: any(stop.trigger > least for stop in self.market.stops()))
+
+    def close_trade(self) -> None:
+        held = self.market.books().position
+        self.holder.want(exits=self.wanted["entries"])
+        self.await_flat(held)
+        self.assertEqual(self.purchases(), self.wanted["entries"] + self.undone_entries)
+
+    def await_flat(self, held: Decimal) -> None:
+        # Each Spot trade leaves some dust.
+        eventually(lambda: abs(self.market.books().position) <= held / 4 and not self.market.stops())
+
+    def trade_anew(self) -> None:
+        self.close_trade()
+        self.holder.buy()
+        eventually(lambda: self.market.stops()[0])
+
+    def purchases(self) -> int:
+        return sum(order["side"] == "BUY" for order in self.market.ledger("orders"))
+
+
+class Spot(Machines):
+    def test_take_overs(self) -> None:
+        times: dict[str, list[float]] = {fault: [] for fault in FAULTS}
         unclaimed = []
 
         for number, fault in zip(range(TAKE_OVERS), itertools.cycle(FAULTS)):
-            standby = Machine(self, "two" if holder.name == "one" else "one")
-            eventually(lambda: self.desk.run(f"lease get {self.desk.strategy}")["standbys"] == [{"holder": standby.name}])  # noqa: B023
+            standby = self.start_standby()
 
-            self.market.move_to(int(self.market.price * trailing.RISE))
-            time.sleep(self.chance.uniform(0, 2 * TURN_S))
+            # The bot moves its stop within these two turns.
+            self.move_market()
+            time.sleep(self.random.uniform(0, 2 * TURN_S))
+
             began = time.monotonic()
-            with self.strike(holder, fault):
-                eventually(standby.has_turned)
-            took_s = time.monotonic() - began
+            with self.strike(fault):
+                eventually(standby.has_turned, TIMEOUT_S + COOLDOWN_S)
+            times[fault].append(time.monotonic() - began)
 
-            holder.holder.process.wait(TIMEOUT_S)
-            holder = standby
+            self.holder.holder.process.wait(TIMEOUT_S)
+            self.holder = standby
             named = self.settle_unclaimed()
             unclaimed += [fault] * named
-            print(f"{self.product}, {fault}: first turn after {took_s:.1f} s, {named} unclaimed", flush=True)
+            print(f"{self.product}, {fault}: first turn after {times[fault][-1]:.1f} s, {named} unclaimed", flush=True)
 
             self.trail_stop()
-            if number % 2:
-                self.trade_anew(holder)
+            if (number + 1) % TAKE_OVERS_A_TRADE == 0:
+                self.trade_anew()
 
-        self.close_trade(holder)
-        self.assertEqual(self.purchases(), self.wanted["entries"])
+        self.close_trade()
+        for fault, seconds in times.items():
+            if seconds:
+                print(f"| {self.product}, {fault} | {len(seconds)} | {statistics.median(seconds):.1f} s | {max(seconds):.1f} s |")
+
         self.assertNotIn("planned", unclaimed)
+        self.assertLessEqual(len(unclaimed), max(TAKE_OVERS // 10, 1))
+
+    def test_kills_before_commit(self) -> None:
+        for number in range(KILLS_BEFORE_COMMIT):
+            standby = self.start_standby()
+            is_entry = number % 2 == 1
+            if is_entry:
+                self.close_trade()
+                self.kill_during_order(self.holder.buy)
+                standby.want()
+            else:
+                self.kill_during_order(self.move_market)
+
+            eventually(standby.has_turned)
+            self.holder = standby
+            if is_entry:
+                self.undo_entry()
+
+            named = self.settle_unclaimed()
+            print(f"{self.product}, killed before the commit of {'an entry' if is_entry else 'a stop'}: {named} unclaimed", flush=True)
+            eventually(lambda: self.market.stops()[0])
+            self.trail_stop()
+
+        self.close_trade()
+
+    def test_restore(self) -> None:
+        """The backup has the first holder's database. Its successor has moved the stop since, and only it may go on."""
+        standby = self.start_standby()
+        self.desk.run("backup run backups")
+        self.desk.run(f"lease hand-over {self.desk.strategy} --reason trial --yes")
+        self.holder = standby
+        self.trail_stop()
+        standby = self.start_standby()
+
+        self.desk.destroy(*HOSTS)
+        self.holder.holder.stop()
+        standby.holder.stop()
+        self.desk.start(*HOSTS)
+        self.desk.retry("backup restore backups --reason trial --yes")
+        self.desk.wait_until_reconciled()
+        self.desk.run("kill-switch engage --cancel --keep-stops --reason trial --yes")
+        self.desk.run("kill-switch release --reason trial")
+
+        Machine(self, standby.name)
+        self.assertIn("a restore has taken a newer version", eventually(lambda: self.lease()["standbys"][0]["unfit"]))
+        self.holder = Machine(self, self.holder.name)
+        eventually(self.holder.has_turned)
+        eventually(lambda: self.lease()["standbys"] == [{"holder": standby.name}])
+
+        token = self.lease()["token"]
+        for _ in range(2):
+            self.move_market()
+            self.await_moved_stop()
+        self.assertEqual(self.lease()["token"], token)
 
     @contextlib.contextmanager
-    def strike(self, machine: Machine, fault: str) -> Iterator[None]:
-        pids = descendants(machine.holder.process.pid)
+    def strike(self, fault: str) -> Iterator[None]:
+        pids = descendants(self.holder.holder.process.pid)
         if fault == "machine frozen":
             with frozen(pids):
                 yield
@@ -101,49 +247,83 @@ class Spot(unittest.TestCase):
             self.desk.run(f"lease hand-over {self.desk.strategy} --reason trial --yes")
         elif fault == "bot hung":
             os.kill(pids[2], signal.SIGSTOP)
+        elif fault == "cut off":
+            self.holder.route.cut()
         else:
-            machine.holder.kill_machine()
+            self.holder.holder.kill_machine()
 
         if fault == "machine and leader killed":
-            leader = list(HOSTS)[self.status()["leader"] - 1]
-            self.desk.nodes[leader].kill()
-            self.desk.nodes[leader].wait()
-            self.desk.start(leader)
+            self.kill_leader()
         yield
 
-    def status(self) -> dict:
-        return json.loads(self.desk.command("status").stdout)
+    def kill_during_order(self, provoke: Callable[[], None]) -> None:
+        """Kills the holder's machine while its next order is on the way to the exchange."""
+        self.holder.finish_turn()
+        late = {"on": "request", "match": {"method": "POST"}, "count": None, "do": {"delay": {"before_ms": ORDER_DELAY_MS}}}
+        http("POST", CONTROL_PORT, "faults", {"faults": [late]})
 
-    def settle_unclaimed(self) -> int:
-        """Follows the advice of each problem `orders_unclaimed`, and returns their number."""
-        problems = [problem for problem in self.status()["problems"] if problem["code"] == "orders_unclaimed"]
-        for problem in problems:
-            self.desk.run(f"{problem['next'].removeprefix('tenure ')} --yes")
-        return len(problems)
+        provoke()
+        eventually(lambda: self.desk.run("order list --status submitting")[0])
+        self.holder.holder.kill_machine()
+        http("DELETE", CONTROL_PORT, "faults")
 
-    def trail_stop(self) -> None:
-        self.market.move_to(int(self.market.price * trailing.RISE))
-        least = self.market.price * Decimal("0.98") / trailing.RISE.sqrt()
-        eventually(lambda: [stop.trigger > least for stop in self.market.stops()] == [True])
+    def undo_entry(self) -> None:
+        """The successor wants the entry that its predecessor has made, and is refused. The operator sells the first one."""
+        eventually(lambda: "of the previous bot is unclaimed" in self.holder.holder.log.read_text())
+        self.assertEqual(self.purchases(), self.wanted["entries"] + self.undone_entries)
 
-    def close_trade(self, machine: Machine) -> None:
-        held = self.market.books().position
-        machine.want(exits=self.wanted["entries"])
-        eventually(lambda: abs(self.market.books().position) <= held * 5 * trailing.DUST and not self.market.stops())
-
-    def trade_anew(self, machine: Machine) -> None:
-        self.close_trade(machine)
-        machine.buy()
-        eventually(lambda: self.market.stops()[0])
-        self.assertEqual(self.purchases(), self.wanted["entries"])
-
-    def purchases(self) -> int:
-        return sum(order["side"] == "BUY" for order in self.market.ledger("orders"))
+        held, scope = self.market.books().position, f"--scope strategy:{self.desk.strategy} --reason trial"
+        self.desk.command(f"kill-switch engage {scope} --flatten --yes")
+        self.await_flat(held)
+        self.desk.run(f"kill-switch release {scope}")
+        self.undone_entries += 1
 
 
 class Futures(Spot):
     product = "futures"
     settings = trailing.Futures.settings
+
+
+class SharedFaults(Machines):
+    def test_lease_stays(self) -> None:
+        standby = self.start_standby()
+        token = self.lease()["token"]
+
+        end = time.monotonic() + MINUTES * 60
+        for fault in itertools.cycle((self.outage, self.kill_leader, self.kill_switch, self.server_errors, self.kill_leader)):
+            fault()
+            time.sleep(self.random.uniform(5, 25))
+            self.assertEqual(eventually(lambda: self.lease()["token"]), token, fault.__name__)
+            print(f"{fault.__name__}: the lease has stayed", flush=True)
+            if time.monotonic() > end:
+                break
+
+        self.assertFalse(standby.has_turned())
+
+        # After repeated failures the breaker would stay open for up to five minutes.
+        self.desk.retry("breaker reset sim --reason trial")
+        self.trail_stop()
+        self.close_trade()
+
+    def outage(self) -> None:
+        http("POST", CONTROL_PORT, "firewall", {"block": "connections"})
+        self.let_it_last()
+        http("POST", CONTROL_PORT, "firewall", {"block": "nothing"})
+
+    def server_errors(self) -> None:
+        http("POST", CONTROL_PORT, "maintenance", {"on": True})
+        self.let_it_last()
+        http("POST", CONTROL_PORT, "maintenance", {"on": False})
+
+    def kill_switch(self) -> None:
+        self.desk.retry("kill-switch engage --cancel --keep-stops --reason trial --yes")
+        self.let_it_last()
+        self.desk.retry("kill-switch release --reason trial")
+
+    def let_it_last(self) -> None:
+        """Lets a fault last longer than the watchdog waits, while the bot wants to move its stop."""
+        self.move_market()
+        time.sleep(self.random.uniform(20, 90))
 
 
 if __name__ == "__main__":

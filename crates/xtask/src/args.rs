@@ -324,6 +324,8 @@ pub(crate) enum Bench {
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Time the take-overs of the tutorial's grid, and measure the cost of a state file of 5 and 50 MiB (6 minutes)
+    Standby,
     /// Open the console on a small and a large desk, and measure the cost of ten tabs (8 minutes)
     Console,
     /// Run the end-to-end tests that measure times, and fail if a time misses its goal; writes target/figures

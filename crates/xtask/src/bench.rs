@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-use crate::run::{cargo, existing, succeeds, target};
+use crate::run::{cargo, existing, root, succeeds, target};
 use crate::{libraries, test, tools};
 
 /// Environment variable with a program to measure in place of a new build.
@@ -45,6 +45,14 @@ pub(crate) fn on_desk(name: &str, arguments: &[String]) -> Result<bool> {
 pub(crate) fn clients(arguments: &[String]) -> Result<bool> {
     let python = libraries::python(&target().join("tools"))?;
     succeeds(benchmark("clients")?.args(arguments).env("TENURE_PYTHON", python))
+}
+
+/// Measures take-overs and state files, with the bots of the exchange port's tests.
+pub(crate) fn standby() -> Result<bool> {
+    let tools = target().join("tools");
+    let mut bench = Command::new(libraries::venue_python(&tools)?);
+    bench.args(["-B", "bench_standby.py"]).current_dir(root().join("tests/port"));
+    succeeds(bench.env(PROGRAM, program()?.canonicalize()?).env("TENURE_PYTHON", libraries::python(&tools)?))
 }
 
 /// Runs the end-to-end tests that measure times, and checks each time against its goal.

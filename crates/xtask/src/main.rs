@@ -109,6 +109,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Bench(Bench::Clients { arguments }) => bench::clients(&arguments),
         Task::Bench(Bench::Console) => console::bench(&bench::program()?),
         Task::Screenshot => console::screenshot(&Profile::Ci.program()?),
+        Task::Bench(Bench::Standby) => bench::standby(),
         Task::Bench(Bench::Goals) => bench::goals(),
         Task::Demo(Demo::Partition { inside: false }) => demo::partition(),
         Task::Demo(Demo::Partition { inside: true }) => demo::inside(),

@@ -70,6 +70,7 @@ class Trailing(OnCommand):
     order_types = {**OnCommand.order_types, "stoploss_on_exchange_interval": 1}
 
     def bot_loop_start(self, current_time: datetime, **_: object) -> None:
+        super().bot_loop_start(current_time)
         Path("turn").touch()
 
 

@@ -11,6 +11,7 @@ import signal
 import socket
 import sqlite3
 import sys
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[1]))
@@ -19,6 +20,9 @@ from rest import MARKET, RESTING, Rest
 
 TURN_S = 0.1
 ORDERS = {"entry": MARKET, "resting": RESTING, "exit": {**MARKET, "side": "SELL", "quantity": "0.001"}}
+
+STOP = {**MARKET, "side": "SELL", "type": "STOP_LOSS"}
+EXPIRING = {**RESTING, "timeInForce": "IOC"}
 
 
 class Bot:
@@ -42,6 +46,22 @@ class Bot:
             with self.database:
                 self.database.execute("insert into trades values (?, ?)", (answer["orderId"], f"trade {answer['orderId']}."))
         return answer
+
+    def send_stop(self, price):
+        return self.port.send("POST order", STOP, stopPrice=price).body
+
+    def time_orders(self, count, after_change=None):
+        """Returns the milliseconds that each order takes. They expire at once, and leave nothing."""
+        times = []
+        for _ in range(int(count)):
+            if after_change:
+                with self.database:
+                    self.database.execute("insert into trades values (0, 'change')")
+
+            began = time.perf_counter()
+            self.port.ok("POST order", EXPIRING)
+            times.append((time.perf_counter() - began) * 1000)
+        return times
 
     def trades(self):
         return [order_id for (order_id,) in self.database.execute("select order_id from trades order by order_id")]
