@@ -227,6 +227,17 @@ fn limit_may_refuse_oversized_successor() {
 }
 
 #[test]
+fn unknown_sale_may_block_the_next() {
+    let blocked = |code| {
+        let answer = || Answer::Refused(vec!["LIMIT".into()], "order 7 counts against the position".into());
+        let story = protected().status(NOW - 1, code, "").with(|record| record.outages.push(0..NEVER));
+        (0..3).fold(story, |story, attempt| story.asks(Purpose::Exit, NOW + attempt, answer()))
+    };
+    blocked("orders_unresolved").has(&[]);
+    blocked("standbys_missing").has(&[Harm::ExitTrapped]);
+}
+
+#[test]
 fn cancel_after_the_run_is_judged() {
     let canceled = protected().command(KEEP_STOPS, "all", NOW).stop_is_canceled();
     canceled.with(|record| record.end_ms = NOW - 1).has(&[Harm::StopCanceled]);

@@ -54,6 +54,10 @@ impl Excuse {
             name: "a limit refused an order for more than the position and its stop",
             applies: oversized_successor,
         },
+        Self {
+            name: "a Spot sale was refused in an outage, while an earlier one had an unknown outcome",
+            applies: behind_unknown_sale,
+        },
         // No silence.
         Self {
             name: "within the last 10 s status said that the cluster cannot see the exchange",
@@ -245,6 +249,16 @@ fn oversized_successor(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     // An exit can exceed its position by a tenth, for the fees.
     let greatest = finding.order?.quantity.abs().max(position * Decimal::new(11, 1));
     Some(finding.harm == Harm::NextStopRefused(Obstacle::Desk) && quantity.abs() > greatest)
+}
+
+/// The earlier sale may have traded, and both together would take the holdings.
+fn behind_unknown_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let Answer::Refused(_, message) = &finding.request?.answer else { return None };
+    let is_unknown = record.statuses_in(0..finding.at_ms).last()?.shows(&["orders_unresolved"]);
+    let is_in_outage = record.outages.iter().any(|outage| outage.contains(&finding.at_ms));
+
+    let is_behind_sale = message.contains("counts against the position");
+    Some(finding.harm == Harm::ExitTrapped && is_behind_sale && is_unknown && is_in_outage)
 }
 
 fn blind(record: &Record, finding: &Finding<'_>) -> Option<bool> {
