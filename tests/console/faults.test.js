@@ -121,7 +121,7 @@ test("silent node links to the others", async () => {
     await eventually(async () => assert.ok((await green()) > 0));
     signal([own], fault);
     await page.getByText(new RegExp(`${own.name} does not answer. Everything here is \\d+ s old`)).waitFor();
-    assert.deepEqual(await rows(page, "Accounts", "State"), [["unknown"], ["unknown"]]);
+    await eventually(async () => assert.deepEqual(await rows(page, "Accounts", "State"), [["unknown"], ["unknown"]]));
     assert.equal(await green(), 0);
     if (remedy) signal([own], remedy);
   }
