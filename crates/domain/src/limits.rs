@@ -425,6 +425,9 @@ pub const BREAKER_PAUSE_MS: u64 = 30_000;
 pub const BREAKER_PAUSE_MS_MAX: u64 = 300_000;
 pub const BREAKER_RECOVERY_MS: u64 = 600_000;
 
+/// Time for which a venue must answer without a failure to end an outage. A failed query is retried twice within it.
+pub const BREAKER_STABLE_MS: u64 = 10_000;
+
 /// Number of orders that a half-open circuit breaker lets through. It closes when all of them are answered, or when none has
 /// failed for [`TRIAL_MS_MAX`].
 pub const TRIAL_ORDERS: u32 = 3;

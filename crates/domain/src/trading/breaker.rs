@@ -1,8 +1,9 @@
 //! Circuit breaker of a venue: stops new orders while the venue fails, throttles or bans the cluster.
 //!
 //! ```text
-//! closed ──failures──▶ open ──pause over, probe answered──▶ half-open ──trial orders answered──▶ closed
-//!    │                                                       any failure ──▶ open, for longer
+//! closed ──orders fail──▶ open ──pause over, probe answered──▶ half-open ──trial orders answered──▶ closed
+//!    │                                                          any failure ──▶ open, for longer
+//!    ├──cancels or queries fail──▶ open for an outage ──10 s of answers──▶ closed
 //!    ├──no route to the venue──▶ open without a pause ──probe answered──▶ closed
 //!    ├──429, 403──▶ throttled ──pause over──▶ closed
 //!    └──418──▶ banned ──pause over, probe answered──▶ half-open
@@ -62,7 +63,7 @@ pub struct Breaker {
     pub since: LogTime,
     /// End of the pause, if the phase has one.
     pub until: LogTime,
-    /// Consecutive openings. Each lasts longer than the one before.
+    /// Consecutive openings by failed orders. Each lasts longer than the one before.
     pub openings: u32,
     /// Trial orders that may still pass while the breaker is half-open.
     pub trials: u32,
@@ -107,7 +108,12 @@ impl Breaker {
 
     /// Returns whether the phase ends as soon as the venue answers a probe.
     pub fn awaits_probe(&self, now: LogTime) -> bool {
-        matches!(self.phase, Phase::Open | Phase::Banned) && now >= self.until
+        matches!(self.phase, Phase::Open | Phase::Banned) && now >= self.until && !self.is_outage()
+    }
+
+    /// Returns whether the breaker is open because cancels or queries fail. The venue may still answer probes, as in maintenance.
+    pub fn is_outage(&self) -> bool {
+        self.phase == Phase::Open && self.openings == 0 && !self.is_unreachable()
     }
 
     /// Returns whether the breaker is open because the leader has no route to the venue. Only then has it no pause.

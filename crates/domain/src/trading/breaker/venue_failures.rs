@@ -2,6 +2,9 @@
 //!
 //! Example: five failures in a row open the breaker, and so does a failure rate of 50 % over at least ten calls of one kind in 30 s.
 //!
+//! Only an order can prove that orders work again, and each failed one has an unknown outcome, so their pauses grow. Cancels and queries
+//! are still sent while the breaker is open. Their failures are an *outage*, which ends soon after they are answered again.
+//!
 //! The counter never changes the breaker itself. Each method takes the breaker's state in the log, where `None` is a closed breaker
 //! without a record, and returns the transition that the caller must log. The counts are not in the log: a new leader begins at zero.
 
@@ -10,10 +13,14 @@ use std::collections::VecDeque;
 use crate::LogTime;
 use crate::limits::{
     BREAKER_CALLS_MIN, BREAKER_FAILED_PERCENT, BREAKER_FAILURES_IN_A_ROW, BREAKER_PAUSE_MS,
-    BREAKER_PAUSE_MS_MAX, BREAKER_RECOVERY_MS, BREAKER_WINDOW_MS, TRIAL_ANSWER_MS_MAX, TRIAL_MS_MAX,
-    TRIAL_ORDERS,
+    BREAKER_PAUSE_MS_MAX, BREAKER_RECOVERY_MS, BREAKER_STABLE_MS, BREAKER_WINDOW_MS, TRIAL_ANSWER_MS_MAX,
+    TRIAL_MS_MAX, TRIAL_ORDERS,
 };
 use crate::trading::breaker::{Breaker, BreakerTransition, Phase};
+
+/// Opens the breaker for an outage. Its pause is the least time that this lasts, from which clients get their retry time.
+const OUTAGE: BreakerTransition =
+    BreakerTransition { phase: Phase::Open, pause_ms: BREAKER_STABLE_MS, openings: 0 };
 
 /// Kind of a request to the venue. Each kind is counted by itself: a venue may reject orders and still answer queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +49,8 @@ pub struct VenueFailures {
     answered: u32,
     /// Time since which no trial order is left.
     trials_spent_at: Option<LogTime>,
+    /// Time of the first answer since the last failure.
+    answered_since: Option<LogTime>,
 }
 
 /// Recent calls of one kind.
@@ -109,6 +118,9 @@ impl VenueFailures {
         let current = breaker?;
         let has_ended = match current.phase {
             Phase::Throttled => now >= current.until,
+            Phase::Open if current.is_outage() => {
+                self.answered_since.is_some_and(|since| now >= since.plus_ms(BREAKER_STABLE_MS))
+            }
             // No orders came.
             Phase::HalfOpen => now >= current.since.plus_ms(TRIAL_MS_MAX),
             _ => false,
@@ -179,6 +191,7 @@ impl VenueFailures {
         breaker: Option<&Breaker>,
     ) -> Option<BreakerTransition> {
         self.windows[call as usize].count(now, false);
+        self.answered_since.get_or_insert(now);
         if breaker?.phase != Phase::HalfOpen || call != Call::Order {
             return None;
         }
@@ -196,13 +209,19 @@ impl VenueFailures {
         breaker: Option<&Breaker>,
     ) -> Option<BreakerTransition> {
         let is_failing = self.windows[call as usize].count(now, true);
+        let is_outage = is_failing && call != Call::Order;
+        self.answered_since = None;
 
-        let opens = match breaker.map_or(Phase::Closed, |breaker| breaker.phase) {
-            Phase::Closed => is_failing,
-            Phase::HalfOpen => true,
-            Phase::Open | Phase::Throttled | Phase::Banned | Phase::Unauthorized => false,
-        };
-        opens.then(|| open(now, breaker))
+        match breaker {
+            Some(breaker) if breaker.phase == Phase::HalfOpen => Some(open(now, Some(breaker))),
+            // An outage explains the failed orders too, and replaces their pause.
+            Some(breaker) if breaker.phase == Phase::Open && !breaker.is_unreachable() => {
+                (is_outage && !breaker.is_outage()).then_some(OUTAGE)
+            }
+            Some(breaker) if breaker.phase != Phase::Closed => None,
+            _ if is_outage => Some(OUTAGE),
+            _ => is_failing.then(|| open(now, breaker)),
+        }
     }
 
     /// Resets the counts, because those of one phase mean nothing in the next. Returns the transition for the caller to pass on.
@@ -470,8 +489,54 @@ mod tests {
         assert_eq!(bench.pause(), 120_000);
     }
 
+    /// The rule: however the breaker came to be open, it closes 10 s after an outage of any length. A protected bot cannot move its
+    /// stop before that.
     #[test]
-    fn first_answer_ends_an_outage() {
+    fn outage_ends_soon_after_answers_return() {
+        for (call, failed_openings, seconds) in
+            [(Call::Query, 0, 5), (Call::Cancel, 0, 600), (Call::Query, 4, 6)]
+        {
+            let mut bench = Bench::default();
+            for _ in 0..failed_openings {
+                bench.fail(5);
+                bench.pause();
+            }
+
+            for _ in 0..seconds {
+                bench.now_ms += 1_000;
+                bench.see(call, VenueCallResult::Failed);
+                bench.decide(VenueFailures::answered);
+                bench.decide(VenueFailures::due);
+            }
+
+            // A new leader has only the log.
+            bench.failures = VenueFailures::default();
+            assert_eq!(bench.see(Call::Query, VenueCallResult::Answered), Phase::Open);
+
+            bench.now_ms += BREAKER_STABLE_MS - 1;
+            assert_eq!(bench.decide(VenueFailures::due), Phase::Open);
+            bench.now_ms += 1;
+            assert_eq!(bench.decide(VenueFailures::due), Phase::Closed, "{call:?} for {seconds} s");
+        }
+    }
+
+    #[test]
+    fn failing_cancels_prolong_an_outage() {
+        let mut bench = Bench::default();
+        for _ in 0..5 {
+            bench.see(Call::Cancel, VenueCallResult::Failed);
+        }
+
+        for _ in 0..10 {
+            bench.see(Call::Query, VenueCallResult::Answered);
+            bench.now_ms += BREAKER_STABLE_MS / 2;
+            assert_eq!(bench.decide(VenueFailures::due), Phase::Open);
+            bench.see(Call::Cancel, VenueCallResult::Failed);
+        }
+    }
+
+    #[test]
+    fn first_answer_ends_lost_connectivity() {
         let mut bench = Bench::default();
         bench.fail(5);
         assert_eq!(bench.decide(VenueFailures::unreachable), Phase::Open);
