@@ -85,16 +85,13 @@ impl Port {
         let id = ids[0];
         let group = self.wait_for(id, deadline.limit, |group| cancel_result(group, ids).is_some()).await;
 
-        group.and_then(|group| cancel_result(&group, ids)).unwrap_or_else(|| {
-            Err(Refusal::unknown(format_args!(
-                "the cancel of order {id} is not confirmed; it can still be filled"
-            )))
-        })
+        let result = group.and_then(|group| cancel_result(&group, ids));
+        result.unwrap_or_else(|| Err(Refusal::cancel_unconfirmed(id)))
     }
 }
 
 /// Returns the result of the cancel of some orders of a group. `None` while the exchange's evidence is incomplete.
-fn cancel_result(group: &Group, ids: &[u64]) -> Option<Result<Group, Refusal>> {
+pub(crate) fn cancel_result(group: &Group, ids: &[u64]) -> Option<Result<Group, Refusal>> {
     let stages = || group.orders().iter().filter(|order| ids.contains(&order.id)).map(|order| order.stage);
 
     if stages().any(|stage| stage == Stage::Canceled) {

@@ -211,7 +211,11 @@ impl Port {
         Ok(self.view.get(id))
     }
 
-    async fn get_order(&self, which: Which, deadline: Deadline) -> Result<Option<v1::Order>, Error> {
+    pub(crate) async fn get_order(
+        &self,
+        which: Which,
+        deadline: Deadline,
+    ) -> Result<Option<v1::Order>, Error> {
         let request = &v1::GetOrderRequest { which: Some(which) };
         let get = |node| async move { Client::orders(node).get(request.clone()).await };
         let reply = self.client.call_until(deadline.retry_deadline, deadline.limit, get).await?;

@@ -18,6 +18,9 @@ pub(crate) const RECONCILIATION_PAUSE: Duration = Duration::from_millis(50);
 /// Time after which an awaited order is read from the log: the node of the watch may hang.
 pub(crate) const ORDER_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Interval at which a restored order is read while its cancel is pending. No watch has it.
+pub(crate) const RESTORED_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 /// Pause of the work in the background: between two reads of the circuit breaker, and after a failure.
 pub(crate) const BACKGROUND_PAUSE: Duration = Duration::from_secs(1);
 

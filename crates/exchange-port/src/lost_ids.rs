@@ -1,14 +1,19 @@
-//! Answers the query of an order under an id that a restore has taken from the log.
+//! Queries and cancels an order under an id that a restore has taken from the log.
 //!
 //! The bot's records can be newer than the backup. The cluster has found such an order at the exchange, and has given it a new id.
-//! Its client order id there still contains the old one.
+//! Its client order id there still contains the old one. On Spot it belongs to no strategy, so it is read from the log, not the view.
 
 use std::sync::Arc;
 
 use tenure_client::v1;
+use tenure_client::v1::get_order_request::Which;
+use tokio::time::{sleep, timeout_at};
 
 use crate::Port;
+use crate::cancel::cancel_result;
 use crate::cluster::Deadline;
+use crate::group::Group;
+use crate::limits::RESTORED_POLL_INTERVAL;
 use crate::order::{Order, has_flag};
 use crate::query::Selector;
 use crate::refusal::Refusal;
@@ -17,16 +22,22 @@ use crate::refusal::Refusal;
 const ID_DIGITS: usize = 9;
 const ID_BASE: u32 = 36;
 
+pub(crate) struct Restored {
+    /// The id that it has in the log now.
+    new_id: u64,
+    /// The order, with the id that the bot knows.
+    pub(crate) order: Arc<Order>,
+}
+
 impl Port {
-    /// Returns the restored order that had the selector's id, if it is among the account's newest orders. It shows that id.
+    /// Returns the restored order that had the selector's id, if it is among the account's newest orders.
     pub(crate) async fn find_restored(
         &self,
         selector: &Selector<'_>,
         deadline: Deadline,
-    ) -> Result<Option<Arc<Order>>, Refusal> {
+    ) -> Result<Option<Restored>, Refusal> {
         let Some(id) = selector.id else { return Ok(None) };
 
-        // On Spot a restored order belongs to no strategy.
         let request = v1::ListOrdersRequest {
             strategy: String::new(),
             include_owned: false,
@@ -35,9 +46,45 @@ impl Port {
         };
         let mut orders = self.list_page(&request, deadline).await?.orders.into_iter();
 
-        let restored = orders.find(|order| has_flag(order, "restored") && lost_id(order) == Some(id));
-        let order = restored.and_then(|order| Order::of(v1::Order { order_id: id, ..order }));
-        Ok(order.filter(|order| selector.selects(order)).map(Arc::new))
+        let found = orders.find(|order| has_flag(order, "restored") && lost_id(order) == Some(id));
+        Ok(found.and_then(Restored::of).filter(|restored| selector.selects(&restored.order)))
+    }
+
+    /// Cancels the restored order that had the selector's id, and returns it once the exchange has confirmed that.
+    pub(crate) async fn cancel_restored(
+        &self,
+        selector: &Selector<'_>,
+        deadline: Deadline,
+    ) -> Result<Group, Refusal> {
+        let found = self.find_restored(selector, deadline).await?;
+        let Some(Restored { new_id, order }) = found.filter(|found| !found.order.stage.is_closed()) else {
+            return Err(Refusal::not_open());
+        };
+
+        match self.send_cancel(new_id, deadline).await {
+            Ok(_) | Err(tenure_client::Error::Unknown { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+
+        let poll = async {
+            loop {
+                sleep(RESTORED_POLL_INTERVAL).await;
+                let read = self.get_order(Which::OrderId(new_id), deadline).await.ok().flatten();
+                let group = read.and_then(Restored::of).and_then(|read| Group::of(&read.order, |_| None));
+                if let Some(result) = group.and_then(|group| cancel_result(&group, &[order.id])) {
+                    return result;
+                }
+            }
+        };
+        timeout_at(deadline.limit, poll).await.unwrap_or_else(|_| Err(Refusal::cancel_unconfirmed(order.id)))
+    }
+}
+
+impl Restored {
+    fn of(order: v1::Order) -> Option<Self> {
+        let new_id = order.order_id;
+        let order = Order::of(v1::Order { order_id: lost_id(&order)?, ..order })?;
+        Some(Self { new_id, order: Arc::new(order) })
     }
 }
 

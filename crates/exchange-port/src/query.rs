@@ -115,7 +115,10 @@ impl Port {
         let order = group.iter().flat_map(Group::orders).find(|order| selector.selects(order));
         match order {
             Some(order) => Ok(order.clone()),
-            None => self.find_restored(selector, deadline).await?.ok_or_else(Refusal::no_such_order),
+            None => {
+                let restored = self.find_restored(selector, deadline).await?;
+                restored.map(|restored| restored.order).ok_or_else(Refusal::no_such_order)
+            }
         }
     }
 

@@ -105,6 +105,10 @@ impl Refusal {
         Self::new(-1007, format!("tenure: OUTCOME_UNKNOWN: {text}")).with_status(408)
     }
 
+    pub(crate) fn cancel_unconfirmed(id: u64) -> Self {
+        Self::unknown(format_args!("the cancel of order {id} is not confirmed; it can still be filled"))
+    }
+
     /// Returns the answer to a read that must wait: 429, or 418 during a ban.
     pub(crate) fn throttled(status: u16, reason: &str, text: impl Display, pause: Duration) -> Self {
         Self { status, retry_after: Some(pause), ..Self::new(-1003, format!("tenure: {reason}: {text}")) }

@@ -28,7 +28,8 @@ pub(super) async fn cancel(port: &Arc<Port>, params: &Params, deadline: Deadline
         Some(order) if !order.stage.is_closed() => {
             cancel_group(port, &[order.id], &cancel_id, deadline).await
         }
-        _ => Err(Refusal::not_open()),
+        Some(_) => Err(Refusal::not_open()),
+        None => Ok(json::canceled(&port.cancel_restored(&selector, deadline).await?, &cancel_id)),
     }
 }
 

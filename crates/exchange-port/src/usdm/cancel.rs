@@ -19,14 +19,18 @@ pub(super) async fn cancel(
     params: &Params,
     deadline: Deadline,
 ) -> Result<Value, Refusal> {
-    let order = port.find(&family.selector(params)?, deadline).await?;
-    let Some(order) = order.filter(|order| family.is_open(order)) else { return Err(Refusal::not_open()) };
+    let selector = family.selector(params)?;
+    let canceled = match port.find(&selector, deadline).await? {
+        Some(order) if family.is_open(&order) => port.cancel_group(&[order.id], deadline).await?,
+        Some(_) => return Err(Refusal::not_open()),
+        None => port.cancel_restored(&selector, deadline).await?,
+    };
 
-    let canceled = port.cancel_group(&[order.id], deadline).await?;
+    let order = canceled.first();
     Ok(match family {
-        Family::Orders => json::order(canceled.first()),
+        Family::Orders => json::order(order),
         // A success would tell the bot that nothing has traded.
-        Family::Stops if canceled.first().has_triggered => return Err(Refusal::not_open()),
+        Family::Stops if order.has_triggered => return Err(Refusal::not_open()),
         Family::Stops => {
             json!({"algoId": order.id, "clientAlgoId": order.client_id(), "code": "200", "msg": "success"})
         }

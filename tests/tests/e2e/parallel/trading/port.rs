@@ -43,6 +43,11 @@ fn state_files_lose_no_version() {
 }
 
 #[test]
+fn bot_cancels_its_stop_after_a_restore() {
+    parallel("restore", &[]);
+}
+
+#[test]
 fn futures_port_answers_and_refuses_requests() {
     parallel("futures", &["Requests"]);
 }
