@@ -296,6 +296,17 @@ class Versions(StandbyTest):
         bot.stop()
         self.assertEqual(self.start("b").ask("trades"), trades)
 
+    def test_deleted_database_stops_entries(self):
+        bot = self.start("a")
+        trades = [self.trade(bot)]
+
+        (self.directory("a") / DATABASE).unlink()
+        self.assertIn("was deleted or moved", eventually(lambda: self.problems("state_unsaved")[0])["what"])
+        self.assertIn("only exits pass", bot.ask("trade entry")["msg"])
+
+        bot.stop()
+        self.assertEqual(self.start("a").ask("trades"), trades)
+
     def test_full_disk_starts_no_bot(self):
         mount = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount -t tmpfs -o size=1m none "$PWD" && cd "$PWD" && exec "$@"', "sh"]
         if subprocess.run([*mount, "true"], cwd=self.directory("full"), capture_output=True).returncode:

@@ -19,6 +19,8 @@ pub enum Error {
         FILES_BYTES_MAX >> 20
     )]
     TooLarge { path: PathBuf, bytes: usize },
+    #[error("{} was deleted or moved; restart the bot, which then gets the cluster's version", path.display())]
+    Gone { path: PathBuf },
     #[error("{} is damaged: {why}", path.display())]
     Damaged { path: PathBuf, why: String },
     #[error(

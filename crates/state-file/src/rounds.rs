@@ -136,7 +136,7 @@ impl Rounds {
         Ok(())
     }
 
-    /// Reads the changed files. One that is gone keeps its last version.
+    /// Reads the changed files. One that is gone keeps its last version in the cluster.
     fn read(&self, dirty: &[usize]) -> Result<Round, Error> {
         let mut watched = self.shared.watched.lock();
 

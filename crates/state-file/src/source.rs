@@ -90,12 +90,16 @@ impl Source {
         Ok(())
     }
 
-    /// Returns the contents after the last completed change; `None` if the file is gone.
+    /// Returns the contents after the last completed change; `None` if the file is gone, and was no database.
     pub(crate) fn read(&mut self) -> Result<Option<Contents>, Error> {
         let began = Instant::now();
         loop {
             self.follow_events()?;
-            let Some(length) = self.file.length()? else { return Ok(None) };
+            let Some(length) = self.file.length()? else {
+                // A bot keeps its database open, and goes on writing to the file that has lost its name.
+                let gone = Error::Gone { path: self.file.path.clone() };
+                return if self.must_be_database { Err(gone) } else { Ok(None) };
+            };
 
             if let Some(database) = &mut self.database {
                 let bytes = database.read()?;
@@ -175,7 +179,8 @@ impl Source {
                 // Another file has its name now, or none. After lost events that is assumed.
                 self.database = None;
                 self.writing = Writing::Whole;
-                self.is_completed = !kind.intersects(ReadFlags::DELETE | ReadFlags::MOVED_FROM);
+                let is_gone = kind.intersects(ReadFlags::DELETE | ReadFlags::MOVED_FROM);
+                self.is_completed = !is_gone || self.must_be_database;
             }
         }
 
