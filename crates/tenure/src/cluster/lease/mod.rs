@@ -193,6 +193,9 @@ async fn acquire(
     format: Format,
 ) -> Result<()> {
     let deadline = Instant::now() + wait.unwrap_or_default();
+
+    // An attempt with an unknown outcome may have got the lease. That grant expires, because nothing renews it.
+    let mut unknown = None;
     loop {
         // Each attempt has a new request id: with the old one the node would repeat its first answer.
         let request = v1::AcquireRequest {
@@ -204,13 +207,18 @@ async fn acquire(
         };
         let answer =
             client.call_repeatable(|c| async { Client::leases(c).acquire(request.clone()).await }).await;
+        let can_retry = Instant::now() + ACQUIRE_RETRY_PAUSE < deadline;
         let response = match answer {
-            // A standby outlasts a loss of the quorum. After an unknown outcome it may hold the lease, and must report that.
-            Err(Error::NotExecuted { .. }) if Instant::now() + ACQUIRE_RETRY_PAUSE < deadline => {
+            Ok(response) => response,
+            // A standby outlasts a loss of the quorum.
+            Err(error @ (Error::NotExecuted { .. } | Error::Unknown { .. })) if can_retry => {
+                if matches!(error, Error::Unknown { .. }) {
+                    unknown = Some(error);
+                }
                 tokio::time::sleep(ACQUIRE_RETRY_PAUSE).await;
                 continue;
             }
-            answer => answer?,
+            Err(error) => return Err(unknown.unwrap_or(error).into()),
         };
 
         let lease = response.lease.unwrap_or_default();
@@ -219,6 +227,10 @@ async fn acquire(
             let _ = tokio::time::timeout(left, client.stand_by(&lease, &holder)).await;
             continue;
         }
+        if let Some(unknown) = unknown.filter(|_| !response.acquired && lease.holder() == holder) {
+            return Err(unknown.into());
+        }
+
         let mut view = view(lease);
         view.acquired = Some(response.acquired);
         print(format, &view)?;

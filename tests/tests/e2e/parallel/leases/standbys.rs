@@ -68,7 +68,6 @@ fn standby_outlasts_a_lost_quorum() {
         let token = gateway::acquire(&cluster).await?.to_string();
 
         let acquire = ["lease", "acquire", "manual", "--holder", "passive", "--ttl", "10s", "--wait", "35s"];
-        // A follower could forward a request to a frozen leader, whose outcome is then unknown.
         let (leader, followers) = (cluster.leader().await?, cluster.followers().await?);
         let at_leader = cluster.cli_at(leader);
         let outage = async {
@@ -95,6 +94,32 @@ fn standby_outlasts_a_lost_quorum() {
         };
 
         let (lease, _) = tokio::try_join!(at_leader.json(&acquire), outage)?;
+        ensure!(lease["holder"] == "passive", "{lease}");
+        Ok(())
+    });
+}
+
+#[test]
+fn waiting_acquire_outlasts_an_unknown_outcome() {
+    suite::parallel("acquire_after_unknown_outcome", async {
+        let cluster = Cluster::start_with_desk().await?;
+        let (leader, followers) = (cluster.leader().await?, cluster.followers().await?);
+        let (at_leader, pids) = (cluster.cli_at(leader), cluster.pids().await?);
+
+        // The leader proposes both requests before it misses its followers.
+        let frozen = [process::freeze(pids[&followers[0]])?, process::freeze(pids[&followers[1]])?];
+        let waiting = ["lease", "acquire", "manual", "--holder", "passive", "--ttl", "1s", "--wait", "90s"];
+        let outage = async {
+            for _ in 0..2 {
+                let impatient = ["lease", "acquire", "other", "--holder", "h", "--ttl", "1s"];
+                let result = at_leader.run_json(&impatient).await?;
+                ensure!(matches!(result.code, 5 | 7), "{result:?}");
+            }
+            drop(frozen);
+            Ok(())
+        };
+
+        let (lease, ()) = tokio::try_join!(at_leader.json(&waiting), outage)?;
         ensure!(lease["holder"] == "passive", "{lease}");
         Ok(())
     });
