@@ -14,6 +14,7 @@ import statistics
 import time
 import unittest
 from collections.abc import Callable, Iterator
+from datetime import datetime
 from decimal import Decimal
 
 import test_trailing_stop as trailing
@@ -60,6 +61,11 @@ class Machine(FreqtradeBot):
 
     def has_turned(self) -> bool:
         return (self.directory / "turn").exists()
+
+    def first_request_at(self) -> float:
+        """Returns the time of the bot's first request at the port, from the log of `lease exec`."""
+        (line,) = (line for line in self.holder.log.read_text().splitlines() if "its first request" in line)
+        return datetime.fromisoformat(json.loads(line)["timestamp"]).timestamp()
 
     def finish_turn(self) -> None:
         (self.directory / "turn").unlink(missing_ok=True)
@@ -149,7 +155,8 @@ class Machines(unittest.TestCase):
 
 class Spot(Machines):
     def test_take_overs(self) -> None:
-        times: dict[str, list[float]] = {fault: [] for fault in FAULTS}
+        requests: dict[str, list[float]] = {fault: [] for fault in FAULTS}
+        turns: dict[str, list[float]] = {fault: [] for fault in FAULTS}
         unclaimed = []
 
         for number, fault in zip(range(TAKE_OVERS), itertools.cycle(FAULTS)):
@@ -159,25 +166,26 @@ class Spot(Machines):
             self.move_market()
             time.sleep(self.random.uniform(0, 2 * TURN_S))
 
-            began = time.monotonic()
+            began = time.time()
             with self.strike(fault):
                 eventually(standby.has_turned, TIMEOUT_S + COOLDOWN_S)
-            times[fault].append(time.monotonic() - began)
+            requests[fault].append(standby.first_request_at() - began)
+            turns[fault].append(time.time() - began)
 
             self.holder.holder.process.wait(TIMEOUT_S)
             self.holder = standby
             named = self.settle_unclaimed()
             unclaimed += [fault] * named
-            print(f"{self.product}, {fault}: first turn after {times[fault][-1]:.1f} s, {named} unclaimed", flush=True)
+            print(f"{self.product}, {fault}: first request after {requests[fault][-1]:.1f} s, first turn after {turns[fault][-1]:.1f} s, {named} unclaimed", flush=True)
 
             self.trail_stop()
             if (number + 1) % TAKE_OVERS_A_TRADE == 0:
                 self.trade_anew()
 
         self.close_trade()
-        for fault, seconds in times.items():
-            if seconds:
-                print(f"| {self.product}, {fault} | {len(seconds)} | {statistics.median(seconds):.1f} s | {max(seconds):.1f} s |")
+        for fault in FAULTS[:TAKE_OVERS]:
+            figures = [f"{figure(seconds[fault]):.1f} s" for seconds in (requests, turns) for figure in (statistics.median, max)]
+            print(f"| {self.product}, {fault} | {len(turns[fault])} | {' | '.join(figures)} |")
 
         self.assertNotIn("planned", unclaimed)
         self.assertLessEqual(len(unclaimed), max(TAKE_OVERS // 10, 1))
@@ -231,8 +239,7 @@ class Spot(Machines):
 
         token = self.lease()["token"]
         for _ in range(2):
-            self.move_market()
-            self.await_moved_stop()
+            self.trail_stop()
         self.assertEqual(self.lease()["token"], token)
 
     @contextlib.contextmanager
@@ -292,16 +299,17 @@ class SharedFaults(Machines):
         end = time.monotonic() + MINUTES * 60
         for fault in itertools.cycle((self.outage, self.kill_leader, self.kill_switch, self.server_errors, self.kill_leader)):
             fault()
+            ended = time.monotonic()
+            eventually(lambda: self.status()["breakers"] == [])
+            closed_s = time.monotonic() - ended
+
             time.sleep(self.random.uniform(5, 25))
             self.assertEqual(eventually(lambda: self.lease()["token"]), token, fault.__name__)
-            print(f"{fault.__name__}: the lease has stayed", flush=True)
+            print(f"{fault.__name__}: the lease has stayed, and the breaker was closed after {closed_s:.0f} s", flush=True)
             if time.monotonic() > end:
                 break
 
         self.assertFalse(standby.has_turned())
-
-        # After repeated failures the breaker would stay open for up to five minutes.
-        self.desk.retry("breaker reset sim --reason trial")
         self.trail_stop()
         self.close_trade()
 

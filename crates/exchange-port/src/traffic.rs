@@ -46,7 +46,15 @@ impl Traffic {
     }
 
     pub(crate) fn begin_request(&self) -> Pending<'_> {
-        self.0.lock().pending_requests += 1;
+        let mut facts = self.0.lock();
+        let is_first = facts.pending_requests == 0 && facts.last_answer_at.is_none();
+        facts.pending_requests += 1;
+        drop(facts);
+
+        // With the line of the grant, this shows how much of a take-over is the start of the bot.
+        if is_first {
+            tracing::info!("the bot has sent its first request");
+        }
         Pending { traffic: self, is_temporary_error: true }
     }
 
