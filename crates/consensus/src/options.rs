@@ -76,6 +76,9 @@ impl Options {
             election_timeout_min: ms(election_min),
             election_timeout_max: ms(election_max),
             enable_pre_vote: Some(true),
+            // `leader/heartbeats.rs` sends the heartbeats, and `failover/timer.rs` switches the election timer on.
+            enable_tick: false,
+            enable_elect: false,
             // A restarted leader has lost its stopwatch and its promises in flight: it must be elected again.
             enable_leader_restore: Some(false),
             allow_log_reversion: None,
@@ -85,7 +88,7 @@ impl Options {
             heartbeat_min_interval: Some(0),
             max_payload_entries: REPLICATION_ENTRIES_MAX,
             max_append_entries: Some(4096),
-            backoff: "50ms".into(),
+            backoff: Some("50ms".into()),
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_entries),
             max_in_snapshot_log_to_keep: u64::MAX / 2,
             replication_lag_threshold: u64::MAX / 2,

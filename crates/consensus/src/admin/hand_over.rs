@@ -9,13 +9,12 @@
 use std::time::Duration;
 
 use domain::{Action, Audit, Cause, NodeId};
-use openraft::raft::VoteRequest;
 use tokio::time::{sleep, timeout};
 
 use super::{Admin, PROMOTE_LAG_MAX};
 use crate::AdminError;
 use crate::limits::{HAND_OVER_ANSWER_WAIT, HAND_OVER_COOLDOWN, LEADER_WAIT, RETRY_PAUSE, TRANSFER_TIMEOUT};
-use crate::types::{Member, Vote};
+use crate::types::Member;
 use crate::write::trading_stop::TradingStop;
 use crate::write::until_logged::propose_until_logged;
 
@@ -43,14 +42,12 @@ impl Admin {
             self.record(Action::Audit(Box::new(audit.clone()))).await?;
         }
         self.shared.set_draining(true);
-        self.raft.runtime_config().elect(false);
         Ok(self.shared.node)
     }
 
     /// Drains this node without a quorum: it stands for no election and trades no more. The audit record follows later.
     pub(super) fn drain_alone(&self, audit: &Audit, stop: TradingStop) {
         self.shared.set_draining(true);
-        self.raft.runtime_config().elect(false);
         let record = Action::Audit(Box::new(audit.clone()));
         let admin = self.clone();
         self.shared.environment.task("drain alone", async move {
@@ -101,7 +98,6 @@ impl Admin {
     /// were drained.
     pub(super) async fn end_drain(&self, audit: &Audit) -> Result<NodeId, AdminError> {
         self.shared.set_draining(false);
-        self.raft.runtime_config().elect(!self.shared.out_of_service());
         if let Err(error) = self.record(Action::Audit(Box::new(audit.clone()))).await {
             tracing::warn!(%error, "the end of the drain is not in the audit history");
         }
@@ -237,20 +233,14 @@ impl Admin {
 
     /// Ends the term that this node `led`, after `target` did not take the offered leadership. Returns the other node
     /// that leads then, if one does. That may also be one that took over late, whose term goes on.
-    ///
-    /// To Raft it looks as if `target` had requested this node's vote in the next term. That vote is safe to give away:
-    /// a real request of `target` in that term must still have a log that is as long as this one.
     async fn step_down(&self, led: u64, target: NodeId) -> Option<NodeId> {
         let me = self.shared.node;
-        let last_log = self.raft.with_raft_state(move |state| {
-            let still_leads = *state.vote_ref() == Vote::new_committed(led, me.0);
-            still_leads.then(|| state.log_ids.last().cloned())
-        });
-        if let Some(last_log_id) = last_log.await.ok()? {
+        if self.shared.leadership.borrow().term == led {
+            // This starts the election timer, by which openraft ends a hand-over that has expired.
             tracing::warn!(successor = %target, "nobody took the offered leadership: the group elects anew");
-            let vote = Vote::new(led + 1, target.0);
-            self.raft.vote(VoteRequest { vote, last_log_id, leadership_transfer: true }).await.ok()?;
+            self.shared.signs.suspect(led);
         }
+
         let mut leadership = self.shared.leadership.subscribe();
         let elected = leadership.wait_for(|seen| seen.term > led && seen.leader.is_some());
         timeout(LEADER_WAIT, elected).await.ok()?.ok()?.leader.filter(|leader| *leader != me)

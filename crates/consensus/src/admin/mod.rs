@@ -106,7 +106,7 @@ impl Admin {
             let Some(replication) = &seen.replication else { return };
             let membership = seen.membership_config.membership();
             let fresh = |id: &u64| replication.get(id).is_none_or(|matching| matching.is_none());
-            let learners = membership.learner_ids().filter(fresh);
+            let learners = membership.non_write_voter_ids().filter(fresh);
             learners.filter_map(|id| Some((id, membership.get_node(&id)?.peer.clone()))).collect()
         };
         for (id, address) in waiting {

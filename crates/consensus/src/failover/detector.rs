@@ -38,8 +38,6 @@ impl Detector {
         loop {
             let Leadership { term, leader, .. } = *leadership.borrow_and_update();
             let leads = leader == Some(self.admin.shared.node);
-            // Without a leader there is none to suspect, so Raft's own timeout must start the election.
-            self.run_raft_timer(leader.is_none());
 
             // Never completes: only a change of leadership starts the next watch.
             let watch_leader = async {
@@ -67,8 +65,7 @@ impl Detector {
                 () = self.wait_for_silence() => "it is silent",
             };
 
-            // Raft's timeout is the fallback if the voters choose no successor.
-            self.run_raft_timer(true);
+            // This also starts Raft's timer, the fallback if the voters choose no successor.
             signs.suspect(term);
             tracing::info!(peer = %leader, term, evidence, "suspects the leader");
 
@@ -123,16 +120,7 @@ impl Detector {
             // A sleep counts for at most `step`, however long it really took.
             let age = Duration::from_nanos(shared.environment.clock.monotonic_ns().saturating_sub(heard_ns));
             silence = if was_heard { age.min(step) } else { silence + step };
-
-            // openraft's timer would count a pause of this process as silence, so it runs only during a suspicion.
-            self.run_raft_timer(false);
         }
-    }
-
-    /// Starts or stops openraft's timer, which wakes the node five times in a heartbeat. Only a node that may have to stand for
-    /// election needs it.
-    fn run_raft_timer(&self, runs: bool) {
-        self.admin.raft.runtime_config().tick(runs);
     }
 
     /// Returns when the answers of the voters make this node the successor. It asks them until Raft's own election is due, and

@@ -18,7 +18,7 @@ pub(crate) struct LastSigns {
     pub(crate) heard_ns: u64,
     /// Whether a stream from the leader has ended since.
     pub(crate) broken: bool,
-    /// The term whose leader this node has suspected since.
+    /// The term whose leader this node has suspected since. A leader suspects itself after a hand-over that no node took.
     pub(crate) suspected: Option<u64>,
     /// When the leader asked this node to take over. It may go on for a moment and be heard after that.
     pub(crate) handed_over_ns: Option<u64>,
@@ -60,6 +60,10 @@ impl Signs {
 
     pub(crate) fn get(&self) -> LastSigns {
         *self.0.borrow()
+    }
+
+    pub(crate) fn subscribe(&self) -> watch::Receiver<LastSigns> {
+        self.0.subscribe()
     }
 
     pub(crate) async fn wait_for(&self, condition: impl FnMut(&LastSigns) -> bool) {

@@ -1,7 +1,7 @@
 //! The leader's heartbeats. Entries are signs of life too, so a heartbeat is sent only when some follower has had no message for
 //! one interval.
 //!
-//! It replaces openraft's timer, which the failure detector stops on a leader.
+//! It replaces openraft's timer for heartbeats, which does not count entries.
 //!
 //! A leader that no majority answers falls silent for a while, so that followers who still hear it can elect another. openraft has
 //! that rule too, but counts a pause of this process as lack of answers, which would end every pause of all nodes in an election.

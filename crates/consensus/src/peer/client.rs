@@ -18,10 +18,9 @@ use openraft::network::{
     RaftNetworkFactory,
 };
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
-use store::Wal;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -32,27 +31,31 @@ use super::channels::{ConnectionPurpose, PeerClient};
 use super::convert;
 use super::pacing::{Follower, paced};
 use crate::leader::state::LeaderState;
-use crate::limits::{REOPEN_PAUSE, SNAPSHOT_INSTALL_TIMEOUT};
+use crate::limits::SNAPSHOT_INSTALL_TIMEOUT;
 use crate::shared::Shared;
 use crate::types::{Contact, LogId, TypeConfig, Vote};
 
-type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+type Appended = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// Creates connections for openraft. The channels behind them are shared and stay open.
 #[derive(Clone)]
 pub(crate) struct Network {
     shared: Arc<Shared>,
-    wal: Wal,
 }
 
 impl Network {
-    pub(crate) fn new(shared: Arc<Shared>, wal: Wal) -> Self {
-        Self { shared, wal }
+    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+        Self { shared }
     }
 
     fn connection(&self, target: u64, contact: &Contact, purpose: ConnectionPurpose) -> Connection {
-        let (shared, wal) = (self.shared.clone(), self.wal.clone());
-        Connection { shared, wal, target, address: contact.peer.clone(), purpose, heartbeats: None }
+        Connection {
+            shared: self.shared.clone(),
+            target,
+            address: contact.peer.clone(),
+            purpose,
+            heartbeats: None,
+        }
     }
 }
 
@@ -75,7 +78,6 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
 pub(crate) struct Connection {
     shared: Arc<Shared>,
-    wal: Wal,
     target: u64,
     address: String,
     /// The use for which openraft has created it. Unless that is entries, `stream_append` sends heartbeats.
@@ -107,7 +109,6 @@ impl Connection {
     }
 
     /// Sends one heartbeat. The stream is kept only after a success, so that no answer is taken for that of a later heartbeat.
-    /// openraft drops the call after one heartbeat interval.
     async fn heartbeat(&mut self, request: peer::AppendRequest) -> Appended {
         let (requests, mut responses) = match self.heartbeats.take() {
             Some((requests, responses)) => {
@@ -147,7 +148,11 @@ impl NetStreamAppend<TypeConfig> for Connection {
             });
             if self.purpose != ConnectionPurpose::Entries {
                 let request = requests.next().await.ok_or_else(|| unanswered("heartbeat"))?;
-                return Ok(Box::pin(stream::iter([self.heartbeat(request).await])) as BoxStream<'s, Appended>);
+
+                // openraft sends this peer no further heartbeat until the call has ended.
+                let answer = timeout(option.hard_ttl(), self.heartbeat(request)).await;
+                let answer = answer.unwrap_or_else(|_| Err(unanswered("heartbeat")));
+                return Ok(Box::pin(stream::iter([answer])) as BoxStream<'s, Appended>);
             }
             let sent_all = Arc::new(AtomicBool::new(false));
             let requests = then_last(requests, {
@@ -157,15 +162,6 @@ impl NetStreamAppend<TypeConfig> for Connection {
                     None
                 }
             });
-            // The entries after a purged one cannot be read any more, and openraft would request them for ever. At the
-            // second such request the stream breaks off, as if the peer had not answered, and openraft then decides to
-            // send a snapshot. One such request is allowed: while a snapshot is on its way, a commit index goes ahead
-            // of it.
-            let (wal, mut asked) = (self.wal.clone(), false);
-            let requests = requests.take_while(move |request| {
-                let asks = follows_on_purged(&wal, request);
-                std::future::ready(!(std::mem::replace(&mut asked, asks) && asks))
-            });
             let follower = watch::Sender::new(Follower::default());
             let LeaderState { long_pauses, awaited, .. } = &self.shared.as_leader;
             let requests =
@@ -174,16 +170,7 @@ impl NetStreamAppend<TypeConfig> for Connection {
             // A long-lived stream has no deadline of its own: keepalive breaks it when the peer is frozen. Only its
             // opening has a time limit.
             let opened = timeout(option.hard_ttl(), client.append(requests)).await;
-            let responses =
-                match opened.map_err(|_| unanswered("append")).and_then(|opened| opened.map_err(rpc_error)) {
-                    Ok(responses) => responses.into_inner(),
-                    Err(error) => {
-                        // openraft pauses when it next takes a request from `input`, which a refused connection never
-                        // reaches. Without this pause it would try again many thousand times a second.
-                        sleep(REOPEN_PAUSE).await;
-                        return Err(error);
-                    }
-                };
+            let responses = opened.map_err(|_| unanswered("append"))?.map_err(rpc_error)?.into_inner();
             let decode = move |response: Result<peer::AppendResponse, Status>| {
                 let response = response.map_err(rpc_error)?;
                 let is_unwatched = response.unwatched;
@@ -200,12 +187,6 @@ impl NetStreamAppend<TypeConfig> for Connection {
             Ok(Box::pin(then_last(responses.map(decode), stopped)) as BoxStream<'s, Appended>)
         })
     }
-}
-
-/// Returns whether this is the empty request that [`LogStore`](crate::storage::log_store::LogStore) causes for purged entries.
-fn follows_on_purged(wal: &Wal, request: &peer::AppendRequest) -> bool {
-    let previous = request.previous.as_ref().map_or(0, |id| id.index);
-    request.entries.is_empty() && wal.log_state().purged.is_some_and(|purged| previous < purged.index)
 }
 
 /// Appends the item that `last` returns, if any, to the end of the stream.

@@ -3,7 +3,7 @@
 //! A damaged or incomplete message is an error that names the fault. The receiver then refuses it, and openraft sends it again.
 
 use bytes::Bytes;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest};
 use openraft::raft::{VoteRequest, VoteResponse};
 use tonic::Status;
 use wire::peer;
@@ -69,27 +69,22 @@ pub(super) fn append_from_wire(
     })
 }
 
-pub(super) fn appended_to_wire(
-    result: StreamAppendResult<TypeConfig>,
-    unwatched: bool,
-) -> peer::AppendResponse {
+pub(super) fn appended_to_wire(result: AppendResult<TypeConfig>, unwatched: bool) -> peer::AppendResponse {
     use peer::append_response::Result as Appended;
     let result = match result {
         Ok(matching) => Appended::Matching(peer::Matching { id: matching.as_ref().map(id_to_wire) }),
-        Err(StreamAppendError::Conflict(id)) => Appended::Conflict(id_to_wire(&id)),
-        Err(StreamAppendError::HigherVote(vote)) => Appended::HigherVote(vote_to_wire(&vote)),
+        Err(AppendError::Conflict { log_id, hint: _ }) => Appended::Conflict(id_to_wire(&log_id)),
+        Err(AppendError::HigherVote(vote)) => Appended::HigherVote(vote_to_wire(&vote)),
     };
     peer::AppendResponse { result: Some(result), unwatched }
 }
 
-pub(super) fn appended_from_wire(
-    response: peer::AppendResponse,
-) -> Result<StreamAppendResult<TypeConfig>, Status> {
+pub(super) fn appended_from_wire(response: peer::AppendResponse) -> Result<AppendResult<TypeConfig>, Status> {
     use peer::append_response::Result as Appended;
     Ok(match response.result.ok_or_else(|| missing("result"))? {
         Appended::Matching(matching) => Ok(matching.id.map(id_from_wire)),
-        Appended::Conflict(id) => Err(StreamAppendError::Conflict(id_from_wire(id))),
-        Appended::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote_from_wire(Some(vote))?)),
+        Appended::Conflict(id) => Err(AppendError::Conflict { log_id: id_from_wire(id), hint: None }),
+        Appended::HigherVote(vote) => Err(AppendError::HigherVote(vote_from_wire(Some(vote))?)),
     })
 }
 
@@ -101,15 +96,23 @@ pub(super) fn vote_request_to_wire(
         route: Some(route),
         vote: Some(vote_to_wire(&request.vote)),
         last_log: request.last_log_id.as_ref().map(id_to_wire),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
-pub(super) fn vote_request_from_wire(request: peer::VoteRequest) -> Result<VoteRequest<TypeConfig>, Status> {
-    let last_log = request.last_log.map(id_from_wire);
-    let mut decoded = VoteRequest::new(vote_from_wire(request.vote)?, last_log);
-    decoded.leadership_transfer = request.leadership_transfer;
-    Ok(decoded)
+/// openraft names the leader that has allowed a transfer, and the wire has a flag. That leader is the one of the term before the
+/// candidate's. A term has one leader, so the voter's `own_vote` names it if the voter follows it, and only then does it matter.
+pub(super) fn vote_request_from_wire(
+    request: peer::VoteRequest,
+    own_vote: Vote,
+) -> Result<VoteRequest<TypeConfig>, Status> {
+    let vote = vote_from_wire(request.vote)?;
+    let follows_last_leader = stored_vote(&own_vote).term + 1 == stored_vote(&vote).term;
+    Ok(VoteRequest {
+        vote,
+        last_log_id: request.last_log.map(id_from_wire),
+        leadership_transfer_from: (request.leadership_transfer && follows_last_leader).then_some(own_vote),
+    })
 }
 
 pub(super) fn vote_response_to_wire(response: &VoteResponse<TypeConfig>) -> peer::VoteResponse {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use domain::{Command, NodeId};
 use futures_util::StreamExt;
 use observe::{Span, SpanKind, Trace};
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::base::BoxStream;
 use prost::Message;
 use store::Wal;
@@ -29,6 +30,7 @@ use crate::shared::Shared;
 use crate::storage::machine::decode_meta;
 use crate::storage::raft::Raft;
 use crate::storage::sealed::HistoryFiles;
+use crate::types::Vote;
 use crate::write::backlog::size;
 use crate::write::link;
 use crate::write::sequencer::Sequencer;
@@ -45,6 +47,12 @@ pub(crate) struct Peer {
     pub(crate) detector: Detector,
     pub(crate) sealed: Arc<HistoryFiles>,
     pub(crate) receiving: tokio::sync::Mutex<()>,
+}
+
+impl Peer {
+    fn own_vote(&self) -> Vote {
+        self.raft.metrics().borrow_watched().vote
+    }
 }
 
 /// Returns the other end of the connection of a request, and marks that connection as in use.
@@ -84,7 +92,7 @@ impl PeerService for Peer {
         let (remote, request) = (remote(&request), request.into_inner());
         self.shared.check(&remote, request.route.as_ref())?;
         self.shared.wait_looked_back().await;
-        let response = self.raft.vote(convert::vote_request_from_wire(request)?).await;
+        let response = self.raft.vote(convert::vote_request_from_wire(request, self.own_vote())?).await;
         let response = response.map_err(|error| Status::unavailable(error.to_string()))?;
         Ok(Response::new(convert::vote_response_to_wire(&response)))
     }
@@ -96,7 +104,7 @@ impl PeerService for Peer {
         let (remote, request) = (remote(&request), request.into_inner());
         self.shared.check(&remote, request.route.as_ref())?;
         self.shared.wait_looked_back().await;
-        let request = convert::vote_request_from_wire(request)?;
+        let request = convert::vote_request_from_wire(request, self.own_vote())?;
         let last_log_id = request.last_log_id;
         let response = self.raft.pre_vote(request).await;
         let response = response.map_err(|error| Status::unavailable(error.to_string()))?;

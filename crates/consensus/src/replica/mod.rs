@@ -241,7 +241,6 @@ impl Replica {
     /// here go on and are answered, through the new leader.
     pub async fn drain(&self) {
         self.shared.set_draining(true);
-        self.raft.runtime_config().elect(false);
         let leads = self.shared.leadership.borrow().leader == Some(self.shared.node);
         if leads && self.members().iter().filter(|member| member.voter).count() > 1 {
             let audit = Audit {

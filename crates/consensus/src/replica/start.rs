@@ -10,6 +10,7 @@ use crate::Error;
 use crate::admin::Admin;
 use crate::environment::{BoxFuture, Environment};
 use crate::failover::detector::Detector;
+use crate::failover::timer;
 use crate::health::withdrawal::Fault;
 use crate::health::{fault_check, progress, reach, voters, watchdog};
 use crate::leader::{disk_space, heartbeats, leadership, ticks, wall_clock};
@@ -99,7 +100,7 @@ impl Replica {
         if let Some((_, restored)) = &mut state_store {
             machine.track(restored.take());
         }
-        let network = Network::new(shared.clone(), wal.clone());
+        let network = Network::new(shared.clone());
         let log = LogStore::new(wal.clone());
         let raft = Raft::new(node.0, Arc::new(config), network, log, machine).await;
         let raft = raft.map_err(|fatal| Error::Raft(fatal.to_string()))?;
@@ -122,6 +123,7 @@ impl Replica {
         task("leadership", Box::pin(leadership::follow(shared.clone(), raft.clone(), sequencer.clone())));
         task("heartbeats", Box::pin(heartbeats::send(shared.clone(), raft.clone())));
         task("failure detector", Box::pin(Detector { admin: admin.clone(), wal: wal.clone() }.run()));
+        task("election timer", Box::pin(timer::switch(shared.clone(), raft.clone())));
         task("apply watchdog", Box::pin(watchdog::watch_apply(shared.clone(), raft.clone())));
         task("progress", Box::pin(progress::watch_progress(admin.clone(), wal.metrics())));
         task("reach", Box::pin(reach::watch_reach(shared.clone(), reads.clone())));

@@ -1,5 +1,5 @@
 //! Periodic maintenance of a node: purges the log below its snapshot, gives the log writer idle time, checks the free
-//! disk space, and keeps the node out of elections while its state is in doubt.
+//! disk space, and hands leadership over if that is low or the state is wrong.
 //!
 //! The log writer gets its idle time every 100 ms, and the disk and the log are checked every 2 s. An error is logged, and the
 //! next round tries again.
@@ -40,7 +40,6 @@ pub(crate) async fn keep_house(
         let has_leases = shared.next_end.borrow().is_some();
         wal.tick(if has_leases { LOG_TICKS_BETWEEN_ENTRIES } else { 1 });
         let out_of_service = shared.out_of_service();
-        raft.runtime_config().elect(!out_of_service && !shared.is_draining());
         if tick.is_multiple_of(SLOW_TICKS) {
             take_snapshot(&shared, &raft, &wal, &snapshots).await;
             let is_disk_low = look_at_disk(&admin, &wal);

@@ -70,12 +70,12 @@ impl RaftLogReader<TypeConfig> for LogStore {
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let (from, to) = self.clamp(&(start..end));
-        // Replication may request entries that were purged a moment ago: openraft delays a purge only for streams that
-        // it considers complete. openraft does not check where the entries begin, and a follower must not get a gap; an
-        // error would end this node. From an empty result openraft makes a request without entries, at which the stream
-        // to the peer breaks off.
-        let to = if from > start { from } else { to };
-        // Nothing is purged in between, because purges run on this thread, too.
+
+        // openraft purges nothing that a stream may still read. It does not check where the entries begin, though, and a follower
+        // must never get a gap.
+        if from > start {
+            return Err(io::Error::other(format!("replication requests entry {start}, which is purged")));
+        }
         self.read(from, to, REPLICATION_BYTES_MAX)
     }
 

@@ -123,7 +123,7 @@ impl Machine {
             EntryPayload::Normal(batch) => self.apply_batch(log_id, &batch.0, is_own)?,
             EntryPayload::Membership(membership) => {
                 let voters = membership.voter_ids().map(NodeId).collect();
-                let learners = membership.learner_ids().map(NodeId).collect();
+                let learners = membership.non_write_voter_ids().map(NodeId).collect();
                 let at = Position { index: log_id.index, offset: 0, term: *log_id.leader_id, stamp: None };
                 self.shared.state.write().apply(at, Command::harmless(Action::Members { voters, learners }));
                 self.membership = StoredMembership::new(Some(log_id), membership);

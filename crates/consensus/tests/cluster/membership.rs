@@ -184,15 +184,15 @@ async fn next_leader_finishes_promotion() {
     let leader = cluster.leader().await;
     let newcomer = add_learner(&mut cluster, leader).await;
     let others: Vec<u64> = cluster.nodes.keys().copied().filter(|id| *id != leader).collect();
-    let first_step = cluster.replica(leader).status().last_log + 2;
+    let change = cluster.replica(leader).status().last_log + 2;
     let replica = cluster.replica(leader).clone();
     let promotion =
         tokio::spawn(async move { replica.change(Change::Promote(NodeId(newcomer)), audit()).await });
-    // The first step of the change follows the audit record. It reaches every node, and the leader dies before it hears
+    // The change follows the audit record. It reaches every node, and the leader dies before it hears
     // so.
-    let has_first_step = |at: u64| cluster.replica(at).status().last_log >= first_step;
+    let has_change = |at: u64| cluster.replica(at).status().last_log >= change;
     for turn in 0.. {
-        if has_first_step(leader) {
+        if has_change(leader) {
             break;
         }
         assert!(turn < 100_000, "the change does not begin");
@@ -200,26 +200,24 @@ async fn next_leader_finishes_promotion() {
     }
     others.iter().for_each(|other| cluster.hold(*other, leader));
     let arrived = async {
-        while !others.iter().all(|other| has_first_step(*other)) {
+        while !others.iter().all(|other| has_change(*other)) {
             sleep(Duration::from_millis(1)).await;
         }
     };
-    timeout(Duration::from_secs(1), arrived).await.expect("the first step is everywhere");
-    assert!(cluster.replica(leader).status().committed < first_step);
+    timeout(Duration::from_secs(1), arrived).await.expect("the change is everywhere");
+    assert!(cluster.replica(leader).status().committed < change);
     cluster.kill(leader).await;
     promotion.abort();
     let is_voter = |at: u64| {
         let members = cluster.replica(at).members();
         members.iter().any(|member| member.id.0 == newcomer && member.voter)
     };
-    let successor = cluster.leader_among(&others).await;
-    assert!(!is_voter(successor), "between the two steps the old voters decide, too");
     let finished = async {
         while !others.iter().all(|other| is_voter(*other)) {
             sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(Duration::from_secs(5), finished).await.expect("the next leader takes the second step");
+    timeout(Duration::from_secs(5), finished).await.expect("the next leader commits the change");
 }
 
 #[tokio::test(start_paused = true)]
