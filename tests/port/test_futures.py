@@ -5,6 +5,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 
+import ccxt
 from desk import Port, eventually
 from futures import FuturesBot, FuturesScenario, Row
 from rest import TIMEOUT_S, Answer, Socket
@@ -94,6 +95,18 @@ class Requests(FuturesScenario):
     def test_exchanges_refusal_keeps_its_code(self) -> None:
         self.assert_refused(self.send("POST order", RESTING, price="60100"), -5022)
         self.assert_refused(self.send("POST algoOrder", STOP, quantity="0.002", triggerPrice="61000"), -2021)
+
+    def test_freqtrades_ccxt_knows_the_refusals(self) -> None:
+        self.port.holder.stop()
+        self.port = Port(self, self.desk, strategy="hedge", flags="--ttl 60s --preset freqtrade")
+
+        for request, params, error in (
+            ("POST algoOrder", STOP | {"quantity": "0.002", "triggerPrice": "61000"}, ccxt.OrderImmediatelyFillable),
+            ("POST order", RESTING | {"price": "60100"}, ccxt.InvalidOrder),
+        ):
+            status, body, _ = self.send(request, params)
+            with self.assertRaises(error):
+                ccxt.binanceusdm().handle_errors(status, "", f"http://{self.port.address}/", "POST", {}, json.dumps(body), body, {}, None)
 
     def test_stop_is_an_order_after_trigger(self) -> None:
         self.ok("POST order", MARKET)

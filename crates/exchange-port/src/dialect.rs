@@ -31,6 +31,8 @@ pub(crate) struct Dialect {
     pub(crate) stream_target: fn(&Uri, &str) -> Result<Option<Target>, Refusal>,
     /// The entries of ccxt's `urls.api.ws` for these streams.
     pub(crate) ccxt_streams: &'static [&'static str],
+    /// Returns a refusal in the form that ccxt understands at the port's URL.
+    pub(crate) ccxt_refusal: fn(Refusal) -> Refusal,
 
     /// Whether the bot also sees the external orders that count for its strategy, such as liquidations.
     pub(crate) shows_external_orders: bool,

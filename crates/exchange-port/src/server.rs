@@ -24,6 +24,7 @@ use crate::Port;
 use crate::key::Proof;
 use crate::limits::{ANSWER_TIMEOUT, BACKGROUND_PAUSE, CONNECTIONS_MAX, IDLE_MAX, REQUEST_BYTES_MAX};
 use crate::params::Params;
+use crate::preset::Preset;
 use crate::refusal::Refusal;
 use crate::routes::{self, Reply};
 use crate::socket;
@@ -84,6 +85,9 @@ async fn answer(port: &Arc<Port>, request: Request<Incoming>, permit: Permit) ->
         Ok(answer) => Ok(answer),
         Err(refusal) => {
             routes::log(&name.replace(&port.key.listen_key, "KEY"), &refusal);
+
+            let is_ccxt = port.settings.preset == Some(Preset::Freqtrade);
+            let refusal = if is_ccxt { (port.dialect.ccxt_refusal)(refusal) } else { refusal };
             Ok(json(RawAnswer {
                 status: refusal.status,
                 body: refusal.body().to_string().into(),

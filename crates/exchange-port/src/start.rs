@@ -23,7 +23,7 @@ use crate::disowned::Disowned;
 use crate::key::Key;
 use crate::limits::{BACKGROUND_PAUSE, START_TIMEOUT};
 use crate::place::Placements;
-use crate::preset::Access;
+use crate::preset::{Access, Preset};
 use crate::public::Exchange;
 use crate::traffic::Traffic;
 use crate::view::View;
@@ -39,6 +39,7 @@ pub struct Settings {
     pub trader: String,
     /// Whether a Spot port shows only the strategy's part of the coins that it trades.
     pub own_balances: bool,
+    pub preset: Option<Preset>,
     /// The gRPC endpoints of all nodes.
     pub endpoints: Vec<String>,
     pub options: ConnectOptions,

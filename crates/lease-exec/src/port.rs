@@ -61,7 +61,6 @@ enum Bot {
 pub(crate) struct BoundPort {
     listener: TcpListener,
     settings: Settings,
-    preset: Option<Preset>,
 }
 
 impl PortFlags {
@@ -94,16 +93,16 @@ impl PortFlags {
             algorithm,
             trader,
             own_balances: self.own_balances,
+            preset: self.preset.map(|bot| match bot {
+                Bot::Freqtrade => Preset::Freqtrade,
+                Bot::Nautilus => Preset::Nautilus,
+            }),
             endpoints: endpoints.to_vec(),
             options: options.clone(),
             exchange: self.exchange_url.clone(),
             connect: self.network()?,
         };
-        let preset = self.preset.map(|bot| match bot {
-            Bot::Freqtrade => Preset::Freqtrade,
-            Bot::Nautilus => Preset::Nautilus,
-        });
-        Ok(Some(BoundPort { listener, settings, preset }))
+        Ok(Some(BoundPort { listener, settings }))
     }
 
     pub(crate) fn is_for_freqtrade(&self) -> bool {
@@ -149,8 +148,9 @@ impl BoundPort {
 
     /// Starts the port, and returns the variables for the bot.
     pub(crate) async fn start(self, grant: Grant) -> Result<Vec<(String, String)>, Failure> {
+        let preset = self.settings.preset;
         let access = self.settings.start(self.listener, grant).await.map_err(failure)?;
-        Ok(access.environment(self.preset))
+        Ok(access.environment(preset))
     }
 }
 

@@ -35,6 +35,7 @@ pub(crate) static DIALECT: Dialect = Dialect {
     socket_path: "/ws-api/v3",
     session_methods: &["session.", "userDataStream."],
     stream_target: |uri, listen_key| Ok(Target::parse(uri.path(), uri.query(), listen_key)),
+    ccxt_refusal: |refusal| refusal,
     ccxt_streams: &["spot"],
 
     shows_external_orders: false,

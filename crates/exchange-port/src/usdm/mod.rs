@@ -17,6 +17,7 @@ mod account;
 mod amend;
 mod batch;
 mod cancel;
+mod ccxt;
 mod changes;
 mod json;
 mod place;
@@ -43,6 +44,7 @@ pub(crate) static DIALECT: Dialect = Dialect {
     stream_target: streams::target,
     // Older versions of ccxt have the second name.
     ccxt_streams: &["linear", "future"],
+    ccxt_refusal: ccxt::translate,
 
     // The exchange has one position in a symbol, so its owner must see every order that changes it.
     shows_external_orders: true,
