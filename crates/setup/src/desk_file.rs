@@ -30,6 +30,8 @@ pub(crate) const MANUAL: &str = "manual";
 const PROTECTION: &str =
     "protect_positions = true            # no switch, mode or breaker costs a position its stop\n";
 
+const STANDBY: &str = "standbys_min = 1                    # a missing standby is a problem\n";
+
 /// The first limits of a symbol, as multiples of the exchange's smallest notional. That scales them to any quote asset.
 const LIMIT_FACTORS: [(&str, &str, &str); 3] = [
     ("notional_max", "20", "in one order"),
@@ -163,8 +165,22 @@ impl DeskFile {
 
     /// Adds the strategy of a bot, whose lease has the same name.
     pub(crate) fn add_bot(&mut self, name: &str, account: &str) -> Result<()> {
-        let standby = "standbys_min = 1                    # a missing standby is a problem\n";
-        self.append(&format!("\n{}{standby}", strategy(name, account)))
+        self.append(&format!("\n{}{STANDBY}", strategy(name, account)))
+    }
+
+    /// Asks for a standby of a strategy that was written before it had a bot, as the owner of a futures account is. Returns false if
+    /// its table has been edited since.
+    pub(crate) fn add_standby(&mut self, name: &str, account: &str) -> Result<bool> {
+        let table = strategy(name, account);
+        let lacks_standby = self.strategy(name).is_some_and(|strategy| strategy.standbys_min == 0);
+        let text = self.text.replacen(&table, &format!("{table}{STANDBY}"), 1);
+
+        // A file that says `standbys_min = 0` would have the key twice.
+        let is_added = lacks_standby && text != self.text && parse(&text).is_ok();
+        if is_added {
+            self.replace(text)?;
+        }
+        Ok(is_added)
     }
 
     /// Turns `protect_positions` of the strategy that was just added into a comment, for a cluster that would refuse the key. Returns

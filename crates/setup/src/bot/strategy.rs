@@ -17,7 +17,7 @@ pub(super) struct Strategy<'a> {
     folder: &'a Folder,
     client: &'a Client,
     bot: &'a Bot,
-    /// The extended file and the change of the desk; `None` if the cluster has the strategy.
+    /// The extended file and the change of the desk; `None` if the cluster has the strategy as it should be.
     change: Option<(DeskFile, v1::ApplyRequest)>,
     /// The note that the strategy is not protected yet.
     postponed: Option<String>,
@@ -50,20 +50,26 @@ impl<'a> Strategy<'a> {
         for strategy in desk.strategies.iter().chain(file.strategies()) {
             check_beside(strategy, bot)?;
         }
-        if desk.strategies.iter().any(|strategy| strategy.id == bot.name) {
-            return Ok(Self { folder, client, bot, change: None, postponed: None });
-        }
 
         let mut postponed = None;
-        if file.strategy(&bot.name).is_none() {
+        let has_new_standby = file.add_standby(&bot.name, &bot.account)?;
+        if let Some(strategy) = desk.strategies.iter_mut().find(|strategy| strategy.id == bot.name) {
+            if !has_new_standby {
+                return Ok(Self { folder, client, bot, change: None, postponed });
+            }
+            strategy.standbys_min = 1;
+        } else if file.strategy(&bot.name).is_none() {
             file.add_bot(&bot.name, &bot.account)?;
             if !client.has_level(domain::level::PROTECTION.0).await.map_err(Failure::from)? {
                 postponed = Some(file.postpone_protection()?);
             }
         }
 
-        check_owner(&desk, &file, bot)?;
-        desk.strategies.extend(file.strategy(&bot.name).cloned());
+        if !desk.strategies.iter().any(|strategy| strategy.id == bot.name) {
+            check_owner(&desk, &file, bot)?;
+            desk.strategies.extend(file.strategy(&bot.name).cloned());
+        }
+
         let request = v1::ApplyRequest {
             configuration: Some(desk),
             dry_run: true,
