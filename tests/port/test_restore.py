@@ -16,9 +16,9 @@ class Spot(unittest.TestCase):
     id_field = "orderId"
     stop = SPOT_STOP
 
-    def test_cancel_under_the_lost_id(self):
-        desk = SecuredDesk(self, self.product)
-        port = Port(self, desk, strategy=desk.strategy, **desk.bot_login)
+    def setUp(self):
+        self.desk = desk = SecuredDesk(self, self.product)
+        port = self.start_bot()
 
         # The limits refuse an order until the leader has a price.
         eventually(lambda: port.ok(f"POST {self.orders}", BUY))
@@ -26,14 +26,21 @@ class Spot(unittest.TestCase):
         desk.run("backup run backups")
 
         placed = port.ok(f"POST {self.stops}", self.stop, symbol=SYMBOL, side="SELL")
-        lost = {"symbol": SYMBOL, self.id_field: placed[self.id_field]}
+        self.lost = {"symbol": SYMBOL, self.id_field: placed[self.id_field]}
         port.holder.stop()
-
         desk.destroy(*HOSTS)
-        desk.start(*HOSTS)
-        desk.retry("backup restore backups --reason test --yes")
-        desk.wait_until_reconciled()
-        port = Port(self, desk, strategy=desk.strategy, **desk.bot_login)
+
+    def start_bot(self):
+        return Port(self, self.desk, strategy=self.desk.strategy, **self.desk.bot_login)
+
+    def restore(self):
+        self.desk.start(*HOSTS)
+        self.desk.retry("backup restore backups --reason test --yes")
+        self.desk.wait_until_reconciled()
+        return self.start_bot()
+
+    def test_cancel_under_the_lost_id(self):
+        desk, lost, port = self.desk, self.lost, self.restore()
         self.assertEqual(port.ok(f"GET {self.stops}", lost)[self.id_field], lost[self.id_field])
 
         # The restore has engaged a kill switch, so the bot could not replace the stop.
@@ -51,6 +58,20 @@ class Futures(Spot):
     orders, stops = "/fapi/v1/order", "/fapi/v1/algoOrder"
     id_field = "algoId"
     stop = FUTURES_STOP
+
+    def test_stop_triggers_before_the_restore(self):
+        self.desk.market.move_to(58_000)
+        port = self.restore()
+
+        stop = port.ok("GET /fapi/v1/algoOrder", self.lost)
+        self.assertEqual(stop["algoStatus"], "FINISHED")
+
+        order = {"symbol": SYMBOL, "orderId": stop["actualOrderId"]}
+        self.assertEqual(port.ok("GET /fapi/v1/order", order)["status"], "FILLED")
+        self.assertEqual([float(trade["qty"]) for trade in port.ok("GET /fapi/v1/userTrades", order)], [0.001])
+
+        # `setup account` has written the strategy, and `setup bot` has asked for its standby.
+        eventually(lambda: "standbys_missing" in self.desk.command("status").stdout)
 
 
 if __name__ == "__main__":

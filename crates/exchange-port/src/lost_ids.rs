@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use tenure_client::v1;
 use tenure_client::v1::get_order_request::Which;
+use tenure_client::v1::{self, OrderType};
 use tokio::time::{sleep, timeout_at};
 
 use crate::Port;
@@ -47,7 +47,8 @@ impl Port {
         let mut orders = self.list_page(&request, deadline).await?.orders.into_iter();
 
         let found = orders.find(|order| has_flag(order, "restored") && lost_id(order) == Some(id));
-        Ok(found.and_then(Restored::of).filter(|restored| selector.selects(&restored.order)))
+        let forms = found.into_iter().flat_map(|order| [order.clone(), as_triggered_stop(order)]);
+        Ok(forms.filter_map(Restored::of).find(|restored| selector.selects(&restored.order)))
     }
 
     /// Cancels the restored order that had the selector's id, and returns it once the exchange has confirmed that.
@@ -86,6 +87,13 @@ impl Restored {
         let order = Order::of(v1::Order { order_id: lost_id(&order)?, ..order })?;
         Some(Self { new_id, order: Arc::new(order) })
     }
+}
+
+/// A stop on futures that has triggered before the restore is found only as its order. The bot still asks for the stop.
+fn as_triggered_stop(order: v1::Order) -> v1::Order {
+    let kind = if order.price.is_some() { OrderType::StopLossLimit } else { OrderType::StopLoss };
+    let stop_price = order.average_price.clone().or(order.price.clone());
+    v1::Order { r#type: kind.into(), stop_price, ..order }
 }
 
 fn lost_id(order: &v1::Order) -> Option<u64> {

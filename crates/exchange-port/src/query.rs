@@ -155,7 +155,10 @@ impl Port {
             Some(id) => {
                 let selector =
                     Selector { symbol: Some(symbol), id: Some(id), name: None, is_shown: |_| true };
-                Vec::from_iter(self.find(&selector, deadline).await?)
+                match self.find(&selector, deadline).await? {
+                    Some(order) => vec![order],
+                    None => Vec::from_iter(self.find_restored(&selector, deadline).await?.map(|it| it.order)),
+                }
             }
             None if is_within_view => self.view.list(Some(symbol), |order| !order.fills.is_empty()),
             // An order can be filled long after its submission, so the range does not narrow the search.
