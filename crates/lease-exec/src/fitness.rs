@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use exchange_port::Settings;
 use rustix::fs::Access;
-use state_file::{Error, Readiness, StateFiles};
+use state_file::{Error, StateFiles};
 use tenure_client::{Client, v1};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -18,7 +18,7 @@ pub(crate) struct Fitness {
     /// The reason why the program cannot be executed. The machine still takes a free lease, and then ends with 126 or 127.
     pub(crate) program_fault: Option<String>,
     /// With `Err`, the machine cannot put the right state in place, and never takes the lease.
-    pub(crate) files: Result<Readiness, String>,
+    pub(crate) files: Result<(), String>,
     pub(crate) reaches_exchange: bool,
 }
 
@@ -76,10 +76,10 @@ impl Needs<'_> {
         }
     }
 
-    async fn check_files(&self) -> Result<Readiness, Error> {
+    async fn check_files(&self) -> Result<(), Error> {
         match self.files {
             Some(files) => files.check(self.client).await,
-            None => Ok(Readiness::Ready),
+            None => Ok(()),
         }
     }
 }

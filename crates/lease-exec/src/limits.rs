@@ -59,6 +59,3 @@ pub(crate) const LAST_SAVE_WITHIN: Duration = Duration::from_secs(30);
 
 /// Interval at which a standby checks that it could start.
 pub(crate) const FITNESS_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Time for which a machine leaves a free lease to others, if it would start from a version that a restore has brought back.
-pub(crate) const OUTDATED_WAIT: Duration = Duration::from_secs(5);

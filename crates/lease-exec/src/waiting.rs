@@ -8,13 +8,12 @@ use std::time::{Duration, SystemTime};
 
 use cli_common::failure::{Exit, Failure};
 use rustix::process::Signal;
-use state_file::Readiness;
 use tenure_client::{Acquisition, BootTime, Client, Error, LeaseGuard, LeaseOptions, v1};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::fitness::{Fitness, Needs};
-use crate::limits::{LAST_ANSWER_WITHIN, OUTDATED_WAIT, PAUSE_AFTER_ERROR, RELEASE_WITHIN};
+use crate::limits::{LAST_ANSWER_WITHIN, PAUSE_AFTER_ERROR, RELEASE_WITHIN};
 use crate::stop_signals::StopSignals;
 use crate::{Exec, LOG_TARGET};
 
@@ -92,17 +91,8 @@ impl Waiter<'_> {
 
     /// Requests the lease once, if this machine could put its state in place.
     async fn attempt(&self, stops: &mut StopSignals) -> Result<Result<Grant, Obstacle>, Failure> {
-        let files = self.fitness.borrow().files.clone();
-        match files {
-            Ok(Readiness::Ready) => {}
-            Ok(Readiness::FromBackup) => {
-                let give_precedence = async {
-                    sleep(OUTDATED_WAIT).await;
-                    Ok(())
-                };
-                unless_stopped(self.exec, stops, give_precedence).await?;
-            }
-            Err(why) => return Ok(Err(Obstacle::Unfit(why))),
+        if let Err(why) = self.fitness.borrow().files.clone() {
+            return Ok(Err(Obstacle::Unfit(why)));
         }
 
         let sent = SystemTime::now();

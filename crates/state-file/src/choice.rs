@@ -23,7 +23,7 @@ pub(crate) enum Doubt {
     UnknownFile,
     /// No file exists, and a bot without one would not know its position.
     NoFile,
-    /// A restore has taken a newer version from the cluster. Only its holder's machine still has it.
+    /// The cluster's version is that of a backup. Only the last holder's machine knows whether there is a newer one.
     Outdated,
 }
 
@@ -44,14 +44,15 @@ pub(crate) fn choose(
         return Err(Doubt::Outdated);
     }
 
+    let own_token = marker.zip(head).filter(|(marker, head)| marker.lineage == head.lineage);
+    let own_token = own_token.map(|(marker, _)| marker.token);
     match (has_file, head) {
-        (true, Some(head)) => match marker.filter(|marker| marker.lineage == head.lineage) {
-            Some(marker) if marker.token >= head.token => Ok(Choice::Local),
-            Some(_) => Ok(Choice::Cluster),
-            None => Err(Doubt::UnknownFile),
-        },
+        (true, Some(_)) if own_token.is_none() => Err(Doubt::UnknownFile),
+        (true, Some(head)) if own_token >= Some(head.token) => Ok(Choice::Local),
         (true, None) => Ok(Choice::Local),
-        (false, Some(_)) => Ok(Choice::Cluster),
+        // With the version of a backup, the bot would repeat the trades since then.
+        (_, Some(head)) if head.token < token_min && own_token < Some(head.token) => Err(Doubt::Outdated),
+        (_, Some(_)) => Ok(Choice::Cluster),
         (false, None) if has_position && !marker.is_some_and(|marker| marker.may_be_absent) => {
             Err(Doubt::NoFile)
         }
@@ -72,23 +73,34 @@ mod tests {
     fn local_file_must_continue_the_version() {
         let contents = Contents { bytes: Vec::new(), is_database: false, mode: 0o600 };
         let head = Upload::plan("file", None, &contents, ("first", 20)).head;
-        let with = |marker: Option<Marker>| {
+        let choice = |has_file, marker: Option<Marker>, token_min| {
             choose(Facts {
-                has_file: true,
+                has_file,
                 marker: marker.as_ref(),
                 head: Some(&head),
                 has_position: false,
-                token_min: 100,
+                token_min,
             })
         };
-        let having_seen = |newest_seen| with(Some(Marker { newest_seen, ..marker("first", 10) }));
+        let with = |marker| choice(true, marker, 0);
+        let after_restore = |has_file, marker| choice(has_file, marker, 100);
 
         assert_eq!(with(Some(marker("first", 20))), Ok(Choice::Local), "a restart on the same machine");
         assert_eq!(with(Some(marker("first", 30))), Ok(Choice::Local), "a restore of the cluster");
         assert_eq!(with(Some(marker("first", 10))), Ok(Choice::Cluster), "a later holder has overtaken it");
         assert_eq!(with(Some(marker("other", 30))), Err(Doubt::UnknownFile));
         assert_eq!(with(None), Err(Doubt::UnknownFile));
-        assert_eq!([having_seen(20), having_seen(30)], [Ok(Choice::Cluster), Err(Doubt::Outdated)]);
+
+        let overtaken_since = Marker { newest_seen: 30, ..marker("first", 20) };
+        assert_eq!(after_restore(true, Some(marker("first", 20))), Ok(Choice::Local), "the last holder");
+        assert_eq!(after_restore(true, Some(overtaken_since)), Err(Doubt::Outdated));
+        assert_eq!(after_restore(true, Some(marker("first", 10))), Err(Doubt::Outdated));
+        assert_eq!(after_restore(false, None), Err(Doubt::Outdated), "a standby that has only waited");
+        assert_eq!(
+            after_restore(false, Some(marker("first", 20))),
+            Ok(Choice::Cluster),
+            "an operator's choice"
+        );
     }
 
     #[test]

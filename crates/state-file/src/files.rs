@@ -21,14 +21,6 @@ pub struct StateFiles {
     files: Vec<LocalFile>,
 }
 
-/// The condition of a machine that can put its state files in place.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Readiness {
-    Ready,
-    /// Its bot would start with the version of a backup. The last holder may have a newer one, and should go first.
-    FromBackup,
-}
-
 impl StateFiles {
     pub fn new(lease: &str, paths: &[PathBuf]) -> Result<Self, Error> {
         let files = paths.iter().map(|path| LocalFile::new(path)).collect::<Result<Vec<_>, _>>()?;
@@ -44,9 +36,8 @@ impl StateFiles {
     }
 
     /// Checks that this machine could put the right files in place. It changes no file, and reads no blocks.
-    pub async fn check(&self, client: &Client) -> Result<Readiness, Error> {
+    pub async fn check(&self, client: &Client) -> Result<(), Error> {
         let heads = self.read_heads(client).await?;
-        let mut readiness = Readiness::Ready;
         let mut bytes = 0;
 
         for file in &self.files {
@@ -60,9 +51,6 @@ impl StateFiles {
                 Some(head) => {
                     file.check_room(head.length)?;
                     bytes += head.length;
-                    if head.token < heads.token_min {
-                        readiness = Readiness::FromBackup;
-                    }
                 }
                 None => {
                     file.check_room(0)?;
@@ -74,7 +62,7 @@ impl StateFiles {
                 return Err(Error::TooLarge { path: file.path.clone(), bytes });
             }
         }
-        Ok(readiness)
+        Ok(())
     }
 
     /// Records an operator's decision for each file. The contents that were not chosen are kept aside. No bot may run on the files.
@@ -208,7 +196,7 @@ impl StateFiles {
                 "empty",
             ),
             Doubt::Outdated => (
-                "a restore has taken a newer version from the cluster, so the machine of the last holder must start, unless that is lost",
+                "a restore may have taken a newer version from the cluster, so the machine of the last holder must start; if that is lost, close the trades since the backup, which this bot would repeat",
                 "cluster|local|empty",
             ),
         };

@@ -31,6 +31,6 @@ mod version;
 
 pub use choice::Choice;
 pub use error::Error;
-pub use files::{Readiness, StateFiles};
+pub use files::StateFiles;
 pub use saver::{BotEnd, Saver};
 pub use version::adopt;
