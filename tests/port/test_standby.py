@@ -172,6 +172,16 @@ class TakeOver(StandbyTest):
         self.assertEqual([orders[old]["status"], orders[new]["status"]], ["CANCELED", "OPEN"])
         self.assertEqual(self.problems("orders_unclaimed"), [])
 
+    def test_bot_ends_between_two_stops(self):
+        bot = self.start("a")
+        self.trade(bot)
+        bot.ask(f"cancel {bot.ask('send_stop 58000')['orderId']}")
+        self.assertEqual(self.problems("stop_lost"), [])
+
+        bot.stop()
+        (problem,) = self.problems("stop_lost")
+        self.assertIn("has ended before it placed the next", problem["what"])
+
     def test_unsaved_fill_stops_entries(self):
         first = self.start("a")
         self.trade(first)
@@ -184,6 +194,11 @@ class TakeOver(StandbyTest):
 
         (problem,) = self.problems("orders_unclaimed")
         self.assertEqual(problem["severity"], "critical")
+        self.assertIn("--flatten", problem["next"])
+        self.desk.command(problem["next"].removeprefix("tenure "), "--yes")
+        self.desk.run(f"kill-switch release --scope strategy:{self.name} --reason test")
+
+        (problem,) = self.problems("orders_unclaimed")
         self.follow_advice(problem)
         self.assertEqual(self.problems("orders_unclaimed"), [])
         self.trade(second)

@@ -213,6 +213,17 @@ class Spot(Machines):
 
         self.close_trade()
 
+    def test_market_passes_the_next_stop(self) -> None:
+        """The holder dies after the cancel of its stop, and the market falls. The successor's stop is refused, so it must sell."""
+        standby = self.start_standby()
+        held = self.market.books().position
+        self.kill_during_order(self.move_market, "DELETE", "pending_cancel")
+        eventually(lambda: not self.market.stops())
+        self.market.move_to(int(self.market.price * Decimal("0.95")))
+
+        eventually(standby.has_turned)
+        self.await_flat(held)
+
     def test_restore(self) -> None:
         """The backup has the first holder's database. Its successor has moved the stop since, and only it may go on."""
         standby = self.start_standby()
@@ -232,7 +243,7 @@ class Spot(Machines):
         self.desk.run("kill-switch release --reason trial")
 
         Machine(self, standby.name)
-        self.assertIn("a restore has taken a newer version", eventually(lambda: self.lease()["standbys"][0]["unfit"]))
+        self.assertIn("a restore may have taken a newer version", eventually(lambda: self.lease()["standbys"][0]["unfit"]))
         self.holder = Machine(self, self.holder.name)
         eventually(self.holder.has_turned)
         eventually(lambda: self.lease()["standbys"] == [{"holder": standby.name}])
@@ -263,14 +274,14 @@ class Spot(Machines):
             self.kill_leader()
         yield
 
-    def kill_during_order(self, provoke: Callable[[], None]) -> None:
-        """Kills the holder's machine while its next order is on the way to the exchange."""
+    def kill_during_order(self, provoke: Callable[[], None], method: str = "POST", status: str = "submitting") -> None:
+        """Kills the holder's machine while its next order or cancel is on the way to the exchange."""
         self.holder.finish_turn()
-        late = {"on": "request", "match": {"method": "POST"}, "count": None, "do": {"delay": {"before_ms": ORDER_DELAY_MS}}}
+        late = {"on": "request", "match": {"method": method}, "count": None, "do": {"delay": {"before_ms": ORDER_DELAY_MS}}}
         http("POST", CONTROL_PORT, "faults", {"faults": [late]})
 
         provoke()
-        eventually(lambda: self.desk.run("order list --status submitting")[0])
+        eventually(lambda: self.desk.run(f"order list --status {status}")[0])
         self.holder.holder.kill_machine()
         http("DELETE", CONTROL_PORT, "faults")
 
@@ -279,10 +290,10 @@ class Spot(Machines):
         eventually(lambda: "of the previous bot is unclaimed" in self.holder.holder.log.read_text())
         self.assertEqual(self.purchases(), self.wanted["entries"] + self.undone_entries)
 
-        held, scope = self.market.books().position, f"--scope strategy:{self.desk.strategy} --reason trial"
-        self.desk.command(f"kill-switch engage {scope} --flatten --yes")
+        held, (problem,) = self.market.books().position, self.unclaimed()
+        self.desk.command(f"{problem['next'].removeprefix('tenure ')} --yes")
         self.await_flat(held)
-        self.desk.run(f"kill-switch release {scope}")
+        self.desk.run(f"kill-switch release --scope strategy:{self.desk.strategy} --reason trial")
         self.undone_entries += 1
 
 

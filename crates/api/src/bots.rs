@@ -42,6 +42,8 @@ pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> 
 fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingNote {
     let cancel = format!("tenure order cancel {id} --force --reason WHY");
     let acknowledge = format!("tenure order acknowledge {id} --reason WHY");
+    let strategy = position.holder.strategy().map_or("", |strategy| strategy.as_str());
+
     let (effect, next) = match state.orders().get(id).filter(|order| order.is_open()) {
         Some(order) if !state.gives_needed_cover(order) => ("is open", cancel),
         Some(stop) if state.leaves_room_for_successor(stop) => (
@@ -54,7 +56,12 @@ fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingN
             "is the stop of its position, and locks the coins that the successor needs for its own",
             format!("make sure that the successor runs, and places a stop after: {cancel}"),
         ),
-        None => ("has traded; tell the bot of it, or undo the trade", acknowledge),
+        // After an acknowledgement alone the successor would enter again, and this part would never get a stop.
+        None if state.is_entry_without_stop(id, position) => (
+            "has traded, and the position lacks a stop; close it, or enter the trade in the bot's records and acknowledge the order",
+            format!("tenure kill-switch engage --scope strategy:{strategy} --flatten --reason WHY"),
+        ),
+        None => ("has traded; tell the bot of it, unless the trade is undone", acknowledge),
     };
     let what = format!(
         "the bot of {} has ended before it saved order {id}, so its successor may not know it, and only exits pass there; the order {effect}",

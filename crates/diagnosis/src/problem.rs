@@ -176,7 +176,7 @@ codes! {
         BotCutOff => "bot_cut_off",
         /// A bot has ended before its state files held an order. Only exits of its strategy pass in that symbol.
         /// * Severity: critical
-        /// * Next: Cancel or acknowledge the order. See docs/state.md#unclaimed-orders.
+        /// * Next: Follow its `next`: the order may be the only stop of a position. See docs/state.md#unclaimed-orders.
         OrdersUnclaimed => "orders_unclaimed",
         /// The state files of a bot cannot be saved. Only its exits pass.
         /// * Next: Remove the cause. See docs/state.md#state-files.

@@ -50,6 +50,9 @@ class Bot:
     def send_stop(self, price):
         return self.port.send("POST order", STOP, stopPrice=price).body
 
+    def cancel(self, order_id):
+        return self.port.ok("DELETE order", symbol="BTCUSDT", orderId=order_id)
+
     def time_orders(self, count, after_change=None):
         """Returns the milliseconds that each order takes. They expire at once, and leave nothing."""
         times = []

@@ -129,6 +129,13 @@ impl State {
         unclaimed.map(|(id, order)| (*id, &order.position))
     }
 
+    /// Returns whether an order has added to a position of which a part has no cover. One that is archived may have.
+    pub fn is_entry_without_stop(&self, id: OrderId, position: &PositionKey) -> bool {
+        let closing_side = self.desk().closing_side(position);
+        let is_exit = self.orders.get(id).is_some_and(|order| order.side() == Some(closing_side));
+        !is_exit && !self.is_dust(position, self.cover(position).uncovered)
+    }
+
     pub(super) fn is_unclaimed(&self, id: OrderId) -> bool {
         self.unclaimed_orders().any(|(unclaimed, _)| unclaimed == id)
     }
