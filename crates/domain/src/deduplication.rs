@@ -8,8 +8,8 @@
 //! * Every id in the table belongs to a command that ran, and its row has the outcome.
 //! * A row stays until no copy of its command can still be applied. A node's own command: until its `valid_until`. A client's:
 //!   for [`CLIENT_OUTCOME_MS`] after it ran, because the client retries for 30 s and a copy is valid for 10 s.
-//! * The row of a command that set a switch is *lasting*: a frozen or cut-off node can hold a copy for any time. The newest
-//!   [`LASTING_OUTCOMES_MAX`] of them do not expire. They are in `lasting`, and all other rows in `by_end`.
+//! * The row of a command that set a switch, or of a take-over, is *lasting*: a frozen or cut-off node can hold a copy for any time. The
+//!   newest [`LASTING_OUTCOMES_MAX`] of each kind do not expire. They are in `lasting`, and all other rows in `by_end`.
 //! * `bytes` is the sum of [`StoredOutcome::bytes`] over all rows.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,6 +42,11 @@ impl StoredOutcome {
         OUTCOME_BYTES + self.answer.value_bytes()
     }
 
+    /// Returns 1 for the outcome of a take-over, and 0 for that of a switch.
+    fn lasting_kind(&self) -> usize {
+        usize::from(matches!(self.answer, Answer::Lease { .. }))
+    }
+
     /// Whether the outcome belongs to another request. A retry can span the raise of the feature level, so a missing fingerprint
     /// matches any.
     pub(crate) fn is_of_other_request(&self, fingerprint: Option<Fingerprint>) -> bool {
@@ -55,7 +60,8 @@ pub(crate) struct DeduplicationTable {
     rows: Slab<(RequestId, StoredOutcome)>,
     by_id: BTreeMap<RequestId, RowId>,
     by_end: BTreeSet<(LogTime, RowId)>,
-    lasting: BTreeSet<(Serial, RequestId)>,
+    /// By [`StoredOutcome::lasting_kind`], so that no bot's take-overs push out the commands of operators.
+    lasting: [BTreeSet<(Serial, RequestId)>; 2],
     bytes: usize,
     sum: Sum,
     pub(crate) touched: ChangeTracker<RequestId>,
@@ -105,13 +111,12 @@ impl DeduplicationTable {
             RequestId::Client(_) => now.plus_ms(CLIENT_OUTCOME_MS).max(once.valid_until),
             RequestId::Node { .. } => once.valid_until,
         };
-        self.insert(
-            once.id,
-            StoredOutcome { made, answer, until, fingerprint: once.fingerprint, is_lasting },
-        );
+        let outcome = StoredOutcome { made, answer, until, fingerprint: once.fingerprint, is_lasting };
+        let kind = outcome.lasting_kind();
+        self.insert(once.id, outcome);
 
-        if self.lasting.len() > LASTING_OUTCOMES_MAX
-            && let Some(&(_, oldest)) = self.lasting.first()
+        if self.lasting[kind].len() > LASTING_OUTCOMES_MAX
+            && let Some(&(_, oldest)) = self.lasting[kind].first()
         {
             // Its client may still retry, so it expires like any other row.
             let outcome = self.get(oldest).expect("each lasting id has a row").clone();
@@ -125,12 +130,13 @@ impl DeduplicationTable {
         self.sum.add(row(id, &remembered));
         self.bytes += remembered.bytes();
         let StoredOutcome { made, until, is_lasting, .. } = remembered;
+        let lasting_kind = remembered.lasting_kind();
 
         // Rows that stay longer are on separate boards, so that they do not keep the boards of other rows alive.
         let kind = if is_lasting { 2 } else { usize::from(matches!(id, RequestId::Client(_))) };
         let place = self.rows.put(kind, (id, remembered));
         if is_lasting {
-            self.lasting.insert((made.serial, id));
+            self.lasting[lasting_kind].insert((made.serial, id));
         } else {
             self.by_end.insert((until, place));
         }
@@ -152,7 +158,7 @@ impl DeduplicationTable {
         let place = self.by_id.remove(&id).expect("the indexes hold the same rows");
         let (_, remembered) = self.rows.get(place);
         if remembered.is_lasting {
-            self.lasting.remove(&(remembered.made.serial, id));
+            self.lasting[remembered.lasting_kind()].remove(&(remembered.made.serial, id));
         } else {
             self.by_end.remove(&(remembered.until, place));
         }

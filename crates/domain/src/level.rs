@@ -162,6 +162,12 @@ pub const PROTECTION: FeatureLevel = FeatureLevel(7);
 /// From this level on, a lease has state, an order can change it, and the log records how the grants of strategies end.
 pub const STANDBYS: FeatureLevel = FeatureLevel(7);
 
+/// From this level on, a copy of a take-over of a lease does not run again, however late it arrives.
+pub const TAKE_OVERS_RUN_ONCE: FeatureLevel = FeatureLevel(7);
+
+/// From this level on, a failover that had to wait for a majority is recorded as a lost quorum.
+pub const LATE_FAILOVER_IS_LOST_QUORUM: FeatureLevel = FeatureLevel(7);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

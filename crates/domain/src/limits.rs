@@ -65,7 +65,7 @@ pub const TTL_MS_MAX: i64 = 1 << 40;
 pub const CLIENT_OUTCOME_MS: u64 = 40_000;
 
 /// Number of commands on kill switches, modes and breakers whose outcomes do not expire, so that a copy never runs again. A desk
-/// that gives ten a day has those of a year.
+/// that gives ten a day has those of a year. As many take-overs of leases are kept.
 pub const LASTING_OUTCOMES_MAX: usize = 4096;
 
 /// Number of scopes whose last release of a kill switch is kept. An older one counts as a release of all scopes.
@@ -145,6 +145,10 @@ pub const TOLERANT_VOTERS_MIN: usize = 3;
 /// the leader's interval between ticks, so that a slow commit does not count.
 pub const PAUSE_MS_MAX: u64 = 1000;
 pub const IDLE_PAUSE_MS_MAX: u64 = 1800;
+
+/// Longest time from a leader's last heartbeat to the candidacy of its successor, if that has a majority. With the profile `robust`,
+/// Raft's own timer needs up to 3.2 s.
+pub const FAILOVER_MS_MAX: u64 = 3500;
 
 /// The same two limits right after a lost quorum. A leader timestamps entries before it can commit them again, so the outage ends
 /// only when they follow at the pace of its ticks.

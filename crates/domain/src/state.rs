@@ -171,10 +171,15 @@ impl State {
         }
 
         let sets_switch = matches!(&action, Action::Trading(action) if action.sets_switch());
+        let is_take_over = matches!(&action, Action::Acquire { take_over: true, .. });
         let answer = self.run(at, action);
-        let is_lasting = sets_switch
-            && self.level >= level::PROTECTION
-            && matches!(&answer, Answer::Trading(answer) if answer.is_switched());
+
+        // A late copy would undo the release of a switch, or fence the holder that has sent it.
+        let is_lasting = match &answer {
+            Answer::Trading(answer) => sets_switch && answer.is_switched() && self.level >= level::PROTECTION,
+            Answer::Lease { .. } => is_take_over && self.level >= level::TAKE_OVERS_RUN_ONCE,
+            _ => false,
+        };
         self.outcomes.remember(once, self.now, made, answer.clone(), is_lasting);
         first(answer)
     }

@@ -1,12 +1,12 @@
-//! Commands on switches run once however late a copy comes, within the limits of what the state keeps for that.
+//! Commands on switches and take-overs of leases run once however late a copy comes, within the limits of what the state keeps for that.
 
 use domain::limits::{CLIENT_OUTCOME_MS, LASTING_OUTCOMES_MAX, RELEASED_SCOPES_MAX, VALID_MS};
 use domain::orders::reason::Mode;
 use domain::trading::Subject;
 use domain::trading::command::TradingAction;
 use domain::{
-    Action, Answer, Audit, Command, FeatureLevel, Fingerprint, IdempotencyKey, Outcome, Position, Refusal,
-    RequestId, Serial, Stamp, State, level,
+    Action, Answer, Audit, Command, FeatureLevel, Fingerprint, IdempotencyKey, Key, Outcome, Position,
+    Refusal, RequestId, Serial, Stamp, State, level,
 };
 
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
@@ -26,12 +26,16 @@ impl Log {
     }
 
     fn send(&mut self, after_ms: u64, id: usize, action: TradingAction) -> Outcome {
+        self.send_action(after_ms, id, Action::Trading(Box::new(action)))
+    }
+
+    fn send_action(&mut self, after_ms: u64, id: usize, action: Action) -> Outcome {
         let once = IdempotencyKey {
             id: RequestId::Client((id as u128).to_le_bytes()),
             valid_until: self.0.now().plus_ms(after_ms + VALID_MS),
             fingerprint: Some(Fingerprint::of(format!("{action:?}").as_bytes())),
         };
-        self.apply(after_ms, Command { once: Some(once), action: Action::Trading(Box::new(action)) })
+        self.apply(after_ms, Command { once: Some(once), action })
     }
 
     fn restart(&mut self) {
@@ -71,6 +75,37 @@ fn late_copy_leaves_last_decision() {
             assert_eq!(log.0.trading().switches == decided, runs_once);
         }
     }
+}
+
+fn take_over() -> Action {
+    let key = Key::new(0, *b"grid");
+    Action::Acquire { key, holder: (*b"bot").into(), ttl_ms: 3_600_000, take_over: true }
+}
+
+#[test]
+fn late_take_over_keeps_the_token() {
+    for (level, runs_once) in [(FeatureLevel(6), false), (level::TAKE_OVERS_RUN_ONCE, true)] {
+        let mut log = Log::at(level);
+        let first = log.send_action(0, 1, take_over());
+
+        log.restart();
+        let copy = log.send_action(CLIENT_OUTCOME_MS + 1, 1, take_over());
+        assert_eq!((copy.repeated, copy.made == first.made), (runs_once, runs_once));
+    }
+}
+
+#[test]
+fn take_overs_push_out_no_switch() {
+    let mut log = Log::at(level::TAKE_OVERS_RUN_ONCE);
+    log.send(0, 0, kill(true));
+    for id in 1..=LASTING_OUTCOMES_MAX + 1 {
+        log.send_action(0, id, take_over());
+    }
+
+    log.restart();
+    assert!(log.send(YEAR_MS, 0, kill(true)).repeated);
+    assert!(log.send_action(0, 2, take_over()).repeated);
+    assert!(!log.send_action(0, 1, take_over()).repeated);
 }
 
 #[test]

@@ -139,8 +139,8 @@ impl Uptime {
         }
     }
 
-    /// Ends the outage before a leader's tenure.
-    pub(crate) fn record_tenure(&mut self, now: LogTime, tenure: &Tenure) {
+    /// Ends the outage before a leader's tenure. `has_waited`: the new leader has found no majority for a time.
+    pub(crate) fn record_tenure(&mut self, now: LogTime, tenure: &Tenure, has_waited: bool) {
         let (term, end_ms) = (tenure.term, tenure.wall_ms);
         let Some(Interruption { last_ms, pause_ms_max, cause }) = self.interruption.take() else {
             // The leader has started its clock again in the same term, so log time stood still. A repeated record is older.
@@ -166,7 +166,9 @@ impl Uptime {
             (None, Cause::Start) => (last_ms, OutageCause::Restart),
             (None, Cause::Transfer) => (start_ms, OutageCause::Transfer),
             (None, Cause::Drain) => (start_ms, OutageCause::Drain),
-            (None, Cause::Crash | Cause::Timeout) if was_down_before => (start_ms, OutageCause::Quorum),
+            (None, Cause::Crash | Cause::Timeout) if was_down_before || has_waited => {
+                (start_ms, OutageCause::Quorum)
+            }
             (None, Cause::Crash) => (start_ms, OutageCause::Crash),
             (None, Cause::Timeout) => (start_ms, OutageCause::Timeout),
         };

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use super::State;
 use crate::limits::{
-    CLOCK_STEP_MS, IDLE_PAUSE_MS_MAX, PAUSE_MS_MAX, PLANNED_HAND_OVER_MS_MAX, RESUMED_IDLE_PAUSE_MS_MAX,
-    RESUMED_PAUSE_MS_MAX, STOP_BACKDATED_MS_MAX, STOP_PRECISION_MS, STOPPED_SYMBOLS_MAX, TOLERANT_VOTERS_MIN,
+    CLOCK_STEP_MS, FAILOVER_MS_MAX, IDLE_PAUSE_MS_MAX, PAUSE_MS_MAX, PLANNED_HAND_OVER_MS_MAX,
+    RESUMED_IDLE_PAUSE_MS_MAX, RESUMED_PAUSE_MS_MAX, STOP_BACKDATED_MS_MAX, STOP_PRECISION_MS,
+    STOPPED_SYMBOLS_MAX, TOLERANT_VOTERS_MIN,
 };
 use crate::orders::Order;
 use crate::reliability::stops::{StopKey, Stops};
@@ -223,7 +224,9 @@ impl State {
     pub(super) fn record_tenure(&mut self, at: Position, tenure: Tenure) -> bool {
         let now = self.now;
         if tenure.term == at.term {
-            self.change_uptime(|uptime| uptime.record_tenure(now, &tenure));
+            let has_waited =
+                self.level >= level::LATE_FAILOVER_IS_LOST_QUORUM && tenure.detected_ms > FAILOVER_MS_MAX;
+            self.change_uptime(|uptime| uptime.record_tenure(now, &tenure, has_waited));
         }
 
         let is_new = self.tenures.record(tenure);
