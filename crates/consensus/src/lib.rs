@@ -41,6 +41,7 @@ mod write;
 pub use activity::{AccountCounts, ActivityCounts};
 pub use admin::Change;
 pub use admin::restoring::{Restoration, Restored};
+pub use admin::tradable::TradingCheck;
 pub use admin::upgrade::{Build, Upgrade};
 pub use archive::{Archive, ArchiveError, AuditPage, AuditQuery, AuditRecord, ChainCheck};
 pub use environment::Environment;

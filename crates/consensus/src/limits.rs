@@ -243,6 +243,9 @@ pub const SURVEY_INTERVAL: Duration = Duration::from_secs(5);
 /// Wall clocks that differ by more are not set by a time service.
 pub const CLOCK_DIFFERENCE_MAX_MS: u64 = 250;
 
+/// Timeout of a member's answer if it must first try its routes and keys. A probe of an exchange fails after 2 s.
+pub const VERIFY_WAIT: Duration = Duration::from_secs(3);
+
 /// Time for a new leader to take over in a planned hand-over before the next follower is tried.
 pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use wire::{peer, v1};
 
 use crate::activity::Traces;
+use crate::admin::tradable::TradingCheck;
 use crate::environment::{BoxFuture, Environment};
 use crate::failover::signs::Signs;
 use crate::health::commit_time::CommitTime;
@@ -115,6 +116,7 @@ pub(crate) struct Shared {
     pub(crate) space: VoterSpace,
     /// The exchanges that answered the last probe of this node.
     pub(crate) exchanges: Mutex<BTreeMap<VenueId, ExchangeAnswer>>,
+    pub(crate) trading_check: OnceLock<Box<dyn TradingCheck>>,
     pub(crate) outcomes: Outcomes,
     pub(crate) commit_time: CommitTime,
     pub(crate) standbys: Standbys,
@@ -190,6 +192,7 @@ impl Shared {
             majority_ahead_ms: AtomicI64::default(),
             space: VoterSpace::default(),
             exchanges: Mutex::default(),
+            trading_check: OnceLock::new(),
             outcomes: Outcomes::default(),
             commit_time: CommitTime::default(),
             standbys: Standbys::default(),
@@ -273,7 +276,11 @@ impl Shared {
     /// Returns whether a request would wait for a leader in vain: this node belongs to no cluster, or has reached none for 3 s.
     /// A joining node counts too: a request that a token of its file has admitted must never reach a running cluster.
     pub(crate) fn is_cut_off(&self) -> bool {
-        self.cluster_id.get().is_none() || self.is_joining() || self.withdrawal.borrow().is_cut_off
+        !self.is_member() || self.withdrawal.borrow().is_cut_off
+    }
+
+    pub(crate) fn is_member(&self) -> bool {
+        self.cluster_id.get().is_some() && !self.is_joining()
     }
 
     /// Returns the time since this node's last successful quorum round; `None` before the first.

@@ -29,6 +29,8 @@ pub(crate) struct AccountHandle {
     pub(crate) exchange: Arc<SharedExchange>,
     pub(crate) adapter: Arc<dyn Exchange>,
     pub(crate) faults: Mutex<Faults>,
+    /// Whether the key in use has failed its last check here, whichever node led then.
+    pub(crate) is_key_refused: AtomicBool,
     /// Whether the event stream is connected.
     pub(crate) has_events: AtomicBool,
     /// Whether a mass cancel has orders that it has not tried yet. It repeats no cancel until then.
@@ -120,6 +122,7 @@ impl AccountHandle {
             exchange,
             adapter,
             faults: Mutex::default(),
+            is_key_refused: AtomicBool::new(false),
             has_events: AtomicBool::new(false),
             has_untried_cancels: AtomicBool::new(false),
             orders_to_query: Mutex::default(),

@@ -26,6 +26,7 @@ use tokio::time::{sleep, timeout};
 use venue::Exchange;
 
 use crate::account::{AccountHandle, missing_key};
+use crate::giving_way;
 use crate::in_flight::InFlight;
 use crate::limits::{ANSWER_TIMEOUT, ROUND_PAUSE};
 use crate::rules::Rules;
@@ -121,6 +122,8 @@ impl Controller {
 
         spawn.task("orders", Box::pin(controller.clone().send_all(authorized)));
         controller.add_accounts(accounts);
+        controller.0.replica.check_trading_with(Box::new(giving_way::Check(Arc::downgrade(&controller.0))));
+        spawn.task("giving way", Box::pin(controller.clone().give_way_when_unable()));
         background.task("reconciliation", Box::pin(controller.clone().run()));
         controller
     }

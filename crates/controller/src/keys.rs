@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use domain::trading::account::Account;
 use domain::trading::breaker::venue_failures::VenueFailures;
@@ -127,7 +128,11 @@ impl Keys {
 
     /// Returns whether to check a key now. A leader checks only new keys here: its reconciler checks the one in use.
     async fn is_due(&self, handle: &AccountHandle, check: &Check) -> bool {
-        check.next_at.is_none_or(|next_at| Instant::now() >= next_at)
+        // The key can have failed while this node led, or when a leader had it verified.
+        let has_failed_since =
+            handle.is_key_refused.load(Relaxed) && !self.refused.lock().contains_key(&handle.account);
+
+        (has_failed_since || check.next_at.is_none_or(|next_at| Instant::now() >= next_at))
             && (check.new_key.is_some() || !self.controller.leads())
             && self.controller.follows(handle)
             // A node that lags may lack a ban, or the number of the account.
@@ -145,6 +150,11 @@ impl Keys {
 
         let interval = if cause.is_some() { KEY_INTERVAL_REFUSED } else { KEY_INTERVAL };
         check.next_at = Some(Instant::now() + interval);
+
+        // A new key that fails leaves the one in use as it is.
+        if check.new_key.is_none() || cause.is_none() {
+            handle.is_key_refused.store(cause.is_some(), Relaxed);
+        }
 
         if let Some(cause) = cause {
             self.note_fault(&handle.account, Fault { cause, is_of_new_key: check.new_key.is_some() });
@@ -191,7 +201,7 @@ impl Keys {
 
         // The permission to trade is checked first, because that is cheap, and a refused key is checked often.
         let is_gateway = self.controller.sends_for(handle);
-        if let Some(symbol) = self.any_symbol(handle.venue())
+        if let Some(symbol) = self.controller.any_symbol(handle.venue())
             && is_gateway
         {
             adapter.check_key(&symbol).await?;
@@ -210,9 +220,12 @@ impl Keys {
             _ => Ok(None),
         }
     }
+}
 
-    fn any_symbol(&self, venue: &VenueId) -> Option<Symbol> {
-        let state = self.controller.0.replica.local();
+impl Controller {
+    /// Returns a symbol with which a key can be checked.
+    pub(crate) fn any_symbol(&self, venue: &VenueId) -> Option<Symbol> {
+        let state = self.0.replica.local();
         state.trading().configuration.venue(venue)?.symbols.keys().next().cloned()
     }
 }

@@ -109,7 +109,13 @@ pub const PROBE_FAILURES_MAX: u32 = 3;
 /// connections that Binance allows an address.
 pub const STANDBY_ACCOUNTS_MAX: usize = 16;
 
-/// Time without the exchange, or with slow answers, after which a leader looks for a successor. Each follower has probed by then.
+/// Time for which a leader cannot trade an account before it looks for a successor. Shorter faults pass sooner than a hand-over.
+pub const GIVE_WAY_AFTER: Duration = Duration::from_secs(2);
+
+/// Pause after such a search has found no node.
+pub const SUCCESSOR_SEARCH_PAUSE: Duration = Duration::from_secs(1);
+
+/// Time with slow answers after which a leader looks for a successor. Each follower has probed by then.
 pub const HAND_OVER_DELAY: Duration = consensus::limits::SLOW_FOR;
 
 /// Number of consecutive orders that the exchange rejects for their timestamps, after which the account pauses. Each further one pauses

@@ -5,16 +5,14 @@
 //! reachable ──3 probes in a row fail, or one gets 403──▶ lost ──a probe is answered──▶ reachable
 //! ```
 //!
-//! `tenure status` names a node that has lost the exchange. A leader also opens the circuit breaker, and hands leadership to a node
-//! that the exchange has answered since. A leader whose round trips are slow hands over to a much faster node, or is named.
-//! One whose config file has the wrong market for the exchange hands over too.
+//! `tenure status` names a node that has lost the exchange. A leader also opens the circuit breaker, and may give way to another node
+//! (`giving_way`). A leader whose round trips are slow hands over to a much faster node, or is named.
 //! A loss at a follower must never stop the cluster's trading.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use consensus::limits::{HAND_OVER_COOLDOWN, SLOW_FACTOR, SLOW_INTERVAL};
-use domain::trading::account::AccountMode;
 use domain::trading::breaker::venue_failures::VenueFailures;
 use domain::{NodeId, VenueId};
 use futures_util::future::join_all;
@@ -67,7 +65,6 @@ struct Slowness {
 /// Consecutive probes that failed.
 #[derive(Clone)]
 struct Outage {
-    since: Instant,
     probes: u32,
     /// The term, if this node led at the last of them.
     term: Option<u64>,
@@ -126,7 +123,7 @@ impl Controller {
         }
     }
 
-    /// Sends each probe that is due, and hands leadership over if another node reaches the exchange better.
+    /// Sends each probe that is due, and hands leadership over if another node reaches the exchange much faster.
     async fn keep_probing(&self, exchange: &SharedExchange) {
         let mut next_search = Instant::now();
         let mut next_hand_over = Instant::now();
@@ -135,11 +132,11 @@ impl Controller {
                 self.probe(exchange).await;
             }
 
-            if Instant::now() >= next_search && self.needs_successor(exchange) {
+            if Instant::now() >= next_search && self.is_slow_leader(exchange) {
                 next_search = Instant::now() + HAND_OVER_DELAY;
 
                 // The search also runs during the cooldown: `tenure status` names a slow leader if it finds a faster node.
-                if let Some((successor, reason)) = self.find_successor(exchange).await
+                if let Some((successor, reason)) = self.find_faster_node(exchange).await
                     && Instant::now() >= next_hand_over
                     && self.0.replica.may_resign()
                 {
@@ -187,6 +184,12 @@ impl Controller {
         }
     }
 
+    pub(crate) async fn probe_unless_paused(&self, exchange: &SharedExchange) {
+        if exchange.admit(Purpose::Probe).is_ok() {
+            self.probe(exchange).await;
+        }
+    }
+
     /// Sends one probe, and acts on its result.
     async fn probe(&self, exchange: &SharedExchange) {
         let term = self.leader_term();
@@ -195,11 +198,7 @@ impl Controller {
         let round_trip = answer.as_ref().ok().copied();
         let is_answered = answer.is_ok();
         exchange.reachability.record(&exchange.venue, term, answer);
-
-        // The leader chooses a successor by this round trip. A node that could not trade reports none.
-        let has_key = self.accounts_at(exchange).iter().any(|handle| handle.adapter.has_key());
-        let could_trade = has_key && !self.has_market_conflict(exchange);
-        self.0.replica.set_exchange_reached(&exchange.venue, round_trip.filter(|_| could_trade));
+        self.0.replica.set_exchange_reached(&exchange.venue, round_trip);
 
         if is_answered
             && let Some(term) = term
@@ -245,49 +244,20 @@ impl Controller {
         self.accounts_at(exchange).iter().any(|handle| self.sends_for(handle))
     }
 
-    /// Returns whether this node's config file has another market than the desk for a gateway account at this exchange.
-    fn has_market_conflict(&self, exchange: &SharedExchange) -> bool {
-        let handles = self.accounts_at(exchange);
-        let state = self.0.replica.local();
-        handles.iter().any(|handle| {
-            state.trading().configuration.account(&handle.account).is_some_and(|account| {
-                account.mode == AccountMode::Gateway && handle.market_conflict(account).is_some()
-            })
-        })
+    fn is_slow_leader(&self, exchange: &SharedExchange) -> bool {
+        self.leads() && exchange.reachability.lasting_slowness().is_some() && self.sends_to(exchange)
     }
 
-    /// Returns whether this node leads, and another one might serve the exchange better.
-    fn needs_successor(&self, exchange: &SharedExchange) -> bool {
-        let is_badly_connected = exchange.reachability.is_lost_or_slow() && self.sends_to(exchange);
-        self.leads() && (is_badly_connected || self.has_market_conflict(exchange))
-    }
-
-    /// Returns a node that reaches the exchange better than this leader, and the reason for the audit history.
-    async fn find_successor(&self, exchange: &SharedExchange) -> Option<(NodeId, String)> {
-        let replica = &self.0.replica;
+    /// Returns a node that the exchange answers much faster than this leader, and the reason for the audit history.
+    async fn find_faster_node(&self, exchange: &SharedExchange) -> Option<(NodeId, String)> {
         let SharedExchange { venue, reachability, .. } = exchange;
 
-        if self.has_market_conflict(exchange) {
-            let since = Instant::now().checked_sub(HAND_OVER_DELAY)?;
-            let successor = replica.voter_reaching(venue, since, None).await?;
-            return Some((successor, format!("the leader's config file has the wrong kind for {venue}")));
-        }
-
-        if let Some(outage) = reachability.loss() {
-            let successor = replica.voter_reaching(venue, outage.since, None).await?;
-
-            // The exchange may be back for all nodes, and the other one only saw it first.
-            self.probe(exchange).await;
-            let is_still_lost = reachability.loss().is_some();
-            return is_still_lost.then(|| (successor, format!("the leader has no way to {venue}")));
-        }
-
         let Slowness { since, round_trip, .. } = reachability.lasting_slowness()?;
-        let successor = replica.voter_reaching(venue, since, Some(round_trip / SLOW_FACTOR)).await;
+        let successor = self.0.replica.voter_answered_faster(venue, since, round_trip / SLOW_FACTOR).await;
         reachability.0.lock().slowness.as_mut()?.has_faster_node = successor.is_some();
         let successor = successor?;
 
-        // Likewise, the exchange may be fast again for all nodes.
+        // The exchange may be fast again for all nodes.
         self.probe(exchange).await;
         let round_trip_ms = reachability.lasting_slowness()?.round_trip.as_millis();
         Some((successor, format!("a round trip from the leader to {venue} takes {round_trip_ms} ms")))
@@ -315,10 +285,8 @@ impl Reachability {
         self.0.lock().slowness.filter(|slowness| slowness.since.elapsed() >= HAND_OVER_DELAY)
     }
 
-    /// Returns whether the exchange has been lost or slow for so long that a leader should look for a successor.
-    fn is_lost_or_slow(&self) -> bool {
-        self.loss().is_some_and(|outage| outage.since.elapsed() >= HAND_OVER_DELAY)
-            || self.lasting_slowness().is_some()
+    pub(crate) fn is_lost(&self) -> bool {
+        self.loss().is_some()
     }
 
     /// Returns whether a probe is due. `term` is the one in which this node leads. `is_wanted` makes one due at once, except in an
@@ -366,9 +334,8 @@ impl Reachability {
             // This error says nothing about the exchange.
             Err(ReadError { signal: Signal::None, .. }) => before,
             Err(error) => {
-                let (since, probes) =
-                    before.map_or((Instant::now(), 0), |outage| (outage.since, outage.probes));
-                Some(Outage { since, probes: probes.saturating_add(1), term, error })
+                let probes = before.map_or(0, |outage| outage.probes);
+                Some(Outage { probes: probes.saturating_add(1), term, error })
             }
         };
 

@@ -34,7 +34,10 @@ impl Config {
         );
         let at_once = is_all.then(|| self.replica.stop_trading());
         let (switched, late) = self.replica.stop_trading_unless_done(self.switch(&id, set.clone())).await;
-        if !switched.as_ref().is_err_and(|status| reason_of(status).is_some_and(is_unlogged)) {
+
+        // A node without a cluster trades nothing, and must not keep a switch for whichever cluster it joins later.
+        let is_pending = switched.as_ref().is_err_and(|status| reason_of(status).is_some_and(is_unlogged));
+        if !is_pending || !self.replica.is_member() {
             return switched;
         }
 

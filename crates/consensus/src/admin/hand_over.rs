@@ -6,6 +6,7 @@
 //! So a follower is first asked whether it would lead. If it fails after that, this node steps down and the group
 //! elects anew.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use domain::{Action, Audit, Cause, NodeId};
@@ -23,6 +24,16 @@ struct FailedHandOver {
     /// The node to which leadership was offered last. If there is one, this node proposes no more entries.
     offered: Option<NodeId>,
     why: String,
+}
+
+/// The followers to which leadership has not been offered yet.
+#[derive(Default)]
+struct Candidates {
+    /// The likeliest successor first.
+    unasked: VecDeque<Member>,
+    /// Those that cannot trade every account, by the number that they lack, and then in the order of asking.
+    limited: BTreeMap<(usize, usize), Member>,
+    refusals: Vec<String>,
 }
 
 impl Admin {
@@ -167,31 +178,28 @@ impl Admin {
         if to == Some(me) {
             return Ok(Ok(me));
         }
-        let mut refusals = Vec::new();
+        let mut candidates = Candidates { unasked: self.successors(to)?.into(), ..Candidates::default() };
         let mut offered = None;
         let mut hold = None;
-        for member in self.successors(to)? {
-            let Member { id: target, name, .. } = &member;
-            if let Some(unfit) = self.unfit_to_succeed(&member).await {
-                refusals.push(format!("node {target} ({name}) {unfit}"));
-                continue;
-            }
+        while let Some(Member { id: target, name, .. }) = self.next_candidate(&mut candidates).await {
             if let Some(audit) = audit.take() {
                 hold.get_or_insert_with(|| self.shared.as_leader.order_hold.hold_all());
                 // Once this entry is committed, the controller has every order that was proposed before the hold.
                 self.record(Action::Audit(Box::new(audit.clone()))).await?;
                 let _ = timeout(HAND_OVER_ANSWER_WAIT, self.shared.as_leader.orders.all_answered()).await;
             }
-            offered = Some(*target);
-            match self.hand_over_to(*target).await {
+            offered = Some(target);
+            match self.hand_over_to(target).await {
                 Some(leader) if to.is_none_or(|to| to == leader) => return Ok(Ok(leader)),
                 Some(leader) => {
                     let why = format!("node {leader} took over instead of node {target}");
                     return Err(AdminError::Refused(why));
                 }
-                None => refusals.push(format!("node {target} ({name}) did not take over in time")),
+                None => candidates.refusals.push(format!("node {target} ({name}) did not take over in time")),
             }
         }
+
+        let Candidates { refusals, .. } = candidates;
         let why = if refusals.is_empty() { "it is the only voter".into() } else { refusals.join("; ") };
         Ok(Err(FailedHandOver { offered, why: format!("no node can take over from node {me}: {why}") }))
     }
@@ -209,11 +217,31 @@ impl Admin {
         Ok(targets)
     }
 
-    /// Returns the reason why leadership is not offered to this follower, if there is one.
-    async fn unfit_to_succeed(&self, member: &Member) -> Option<String> {
-        let Some(readiness) = self.ask_readiness(member).await else { return Some("does not answer".into()) };
-        let lag = self.lag(member.id).filter(|lag| *lag > PROMOTE_LAG_MAX);
-        readiness.unfit.or_else(|| lag.map(|lag| format!("lacks {lag} entries")))
+    /// Returns the next follower to which leadership is offered: one that can trade every account, or else the one that lacks the
+    /// fewest. They are asked in turn, so that a silent follower delays nothing while a likelier one will do.
+    async fn next_candidate(&self, candidates: &mut Candidates) -> Option<Member> {
+        while let Some(member) = candidates.unasked.pop_front() {
+            match self.examine_successor(&member).await {
+                Ok(0) => return Some(member),
+                Ok(untradable) => {
+                    candidates.limited.insert((untradable, candidates.limited.len()), member);
+                }
+                Err(why) => candidates.refusals.push(format!("node {} ({}) {why}", member.id, member.name)),
+            }
+        }
+        candidates.limited.pop_first().map(|(_, member)| member)
+    }
+
+    /// Returns the number of accounts that a follower cannot trade, or the reason why leadership is not offered to it.
+    async fn examine_successor(&self, member: &Member) -> Result<usize, String> {
+        let readiness = self.ask_readiness(member).await.ok_or("does not answer")?;
+        if let Some(unfit) = readiness.unfit {
+            return Err(unfit);
+        }
+        if let Some(lag) = self.lag(member.id).filter(|lag| *lag > PROMOTE_LAG_MAX) {
+            return Err(format!("lacks {lag} entries"));
+        }
+        Ok(self.untradable(&readiness.access).len())
     }
 
     /// Returns the node that took over from this one; `None` if `target` refused or gave no answer in time.

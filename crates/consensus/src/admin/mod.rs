@@ -13,6 +13,7 @@ mod moving;
 mod readiness;
 pub(crate) mod restoring;
 mod slow_leader;
+pub(crate) mod tradable;
 mod trading_day;
 pub(crate) mod upgrade;
 
@@ -117,8 +118,8 @@ impl Admin {
         }
     }
 
-    /// Finishes a change of voters whose leader is gone, because the operator might never repeat it. Such a change has
-    /// two steps, and between them everything needs both majorities.
+    /// Finishes a change of voters whose leader is gone, because the operator might never repeat it. A leader before
+    /// 0.5.0 makes it in two steps, and between them everything needs both majorities.
     async fn finish_change(&self, seen_before: Option<LogId>) -> Option<LogId> {
         let membership = self.shared.membership.read().clone();
         let [_, .., voters] = &membership.membership().get_joint_config()[..] else { return None };

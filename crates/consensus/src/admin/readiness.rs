@@ -1,5 +1,5 @@
 //! Asks members about themselves: whether they can be relied on, before a change of the group that would need them; how
-//! full their disks are; which exchanges they reach; and how far their clocks differ (clock skew).
+//! full their disks are; whether they can trade; and how far their clocks differ (clock skew).
 //!
 //! The checks precede the promotion or removal of a voter, a change of address, and an offer of leadership. Disks and clocks are
 //! surveyed every 5 s. A member that does not answer within 1 s counts as silent. If a change would leave no majority, the
@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use domain::{NodeId, VenueId};
+use domain::{AccountId, NodeId};
 use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::{Instant, sleep, timeout};
@@ -17,15 +17,15 @@ use tonic::Code;
 use wire::peer;
 
 use super::Admin;
+use super::tradable::Access;
 use crate::AdminError;
-use crate::limits::{CLOCK_DIFFERENCE_MAX_MS, DESCRIBE_WAIT, SLOW_INTERVAL, SURVEY_INTERVAL};
+use crate::limits::{CLOCK_DIFFERENCE_MAX_MS, DESCRIBE_WAIT, SLOW_INTERVAL, SURVEY_INTERVAL, VERIFY_WAIT};
 use crate::peer::ConnectionPurpose;
-use crate::shared::ExchangeAnswer;
 use crate::types::Member;
 
 /// Answer of a member about itself. A member that cannot be reached has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Readiness {
+pub(crate) struct Readiness {
     /// Reason why it would not lead, as in "is draining".
     pub(super) unfit: Option<String>,
     /// Milliseconds by which its wall clock is ahead of this node's; `None`: it does not say, or answered too slowly.
@@ -34,7 +34,7 @@ pub(super) struct Readiness {
     pub(super) wall_ms: Option<i64>,
     /// Whether its disk is below its reserve; `None`: it does not say.
     pub(super) is_disk_low: Option<bool>,
-    exchanges: Vec<peer::ReachedExchange>,
+    pub(super) access: Access,
     /// The time that this answer took.
     pub(super) round_trip: Duration,
     pub(super) sync_time: Duration,
@@ -81,44 +81,27 @@ impl Admin {
         self.leads() && !is_member && self.shared.state.read().members().known.contains(&node)
     }
 
-    pub(crate) fn reached_exchanges(&self) -> Vec<peer::ReachedExchange> {
-        let reached = |(venue, answer): (&VenueId, &ExchangeAnswer)| peer::ReachedExchange {
-            venue: venue.to_string(),
-            age_ms: answer.at.elapsed().as_millis() as u64,
-            round_trip_ms: Some(answer.round_trip.as_millis() as u64),
-        };
-        self.shared.exchanges.lock().iter().map(reached).collect()
-    }
-
-    /// See [`Replica::voter_reaching`](crate::Replica::voter_reaching).
-    pub(crate) async fn voter_reaching(
-        &self,
-        venue: &VenueId,
-        since: Instant,
-        round_trip_max: Option<Duration>,
-    ) -> Option<NodeId> {
-        let (own, since_ms) = (self.reached_exchanges(), since.elapsed().as_millis() as u64);
-        let ask = async |member: Member| {
-            let readiness = self.ask_readiness(&member).await?;
-            let answer_of = |venue: &str| readiness.exchanges.iter().find(|it| it.venue == venue);
-            let answer = answer_of(venue.as_str()).filter(|answer| answer.age_ms < since_ms)?;
-
-            let round_trip = answer.round_trip_ms.map_or(Duration::MAX, Duration::from_millis);
-            let is_fast = round_trip_max.is_none_or(|max| round_trip <= max);
-            let reaches_others = own.iter().all(|it| answer_of(&it.venue).is_some());
-            (is_fast && reaches_others && readiness.would_lead()).then_some(member.id)
-        };
-        let others = self.members().into_iter().filter(|it| it.voter && it.id != self.shared.node);
-        join_all(others.map(ask)).await.into_iter().flatten().next()
-    }
-
     pub(super) async fn ask_readiness(&self, member: &Member) -> Option<Readiness> {
+        self.ask_after_verifying(member, &BTreeSet::new()).await
+    }
+
+    /// Asks a member, which first tries the routes and keys of these accounts.
+    pub(super) async fn ask_after_verifying(
+        &self,
+        member: &Member,
+        accounts: &BTreeSet<AccountId>,
+    ) -> Option<Readiness> {
         let mut client =
             self.shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands).ok()?;
-        let request = peer::DescribeReadinessRequest { route: Some(self.shared.route(member.id.0)) };
+        let request = peer::DescribeReadinessRequest {
+            route: Some(self.shared.route(member.id.0)),
+            verify_accounts: accounts.iter().map(ToString::to_string).collect(),
+        };
+        let wait = if accounts.is_empty() { DESCRIBE_WAIT } else { VERIFY_WAIT };
+
         let clock = &self.shared.environment.clock;
         let (asked, asked_ms) = (Instant::now(), clock.wall_ms());
-        match timeout(DESCRIBE_WAIT, client.describe_readiness(request)).await.ok()? {
+        match timeout(wait, client.describe_readiness(request)).await.ok()? {
             Ok(response) => {
                 let answer = response.into_inner();
                 Some(Readiness {
@@ -126,7 +109,10 @@ impl Admin {
                     ahead_ms: clock_ahead_ms(asked_ms, answer.wall_ms, clock.wall_ms()),
                     wall_ms: Some(answer.wall_ms),
                     is_disk_low: answer.disk_low,
-                    exchanges: answer.exchanges,
+                    access: Access {
+                        exchanges: answer.exchanges,
+                        unusable_accounts: answer.unusable_accounts,
+                    },
                     round_trip: asked.elapsed(),
                     sync_time: Duration::from_micros(answer.sync_us),
                     commit_time: answer.commit_us.map(Duration::from_micros),

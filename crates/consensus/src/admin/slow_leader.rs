@@ -27,7 +27,8 @@ impl Admin {
 
         let has_cooled_down = self.may_resign() && !commit_time.has_resigned_lately();
         if let Some(own) = commit_time.if_slow().filter(|_| has_cooled_down)
-            && let Some((time, successor)) = fastest(answers).filter(|(time, _)| *time * SLOW_FACTOR <= own)
+            && let Some((time, successor)) =
+                self.fastest(answers).filter(|(time, _)| *time * SLOW_FACTOR <= own)
         {
             commit_time.record_resignation();
             let (own_ms, its_ms) = (own.as_millis(), time.as_millis());
@@ -36,17 +37,17 @@ impl Admin {
             self.resign(Some(successor), &reason).await;
         }
     }
+
+    fn fastest(&self, answers: &[(NodeId, &Readiness)]) -> Option<(Duration, NodeId)> {
+        let fit = answers.iter().filter(|(_, answer)| self.can_replace(answer));
+        fit.filter_map(|(node, answer)| Some((answer.commit_time?, *node))).min()
+    }
 }
 
 /// Returns the time after which a majority of the voters has an entry, given the time for each one that answers.
 fn majority_time(mut times: Vec<Duration>, voters: usize) -> Option<Duration> {
     times.sort();
     times.get(voters / 2).copied()
-}
-
-fn fastest(answers: &[(NodeId, &Readiness)]) -> Option<(Duration, NodeId)> {
-    let fit = answers.iter().filter(|(_, answer)| answer.would_lead());
-    fit.filter_map(|(node, answer)| Some((answer.commit_time?, *node))).min()
 }
 
 #[cfg(test)]

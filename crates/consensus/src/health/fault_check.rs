@@ -56,7 +56,8 @@ pub(crate) async fn look_back(admin: Admin, wal: Wal) {
 /// Asks a member for a fault that it knows of this node.
 async fn ask(shared: &Shared, wal: &Wal, member: &Member) -> Option<Fault> {
     let mut client = shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands).ok()?;
-    let request = peer::DescribeReadinessRequest { route: Some(shared.route(member.id.0)) };
+    let request =
+        peer::DescribeReadinessRequest { route: Some(shared.route(member.id.0)), ..Default::default() };
     let told = match timeout(DESCRIBE_WAIT, client.describe_readiness(request)).await.ok()? {
         Ok(told) => told.into_inner(),
         Err(status) => {

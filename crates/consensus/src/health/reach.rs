@@ -1,7 +1,8 @@
-//! Notices that this node reaches no leader: none of its quorum rounds has succeeded for [`LEADER_WAIT`].
+//! Notices that this node is cut off: none of its quorum rounds has succeeded for [`LEADER_WAIT`], or it applies no entries.
 //!
-//! Such a node is cut off. It refuses new requests at once, so that clients move on to another node, and it disconnects its
-//! subscribers, who would wait for messages in vain. Any read is a proof, so a busy node makes no extra round.
+//! Such a node refuses new requests at once, so that clients move on to another node, and it disconnects its subscribers, who would
+//! wait for messages in vain. Any read is a proof of the quorum, so a busy node makes no extra round. The rounds of a node that its
+//! peers cannot reach still succeed, because it opens their connections itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +22,7 @@ pub(crate) async fn watch_reach(shared: Arc<Shared>, reads: Reads) {
     loop {
         let is_member = shared.cluster_id.get().is_some() && !shared.out_of_service();
         let age = shared.quorum_age().unwrap_or(PROBE_AGE);
-        if !is_member || age < PROBE_AGE {
+        if !is_member || (age < PROBE_AGE && !is_stalled(&shared)) {
             shared.outcomes.next_observation().await;
             continue;
         }
@@ -37,6 +38,7 @@ pub(crate) async fn watch_reach(shared: Arc<Shared>, reads: Reads) {
 async fn until_proven(shared: &Shared, reads: &Reads) {
     loop {
         match reads.round(false).await {
+            Ok(_) if is_stalled(shared) => sleep(PROGRESS_INTERVAL).await,
             Ok(_) => return,
             // A node that is out of service refuses requests for that reason.
             Err(_) if shared.out_of_service() => return,
@@ -45,6 +47,12 @@ async fn until_proven(shared: &Shared, reads: &Reads) {
             Err(_) => {}
         }
     }
+}
+
+/// Returns whether this node has applied nothing for longer than a working cluster pauses.
+fn is_stalled(shared: &Shared) -> bool {
+    let applied = shared.applied.borrow().index;
+    shared.outcomes.commit_pause(applied).is_some()
 }
 
 /// Declares this node cut off when the probe has had its time. Each new leader gets that time anew. Never returns.

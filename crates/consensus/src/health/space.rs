@@ -42,12 +42,6 @@ impl VoterSpace {
     pub(crate) fn is_low(&self, node: NodeId) -> bool {
         self.low.lock().get(&node) == Some(&true)
     }
-
-    /// Returns the voters whose disks are not low.
-    pub(crate) fn voters_with_space(&self, voters: &BTreeSet<NodeId>) -> Vec<NodeId> {
-        let low = self.low.lock();
-        voters.iter().copied().filter(|voter| low.get(voter) == Some(&false)).collect()
-    }
 }
 
 /// Returns whether new data must be rejected. Example: of three voters one is low and one is down. What they accept now

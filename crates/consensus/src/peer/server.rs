@@ -21,6 +21,7 @@ use super::appends::appends;
 use super::convert;
 use super::snapshot::receive;
 use crate::admin::Admin;
+use crate::admin::tradable::Access;
 use crate::environment::Remote;
 use crate::failover::detector::Detector;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, SAMPLE_FETCH_BYTES_MAX, SUBMISSIONS_WAITING_MAX};
@@ -279,6 +280,12 @@ impl PeerService for Peer {
         request: Request<peer::DescribeReadinessRequest>,
     ) -> Result<Response<peer::DescribeReadinessResponse>, Status> {
         let from = self.shared.check(&remote(&request), request.get_ref().route.as_ref())?;
+        let to_verify =
+            Vec::from_iter(request.get_ref().verify_accounts.iter().filter_map(|it| it.parse().ok()));
+        if let Some(check) = self.shared.trading_check.get().filter(|_| !to_verify.is_empty()) {
+            check.verify(to_verify).await;
+        }
+
         let unfit = self.admin.unfit().unwrap_or_default().into();
         let wall_ms = self.shared.environment.clock.wall_ms();
         let from = NodeId(from);
@@ -286,7 +293,7 @@ impl PeerService for Peer {
         let (term, matching) = self.admin.matching(from);
         let removed = self.admin.has_removed(from);
         let disk_low = Some(self.shared.space.is_low(self.shared.node));
-        let exchanges = self.admin.reached_exchanges();
+        let Access { exchanges, unusable_accounts } = self.admin.own_access();
         let told = peer::DescribeReadinessResponse {
             unfit,
             wall_ms,
@@ -296,6 +303,7 @@ impl PeerService for Peer {
             removed,
             disk_low,
             exchanges,
+            unusable_accounts,
             sync_us: self.shared.outcomes.sync_time().as_micros() as u64,
             commit_us: self.shared.commit_time.get().map(|time| time.as_micros() as u64),
         };

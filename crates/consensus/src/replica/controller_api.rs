@@ -3,15 +3,17 @@
 //! The controller registers itself once, at the start of the node; a second registration panics. The controller asks for the term
 //! before each request to an exchange, and gets none while this node does not lead.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use domain::orders::OrderId;
-use domain::{NodeId, Stamp, VenueId};
+use domain::{AccountId, NodeId, Stamp, VenueId};
 use observe::Trace;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Replica;
+use crate::admin::tradable::TradingCheck;
 use crate::shared::ExchangeAnswer;
 use crate::write::authorized::{Authorized, ExchangeTime};
 
@@ -38,7 +40,12 @@ impl Replica {
         self.shared.environment.clock.wall_ms()
     }
 
-    /// Notes the round trip of an exchange's answer to this node, or that there was none, for [`Self::voter_reaching`] at the leader.
+    /// Registers the controller's test of whether this node can trade.
+    pub fn check_trading_with(&self, check: Box<dyn TradingCheck>) {
+        assert!(self.shared.trading_check.set(check).is_ok(), "a replica has one controller");
+    }
+
+    /// Notes the round trip of an exchange's answer to this node, or that there was none.
     pub fn set_exchange_reached(&self, venue: &VenueId, round_trip: Option<Duration>) {
         let mut exchanges = self.shared.exchanges.lock();
         match round_trip {
@@ -49,15 +56,25 @@ impl Replica {
         };
     }
 
-    /// Returns another voter that would lead, that `venue` has answered after `since` and within `round_trip_max`, and that also
-    /// reaches every exchange that this node reaches.
-    pub async fn voter_reaching(
+    /// Returns the gateway accounts that this node cannot trade, because of its route, its key or its kind of venue.
+    pub fn untradable_accounts(&self) -> BTreeSet<AccountId> {
+        self.admin.untradable(&self.admin.own_access())
+    }
+
+    /// Returns another voter that can trade all that this node can, and an account more, whose exchange has answered it after `since`.
+    pub async fn voter_trading_more(&self, since: Instant) -> Option<NodeId> {
+        self.admin.voter_trading_more(since).await
+    }
+
+    /// Returns another voter that can trade all that this node can, and that `venue` has answered after `since`, within
+    /// `round_trip_max`.
+    pub async fn voter_answered_faster(
         &self,
         venue: &VenueId,
         since: Instant,
-        round_trip_max: Option<Duration>,
+        round_trip_max: Duration,
     ) -> Option<NodeId> {
-        self.admin.voter_reaching(venue, since, round_trip_max).await
+        self.admin.voter_answered_faster(venue, since, round_trip_max).await
     }
 
     /// Returns whether this node leads, and was not handed leadership within the cooldown.

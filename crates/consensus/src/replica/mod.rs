@@ -104,8 +104,9 @@ impl Replica {
             return Err(ProposeError::NoQuorum);
         }
         self.check_level(actions)?;
-        // A command that stops trading is worth the wait.
-        if self.is_cut_off() && !actions.iter().all(Action::stops_trading) {
+        // A command that stops trading is worth the wait, if this node has a cluster to wait for.
+        let is_worth_waiting = self.is_member() && actions.iter().all(Action::stops_trading);
+        if self.is_cut_off() && !is_worth_waiting {
             self.shared.metrics.proposals_refused.add(actions.len() as u64);
             return Err(ProposeError::NoQuorum);
         }
@@ -216,6 +217,11 @@ impl Replica {
     /// Returns whether this node refuses requests at once, because it belongs to no cluster or has reached no leader for 3 s.
     pub fn is_cut_off(&self) -> bool {
         self.shared.is_cut_off()
+    }
+
+    /// Returns whether this node belongs to a cluster, and has its state.
+    pub fn is_member(&self) -> bool {
+        self.shared.is_member()
     }
 
     pub fn standbys(&self) -> &Standbys {

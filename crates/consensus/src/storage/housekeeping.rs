@@ -4,6 +4,7 @@
 //! The log writer gets its idle time every 100 ms, and the disk and the log are checked every 2 s. An error is logged, and the
 //! next round tries again.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -121,12 +122,10 @@ async fn hand_over_if_unfit(admin: &Admin, out_of_service: bool, is_disk_low: bo
     if out_of_service {
         tracing::error!("this leader's state differs from the majority's: it hands leadership over");
         let _ = admin.hand_over(None, None).await;
-    } else if is_disk_low {
-        for successor in admin.shared.space.voters_with_space(&admin.voters()) {
-            if admin.leads() && admin.hand_over(Some(successor), None).await.is_ok() {
-                tracing::warn!(%successor, "the disk of this leader is almost full: it handed leadership over");
-                return;
-            }
-        }
+    } else if is_disk_low
+        && let Some(successor) = admin.find_replacement(&BTreeSet::new(), |_| true).await
+        && admin.hand_over(Some(successor), None).await.is_ok()
+    {
+        tracing::warn!(%successor, "the disk of this leader is almost full: it handed leadership over");
     }
 }

@@ -7,7 +7,9 @@ use std::time::Duration;
 use consensus::limits::{COMMIT_PAUSE_MAX, LEADER_WAIT, PROGRESS_INTERVAL, STANDBY_TIMEOUT};
 use consensus::{ProposeError, ReadError};
 use domain::Action;
-use testing::cluster::{Cluster, key};
+use domain::trading::Subject;
+use domain::trading::command::TradingAction;
+use testing::cluster::{Cluster, audit, key};
 use tokio::time::{Instant, advance, sleep};
 
 #[tokio::test(start_paused = true)]
@@ -29,6 +31,33 @@ async fn cut_off_node_refuses_at_once() {
     sleep(LEADER_WAIT).await;
     assert_eq!(cluster.increment(follower, "n").await, 1);
     assert_eq!(replica.status().commit_pause, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn empty_node_refuses_kill_switch_at_once() {
+    let mut cluster = Cluster::new();
+    cluster.start(1).await;
+    let kill =
+        TradingAction::SetKillSwitch { subject: Subject::All, engaged: true, audit: Box::new(audit()) };
+
+    let began = Instant::now();
+    let result = cluster.replica(1).propose(vec![Action::Trading(Box::new(kill))]).await;
+    assert_eq!((result, began.elapsed()), (vec![Err(ProposeError::NoQuorum)], Duration::ZERO));
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_that_peers_cannot_reach_is_cut_off() {
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    let follower = 1 + leader % 3;
+
+    // Its own connection to the leader stays, and so its quorum rounds succeed.
+    cluster.replica(follower).read().await.expect("a quorum");
+    cluster.refuse_connections(follower);
+    cluster.break_connections(leader, follower);
+    sleep(COMMIT_PAUSE_MAX + LEADER_WAIT).await;
+    assert!(cluster.replica(follower).is_cut_off());
+    assert!(!cluster.replica(leader).is_cut_off());
 }
 
 #[tokio::test(start_paused = true)]

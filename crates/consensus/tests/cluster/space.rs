@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use consensus::limits::SURVEY_INTERVAL;
 use consensus::{Change, ProposeError};
 use domain::{Action, Answer, NodeId};
 use testing::cluster::{Cluster, audit, key};
@@ -57,6 +58,9 @@ async fn leader_without_space_hands_over() {
     cluster.replica(leader).change(drain, audit()).await.expect("drained");
     fill_disk(&cluster, leader).await;
     until(async || cluster.leader().await == others[1]).await;
+
+    // Each node has surveyed the disks of the others by then.
+    sleep(SURVEY_INTERVAL).await;
     for id in 1..=3 {
         assert!(!rejects_new_data(&cluster, id).await, "two of three disks have space");
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use controller::limits::KEY_INTERVAL_REFUSED;
 use controller::{Keys, NewKey};
+use domain::NodeId;
 use domain::trading::Phase;
 use serde_json::json;
 use tokio::time::sleep;
@@ -11,6 +12,7 @@ use venue::ApiKey;
 use venue_sim::identity::{ACCOUNTS, Identity};
 
 use crate::harness::{Gateway, Harness, name};
+use crate::symbols::within;
 
 /// Longer than the time to the first check.
 const CHECKED: Duration = Duration::from_secs(6);
@@ -51,6 +53,20 @@ async fn invalid_key_is_reported_until_replaced() {
         assert!(offer(&keys, &harness.gateways[&follower], ACCOUNTS[0]).await);
         assert_eq!(fault(&keys), "");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_with_refused_key_gives_way() {
+    let mut harness = Harness::open().await;
+    let (follower, _keys) = follower_with(&mut harness, Identity { secret: "x", ..ACCOUNTS[0] }).await;
+
+    let leader = harness.cluster.leader().await;
+    harness.cluster.replica(leader).resign(NodeId(follower), "a test").await;
+    assert_eq!(harness.cluster.leader().await, follower);
+
+    within(5, "it hands over", async || harness.cluster.leader().await != follower).await;
+    harness.reconciled().await;
+    harness.rest().await;
 }
 
 #[tokio::test(start_paused = true)]

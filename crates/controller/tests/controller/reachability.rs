@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use consensus::limits::HAND_OVER_COOLDOWN;
 use controller::limits::{PROBE_INTERVAL, ROUND_TRIP_MAX};
 use domain::trading::Phase;
 use serde_json::json;
@@ -113,15 +112,29 @@ async fn leader_hands_over_to_working_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn second_hand_over_waits_for_cooldown() {
+async fn unable_leader_gives_way_without_cooldown() {
     let harness = Harness::open().await;
     let first = harness.cluster.leader().await;
     harness.set_lines([first], Line::Refuses).await;
     let second = successor(&harness, first).await;
-    let begun = Instant::now();
+
     harness.set_lines([second], Line::Refuses).await;
-    successor(&harness, second).await;
-    assert!(begun.elapsed().abs_diff(HAND_OVER_COOLDOWN) < Duration::from_secs(1), "{:?}", begun.elapsed());
+    within(6, "it notices", async || fault(&harness, second).is_some()).await;
+    within(5, "the third leads", async || harness.cluster.leader().await == 6 - first - second).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn drain_chooses_the_node_that_trades() {
+    for offset in [0, 1] {
+        let harness = Harness::open().await;
+        let leader = harness.cluster.leader().await;
+        let disconnected = 1 + (leader + offset) % 3;
+        harness.set_lines([disconnected], Line::Refuses).await;
+        within(6, "it notices", async || fault(&harness, disconnected).is_some()).await;
+
+        harness.cluster.replica(leader).drain().await;
+        assert_eq!(harness.cluster.leader().await, 6 - leader - disconnected);
+    }
 }
 
 #[tokio::test(start_paused = true)]

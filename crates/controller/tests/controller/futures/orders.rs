@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use consensus::limits::HAND_OVER_COOLDOWN;
-use controller::limits::{HAND_OVER_DELAY, OVERLOAD_ENDS_AFTER};
+use controller::limits::OVERLOAD_ENDS_AFTER;
 use controller::{Keys, NoteKind};
 use domain::orders::command::{OrderAction, OrderAnswer, Replace};
 use domain::orders::{PositionSide, Side, Status};
@@ -209,9 +208,7 @@ async fn node_with_other_market_is_named_and_hands_over() {
     harness.cluster.replica(leader).resign(NodeId(wrong), "a test").await;
     assert_eq!(harness.cluster.leader().await, wrong);
 
-    // A node that was handed leadership keeps it for a while, so that two never pass it back and forth.
-    let patience = (HAND_OVER_COOLDOWN + HAND_OVER_DELAY * 2).as_secs();
-    within(patience, "it hands over", async || harness.cluster.leader().await != wrong).await;
+    within(5, "it hands over", async || harness.cluster.leader().await != wrong).await;
     harness.reconciled().await;
     harness.trade(|_| ()).await;
 }

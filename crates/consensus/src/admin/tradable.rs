@@ -1,0 +1,134 @@
+//! The one test of whether a node can trade, by which every hand-over chooses a successor that no operator has named.
+//!
+//! An account is *tradable* at a node if that reaches the account's exchange, has a key that works, and has the same kind of venue as
+//! the desk. Only gateway accounts count. A node before 0.5.0 reports only its exchanges, so its keys are taken to work.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use domain::trading::account::AccountMode;
+use domain::{AccountId, NodeId, VenueId};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::Instant;
+use wire::peer;
+
+use super::Admin;
+use super::readiness::Readiness;
+use crate::environment::BoxFuture;
+use crate::shared::ExchangeAnswer;
+
+/// The part of a node that knows its keys and its routes to the exchanges.
+pub trait TradingCheck: Send + Sync {
+    /// Returns whether this node has a working key for the account, and the right kind of venue.
+    fn can_use(&self, account: &AccountId) -> bool;
+
+    /// Tries the route and the key of these accounts now, unless they are known to fail.
+    fn verify(&self, accounts: Vec<AccountId>) -> BoxFuture<'static, ()>;
+}
+
+/// A node's answer to whether it can trade.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Access {
+    pub(crate) exchanges: Vec<peer::ReachedExchange>,
+    pub(crate) unusable_accounts: Vec<String>,
+}
+
+impl Access {
+    fn answer_of(&self, venue: &VenueId) -> Option<&peer::ReachedExchange> {
+        self.exchanges.iter().find(|answer| answer.venue == venue.as_str())
+    }
+
+    fn has_answer_since(&self, venue: &VenueId, since: Instant) -> bool {
+        self.answer_of(venue).is_some_and(|answer| Duration::from_millis(answer.age_ms) < since.elapsed())
+    }
+
+    fn can_trade(&self, account: &AccountId, venue: &VenueId) -> bool {
+        self.answer_of(venue).is_some() && !self.unusable_accounts.iter().any(|it| it == account.as_str())
+    }
+}
+
+impl Admin {
+    pub(crate) fn own_access(&self) -> Access {
+        let accounts = self.gateway_accounts().into_iter().map(|(account, _)| account);
+        let check = self.shared.trading_check.get();
+        let unusable = accounts.filter(|account| !check.is_some_and(|check| check.can_use(account)));
+        let unusable_accounts = unusable.map(|account| account.to_string()).collect();
+
+        let reached = |(venue, answer): (&VenueId, &ExchangeAnswer)| peer::ReachedExchange {
+            venue: venue.to_string(),
+            age_ms: answer.at.elapsed().as_millis() as u64,
+            round_trip_ms: Some(answer.round_trip.as_millis() as u64),
+        };
+        Access { exchanges: self.shared.exchanges.lock().iter().map(reached).collect(), unusable_accounts }
+    }
+
+    /// Returns the accounts that are not tradable at the node with this answer.
+    pub(crate) fn untradable(&self, access: &Access) -> BTreeSet<AccountId> {
+        let accounts = self.gateway_accounts().into_iter();
+        accounts
+            .filter(|(account, venue)| !access.can_trade(account, venue))
+            .map(|(account, _)| account)
+            .collect()
+    }
+
+    /// Returns whether a member would lead, and could trade every account that this node can.
+    pub(super) fn can_replace(&self, member: &Readiness) -> bool {
+        member.would_lead() && self.untradable(&member.access).is_subset(&self.untradable(&self.own_access()))
+    }
+
+    /// See [`Replica::voter_trading_more`](crate::Replica::voter_trading_more).
+    pub(crate) async fn voter_trading_more(&self, since: Instant) -> Option<NodeId> {
+        let lacking = self.untradable(&self.own_access());
+        let mut gains = self.gateway_accounts();
+        gains.retain(|(account, _)| lacking.contains(account));
+
+        // An older answer proves nothing: the exchange may have failed for all nodes, and this one has noticed first.
+        self.find_replacement(&lacking, |Readiness { access, .. }| {
+            gains.iter().any(|(account, venue)| {
+                access.can_trade(account, venue) && access.has_answer_since(venue, since)
+            })
+        })
+        .await
+    }
+
+    /// See [`Replica::voter_answered_faster`](crate::Replica::voter_answered_faster).
+    pub(crate) async fn voter_answered_faster(
+        &self,
+        venue: &VenueId,
+        since: Instant,
+        round_trip_max: Duration,
+    ) -> Option<NodeId> {
+        self.find_replacement(&BTreeSet::new(), |Readiness { access, .. }| {
+            let round_trip = access.answer_of(venue).and_then(|answer| answer.round_trip_ms);
+            let is_fast = round_trip.is_some_and(|ms| Duration::from_millis(ms) <= round_trip_max);
+            is_fast && access.has_answer_since(venue, since)
+        })
+        .await
+    }
+
+    /// Returns the first voter whose answer shows that it can replace this leader, and `is_better`. Each verifies some accounts first.
+    pub(crate) async fn find_replacement(
+        &self,
+        to_verify: &BTreeSet<AccountId>,
+        is_better: impl Fn(&Readiness) -> bool,
+    ) -> Option<NodeId> {
+        let others = self.members().into_iter().filter(|it| it.voter && it.id != self.shared.node);
+        let mut answers = FuturesUnordered::from_iter(
+            others.map(async |member| (member.id, self.ask_after_verifying(&member, to_verify).await)),
+        );
+
+        while let Some((voter, answer)) = answers.next().await {
+            if answer.is_some_and(|answer| self.can_replace(&answer) && is_better(&answer)) {
+                return Some(voter);
+            }
+        }
+        None
+    }
+
+    fn gateway_accounts(&self) -> Vec<(AccountId, VenueId)> {
+        let state = self.shared.state.read();
+        let accounts = state.trading().configuration.accounts().filter(|it| it.mode == AccountMode::Gateway);
+        accounts.map(|account| (account.id.clone(), account.venue.clone())).collect()
+    }
+}

@@ -1,0 +1,147 @@
+//! A leader that cannot trade an account gives way to a node that can trade that one too, and all that the leader can.
+//!
+//! The cause can be its route, its key, or the kind of venue in its config file. The successor tries route and key first, so a fault
+//! that all nodes share moves nothing. Each such hand-over gains an account, so it needs no cooldown.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
+
+use consensus::TradingCheck;
+use domain::{AccountId, NodeId};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, join, join_all};
+use tokio::time::{Instant, sleep};
+use venue::{Purpose, Signal};
+
+use crate::account::AccountHandle;
+use crate::controller::{Controller, Inner};
+use crate::limits::{GIVE_WAY_AFTER, HAND_OVER_DELAY, ROUND_PAUSE, SUCCESSOR_SEARCH_PAUSE};
+
+/// Answers for a controller. The replica keeps it, so it must not keep the controller, which keeps the replica.
+pub(crate) struct Check(pub(crate) Weak<Inner>);
+
+impl TradingCheck for Check {
+    fn can_use(&self, account: &AccountId) -> bool {
+        self.0.upgrade().is_some_and(|inner| Controller(inner).usable_account(account).is_some())
+    }
+
+    fn verify(&self, accounts: Vec<AccountId>) -> BoxFuture<'static, ()> {
+        let controller = self.0.upgrade().map(Controller);
+        async move {
+            let Some(controller) = controller else { return };
+            let handles = Vec::from_iter(accounts.iter().filter_map(|id| controller.usable_account(id)));
+
+            let mut exchanges = controller.exchanges();
+            exchanges.retain(|it| {
+                !it.reachability.is_lost() && handles.iter().any(|handle| *handle.venue() == it.venue)
+            });
+
+            let probes = join_all(exchanges.iter().map(|exchange| controller.probe_unless_paused(exchange)));
+            let is_reached = |handle: &&Arc<AccountHandle>| !handle.exchange().reachability.is_lost();
+            let keys = join_all(handles.iter().filter(is_reached).map(|handle| controller.try_key(handle)));
+            join(probes, keys).await;
+        }
+        .boxed()
+    }
+}
+
+impl Controller {
+    /// Runs for the life of the node.
+    pub(crate) async fn give_way_when_unable(self) {
+        let mut role = self.0.replica.watch_role();
+        loop {
+            while !self.leads() {
+                role.changed().await;
+            }
+
+            if let Some((successor, reason)) = self.await_successor().await {
+                self.0.replica.resign(successor, &reason).await;
+
+                // A hand-over that has failed has cost an election.
+                if self.leads() {
+                    sleep(HAND_OVER_DELAY).await;
+                }
+            }
+        }
+    }
+
+    /// Returns a node that trades more than this leader, and the reason for the audit history; `None` once this node leads no more.
+    async fn await_successor(&self) -> Option<(NodeId, String)> {
+        let mut unable_since = None;
+        loop {
+            sleep(ROUND_PAUSE).await;
+            if !self.leads() {
+                return None;
+            }
+
+            // While this node leads, the reconciliation of an account shows whether its key works.
+            for handle in self.accounts() {
+                handle.is_key_refused.store(handle.faults.lock().key.is_some(), Relaxed);
+            }
+            let Some(account) = self.0.replica.untradable_accounts().pop_first() else {
+                unable_since = None;
+                continue;
+            };
+
+            let since = *unable_since.get_or_insert_with(Instant::now);
+            if since.elapsed() >= GIVE_WAY_AFTER {
+                if let Some(successor) = self.confirmed_successor(since).await {
+                    return Some((successor, self.obstacle_to(&account)));
+                }
+                sleep(SUCCESSOR_SEARCH_PAUSE).await;
+            }
+        }
+    }
+
+    async fn confirmed_successor(&self, since: Instant) -> Option<NodeId> {
+        let lacking = self.0.replica.untradable_accounts();
+        let successor = self.0.replica.voter_trading_more(since).await?;
+
+        // The exchange may be back for all nodes, and the other one only saw it first.
+        let mut exchanges = self.exchanges();
+        exchanges
+            .retain(|exchange| self.accounts_at(exchange).iter().any(|it| lacking.contains(&it.account)));
+        join_all(exchanges.iter().map(|exchange| self.probe_unless_paused(exchange))).await;
+
+        (self.0.replica.untradable_accounts() == lacking).then_some(successor)
+    }
+
+    fn obstacle_to(&self, account: &AccountId) -> String {
+        match self.account(account) {
+            Some(handle) if self.has_market_conflict(&handle) => {
+                format!("the leader's config file has the wrong kind for {}", handle.venue())
+            }
+            Some(handle) if self.usable_account(account).is_some() => {
+                format!("the leader has no way to {}", handle.venue())
+            }
+            _ => format!("the leader has no working API key for {account}"),
+        }
+    }
+
+    /// Returns an account, unless its key or its kind of venue keeps this node from trading it.
+    fn usable_account(&self, account: &AccountId) -> Option<Arc<AccountHandle>> {
+        let handle = self.account(account)?;
+        let has_working_key = handle.adapter.has_key() && !handle.is_key_refused.load(Relaxed);
+        (has_working_key && !self.has_market_conflict(&handle)).then_some(handle)
+    }
+
+    fn has_market_conflict(&self, handle: &AccountHandle) -> bool {
+        let state = self.0.replica.local();
+        let account = state.trading().configuration.account(&handle.account);
+        account.is_some_and(|account| handle.market_conflict(account).is_some())
+    }
+
+    /// Notes if the exchange refuses an account's key. Any other error says nothing about it.
+    async fn try_key(&self, handle: &AccountHandle) {
+        let Some(symbol) = self.any_symbol(handle.venue()) else { return };
+        if handle.exchange().admit(Purpose::Query).is_ok()
+            && handle
+                .adapter
+                .check_key(&symbol)
+                .await
+                .is_err_and(|error| error.signal == Signal::Unauthorized)
+        {
+            handle.is_key_refused.store(true, Relaxed);
+        }
+    }
+}
