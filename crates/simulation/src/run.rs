@@ -365,6 +365,7 @@ impl Run {
         let kinds = faults.len();
         let is_conclusive = kinds >= 2
             && judged.acknowledged >= ACKNOWLEDGED_MIN
+            && judged.undecided == 0
             && self.invariants.compared > 0
             && (orders.is_none() || figures.says_something())
             && (futures.is_none() || futures::is_conclusive(&figures.counts));

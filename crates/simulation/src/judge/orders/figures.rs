@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use super::record::{CallOutcome, Record};
 use super::{DeskConfiguration, cancels};
 
-/// Minimum numbers of orders that must be authorised, and that must enter the exchange, for a conclusive run. Where
-/// wall clocks are stepped, most orders arrive there outside of their time.
+/// Minimum numbers of orders that must be authorised, and that must enter the exchange, for a conclusive run.
 const AUTHORIZED_MIN: usize = 10;
-const ENTERED_MIN: usize = 1;
+const ENTERED_MIN: usize = 10;
 
 /// Decimal places of a balance.
 const BALANCE_PLACES: u32 = 8;
