@@ -1,4 +1,5 @@
-//! Notices that this node is cut off: none of its quorum rounds has succeeded for [`LEADER_WAIT`], or it applies no entries.
+//! Notices that this node is cut off: none of its quorum rounds has succeeded for [`LEADER_WAIT`], or it gets none of the entries
+//! that the others commit.
 //!
 //! Such a node refuses new requests at once, so that clients move on to another node, and it disconnects its subscribers, who would
 //! wait for messages in vain. Any read is a proof of the quorum, so a busy node makes no extra round. The rounds of a node that its
@@ -7,7 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::ReadError;
 use crate::limits::{LEADER_WAIT, PROGRESS_INTERVAL};
@@ -22,28 +23,29 @@ pub(crate) async fn watch_reach(shared: Arc<Shared>, reads: Reads) {
     loop {
         let is_member = shared.cluster_id.get().is_some() && !shared.out_of_service();
         let age = shared.quorum_age().unwrap_or(PROBE_AGE);
-        if !is_member || (age < PROBE_AGE && !is_stalled(&shared)) {
-            shared.outcomes.next_observation().await;
-            continue;
+        if is_member && (age >= PROBE_AGE || is_stalled(&shared)) {
+            tokio::select! {
+                biased;
+                () = until_proven(&shared, &reads) => set_cut_off(&shared, false),
+                () = declare_cut_off(&shared) => {}
+            }
         }
-
-        tokio::select! {
-            biased;
-            () = until_proven(&shared, &reads) => set_cut_off(&shared, false),
-            () = declare_cut_off(&shared) => {}
-        }
+        shared.outcomes.next_observation().await;
     }
 }
 
 async fn until_proven(shared: &Shared, reads: &Reads) {
     loop {
         match reads.round(false).await {
-            Ok(_) if is_stalled(shared) => sleep(PROGRESS_INTERVAL).await,
+            // While no node commits, this one misses nothing, and can still serve reads.
+            Ok(round) if is_stalled(shared) && shared.applied.borrow().index < round.index => {
+                let _ = timeout(PROGRESS_INTERVAL, shared.wait_applied(round.index)).await;
+            }
             Ok(_) => return,
             // A node that is out of service refuses requests for that reason.
             Err(_) if shared.out_of_service() => return,
             // A node with too many reads is slow, but its rounds succeed.
-            Err(ReadError::Overloaded) => return sleep(PROGRESS_INTERVAL).await,
+            Err(ReadError::Overloaded) => return,
             Err(_) => {}
         }
     }
