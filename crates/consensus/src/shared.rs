@@ -9,14 +9,13 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use domain::{Access, Digest, Integrity, LogTime, NodeId, State, VenueId};
+use domain::{Access, AccountId, Digest, Integrity, LogTime, NodeId, State, VenueId};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use wire::{peer, v1};
 
 use crate::activity::Traces;
-use crate::admin::tradable::TradingCheck;
 use crate::environment::{BoxFuture, Environment};
 use crate::failover::signs::Signs;
 use crate::health::commit_time::CommitTime;
@@ -80,6 +79,15 @@ pub trait StatusSource: Send + Sync {
 pub trait IncidentSource: Send + Sync {
     /// Takes the incidents that another member knows, and returns those of this node.
     fn share(&self, incidents: Vec<u8>) -> BoxFuture<'_, Vec<u8>>;
+}
+
+/// The part of a node that knows its keys and its routes to the exchanges.
+pub trait TradingCheck: Send + Sync {
+    /// Returns whether this node has a working key for the account, and the right kind of venue.
+    fn can_use(&self, account: &AccountId) -> bool;
+
+    /// Tries the route and the key of these accounts now, unless they are known to fail.
+    fn verify(&self, accounts: Vec<AccountId>) -> BoxFuture<'static, ()>;
 }
 
 pub(crate) struct Shared {

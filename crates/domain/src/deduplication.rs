@@ -60,7 +60,7 @@ pub(crate) struct DeduplicationTable {
     rows: Slab<(RequestId, StoredOutcome)>,
     by_id: BTreeMap<RequestId, RowId>,
     by_end: BTreeSet<(LogTime, RowId)>,
-    /// By [`StoredOutcome::lasting_kind`], so that no bot's take-overs push out the commands of operators.
+    /// One set for each [`StoredOutcome::lasting_kind`], so that no bot's take-overs push out the commands of operators.
     lasting: [BTreeSet<(Serial, RequestId)>; 2],
     bytes: usize,
     sum: Sum,

@@ -13,7 +13,7 @@ mod moving;
 mod readiness;
 pub(crate) mod restoring;
 mod slow_leader;
-pub(crate) mod tradable;
+mod tradable;
 mod trading_day;
 pub(crate) mod upgrade;
 

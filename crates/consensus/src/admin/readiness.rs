@@ -17,7 +17,6 @@ use tonic::Code;
 use wire::peer;
 
 use super::Admin;
-use super::tradable::Access;
 use crate::AdminError;
 use crate::limits::{CLOCK_DIFFERENCE_MAX_MS, DESCRIBE_WAIT, SLOW_INTERVAL, SURVEY_INTERVAL, VERIFY_WAIT};
 use crate::peer::ConnectionPurpose;
@@ -40,6 +39,14 @@ pub(crate) struct Readiness {
     pub(super) sync_time: Duration,
     /// The time that a commit takes if it leads; `None`: it does not say.
     pub(super) commit_time: Option<Duration>,
+}
+
+/// A node's answer to whether it can trade.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Access {
+    pub(crate) exchanges: Vec<peer::ReachedExchange>,
+    pub(crate) unusable_accounts: Vec<String>,
+    pub(crate) reports_keys: bool,
 }
 
 impl Readiness {
@@ -112,6 +119,7 @@ impl Admin {
                     access: Access {
                         exchanges: answer.exchanges,
                         unusable_accounts: answer.unusable_accounts,
+                        reports_keys: answer.reports_keys,
                     },
                     round_trip: asked.elapsed(),
                     sync_time: Duration::from_micros(answer.sync_us),

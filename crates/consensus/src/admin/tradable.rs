@@ -1,7 +1,8 @@
 //! The one test of whether a node can trade, by which every hand-over chooses a successor that no operator has named.
 //!
 //! An account is *tradable* at a node if that reaches the account's exchange, has a key that works, and has the same kind of venue as
-//! the desk. Only gateway accounts count. A node before 0.5.0 reports only its exchanges, so its keys are taken to work.
+//! the desk. Only gateway accounts count. A node before 0.5.0 reports only its exchanges, so its keys are taken to work, but not to
+//! be better than the leader's.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,25 +15,8 @@ use tokio::time::Instant;
 use wire::peer;
 
 use super::Admin;
-use super::readiness::Readiness;
-use crate::environment::BoxFuture;
+use super::readiness::{Access, Readiness};
 use crate::shared::ExchangeAnswer;
-
-/// The part of a node that knows its keys and its routes to the exchanges.
-pub trait TradingCheck: Send + Sync {
-    /// Returns whether this node has a working key for the account, and the right kind of venue.
-    fn can_use(&self, account: &AccountId) -> bool;
-
-    /// Tries the route and the key of these accounts now, unless they are known to fail.
-    fn verify(&self, accounts: Vec<AccountId>) -> BoxFuture<'static, ()>;
-}
-
-/// A node's answer to whether it can trade.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Access {
-    pub(crate) exchanges: Vec<peer::ReachedExchange>,
-    pub(crate) unusable_accounts: Vec<String>,
-}
 
 impl Access {
     fn answer_of(&self, venue: &VenueId) -> Option<&peer::ReachedExchange> {
@@ -44,7 +28,11 @@ impl Access {
     }
 
     fn can_trade(&self, account: &AccountId, venue: &VenueId) -> bool {
-        self.answer_of(venue).is_some() && !self.unusable_accounts.iter().any(|it| it == account.as_str())
+        self.answer_of(venue).is_some() && self.can_use(account)
+    }
+
+    fn can_use(&self, account: &AccountId) -> bool {
+        !self.unusable_accounts.iter().any(|it| it == account.as_str())
     }
 }
 
@@ -60,7 +48,11 @@ impl Admin {
             age_ms: answer.at.elapsed().as_millis() as u64,
             round_trip_ms: Some(answer.round_trip.as_millis() as u64),
         };
-        Access { exchanges: self.shared.exchanges.lock().iter().map(reached).collect(), unusable_accounts }
+        Access {
+            exchanges: self.shared.exchanges.lock().iter().map(reached).collect(),
+            unusable_accounts,
+            reports_keys: true,
+        }
     }
 
     /// Returns the accounts that are not tradable at the node with this answer.
@@ -79,14 +71,16 @@ impl Admin {
 
     /// See [`Replica::voter_trading_more`](crate::Replica::voter_trading_more).
     pub(crate) async fn voter_trading_more(&self, since: Instant) -> Option<NodeId> {
-        let lacking = self.untradable(&self.own_access());
+        let own = self.own_access();
+        let lacking = self.untradable(&own);
         let mut gains = self.gateway_accounts();
         gains.retain(|(account, _)| lacking.contains(account));
 
         // An older answer proves nothing: the exchange may have failed for all nodes, and this one has noticed first.
         self.find_replacement(&lacking, |Readiness { access, .. }| {
             gains.iter().any(|(account, venue)| {
-                access.can_trade(account, venue) && access.has_answer_since(venue, since)
+                let is_key_known = access.reports_keys || own.can_use(account);
+                is_key_known && access.can_trade(account, venue) && access.has_answer_since(venue, since)
             })
         })
         .await

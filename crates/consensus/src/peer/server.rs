@@ -21,7 +21,6 @@ use super::appends::appends;
 use super::convert;
 use super::snapshot::receive;
 use crate::admin::Admin;
-use crate::admin::tradable::Access;
 use crate::environment::Remote;
 use crate::failover::detector::Detector;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, SAMPLE_FETCH_BYTES_MAX, SUBMISSIONS_WAITING_MAX};
@@ -293,7 +292,7 @@ impl PeerService for Peer {
         let (term, matching) = self.admin.matching(from);
         let removed = self.admin.has_removed(from);
         let disk_low = Some(self.shared.space.is_low(self.shared.node));
-        let Access { exchanges, unusable_accounts } = self.admin.own_access();
+        let access = self.admin.own_access();
         let told = peer::DescribeReadinessResponse {
             unfit,
             wall_ms,
@@ -302,8 +301,9 @@ impl PeerService for Peer {
             term,
             removed,
             disk_low,
-            exchanges,
-            unusable_accounts,
+            exchanges: access.exchanges,
+            unusable_accounts: access.unusable_accounts,
+            reports_keys: access.reports_keys,
             sync_us: self.shared.outcomes.sync_time().as_micros() as u64,
             commit_us: self.shared.commit_time.get().map(|time| time.as_micros() as u64),
         };

@@ -13,8 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Replica;
-use crate::admin::tradable::TradingCheck;
-use crate::shared::ExchangeAnswer;
+use crate::shared::{ExchangeAnswer, TradingCheck};
 use crate::write::authorized::{Authorized, ExchangeTime};
 
 impl Replica {
