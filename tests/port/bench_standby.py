@@ -1,4 +1,7 @@
-"""`cargo xtask bench standby`: the take-overs of the tutorial's grid, and the cost of a state file. Prints rows of Markdown."""
+"""`cargo xtask bench standby`: the take-overs of the tutorial's grid, and the cost of a state file. Prints rows of Markdown.
+
+With another build in TENURE_OTHER, an order is also compared with one on a desk of that build.
+"""
 
 import json
 import os
@@ -14,10 +17,14 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
-from desk import HERE, TIMEOUT_S, DeskTest, Holder, eventually
+from desk import BASE_PORT, HERE, TIMEOUT_S, Desk, DeskTest, Holder, eventually
 from test_standby import DATABASE, StandbyTest
 
 PYTHON_WITH_GRPC = os.environ["TENURE_PYTHON"]
+OTHER_BUILD = os.environ.get("TENURE_OTHER")
+
+PROGRAM = [sys.executable, "-B", HERE / "bots/with_sqlite.py"]
+NO_RATE_LIMITS = {"weight_per_minute": 1_000_000, "requests_per_5_minutes": 1_000_000}
 
 TAKE_OVERS = 10
 SEED = 26
@@ -78,9 +85,12 @@ class Tutorial(DeskTest):
 
 
 class StateFile(StandbyTest):
-    def setUp(self):
-        super().setUp()
-        self.desk.control("settings", {"weight_per_minute": 1_000_000, "requests_per_5_minutes": 1_000_000})
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.other_desk = OTHER_BUILD and Desk(cls, OTHER_BUILD, BASE_PORT + 1000)
+        for desk in filter(None, (cls.desk, cls.other_desk)):
+            desk.control("settings", NO_RATE_LIMITS)
 
     def test_database_of_5_mebibytes(self):
         self.measure(5)
@@ -89,18 +99,20 @@ class StateFile(StandbyTest):
         self.measure(50)
 
     def measure(self, mebibytes):
-        program = [sys.executable, "-B", HERE / "bots/with_sqlite.py"]
-        neighbor = Holder(self, self.desk, program, "other", directory=self.directory("neighbor"))
+        neighbor = Holder(self, self.desk, PROGRAM, "other", directory=self.directory("neighbor"))
         neighbor.ask("time_orders 100")
 
         idle_ms = neighbor.ask("time_orders 500")
         bot, upload_s, beside_ms = self.upload(mebibytes, neighbor)
-        ratios = [self.median_ms(bot) / self.median_ms(neighbor) for _ in range(TURNS)]
-        changed_ms = [bot.ask("time_orders 1 after_change")[0] for _ in range(20)]
+        rows = {"an order after no change, ÷ one without a state file": self.ratio(bot, neighbor)}
+        if self.other_desk:
+            other = Holder(self, self.other_desk, PROGRAM, directory=self.directory("other"), tenure=OTHER_BUILD)
+            other.ask("time_orders 600")
+            rows["the same, ÷ one of the other build"] = self.ratio(bot, other)
 
-        rows = {
+        changed_ms = [bot.ask("time_orders 1 after_change")[0] for _ in range(20)]
+        rows |= {
             "one changed row puts into the log": f"{self.bytes_of_one_row(bot) / 1024:.1f} KiB",
-            "an order after no change, ÷ one without a state file": f"{statistics.median(ratios):.2f}",
             "an order right after a change": f"{statistics.median(changed_ms):.0f} ms, for {self.median_ms(neighbor):.1f} ms",
             "the first upload": f"{upload_s:.1f} s",
             "another bot's 99th percentile meanwhile": f"{percentile_99(beside_ms):.0f} ms, for {percentile_99(idle_ms):.0f} ms",
@@ -122,6 +134,11 @@ class StateFile(StandbyTest):
                 beside_ms += neighbor.ask(f"time_orders {ORDERS_A_TURN}")
             entered.result()
         return bot, time.monotonic() - began, beside_ms
+
+    def ratio(self, bot, other):
+        """Returns the median of the turns' ratios, and their middle half."""
+        low, median, high = statistics.quantiles(self.median_ms(bot) / self.median_ms(other) for _ in range(TURNS))
+        return f"{median:.2f} ({low:.2f} to {high:.2f})"
 
     def median_ms(self, bot):
         return statistics.median(bot.ask(f"time_orders {ORDERS_A_TURN}"))

@@ -106,17 +106,18 @@ class Desk(Exchange):
     account = "main"
     flags: tuple[str, ...] = ()
 
-    def __init__(self, test, program=TENURE):
+    def __init__(self, test, program=TENURE, base_port=BASE_PORT):
+        self.base_port = base_port
         self.directory = Path(tempfile.mkdtemp(prefix="tenure-port-"))
         test.addClassCleanup(shutil.rmtree, self.directory, ignore_errors=True)
-        self.endpoints = [f"127.0.0.1:{BASE_PORT + 100 * node + 1}" for node in (1, 2, 3)]
+        self.endpoints = [f"127.0.0.1:{base_port + 100 * node + 1}" for node in (1, 2, 3)]
         self.environment = {"PATH": os.environ["PATH"], "HOME": str(self.directory), "TENURE_ENDPOINTS": ",".join(self.endpoints)}
-        words = ["dev", "--base-port", str(BASE_PORT), "--data", self.directory / "data", *self.flags]
+        words = ["dev", "--base-port", str(base_port), "--data", self.directory / "data", *self.flags]
         dev = subprocess.Popen([program, *words], stdout=subprocess.PIPE, text=True)
         test.addClassCleanup(dev.communicate)
         test.addClassCleanup(dev.terminate)
         assert any(line.startswith("ready") for line in dev.stdout), "tenure dev ended before it was ready"
-        super().__init__(BASE_PORT + 900)
+        super().__init__(base_port + 900)
         self.configure(lambda desk: desk["strategies"].update({name: {"accounts": ["main"], "lease": name} for name in ("grid", "other")}))
 
     def command(self, words, *rest):
@@ -128,9 +129,9 @@ class Desk(Exchange):
         return json.loads(ran.stdout)
 
     def configure(self, change, node=1):
-        configuration = http("GET", BASE_PORT + 100 * node + 80, "api/v1/config")["configuration"]
+        configuration = http("GET", self.base_port + 100 * node + 80, "api/v1/config")["configuration"]
         change(configuration)
-        http("PUT", BASE_PORT + 100 * node + 80, "api/v1/config", {"configuration": configuration, "reason": "test"})
+        http("PUT", self.base_port + 100 * node + 80, "api/v1/config", {"configuration": configuration, "reason": "test"})
 
     @contextlib.contextmanager
     def switched(self, on, off):
@@ -174,12 +175,12 @@ class Desk(Exchange):
 class Holder:
     """A program under `lease exec` with an exchange port. Its standard error goes to the file `log`."""
 
-    def __init__(self, test, desk, program, strategy="grid", flags="--ttl 60s", directory=None, launcher=(), **environment):
+    def __init__(self, test, desk, program, strategy="grid", flags="--ttl 60s", directory=None, launcher=(), tenure=TENURE, **environment):
         words = f"lease exec {strategy} --exchange-port 0 --strategy {strategy} --account {desk.account} {flags} --".split()
         with tempfile.NamedTemporaryFile(dir=desk.directory, suffix=".log", delete=False) as log:
             self.log = Path(log.name)
             options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log, "text": True, "cwd": directory or desk.directory}
-            self.process = subprocess.Popen([*launcher, TENURE, *words, *program], env=desk.environment | environment, **options)
+            self.process = subprocess.Popen([*launcher, tenure, *words, *program], env=desk.environment | environment, **options)
         test.addCleanup(self.stop)
 
     def stop(self):

@@ -176,7 +176,8 @@ class Spot(Machines):
             self.holder = standby
             named = self.settle_unclaimed()
             unclaimed += [fault] * named
-            print(f"{self.product}, {fault}: first request after {requests[fault][-1]:.1f} s, first turn after {turns[fault][-1]:.1f} s, {named} unclaimed", flush=True)
+            times = f"first request after {requests[fault][-1]:.1f} s, first turn after {turns[fault][-1]:.1f} s"
+            print(f"{self.product}, {fault}: {times}, {named} unclaimed", flush=True)
 
             self.trail_stop()
             if (number + 1) % TAKE_OVERS_A_TRADE == 0:

@@ -1,4 +1,5 @@
-//! A group with nodes of both builds elects a leader after a crash, whichever build the dead leader and its followers have.
+//! A group with nodes of both builds elects a leader after a transfer, a freeze and a crash, whichever build the leader and its
+//! followers have.
 
 use std::path::PathBuf;
 
@@ -30,21 +31,36 @@ async fn kill_each_leader(released: PathBuf, old_nodes: usize) -> Result<()> {
     suite::keep_on_failure(place);
     let cli = Cli::of_nodes(&nodes);
     cli.clone().with_binary(&released).json(&["init"]).await?;
+
     for node in std::mem::take(&mut nodes) {
         let id = node.file.id;
-        wait::until(SETTLED_WITHIN, "a transfer to the next victim", || async {
-            cli.json(&["leader", "transfer", "--to", &id.to_string(), "--yes", "--reason", "test"]).await?;
-            let status = cli.status().await?;
-            Ok((status.active == Some(id) && status.failure_tolerance == 1).then_some(()))
-        })
-        .await?;
+        transfer_to(&cli, id).await?;
+        let frozen = node.freeze()?;
+        await_successor(&cli, id).await?;
+        drop(frozen);
+
+        transfer_to(&cli, id).await?;
         let file = node.kill().await?;
-        wait::until(SETTLED_WITHIN, "another leader", || async {
-            Ok(cli.status().await?.active.filter(|active| *active != id))
-        })
-        .await?;
-        cli.json(&["lease", "acquire", &format!("after-{id}"), "--holder", "a", "--ttl", "1s"]).await?;
+        await_successor(&cli, id).await?;
         nodes.push(file.start().await?);
     }
     Ok(())
+}
+
+async fn transfer_to(cli: &Cli, id: u64) -> Result<()> {
+    wait::until(SETTLED_WITHIN, "a transfer to the next victim", || async {
+        cli.json(&["leader", "transfer", "--to", &id.to_string(), "--yes", "--reason", "test"]).await?;
+        let status = cli.status().await?;
+        Ok((status.active == Some(id) && status.failure_tolerance == 1).then_some(()))
+    })
+    .await
+}
+
+/// Waits until another node leads, and commits a write. Clients send this one past a frozen node.
+async fn await_successor(cli: &Cli, id: u64) -> Result<()> {
+    wait::until(SETTLED_WITHIN, "another leader", || async {
+        Ok(cli.status().await?.active.filter(|active| *active != id))
+    })
+    .await?;
+    cli.json(&["kill-switch", "engage", "--yes", "--reason", "test"]).await.map(drop)
 }
