@@ -3,6 +3,7 @@
 //! The cause can be its route, its key, or the kind of venue in its config file. The successor tries route and key first, so a fault
 //! that all nodes share moves nothing. Each such hand-over gains an account, so it needs no cooldown.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 
@@ -67,7 +68,7 @@ impl Controller {
 
     /// Returns a node that trades more than this leader, and the reason for the audit history; `None` once this node leads no more.
     async fn await_successor(&self) -> Option<(NodeId, String)> {
-        let mut unable_since = None;
+        let mut unable_since = BTreeMap::new();
         loop {
             sleep(ROUND_PAUSE).await;
             if !self.leads() {
@@ -78,15 +79,20 @@ impl Controller {
             for handle in self.accounts() {
                 handle.is_key_refused.store(handle.faults.lock().key.is_some(), Relaxed);
             }
-            let Some(account) = self.0.replica.untradable_accounts().pop_first() else {
-                unable_since = None;
+
+            let lacking = self.0.replica.untradable_accounts();
+            unable_since.retain(|account, _| lacking.contains(account));
+            for account in lacking {
+                unable_since.entry(account).or_insert_with(Instant::now);
+            }
+
+            // The newest fault counts, so that an account that no node can trade does not shorten the wait for another.
+            let Some((account, &since)) = unable_since.iter().max_by_key(|(_, since)| **since) else {
                 continue;
             };
-
-            let since = *unable_since.get_or_insert_with(Instant::now);
             if since.elapsed() >= GIVE_WAY_AFTER {
                 if let Some(successor) = self.confirmed_successor(since).await {
-                    return Some((successor, self.obstacle_to(&account)));
+                    return Some((successor, self.obstacle_to(account)));
                 }
                 sleep(SUCCESSOR_SEARCH_PAUSE).await;
             }
