@@ -16,7 +16,9 @@ use venue::{Purpose, Signal};
 
 use crate::account::AccountHandle;
 use crate::controller::{Controller, Inner};
-use crate::limits::{GIVE_WAY_AFTER, HAND_OVER_DELAY, ROUND_PAUSE, SUCCESSOR_SEARCH_PAUSE};
+use crate::limits::{
+    GIVE_WAY_AFTER, HAND_OVER_DELAY, REFUSED_KEY_INTERVAL, ROUND_PAUSE, SUCCESSOR_SEARCH_PAUSE,
+};
 
 /// Answers for a controller. The replica keeps it, so it must not keep the controller, which keeps the replica.
 pub(crate) struct Check(pub(crate) Weak<Inner>);
@@ -109,6 +111,15 @@ impl Controller {
             .retain(|exchange| self.accounts_at(exchange).iter().any(|it| lacking.contains(&it.account)));
         join_all(exchanges.iter().map(|exchange| self.probe_unless_paused(exchange))).await;
 
+        // So may a key, which the reconciler finds at its next check. One that passes and stays refused is that of another account.
+        let mut refused = self.accounts();
+        refused.retain(|handle| lacking.contains(&handle.account) && handle.is_key_refused.load(Relaxed));
+        if since.elapsed() < GIVE_WAY_AFTER + REFUSED_KEY_INTERVAL
+            && join_all(refused.iter().map(|handle| self.try_key(handle))).await.contains(&true)
+        {
+            return None;
+        }
+
         (self.0.replica.untradable_accounts() == lacking).then_some(successor)
     }
 
@@ -137,17 +148,17 @@ impl Controller {
         account.is_some_and(|account| handle.market_conflict(account).is_some())
     }
 
-    /// Notes if the exchange refuses an account's key. Any other error says nothing about it.
-    async fn try_key(&self, handle: &AccountHandle) {
-        let Some(symbol) = self.any_symbol(handle.venue()) else { return };
-        if handle.exchange().admit(Purpose::Query).is_ok()
-            && handle
-                .adapter
-                .check_key(&symbol)
-                .await
-                .is_err_and(|error| error.signal == Signal::Unauthorized)
-        {
+    /// Returns whether an account's key may trade, and notes a refusal. Any other error says nothing about the key.
+    async fn try_key(&self, handle: &AccountHandle) -> bool {
+        let Some(symbol) = self.any_symbol(handle.venue()) else { return false };
+        if handle.exchange().admit(Purpose::Query).is_err() {
+            return false;
+        }
+
+        let checked = handle.adapter.check_key(&symbol).await;
+        if checked.as_ref().is_err_and(|error| error.signal == Signal::Unauthorized) {
             handle.is_key_refused.store(true, Relaxed);
         }
+        checked.is_ok()
     }
 }
