@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use rustix::process::Signal;
 use serde_json::json;
 use tests::cluster::Cluster;
 use tests::idle_clients::{CHANNEL, IdleClients};
-use tests::resp::Connection;
+use tests::resp::{Connection, Value};
 use tests::{figures, goal, http, process, suite, wait};
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
@@ -258,15 +258,23 @@ async fn hold(mut connection: Connection, number: usize, stop: Arc<AtomicBool>) 
     let (name, length) = (format!("busy:{number}"), LEASE.as_millis().to_string());
     // The clients must not all renew at the same moment.
     sleep(RENEWED_EVERY.mul_f64(number as f64 / BUSY as f64)).await;
-    let granted = connection.ask(&["LEASE.ACQUIRE", &name, "me", "PX", &length]).await?;
+    let token = token_of(&connection.ask(&["LEASE.ACQUIRE", &name, "me", "PX", &length]).await?)?;
     let mut renewals = 0;
     while !stop.load(Ordering::Relaxed) {
         sleep(RENEWED_EVERY).await;
         let renewed = connection.ask(&["LEASE.RENEW", &name, "me", "PX", &length]).await?;
-        ensure!(renewed == granted, "{name} was lost: {renewed:?} after {granted:?}");
+        ensure!(token_of(&renewed)? == token, "{name} was lost: {renewed:?} after token {token}");
         renewals += 1;
     }
     Ok(renewals)
+}
+
+/// Returns the token of a grant or renewal. Its remaining time is no part of the comparison: that passes while the reply is made.
+fn token_of(reply: &Value) -> Result<i64> {
+    match reply.array()? {
+        [Value::Integer(1), Value::Integer(token), _] => Ok(*token),
+        _ => bail!("the lease is refused: {reply:?}"),
+    }
 }
 
 fn told(taken: &[Duration]) -> serde_json::Value {
