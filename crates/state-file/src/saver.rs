@@ -126,12 +126,17 @@ impl Saver {
         // A file that cannot be looked at may hide a change from before the answer.
         let is_certain = watched.look();
         let generation = watched.generation + u64::from(!is_certain);
+        let is_polled_often = !watched.answered.is_empty();
         watched.answered.extend(orders.into_iter().map(|order| (order, generation)));
 
         // The cluster has forgotten the oldest, too.
         let surplus = watched.answered.len().saturating_sub(CLAIMS_PER_WRITE);
         watched.answered.drain(..surplus);
-        self.0.wake.notify_one();
+
+        // The thread shortens its pause for the first unsaved order. To wake it for each one would delay their answers.
+        if !is_polled_often {
+            self.0.wake.notify_one();
+        }
     }
 
     /// Returns whether a change has followed the answer to each order. That is unknown while a file is being read.
