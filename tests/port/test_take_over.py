@@ -51,7 +51,7 @@ class Machine(FreqtradeBot):
         self.strategy = test.desk.strategy
         self.wanted = test.wanted
         self.route = Route(test, EXCHANGE_PORT)
-        self.flags = f"--holder {name} --ttl 10s --watchdog 15s --state-file tradesv3.sqlite --exchange-url {self.route.url}"
+        self.flags = f"--holder {name} --ttl 10s --watchdog 15s --state-file tradesv3.sqlite --exchange-url {self.route.url} {test.flags}"
         self.environment = test.settings | {key: str(test.desk.directory / path) for key, path in test.paths.items()}
 
         directory = test.desk.directory / name
@@ -76,6 +76,7 @@ class Machines(unittest.TestCase):
     """A desk whose bot has one open trade with its stop."""
 
     product = "spot"
+    flags = ""
     settings = trailing.Spot.settings
 
     def setUp(self) -> None:
@@ -300,6 +301,39 @@ class Spot(Machines):
 
 class Futures(Spot):
     product = "futures"
+    settings = trailing.Futures.settings
+
+
+class BriefFlatten(Machines):
+    """The switch is released before the bot's next turn. On Spot the bot reads its wallet after the refusal of its next stop."""
+
+    flags = "--own-balances"
+
+    def test_trade_is_closed(self) -> None:
+        standby = self.start_standby()
+        held = self.market.books().position
+        self.holder.finish_turn()
+        with frozen(descendants(self.holder.holder.process.pid)[2:]):
+            self.desk.command("kill-switch engage --flatten --reason trial --yes")
+            self.await_flat(held)
+            self.desk.run("kill-switch release --reason trial")
+
+        if self.product == "futures":
+            eventually(standby.has_turned)
+            self.holder = standby
+        eventually(lambda: not self.holder.select("select id from trades where is_open"))
+        self.assertEqual(self.market.stops(), [])
+
+        self.holder.buy()
+        eventually(lambda: self.market.stops()[0])
+        self.close_trade()
+
+
+class BriefFlattenOnFutures(BriefFlatten):
+    """No refusal makes the bot read its positions, so it must give way."""
+
+    product = "futures"
+    flags = ""
     settings = trailing.Futures.settings
 
 

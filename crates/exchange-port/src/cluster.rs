@@ -17,7 +17,7 @@ use crate::limits::{
 };
 use crate::order::{Order, has_flag};
 use crate::refusal::Refusal;
-use crate::{Port, Settings};
+use crate::{Port, Preset, Settings};
 
 /// The statuses of the orders that rest at the exchange, or may.
 const OPEN: [OrderStatus; 5] = [
@@ -42,6 +42,12 @@ impl Deadline {
     pub(crate) fn within(window: Duration) -> Self {
         let now = Instant::now();
         Self { retry_deadline: now + window.min(RETRY_TIME_MAX), limit: now + ANSWER_TIMEOUT }
+    }
+
+    /// Returns the deadline of a read that must not hold its request up for longer.
+    pub(crate) fn at_most(time: Duration) -> Self {
+        let limit = Instant::now() + time;
+        Self { retry_deadline: limit, limit }
     }
 
     /// Returns the deadline of a call that has no `recvWindow`.
@@ -150,7 +156,19 @@ impl Port {
             && is_own
         {
             self.cancel_if_disowned(&order);
+            self.note_close(&order);
             self.view.apply(order);
+        }
+    }
+
+    /// Notes a new fill of a flatten, a liquidation or a deleveraging. Freqtrade follows no events, so it would miss that.
+    fn note_close(&self, order: &Order) {
+        let is_by_others = order.is_closing || order.forced != v1::ForcedCause::Unspecified;
+        if is_by_others
+            && self.settings.preset == Some(Preset::Freqtrade)
+            && order.fills.len() > self.view.get(order.id).map_or(0, |known| known.fills.len())
+        {
+            self.traffic.note_close();
         }
     }
 

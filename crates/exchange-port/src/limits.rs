@@ -30,6 +30,9 @@ pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time for which an exit waits for the state files to be saved. An entry waits until its retry deadline.
 pub(crate) const EXIT_SAVE_WAIT: Duration = Duration::from_millis(250);
 
+/// Time for which Freqtrade's stop waits for the proof that its position is gone. Without the proof it is placed.
+pub(crate) const POSITION_WAIT: Duration = Duration::from_secs(1);
+
 /// Time for which a read waits for the desk's present rules and settings. A failover takes about as long.
 pub(crate) const DESK_WAIT: Duration = Duration::from_secs(1);
 

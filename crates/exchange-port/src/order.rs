@@ -29,6 +29,8 @@ pub(crate) struct Order {
     pub(crate) is_external: bool,
     /// Whether it is external only because the cluster was restored from an earlier backup. The lease covers it.
     pub(crate) is_restored: bool,
+    /// Whether a flatten has placed it.
+    pub(crate) is_closing: bool,
     /// The reason why the exchange itself has placed it, if it has.
     pub(crate) forced: ForcedCause,
     /// Whether it is a stop on futures that has placed its order.
@@ -103,6 +105,7 @@ impl Order {
 
         let is_external = order.owner.is_some() && order.key.is_empty();
         let is_restored = has_flag(&order, "restored");
+        let is_closing = has_flag(&order, "closing");
         let is_waiting_stop = order.venue_stop_id.is_some() && order.venue_order_id.is_none();
         if is_external && is_waiting_stop && !(is_restored && order.stop_price.is_some()) {
             return None;
@@ -154,6 +157,7 @@ impl Order {
             stage,
             is_external,
             is_restored,
+            is_closing,
             forced,
             has_triggered,
             amendment: order.amendment,

@@ -33,7 +33,12 @@ impl Port {
 
         loop {
             let error = match self.client.call_until(retry_deadline, limit, read).await {
-                Ok(response) => return Ok(raw_answer(response)),
+                Ok(response) => {
+                    if path.ends_with("/account") {
+                        self.traffic.note_account_read();
+                    }
+                    return Ok(raw_answer(response));
+                }
                 Err(error) => error,
             };
 

@@ -1,4 +1,5 @@
-//! The bot's requests as evidence: whether it waits for the port, and whether its machine reaches the exchange.
+//! The bot's requests as evidence: whether it waits for the port, whether its machine reaches the exchange, and whether it knows
+//! its positions.
 //!
 //! `lease exec` reads this to tell a bot that hangs from one that waits for a fault that all machines share.
 
@@ -19,6 +20,8 @@ struct Facts {
     last_temporary_error_at: Option<Instant>,
     /// The beginning of the first attempt to reach the exchange that has failed since the last success.
     cut_off_since: Option<Instant>,
+    /// The time of the first fill that has closed a position without the bot, since the bot last read its account.
+    unread_close_at: Option<Instant>,
 }
 
 /// A request that counts as pending until this is dropped.
@@ -43,6 +46,19 @@ impl Traffic {
     /// Returns the time for which every attempt to reach the exchange has failed.
     pub fn cut_off_time(&self) -> Option<Duration> {
         self.0.lock().cut_off_since.map(|since| since.elapsed())
+    }
+
+    /// Returns the time for which Freqtrade has not read its account, although a flatten or the exchange has closed a position.
+    pub fn unread_close_time(&self) -> Option<Duration> {
+        self.0.lock().unread_close_at.map(|at| at.elapsed())
+    }
+
+    pub(crate) fn note_close(&self) {
+        self.0.lock().unread_close_at.get_or_insert_with(Instant::now);
+    }
+
+    pub(crate) fn note_account_read(&self) {
+        self.0.lock().unread_close_at = None;
     }
 
     pub(crate) fn begin_request(&self) -> Pending<'_> {

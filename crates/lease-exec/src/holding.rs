@@ -188,6 +188,11 @@ impl<'a> Holder<'a> {
         if self.progress.should_give_way(now) {
             self.hand_over(CUT_OFF)?;
         }
+        if self.progress.has_missed_close() {
+            self.hand_over(
+                "a position was closed without the bot, which reads its positions at its next start",
+            )?;
+        }
         self.send_pending_signal(now)
     }
 

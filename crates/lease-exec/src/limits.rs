@@ -59,3 +59,7 @@ pub(crate) const LAST_SAVE_WITHIN: Duration = Duration::from_secs(30);
 
 /// Interval at which a standby checks that it could start.
 pub(crate) const FITNESS_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Time within which Freqtrade must read its account after a flatten or the exchange has closed a position: two of its turns. By itself
+/// it does so only for an entry or a fill, and on futures twice an hour.
+pub(crate) const UNREAD_CLOSE_MAX: Duration = Duration::from_secs(10);

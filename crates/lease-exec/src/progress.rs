@@ -9,7 +9,9 @@ use exchange_port::Traffic;
 use state_file::Saver;
 use tenure_client::{BootTime, v1};
 
-use crate::limits::{CUT_OFF_MAX, LOOK_GAP_MAX, PAUSE_AFTER_TEMPORARY_ERROR, QUIET_TIME, STANDBY_REACH_MIN};
+use crate::limits::{
+    CUT_OFF_MAX, LOOK_GAP_MAX, PAUSE_AFTER_TEMPORARY_ERROR, QUIET_TIME, STANDBY_REACH_MIN, UNREAD_CLOSE_MAX,
+};
 use crate::signs::{Sign, Signs};
 use crate::watchdog::Watchdog;
 
@@ -82,6 +84,13 @@ impl Progress {
             && now >= self.stays_until
             && self.traffic.cut_off_time().is_some_and(|time| time >= CUT_OFF_MAX)
             && self.better_standby.is_some_and(|(first, last)| first.until(last) >= STANDBY_REACH_MIN)
+    }
+
+    /// Returns whether only a new start will show the bot that a position was closed without it. A bot with a watchdog is expected to
+    /// be started again.
+    pub(crate) fn has_missed_close(&self) -> bool {
+        self.watchdog.is_some()
+            && self.traffic.unread_close_time().is_some_and(|time| time >= UNREAD_CLOSE_MAX)
     }
 
     /// Returns whether a signal to stop would leave no order unclaimed.

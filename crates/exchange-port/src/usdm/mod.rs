@@ -12,6 +12,7 @@
 //! | `changes`, `json` | the events of orders and stops; Binance's formats |
 //! | `account`, `settings` | positions and income of the strategy's symbols; leverage, margin type and position mode |
 //! | `rules`, `streams` | the rules of a symbol; the URLs of streams |
+//! | `ccxt`, `closed_trade` | for Freqtrade: refusals that it understands; a stop whose position is gone |
 
 mod account;
 mod amend;
@@ -19,6 +20,7 @@ mod batch;
 mod cancel;
 mod ccxt;
 mod changes;
+mod closed_trade;
 mod json;
 mod place;
 mod query;

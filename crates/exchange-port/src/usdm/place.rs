@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::query::Family;
-use super::terms;
+use super::{closed_trade, terms};
 use crate::Port;
 use crate::cluster::Deadline;
 use crate::params::Params;
@@ -19,8 +19,10 @@ pub(super) async fn place(
     params: &Params,
     deadline: Deadline,
 ) -> Result<Reply, Refusal> {
-    let outcome = port.place(terms::placement(family, params, deadline)?).await;
-    match answer(family, outcome) {
+    let placement = terms::placement(family, params, deadline)?;
+    closed_trade::check_stop(port, &placement.order.terms).await?;
+
+    match answer(family, port.place(placement).await) {
         Some(answer) => answer.map(Reply::Json),
         None => Ok(Reply::Nothing),
     }
