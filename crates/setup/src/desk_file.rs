@@ -169,18 +169,15 @@ impl DeskFile {
     }
 
     /// Asks for a standby of a strategy that was written before it had a bot, as the owner of a futures account is. Returns false if
-    /// its table has been edited since.
-    pub(crate) fn add_standby(&mut self, name: &str, account: &str) -> Result<bool> {
-        let table = strategy(name, account);
-        let lacks_standby = self.strategy(name).is_some_and(|strategy| strategy.standbys_min == 0);
-        let text = self.text.replacen(&table, &format!("{table}{STANDBY}"), 1);
+    /// the file lacks the strategy, or has its `standbys_min` already.
+    pub(crate) fn add_standby(&mut self, name: &str) -> Result<bool> {
+        let mut document: DocumentMut = self.text.parse()?;
+        let table = document["strategies"].get_mut(name).and_then(|item| item.as_table_like_mut());
+        let Some(table) = table.filter(|table| !table.contains_key("standbys_min")) else { return Ok(false) };
 
-        // A file that says `standbys_min = 0` would have the key twice.
-        let is_added = lacks_standby && text != self.text && parse(&text).is_ok();
-        if is_added {
-            self.replace(text)?;
-        }
-        Ok(is_added)
+        table.insert("standbys_min", toml_edit::value(1));
+        self.replace(document.to_string())?;
+        Ok(true)
     }
 
     /// Turns `protect_positions` of the strategy that was just added into a comment, for a cluster that would refuse the key. Returns
@@ -302,6 +299,19 @@ mod tests {
         file.add_symbols("x", "binance-spot", &[symbol("BTCUSDT", "5")]).unwrap();
         file.add_account("main", "x").unwrap();
         file
+    }
+
+    #[test]
+    fn standby_is_added_unless_the_file_decides() {
+        let mut file = with_account();
+        let edited = "\n[strategies.own]\nlease = \"own\"\naccounts = [\"main\"] # by hand\n";
+        file.append(&format!("{edited}{}standbys_min = 0\n", edited.replace("own", "alone"))).unwrap();
+
+        assert_eq!(
+            ["own", "own", "alone", "none"].map(|name| file.add_standby(name).unwrap()),
+            [true, false, false, false]
+        );
+        assert_eq!(["own", "alone"].map(|name| file.strategy(name).unwrap().standbys_min), [1, 0]);
     }
 
     #[test]

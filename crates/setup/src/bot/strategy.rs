@@ -16,16 +16,15 @@ use crate::shell;
 pub(super) struct Strategy<'a> {
     folder: &'a Folder,
     client: &'a Client,
-    bot: &'a Bot,
     /// The extended file and the change of the desk; `None` if the cluster has the strategy as it should be.
     change: Option<(DeskFile, v1::ApplyRequest)>,
-    /// The note that the strategy is not protected yet.
-    postponed: Option<String>,
+    /// The notes for the operator, once the change is made.
+    notes: Vec<String>,
 }
 
 impl<'a> Strategy<'a> {
     /// Finds the change, and lets the cluster check it.
-    pub(super) async fn check(folder: &'a Folder, client: &'a Client, bot: &'a Bot) -> Result<Self> {
+    pub(super) async fn check(folder: &'a Folder, client: &'a Client, bot: &Bot) -> Result<Self> {
         let path = folder.path(desk_file::NAME);
         let mut file = DeskFile::open(path.display().to_string(), folder.read(desk_file::NAME)?)?;
         if file.account(&bot.account).is_none() {
@@ -51,17 +50,18 @@ impl<'a> Strategy<'a> {
             check_beside(strategy, bot)?;
         }
 
-        let mut postponed = None;
-        let has_new_standby = file.add_standby(&bot.name, &bot.account)?;
+        let mut notes = vec![format!("the desk has the new strategy {}", bot.name)];
+        let has_new_standby = file.add_standby(&bot.name)?;
         if let Some(strategy) = desk.strategies.iter_mut().find(|strategy| strategy.id == bot.name) {
-            if !has_new_standby {
-                return Ok(Self { folder, client, bot, change: None, postponed });
+            if !has_new_standby || strategy.standbys_min > 0 {
+                return Ok(Self { folder, client, change: None, notes: Vec::new() });
             }
             strategy.standbys_min = 1;
+            notes = vec![format!("the strategy {} now has standbys_min = 1", bot.name)];
         } else if file.strategy(&bot.name).is_none() {
             file.add_bot(&bot.name, &bot.account)?;
             if !client.has_level(domain::level::PROTECTION.0).await.map_err(Failure::from)? {
-                postponed = Some(file.postpone_protection()?);
+                notes.push(file.postpone_protection()?);
             }
         }
 
@@ -79,7 +79,7 @@ impl<'a> Strategy<'a> {
         };
         let tried = client.call_any(async |node| Client::config(node).apply(request.clone()).await).await;
         tried.map_err(Failure::from)?;
-        Ok(Self { folder, client, bot, change: Some((file, request)), postponed })
+        Ok(Self { folder, client, change: Some((file, request)), notes })
     }
 
     /// Makes the change, and returns the notes about it.
@@ -96,9 +96,7 @@ impl<'a> Strategy<'a> {
         file.follow(request.expected(), &revision);
         self.folder.write(desk_file::NAME, file.text())?;
 
-        let mut notes = vec![format!("the desk has the new strategy {}", self.bot.name)];
-        notes.extend(self.postponed);
-        Ok(notes)
+        Ok(self.notes)
     }
 }
 
