@@ -1,5 +1,5 @@
 //! Trading load. Traders have orders authorised by the log, send them to the exchange and report its answers; an
-//! operator changes switches; `final_reads` collects the final record.
+//! operator changes switches, and another makes `corrections`; a `watcher` follows the orders; `final_reads` collects the final record.
 //!
 //! [`SharedDesk`] is shared by all of them and keeps the record that `judge/orders` checks. A run with a futures account has the
 //! load of [`futures`] instead.
@@ -7,6 +7,7 @@
 mod caller;
 mod configuration;
 mod convert;
+mod corrections;
 mod exchange;
 mod final_reads;
 pub(super) mod futures;
@@ -17,6 +18,7 @@ mod operator;
 pub(super) mod protection;
 mod settling;
 mod trader;
+mod watcher;
 
 use std::sync::Arc;
 
@@ -32,6 +34,7 @@ use self::configuration::{DAILY_LOSS_MAX, EXIT_STRATEGY, GUARDED_STRATEGY};
 use self::operator::Operator;
 pub(crate) use self::settling::RESOLVED_WITHIN;
 use self::trader::Trader;
+use self::watcher::Watcher;
 use super::{Phase, READERS, Shared};
 use crate::judge;
 use crate::judge::orders::Record;
@@ -117,9 +120,19 @@ impl SharedDesk {
         let operator = Operator::new(self.clone(), draw());
         let closing = draw();
         let exit_trader = Trader::for_exits(self.clone(), first + self.plan.traders, draw());
+        let mut watcher = Watcher::new(self.clone(), draw());
+
         let work = traders.into_iter().map(|trader| trader.work(phases.clone()));
-        tokio::join!(join_all(work), operator.work(phases.clone()), exit_trader.trade_exits(phases.clone()));
+        tokio::join!(
+            join_all(work),
+            operator.work(phases.clone()),
+            exit_trader.trade_exits(phases.clone()),
+            corrections::work(self.clone(), phases.clone(), draw()),
+            watcher.work(phases.clone())
+        );
+
         final_reads::look(&self, closing).await;
+        watcher.finish().await;
     }
 
     /// Removes the orders of a symbol with a lasting fault: the exchange may never show their outcome.

@@ -1,12 +1,14 @@
 //! Compares the log with the exchange's ledger. Every order at the exchange was authorised, with the same terms and in
 //! its time. After all reports, every node shows every order as the exchange has it, each position is the sum of its
-//! trades, and the balance in which the exchange rounds is as expected.
+//! trades and adjustments, and the balance in which the exchange rounds is as expected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rust_decimal::Decimal;
 
-use super::record::{BookedBalance, Ledger, Listing, OrderView, Record, VenueOrder};
+use super::record::{
+    ADJUSTED_BY, ADJUSTED_SYMBOL, Adjustments, BookedBalance, Ledger, Listing, OrderView, Record, VenueOrder,
+};
 use super::{DeskConfiguration, OrderRule, OrderViolation};
 
 /// Maximum time by which the timestamp of a request may be ahead of the exchange's clock.
@@ -41,8 +43,15 @@ pub(super) fn examine(record: &Record, desk: &DeskConfiguration) -> Vec<OrderVio
     }
     for (key @ (account, symbol), shown) in &record.positions {
         let traded = record.ledger.positions.get(key).copied().unwrap_or_default();
-        if *shown != traded {
-            let detail = format!("the position is {shown}, but the trades at the exchange sum to {traded}");
+        let adjustments = if symbol == ADJUSTED_SYMBOL { record.adjustments } else { Adjustments::default() };
+
+        let Adjustments { acknowledged, unknown } = adjustments;
+        if !(acknowledged..=acknowledged + unknown)
+            .any(|count| *shown == traded + ADJUSTED_BY * Decimal::from(count))
+        {
+            let detail = format!(
+                "the position is {shown}, but the trades at the exchange sum to {traded}, with {adjustments:?}"
+            );
             wrong.push(OrderViolation::new(OrderRule::NotTheTruth, format!("{symbol} on {account}"), detail));
         }
     }

@@ -6,7 +6,7 @@
 //! for one order), `authorization` (authorisation: tokens and switches), `limits`, `durability` (acknowledged data is never lost),
 //! `ledger` (the log against the ledger), `sending` (requests of the elected node), `opening` (symbols after a take-over),
 //! `cancels` (mass cancels and lost leases), `exits` (reducing orders and the daily loss), `eviction` (keys in a full key store),
-//! `lists` (both legs of an OCO), `state` (an order and its state).
+//! `lists` (both legs of an OCO), `state` (an order and its state), `watch` (a watch of all orders).
 //!
 //! A check never accuses on doubt: where an unknown outcome allows two possibilities, it assumes the correct one.
 
@@ -24,6 +24,7 @@ mod opening;
 pub mod record;
 mod sending;
 mod state;
+mod watch;
 
 use std::fmt;
 
@@ -139,6 +140,10 @@ pub enum OrderRule {
     ListSplit,
     /// state: an order was authorised without the state that it carried, or the other way round.
     StateApart,
+    /// watch: it showed an older state of an order after a newer one.
+    WatchWentBack,
+    /// watch: it never showed the last change of an order.
+    WatchMissed,
 }
 
 /// Runs all checkers. `history` shows which tokens were granted.
@@ -155,6 +160,7 @@ pub fn examine(record: &Record, history: &History, desk: &DeskConfiguration) -> 
     wrong.extend(eviction::examine(record));
     wrong.extend(lists::examine(record));
     wrong.extend(state::examine(record));
+    wrong.extend(watch::examine(record));
     wrong
 }
 
@@ -194,6 +200,8 @@ impl OrderRule {
             Self::NewKeyRefused => "new key refused",
             Self::ListSplit => "list split",
             Self::StateApart => "order and state apart",
+            Self::WatchWentBack => "watch went back",
+            Self::WatchMissed => "watch missed a change",
         }
     }
 }

@@ -44,6 +44,36 @@ pub struct Record {
     pub state_writes: Vec<StateWrite>,
     /// Keys in the state of each lease, read after [`Record::kept`] and before [`Record::ends`].
     pub state: Option<BTreeMap<String, BTreeSet<String>>>,
+    pub adjustments: Adjustments,
+    /// Ids of the orders that an operator has resolved.
+    pub resolved: BTreeSet<u64>,
+    /// `None` if the watch could not resume, because orders were archived meanwhile.
+    pub watched: Option<Watched>,
+}
+
+/// Each adjustment adds this quantity to the gateway account's position in this symbol. It is too small to make any order an exit.
+pub const ADJUSTED_BY: Decimal = Decimal::from_parts(1, 0, 0, false, 8);
+pub const ADJUSTED_SYMBOL: &str = "BTCUSDT";
+
+/// Numbers of adjustments that were acknowledged, and that may have run.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Adjustments {
+    pub acknowledged: u32,
+    pub unknown: u32,
+}
+
+/// Messages of a watch of all orders.
+#[derive(Clone, Debug, Default)]
+pub struct Watched {
+    /// Serial of the last change in each message, by order id.
+    pub serials: BTreeMap<u64, Vec<u64>>,
+}
+
+impl Watched {
+    /// Returns whether the watch has shown an order in this state, or in a later one.
+    pub fn has_seen(&self, order: &OrderView) -> bool {
+        self.serials.get(&order.id).and_then(|serials| serials.last()) >= Some(&order.serial)
+    }
 }
 
 /// Acknowledged write to the state of a lease.
