@@ -56,11 +56,14 @@ async fn transfer_to(cli: &Cli, id: u64) -> Result<()> {
     .await
 }
 
-/// Waits until another node leads, and commits a write. Clients send this one past a frozen node.
+/// Waits until another node leads, and commits two writes: a kill switch, which clients send past a frozen node, and a new lease.
 async fn await_successor(cli: &Cli, id: u64) -> Result<()> {
     wait::until(SETTLED_WITHIN, "another leader", || async {
         Ok(cli.status().await?.active.filter(|active| *active != id))
     })
     .await?;
-    cli.json(&["kill-switch", "engage", "--yes", "--reason", "test"]).await.map(drop)
+    cli.json(&["kill-switch", "engage", "--yes", "--reason", "test"]).await?;
+
+    let name = format!("after-term-{}", cli.status().await?.term);
+    cli.json(&["lease", "acquire", &name, "--holder", "test", "--ttl", "1s", "--wait", "30s"]).await.map(drop)
 }
