@@ -179,8 +179,13 @@ class TakeOver(StandbyTest):
         self.assertEqual(self.problems("stop_lost"), [])
 
         bot.stop()
+        successor = self.start("b")
+        successor.ask("time_orders 0")
         (problem,) = self.problems("stop_lost")
-        self.assertIn("has ended before it placed the next", problem["what"])
+        self.assertIn("and then has ended", problem["what"])
+
+        successor.ask("send_stop 58000")
+        eventually(lambda: not self.problems("stop_lost"))
 
     def test_unsaved_fill_stops_entries(self):
         first = self.start("a")

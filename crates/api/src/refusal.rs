@@ -127,7 +127,7 @@ pub(crate) fn from_propose(error: ProposeError) -> Status {
     let reason = match error {
         ProposeError::NoQuorum => Reason::NoQuorum,
         ProposeError::Unknown => Reason::OutcomeUnknown,
-        ProposeError::Overloaded(_) => Reason::Limit,
+        ProposeError::Overloaded(_) | ProposeError::MemoryLow => Reason::Limit,
         ProposeError::DiskLow => Reason::DiskLow,
         ProposeError::OutOfService => Reason::OutOfService,
         ProposeError::TooLarge => Reason::Invalid,

@@ -20,6 +20,10 @@ pub enum ProposeError {
         "the disks of the cluster are almost full: only renewals and commands that free space are accepted; `tenure status` shows the nodes"
     )]
     DiskLow,
+    #[error(
+        "the memory of the cluster is full: new keys, new state and entries are refused; `tenure status` shows the limit"
+    )]
+    MemoryLow,
     #[error("this node is out of service: `tenure status` shows the reason")]
     OutOfService,
     #[error("the command exceeds the limit of {} bytes", crate::limits::BATCH_BYTES_MAX)]

@@ -46,6 +46,7 @@ pub use archive::{Archive, ArchiveError, AuditPage, AuditQuery, AuditRecord, Cha
 pub use environment::Environment;
 pub use error::{AdminError, Error, ProposeError, ReadError};
 pub use first_admins::FirstAdmins;
+pub use health::memory::MemoryStatus;
 pub use health::watchdog::abort_on_panic;
 pub use health::withdrawal::Fault;
 pub use journal::EventBatch;

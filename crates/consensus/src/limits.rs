@@ -184,8 +184,11 @@ pub const STATE_ROWS_PER_WRITE_MAX: u64 = 8192;
 /// them again takes no noticeable time.
 pub const STATE_ENTRIES_BEHIND_MAX: u64 = 64;
 
-/// Rows of the whole state that are encoded and written at a time. A million at once would take some 300 MB.
+/// Rows of the state that are encoded and written at a time. A million at once would take some 300 MB.
 pub const STATE_ROWS_PER_PART_MAX: usize = 16_384;
+
+/// Bytes of the rows that are encoded and written at a time. sled copies them several times.
+pub const STATE_BYTES_PER_PART_MAX: usize = 4 * 1024 * 1024;
 
 /// Minimum time between two writes of the whole state, which can be over a million rows.
 pub const STATE_REBUILD_INTERVAL: Duration = Duration::from_secs(60);
@@ -323,3 +326,18 @@ pub const DAY_LOOK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Maximum number of orders whose trace a node remembers, some 5 MB. Closed ones count too, because fills can follow the status.
 pub const TRACED_ORDERS_MAX: usize = 65_536;
+
+/// Memory that a busy node needs beside its state: for recent log entries, queues, and the cache of the state store.
+pub const MEMORY_BASE_BYTES: usize = 384 * 1024 * 1024;
+
+/// Memory that a node needs for each byte of the capacity of the state: twice the state with the three shares below, and the
+/// allocator's waste.
+pub const MEMORY_PER_STATE_BYTE: usize = 4;
+
+/// The capacity is at least one of so many parts of a node's memory, so that a small node under little load keeps working.
+pub const CAPACITY_PARTS_MAX: usize = 16;
+
+/// Writes in flight, exits and deduplication entries can each exceed the capacity by one of so many parts of it.
+pub const IN_FLIGHT_PARTS: usize = 8;
+pub const EXIT_PARTS: usize = 4;
+pub const OUTCOME_PARTS: usize = 4;

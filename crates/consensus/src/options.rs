@@ -19,6 +19,8 @@ pub struct Options {
     pub snapshot_entries: u64,
     /// A snapshot is taken after this many bytes of log, or after as many as the last snapshot has if that is more.
     pub snapshot_bytes: u64,
+    /// Memory that this node may use.
+    pub memory_limit_bytes: usize,
     /// Version of the program, shown in the status.
     pub version: String,
     /// The newest feature level that this node reports as readable. It is below [`FeatureLevel::NEWEST`] only in tests

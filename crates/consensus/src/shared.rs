@@ -19,6 +19,7 @@ use crate::activity::Traces;
 use crate::environment::{BoxFuture, Environment};
 use crate::failover::signs::Signs;
 use crate::health::commit_time::CommitTime;
+use crate::health::memory::MemoryGuard;
 use crate::health::outcomes::Outcomes;
 use crate::health::space::VoterSpace;
 use crate::health::withdrawal::Fault;
@@ -122,6 +123,7 @@ pub(crate) struct Shared {
     /// belongs to it.
     pub(crate) majority_ahead_ms: AtomicI64,
     pub(crate) space: VoterSpace,
+    pub(crate) memory: MemoryGuard,
     /// The exchanges that answered the last probe of this node.
     pub(crate) exchanges: Mutex<BTreeMap<VenueId, ExchangeAnswer>>,
     pub(crate) trading_check: OnceLock<Box<dyn TradingCheck>>,
@@ -199,6 +201,7 @@ impl Shared {
             as_leader: LeaderState::new(&environment),
             majority_ahead_ms: AtomicI64::default(),
             space: VoterSpace::default(),
+            memory: MemoryGuard::new(node, options.memory_limit_bytes),
             exchanges: Mutex::default(),
             trading_check: OnceLock::new(),
             outcomes: Outcomes::default(),

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use domain::{Digest, NodeId};
 
+use crate::health::memory::MemoryStatus;
 use crate::health::withdrawal::Fault;
 use crate::types::{Contact, Member};
 
@@ -66,6 +67,7 @@ pub struct Status {
     /// The data directory is empty, although a running cluster lists this node as a member.
     pub data_lost: bool,
     pub disk_low: bool,
+    pub memory: MemoryStatus,
     /// Set while the disk hangs: the time for which the log writer has finished no write.
     pub disk_stall: Option<Duration>,
     /// Set while no entries are applied here: the time since the last one.

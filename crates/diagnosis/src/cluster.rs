@@ -3,13 +3,14 @@
 //! The *view* is the diagnosis without its problems. Each problem has a code, a description, and the operator's next step. One that
 //! follows from another is marked with [`caused_by`], so that the operator sees the cause first.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use consensus::limits::CLOCK_DIFFERENCE_MAX_MS;
 use domain::limits::TOLERANT_VOTERS_MIN;
 use wire::v1::{self, Problem};
 
-use crate::limits::LAG_MAX;
+use crate::limits::{LAG_MAX, MEMORY_WARNING_PERCENT};
 use crate::name;
 use crate::problem::{Code, about, caused_by};
 use crate::survey::{Survey, cluster_id, sender};
@@ -36,6 +37,7 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
         problems.push(Code::LeaderNotActive.warning("the new leader is not active yet", "tenure history"));
     }
     problems.extend(slow_leader(view));
+    problems.extend(low_memory(view));
 
     let of_nodes: Vec<Problem> = view.nodes.iter().flat_map(|node| node_problems(node, is_serving)).collect();
     let of_voters = tolerance(view, &of_nodes);
@@ -76,6 +78,31 @@ fn slow_leader(view: &v1::Diagnosis) -> Vec<Problem> {
     let next = "check its network and the disks, or move leadership: tenure leader transfer";
     let problem = |how| Code::LeaderSlow.warning(format!("{} leads and is slow: {how}", name(leader)), next);
     symptoms.into_iter().map(problem).collect()
+}
+
+/// Returns the problem of a state that nears its capacity. A node that has just started may not know the smallest voter yet, so the
+/// lowest capacity counts.
+fn low_memory(view: &v1::Diagnosis) -> Option<Problem> {
+    let reports = view.nodes.iter().filter_map(|node| node.status.as_ref()?.memory.as_ref());
+    let memory = reports.min_by_key(|memory| (memory.capacity_bytes, Reverse(memory.state_bytes)))?;
+    let percent = (memory.state_bytes * 100).checked_div(memory.capacity_bytes)?;
+    if percent < MEMORY_WARNING_PERCENT {
+        return None;
+    }
+
+    let [state, capacity, limit] =
+        [memory.state_bytes, memory.capacity_bytes, memory.smallest_limit_bytes].map(|bytes| bytes >> 20);
+    let node = memory.smallest_node;
+    let what = format!(
+        "the state takes {state} of the {capacity} MiB that node {node} can hold in its {limit} MiB of memory"
+    );
+    let next = "delete keys or the state of unused leases, or restart each node with more memory";
+
+    Some(if percent < 100 {
+        Code::MemoryLow.warning(what, next)
+    } else {
+        Code::MemoryLow.critical(format!("{what}: new keys, new state and entries are refused"), next)
+    })
 }
 
 /// Returns the problem of a cluster that the loss of one more voter would stop.

@@ -22,3 +22,6 @@ pub const CERTIFICATE_WARNING_DAYS: u64 = 30;
 
 /// A certificate with fewer days left is critical.
 pub const CERTIFICATE_CRITICAL_DAYS: u64 = 7;
+
+/// Share of its capacity from which the size of the state is a problem.
+pub(crate) const MEMORY_WARNING_PERCENT: u64 = 80;

@@ -93,6 +93,10 @@ codes! {
         /// * Severity: critical
         /// * Next: Free space. See docs/operations.md#a-disk-is-full.
         DiskLow => "disk_low",
+        /// The state takes 80 % of what the voter with the least memory can hold. At 100 % new data is refused.
+        /// * Severity: critical at 100 %
+        /// * Next: Delete keys or state, or add memory. See docs/operations.md#memory-is-low.
+        MemoryLow => "memory_low",
         /// A node's clock differs from the leader's by more than 250 ms.
         /// * Next: Check NTP.
         ClockSkew => "clock_skew",

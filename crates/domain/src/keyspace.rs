@@ -69,6 +69,12 @@ impl Entry {
         Ok(Lease { holder, token, ttl_ms, remaining_ms: self.remaining_ms(now) })
     }
 
+    /// Returns the memory of the key. The size of a collection counts only half of the overhead of its elements.
+    fn memory_bytes(&self, key: &Key) -> usize {
+        let factor = if matches!(self.value, Value::String(_)) { 1 } else { 2 };
+        crate::limits::KEY_ROW_BYTES + key.name.len() + factor * self.value.bytes()
+    }
+
     /// Whether the value is this holder. Refuses other types than strings.
     pub(crate) fn is_held_by(&self, holder: &[u8]) -> Result<bool, Refusal> {
         Ok(**self.value.string()? == *holder)
@@ -105,6 +111,8 @@ pub(crate) struct Keyspace {
     entries: BTreeMap<Key, Entry>,
     due: BTreeSet<(LogTime, Key)>,
     counts: BTreeMap<u8, KeyCounts>,
+    /// Memory of all keys with their values.
+    memory_bytes: usize,
     scan_order: ScanOrder,
     sum: Sum,
     /// Serials of removals, for guards on absent keys; `None` until they are needed.
@@ -116,8 +124,8 @@ pub(crate) struct Keyspace {
     desk_leases: BTreeSet<Key>,
     /// Number of them that exist.
     desk_lease_count: usize,
-    /// Whether one of them got another token or was removed since this was last reset.
-    pub(crate) has_desk_lease_changed: bool,
+    /// Those of them that got another token or were removed since this was last emptied.
+    pub(crate) changed_desk_leases: BTreeSet<Key>,
     /// Whether a transaction runs that has found room for all its keys.
     pub(crate) is_room_reserved: bool,
 }
@@ -194,6 +202,14 @@ impl Keyspace {
         self.traces.get_or_insert_with(|| Traces::new(since));
     }
 
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.memory_bytes
+    }
+
+    pub(crate) fn is_desk_lease(&self, key: &Key) -> bool {
+        self.desk_leases.contains(key)
+    }
+
     pub(crate) fn set_desk_leases(&mut self, leases: BTreeSet<Key>) {
         self.desk_lease_count = leases.iter().filter(|key| self.entries.contains_key(key)).count();
         self.desk_leases = leases;
@@ -206,7 +222,7 @@ impl Keyspace {
             self.scan_order.insert(&key);
         }
         if before.is_none_or(|before| before.token != entry.token) && self.desk_leases.contains(&key) {
-            self.has_desk_lease_changed = true;
+            self.changed_desk_leases.insert(key.clone());
             self.desk_lease_count += usize::from(is_new);
         }
         self.touched.note(&key);
@@ -214,6 +230,7 @@ impl Keyspace {
             traces.note_change(&key, entry.revision);
         }
         self.sum.add(row(&key, &entry));
+        self.memory_bytes += entry.memory_bytes(&key);
         let counts = self.counts.entry(key.database).or_default();
         counts.keys += 1;
         counts.ending += usize::from(entry.expires_at.is_some());
@@ -228,7 +245,7 @@ impl Keyspace {
     pub(crate) fn remove(&mut self, serial: Serial, key: &Key) -> Option<Entry> {
         let entry = self.take_out(key)?;
         if self.desk_leases.contains(key) {
-            self.has_desk_lease_changed = true;
+            self.changed_desk_leases.insert(key.clone());
             self.desk_lease_count -= 1;
         }
         self.scan_order.remove(key);
@@ -257,6 +274,7 @@ impl Keyspace {
     fn take_out(&mut self, key: &Key) -> Option<Entry> {
         let entry = self.entries.remove(key)?;
         self.sum.remove(row(key, &entry));
+        self.memory_bytes -= entry.memory_bytes(key);
         let counts = self.counts.get_mut(&key.database).expect("a database with a key has a count");
         counts.keys -= 1;
         counts.ending -= usize::from(entry.expires_at.is_some());

@@ -62,6 +62,11 @@ impl StateChange {
         self.0.iter().map(|(key, value)| key.len() + value.as_deref().map_or(0, <[u8]>::len)).sum()
     }
 
+    /// Returns the size of its values, as the limits of all state count it.
+    pub(crate) fn size(&self) -> usize {
+        self.0.iter().filter_map(|(key, value)| Some(size_of(key, value.as_ref()?))).sum()
+    }
+
     /// Returns an upper bound of its encoded size.
     pub fn encoded_bytes_max(&self) -> usize {
         const FRAMING_BYTES: usize = 16;
@@ -132,17 +137,17 @@ impl LeaseStates {
 impl LeaseStates {
     /// Returns whether a change exceeds no limit by more than `reserve`. One that needs no more room passes even a full table.
     pub(crate) fn has_room(&self, lease: &LeaseName, change: &StateChange, reserve: usize) -> bool {
-        let mut added = 0;
-        let mut freed = 0;
-        for (key, value) in &change.0 {
-            added += value.as_ref().map_or(0, |value| size_of(key, value));
-            freed += self.get(&(lease.clone(), key.clone())).map_or(0, |old| size_of(key, &old.bytes));
-        }
-
-        let growth = added.saturating_sub(freed);
+        let growth = self.growth(lease, change);
         let own_size = self.sizes.get(lease).copied().unwrap_or_default();
         let fits = |size: usize, limit: usize| size + growth <= limit + reserve;
         growth == 0 || (fits(own_size, LEASE_STATE_BYTES_MAX) && fits(self.size, ALL_STATE_BYTES_MAX))
+    }
+
+    /// Returns the size that a change adds, less that of the values which it replaces or deletes.
+    pub(crate) fn growth(&self, lease: &LeaseName, change: &StateChange) -> usize {
+        let replaced =
+            change.0.keys().filter_map(|key| Some((key, self.get(&(lease.clone(), key.clone()))?)));
+        change.size().saturating_sub(replaced.map(|(key, old)| size_of(key, &old.bytes)).sum())
     }
 
     /// Makes a change that is within its limits, and has room.

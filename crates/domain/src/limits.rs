@@ -84,6 +84,11 @@ pub const OUTCOMES_RESERVED: usize = 256;
 /// Memory of an outcome without the value or holder in it, as measured by `examples/bounds.rs`.
 pub const OUTCOME_BYTES: usize = 224;
 
+/// The same for a key without its name and value, for an order with one fill, and for a tombstone.
+pub const KEY_ROW_BYTES: usize = 400;
+pub const ORDER_ROW_BYTES: usize = 3500;
+pub const TOMBSTONE_BYTES: usize = 400;
+
 /// Maximum total size of the outcomes: the maximum number of them with 32 MiB of values. Without this limit they could take 64
 /// GiB, because an answer can contain a whole value.
 pub const OUTCOMES_BYTES_MAX: usize = 256 * 1024 * 1024;
@@ -146,14 +151,14 @@ pub const TOLERANT_VOTERS_MIN: usize = 3;
 pub const PAUSE_MS_MAX: u64 = 1000;
 pub const IDLE_PAUSE_MS_MAX: u64 = 1800;
 
-/// Longest time from a leader's last heartbeat to the candidacy of its successor, if that has a majority. With the profile `robust`,
-/// Raft's own timer needs up to 3.2 s.
-pub const FAILOVER_MS_MAX: u64 = 3500;
-
 /// The same two limits right after a lost quorum. A leader timestamps entries before it can commit them again, so the outage ends
 /// only when they follow at the pace of its ticks.
 pub const RESUMED_PAUSE_MS_MAX: u64 = 300;
 pub const RESUMED_IDLE_PAUSE_MS_MAX: u64 = 1100;
+
+/// Longest time from a leader's last heartbeat to the candidacy of its successor, if that has a majority. With the profile `robust`,
+/// Raft's own timer needs up to 3.2 s.
+pub const FAILOVER_MS_MAX: u64 = 3500;
 
 /// Largest difference between two wall clocks that counts as drift. A larger one is a step, and the skipped time is unknown.
 pub const CLOCK_STEP_MS: u64 = 1000;

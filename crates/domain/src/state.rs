@@ -36,6 +36,7 @@ mod reports;
 mod resolve;
 mod rests;
 mod sending;
+mod size;
 mod snapshot;
 mod stop_cancels;
 mod stops;

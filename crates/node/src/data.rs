@@ -43,10 +43,14 @@ fn start(config: &Config, dialer: Dialer) -> Result<Start> {
             "node.data is on a copy-on-write file system, where a full disk crashes this node; use ext4 or XFS"
         );
     }
+
+    // A setting cannot give the node more than it has.
+    let memory_limit = config.node.memory.map_or(u64::MAX, |size| size.0).min(crate::memory_limit::find());
     let options = Options {
         timeouts: config.timeouts(),
         snapshot_entries: config.raft.snapshot_entries,
         snapshot_bytes: config.raft.snapshot_bytes.0,
+        memory_limit_bytes: usize::try_from(memory_limit).unwrap_or(usize::MAX),
         version: env!("CARGO_PKG_VERSION").into(),
         newest_level: domain::FeatureLevel::NEWEST,
         pid: std::process::id(),

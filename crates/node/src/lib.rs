@@ -19,6 +19,7 @@ pub mod inspector;
 mod listeners;
 mod local_socket;
 pub mod logging;
+mod memory_limit;
 mod metrics;
 mod notifications;
 mod otlp;

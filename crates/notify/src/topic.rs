@@ -118,6 +118,7 @@ fn rule(code: Option<Code>, name: &str) -> Option<(&str, Duration)> {
 
         Code::LeaderNotActive
         | Code::DiskLow
+        | Code::MemoryLow
         | Code::KeyStoreFull
         | Code::OrderStoreFull
         | Code::PricesMissing

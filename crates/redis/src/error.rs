@@ -346,6 +346,10 @@ pub enum Error {
         "OOM command not executed: free disk space is below the reserve, only commands that free keys are accepted"
     )]
     DiskLow,
+    #[error(
+        "OOM command not executed: the memory of the cluster is full, only commands that add no data are accepted"
+    )]
+    MemoryLow,
     #[error("ERR this node is out of service because its state differs from the others'; use another node")]
     OutOfService,
     #[error("ERR command not executed: longer than the limit of {BATCH_BYTES_MAX} bytes for a log entry")]
@@ -365,6 +369,7 @@ pub enum Failure {
     Unknown,
     Overloaded(&'static str),
     DiskLow,
+    MemoryLow,
     OutOfService,
     TooLarge,
     LevelTooLow,
@@ -377,6 +382,7 @@ impl From<Failure> for Error {
             Failure::Unknown => Self::OutcomeUnknown,
             Failure::Overloaded(what) => Self::Overloaded(what),
             Failure::DiskLow => Self::DiskLow,
+            Failure::MemoryLow => Self::MemoryLow,
             Failure::OutOfService => Self::OutOfService,
             Failure::TooLarge => Self::TooLarge,
             Failure::LevelTooLow => Self::LevelTooLow,
@@ -457,6 +463,7 @@ impl Error {
             | Self::Full
             | Self::ScriptsFull
             | Self::DiskLow
+            | Self::MemoryLow
             | Self::OutOfService
             | Self::LevelTooLow
             | Self::TransactionConflict => Severity::Unavailable,

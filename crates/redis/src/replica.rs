@@ -107,6 +107,7 @@ impl From<ProposeError> for Failure {
             ProposeError::Unknown => Self::Unknown,
             ProposeError::Overloaded(what) => Self::Overloaded(what),
             ProposeError::DiskLow => Self::DiskLow,
+            ProposeError::MemoryLow => Self::MemoryLow,
             ProposeError::OutOfService => Self::OutOfService,
             ProposeError::TooLarge => Self::TooLarge,
             ProposeError::LevelTooLow { .. } => Self::LevelTooLow,

@@ -297,6 +297,7 @@ impl Node {
                 timeouts: if plan.protection.is_some() { SLOW_TIMEOUTS } else { Timeouts::LAN },
                 snapshot_entries: plan.snapshot_entries,
                 snapshot_bytes: 1 << 20,
+                memory_limit_bytes: usize::MAX,
                 version: "simulation".into(),
                 newest_level: plan
                     .protection

@@ -116,6 +116,7 @@ pub async fn start(
         timeouts: Timeouts::LAN,
         snapshot_entries: 10_000,
         snapshot_bytes: 64 * 1024 * 1024,
+        memory_limit_bytes: usize::MAX,
         newest_level,
         first_admins: consensus::FirstAdmins::default(),
         version: "0.0.0-test".into(),

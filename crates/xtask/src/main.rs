@@ -95,6 +95,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Bots { program, only } => {
             bots::test(&program.map_or_else(|| Profile::Ci.program(), Ok)?, only.as_deref())
         }
+        Task::Memory => on_request::memory(),
         Task::Mistakes { count, seed } => on_request::mistakes(count, seed),
         Task::Faults { count, seed, quiet_minutes } => on_request::faults(count, seed, quiet_minutes),
         Task::Notifications { minutes } => on_request::notifications(minutes),

@@ -1,7 +1,7 @@
 //! Long tests that run only on request, because they take long, need root or write into the repository: `cargo xtask
-//! soak …`, `differential`, `power`, `orders`, `gateway`, `mistakes`, `faults`, `alerts`, `notifications`, `upgrade`, `installed`,
-//! `clients`, `fixture N` and `replies VERSION`. Each but `installed` runs end-to-end tests, and passes its parameters as
-//! environment variables.
+//! soak …`, `differential`, `power`, `orders`, `gateway`, `memory`, `mistakes`, `faults`, `alerts`, `notifications`, `upgrade`,
+//! `installed`, `clients`, `fixture N` and `replies VERSION`. Each but `installed` runs end-to-end tests, and passes its
+//! parameters as environment variables.
 
 use std::path::Path;
 use std::process::Command;
@@ -76,6 +76,20 @@ pub(crate) fn orders(count: u64) -> Result<bool> {
 /// Sends orders through the cluster while the sending node crashes, and compares the log with the ledger of the exchange.
 pub(crate) fn gateway(kills: u64) -> Result<bool> {
     run("gateway::gateway_sends_each_order_once", vec![("TENURE_GATEWAY_KILLS", kills.to_string().into())])
+}
+
+/// Fills the memory of nodes with keys, state and orders. One of its tests is in every run, with less memory.
+pub(crate) fn memory() -> Result<bool> {
+    let python = libraries::venue_python(&target().join("tools"))?;
+    let program = Profile::Ci.program()?.canonicalize()?;
+
+    let mut has_passed = true;
+    for mebibytes in ["1024", "2048"] {
+        let mut tests = Command::new(&python);
+        tests.args(["-B", "test_memory.py"]).current_dir(root().join("tests/port"));
+        has_passed &= succeeds(tests.env("TENURE_BIN", &program).env("TENURE_MEMORY_MIB", mebibytes))?;
+    }
+    Ok(has_passed)
 }
 
 /// Makes operators' mistakes on a running cluster. The test is one of every run, with more mistakes.

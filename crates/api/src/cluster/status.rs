@@ -122,6 +122,12 @@ impl Cluster {
                 purged_index: status.purged,
                 log_bytes: status.log_bytes,
                 disk_low: status.disk_low,
+                memory: Some(v1::StateMemory {
+                    state_bytes: status.memory.state_bytes as u64,
+                    capacity_bytes: status.memory.capacity_bytes as u64,
+                    smallest_node: status.memory.smallest.0,
+                    smallest_limit_bytes: status.memory.smallest_limit_bytes as u64,
+                }),
                 data_lost: status.data_lost,
                 disk_stall_ms: status.disk_stall.map(millis),
                 commit_pause_ms: status.commit_pause.map(millis),

@@ -90,14 +90,9 @@ pub(super) fn failing_exits(position: &PositionKey, cause: &str) -> Words {
 fn ended(state: &State, order: OrderId, end: StopEnd) -> String {
     let is_open = state.orders().get(order).is_some_and(|stop| stop.end_at_venue().is_none());
     match end {
-        StopEnd::ByBot => {
-            format!("its bot has canceled stop {order}, and has ended before it placed the next")
-        }
-        StopEnd::NotReplaced if is_open => {
-            format!("its bot's cancel of stop {order} is not confirmed, and the next stop or exit has failed")
-        }
-        StopEnd::NotReplaced => {
-            format!("its bot has canceled stop {order}, and the next stop or exit has failed")
+        StopEnd::ByBot | StopEnd::NotReplaced => {
+            let cancel = if is_open { "has tried to cancel" } else { "has canceled" };
+            format!("its bot {cancel} stop {order}, and then has ended, or its next stop or exit has failed")
         }
         StopEnd::Passed => {
             format!("the market had passed the limit of stop {order} when its bot canceled it")

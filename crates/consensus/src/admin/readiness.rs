@@ -33,7 +33,9 @@ pub(crate) struct Readiness {
     pub(super) wall_ms: Option<i64>,
     /// Whether its disk is below its reserve; `None`: it does not say.
     pub(super) is_disk_low: Option<bool>,
-    pub(super) access: Access,
+    /// Memory that it may use; `None`: it does not say.
+    memory_limit_bytes: Option<usize>,
+    pub(super) access: ExchangeAccess,
     /// The time that this answer took.
     pub(super) round_trip: Duration,
     pub(super) sync_time: Duration,
@@ -43,7 +45,7 @@ pub(crate) struct Readiness {
 
 /// A node's answer to whether it can trade.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Access {
+pub(crate) struct ExchangeAccess {
     pub(crate) exchanges: Vec<peer::ReachedExchange>,
     pub(crate) unusable_accounts: Vec<String>,
     pub(crate) reports_keys: bool,
@@ -103,6 +105,7 @@ impl Admin {
         let request = peer::DescribeReadinessRequest {
             route: Some(self.shared.route(member.id.0)),
             verify_accounts: accounts.iter().map(ToString::to_string).collect(),
+            reads_keys: true,
         };
         let wait = if accounts.is_empty() { DESCRIBE_WAIT } else { VERIFY_WAIT };
 
@@ -116,7 +119,8 @@ impl Admin {
                     ahead_ms: clock_ahead_ms(asked_ms, answer.wall_ms, clock.wall_ms()),
                     wall_ms: Some(answer.wall_ms),
                     is_disk_low: answer.disk_low,
-                    access: Access {
+                    memory_limit_bytes: answer.memory_limit_bytes.and_then(|bytes| bytes.try_into().ok()),
+                    access: ExchangeAccess {
                         exchanges: answer.exchanges,
                         unusable_accounts: answer.unusable_accounts,
                         reports_keys: answer.reports_keys,
@@ -135,7 +139,7 @@ impl Admin {
         }
     }
 
-    /// Asks the other members about their disks, their wall clocks and their speed. A follower does so too, because it may lead next.
+    /// Asks the other members about their disks, their memory, their wall clocks and their speed. A follower does so too, because it may lead next.
     pub(crate) async fn survey(self) {
         loop {
             let others = self.members().into_iter().filter(|it| it.id != self.shared.node);
@@ -144,6 +148,13 @@ impl Admin {
             let disks =
                 answers.iter().map(|(node, answer)| (*node, answer.as_ref().and_then(|it| it.is_disk_low)));
             self.shared.space.update(&self.voters(), disks);
+
+            let memories = answers
+                .iter()
+                .filter_map(|(node, answer)| Some((*node, answer.as_ref()?.memory_limit_bytes?)));
+            self.shared.memory.update(&self.voters(), memories);
+            self.shared.memory.observe(&self.shared.state.read());
+
             let ahead =
                 |(node, answer): &(NodeId, Option<Readiness>)| Some((*node, answer.as_ref()?.ahead_ms?));
             let clocks: BTreeMap<NodeId, i64> = answers.iter().filter_map(ahead).collect();

@@ -15,10 +15,10 @@ use tokio::time::Instant;
 use wire::peer;
 
 use super::Admin;
-use super::readiness::{Access, Readiness};
+use super::readiness::{ExchangeAccess, Readiness};
 use crate::shared::ExchangeAnswer;
 
-impl Access {
+impl ExchangeAccess {
     fn answer_of(&self, venue: &VenueId) -> Option<&peer::ReachedExchange> {
         self.exchanges.iter().find(|answer| answer.venue == venue.as_str())
     }
@@ -37,7 +37,7 @@ impl Access {
 }
 
 impl Admin {
-    pub(crate) fn own_access(&self) -> Access {
+    pub(crate) fn own_access(&self) -> ExchangeAccess {
         let accounts = self.gateway_accounts().into_iter().map(|(account, _)| account);
         let check = self.shared.trading_check.get();
         let unusable = accounts.filter(|account| !check.is_some_and(|check| check.can_use(account)));
@@ -48,15 +48,27 @@ impl Admin {
             age_ms: answer.at.elapsed().as_millis() as u64,
             round_trip_ms: Some(answer.round_trip.as_millis() as u64),
         };
-        Access {
+        ExchangeAccess {
             exchanges: self.shared.exchanges.lock().iter().map(reached).collect(),
             unusable_accounts,
             reports_keys: true,
         }
     }
 
+    /// Returns this node's answer for a leader before 0.5.0. That hands over to any node that names an exchange, so the answer leaves
+    /// out each exchange with an unusable account.
+    pub(crate) fn access_by_exchanges(&self) -> ExchangeAccess {
+        let mut access = self.own_access();
+        for (account, venue) in self.gateway_accounts() {
+            if !access.can_use(&account) {
+                access.exchanges.retain(|answer| answer.venue != venue.as_str());
+            }
+        }
+        access
+    }
+
     /// Returns the accounts that are not tradable at the node with this answer.
-    pub(crate) fn untradable(&self, access: &Access) -> BTreeSet<AccountId> {
+    pub(crate) fn untradable(&self, access: &ExchangeAccess) -> BTreeSet<AccountId> {
         let accounts = self.gateway_accounts().into_iter();
         accounts
             .filter(|(account, venue)| !access.can_trade(account, venue))

@@ -2,6 +2,7 @@
 
 pub(crate) mod commit_time;
 pub(crate) mod fault_check;
+pub(crate) mod memory;
 pub(crate) mod outcomes;
 pub(crate) mod progress;
 pub(crate) mod reach;

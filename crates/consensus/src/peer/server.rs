@@ -292,7 +292,11 @@ impl PeerService for Peer {
         let (term, matching) = self.admin.matching(from);
         let removed = self.admin.has_removed(from);
         let disk_low = Some(self.shared.space.is_low(self.shared.node));
-        let access = self.admin.own_access();
+        let access = if request.get_ref().reads_keys {
+            self.admin.own_access()
+        } else {
+            self.admin.access_by_exchanges()
+        };
         let told = peer::DescribeReadinessResponse {
             unfit,
             wall_ms,
@@ -301,6 +305,7 @@ impl PeerService for Peer {
             term,
             removed,
             disk_low,
+            memory_limit_bytes: Some(self.shared.options.memory_limit_bytes as u64),
             exchanges: access.exchanges,
             unusable_accounts: access.unusable_accounts,
             reports_keys: access.reports_keys,

@@ -66,6 +66,26 @@ impl Replica {
         if let Err(error) = self.admit(&actions) {
             return vec![Err(error); actions.len()];
         }
+
+        // A full memory refuses single commands, so that a delete passes in a pipeline with new data.
+        let rooms = {
+            let state = self.local();
+            Vec::from_iter(actions.iter().map(|action| self.shared.memory.admit(&state, action)))
+        };
+        let admitted =
+            actions.into_iter().zip(&rooms).filter(|(_, room)| room.is_ok()).map(|(action, _)| action);
+        let mut results = self.send(admitted.collect()).await.into_iter();
+
+        let result_of =
+            |room: Result<_, _>| room.and_then(|_| results.next().unwrap_or(Err(ProposeError::Unknown)));
+        rooms.into_iter().map(result_of).collect()
+    }
+
+    async fn send(&self, actions: Vec<Action>) -> Vec<Result<Outcome, ProposeError>> {
+        if actions.is_empty() {
+            return Vec::new();
+        }
+
         let commands: Vec<_> =
             actions.into_iter().map(|action| self.naming.name(&self.shared, action)).collect();
         let trace = Trace::current();
@@ -85,6 +105,12 @@ impl Replica {
     pub async fn propose_as(&self, request: ClientRequest, action: Action) -> Result<Outcome, ProposeError> {
         self.admit(std::slice::from_ref(&action))?;
         let command = request.name(&self.shared, action);
+        let _room = {
+            // A repeated command adds nothing, and must get the outcome of its first run.
+            let state = self.local();
+            let is_new = !command.once.is_some_and(|once| state.remembers(once.id));
+            is_new.then(|| self.shared.memory.admit(&state, &command.action)).transpose()?
+        };
         let _traced = self.shared.traces.follow(&command, Trace::current());
         self.router.send(vec![command]).await.pop().unwrap_or(Err(ProposeError::Unknown))
     }

@@ -24,6 +24,7 @@ impl Replica {
         // One statement for each lock, because a guard in the struct below would live to its end.
         let applied = *self.shared.applied.borrow();
         let digest = *self.shared.checkpoint.borrow();
+        let memory = self.shared.memory.status(&self.shared.state.read());
         let up = self.shared.as_leader.voters_up.borrow().clone();
         let clocks = self.shared.as_leader.clocks.borrow().clone();
         let seen = self.raft.metrics().borrow_watched().clone();
@@ -67,6 +68,7 @@ impl Replica {
             fault,
             data_lost: self.admin.is_claimed(),
             disk_low: self.shared.space.is_low(self.shared.node),
+            memory,
             disk_stall: self.shared.outcomes.disk_stall(),
             commit_pause: self.shared.outcomes.commit_pause(applied.index),
             slow_commit: self.shared.commit_time.if_slow().filter(|_| self.admin.leads()),

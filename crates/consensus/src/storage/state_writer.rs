@@ -25,8 +25,9 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use wire::StateDecoder;
 
 use crate::limits::{
-    STATE_ENTRIES_BEHIND_MAX, STATE_FINISH_TIMEOUT, STATE_REBUILD_INTERVAL, STATE_REBUILD_ROWS_PER_SECOND,
-    STATE_ROWS_LAST_MAX, STATE_ROWS_PER_PART_MAX, STATE_ROWS_PER_WRITE_MAX, STATE_WRITE_INTERVAL,
+    STATE_BYTES_PER_PART_MAX, STATE_ENTRIES_BEHIND_MAX, STATE_FINISH_TIMEOUT, STATE_REBUILD_INTERVAL,
+    STATE_REBUILD_ROWS_PER_SECOND, STATE_ROWS_LAST_MAX, STATE_ROWS_PER_PART_MAX, STATE_ROWS_PER_WRITE_MAX,
+    STATE_WRITE_INTERVAL,
 };
 use crate::shared::Shared;
 use crate::storage::machine::{decode_meta, digest_of, encode_meta};
@@ -331,15 +332,18 @@ fn write(
     if changes.everything {
         store.rebuild()?;
     }
-    let (mut rows, mut written) = (store::Changes::default(), 0);
+    let (mut rows, mut bytes, mut written) = (store::Changes::default(), 0, 0);
     for row in wire::encode_changes(&changes, digest) {
+        bytes += row.key.len() + row.value.as_ref().map_or(0, Vec::len);
         match row.value {
             Some(value) => rows.put(row.table, row.key, value),
             None => rows.delete(row.table, row.key),
         }
-        // A rebuilt store is not used before it is confirmed, so it can be written in parts.
-        if changes.everything && rows.len() >= STATE_ROWS_PER_PART_MAX {
+
+        // All rows at once would be another copy of the state. The log position comes last, so a start discards a partial write.
+        if rows.len() >= STATE_ROWS_PER_PART_MAX || bytes >= STATE_BYTES_PER_PART_MAX {
             written += rows.len();
+            bytes = 0;
             store.write(&std::mem::take(&mut rows), stored)?;
         }
     }

@@ -80,6 +80,7 @@ impl StoreBuilder<TypeConfig, LogStore, Machine> for Builder {
             timeouts: Timeouts::from_ms(50, 200, 400),
             snapshot_entries: 1000,
             snapshot_bytes: 64 * 1024 * 1024,
+            memory_limit_bytes: usize::MAX,
             version: String::new(),
             newest_level: FeatureLevel::NEWEST,
             first_admins: crate::FirstAdmins::default(),

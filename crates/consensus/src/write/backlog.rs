@@ -12,6 +12,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use domain::limits::OUTCOME_BYTES;
 use domain::{Command, State};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
@@ -80,11 +81,19 @@ pub(crate) struct Backlog {
     awaiting_room: VecDeque<(Instant, Submission)>,
     /// The time of the next check for room, while any submission awaits it.
     check_room_at: Instant,
+    /// The memory that the smallest voter has for the table.
+    pub(crate) outcome_bytes_max: usize,
 }
 
 impl Backlog {
     pub(crate) fn new(queue: mpsc::Receiver<Submission>) -> Self {
-        Self { queue, left_over: None, awaiting_room: VecDeque::new(), check_room_at: Instant::now() }
+        Self {
+            queue,
+            left_over: None,
+            awaiting_room: VecDeque::new(),
+            check_room_at: Instant::now(),
+            outcome_bytes_max: usize::MAX,
+        }
     }
 
     /// Waits for the next submission, or until it is time to check for room again.
@@ -144,7 +153,7 @@ impl Backlog {
     fn take_awaiting_room(&mut self, state: &State, in_flight: usize) -> NextEntry {
         let mut entry = NextEntry::default();
         while let Some((since, submission)) = self.awaiting_room.pop_front() {
-            match room(state, &submission.commands, in_flight + entry.outcomes) {
+            match room(state, &submission.commands, in_flight + entry.outcomes, self.outcome_bytes_max) {
                 Some(outcomes) if entry.fits(&submission) => entry.push(submission, outcomes),
                 _ => {
                     self.awaiting_room.push_front((since, submission));
@@ -158,7 +167,7 @@ impl Backlog {
     /// Returns how many deduplication entries newly arrived commands need; `None` if they must wait, for room or for their turn.
     fn room_in_turn(&self, state: &State, commands: &[Command], reserved: usize) -> Option<usize> {
         if self.awaiting_room.is_empty() || all_stop_trading(commands) {
-            return room(state, commands, reserved);
+            return room(state, commands, reserved, self.outcome_bytes_max);
         }
 
         // Earlier submissions get the room first. Only commands that need none may pass them.
@@ -191,12 +200,13 @@ fn needs_newer_level(state: &State, commands: &[Command]) -> bool {
 
 /// Returns how many deduplication entries `commands` need at most; `None` if the table has no room for them beside the
 /// present ones and `reserved` more.
-fn room(state: &State, commands: &[Command], reserved: usize) -> Option<usize> {
+fn room(state: &State, commands: &[Command], reserved: usize, bytes_max: usize) -> Option<usize> {
     let has_room = |needed| {
         if all_stop_trading(commands) {
             state.has_room_for_stops(reserved + needed)
         } else {
-            state.has_room_for_outcomes(reserved + needed)
+            let bytes = state.outcome_bytes() + (reserved + needed) * OUTCOME_BYTES;
+            state.has_room_for_outcomes(reserved + needed) && bytes <= bytes_max
         }
     };
 
@@ -251,9 +261,15 @@ mod tests {
             Command { once: Some(once), ..take(1) }
         };
         let two = [named(1), take(1), named(2)];
-        assert_eq!(room(&state, &two, 0), Some(2));
-        assert_eq!(room(&state, &two, OUTCOMES_MAX - 2), Some(2));
-        assert_eq!(room(&state, &two, OUTCOMES_MAX - 1), None);
-        assert_eq!(room(&state, &[take(1)], OUTCOMES_MAX), Some(0), "a command without an id takes no room");
+        assert_eq!(room(&state, &two, 0, usize::MAX), Some(2));
+        assert_eq!(room(&state, &two, OUTCOMES_MAX - 2, usize::MAX), Some(2));
+        assert_eq!(room(&state, &two, OUTCOMES_MAX - 1, usize::MAX), None);
+        assert_eq!(room(&state, &two, 1, 3 * OUTCOME_BYTES), Some(2));
+        assert_eq!(room(&state, &two, 2, 3 * OUTCOME_BYTES), None);
+        assert_eq!(
+            room(&state, &[take(1)], OUTCOMES_MAX, usize::MAX),
+            Some(0),
+            "a command without an id takes no room"
+        );
     }
 }

@@ -175,6 +175,7 @@ impl SequencerTask {
     /// deduplication table has room again.
     async fn propose_next_entry(&mut self, first: Option<Submission>) {
         let is_room_check = first.is_none();
+        self.backlog.outcome_bytes_max = self.shared.memory.outcome_bytes_max();
         let entry = self.backlog.gather(first, &self.shared.state.read(), self.outcomes_in_flight);
 
         if !entry.submissions.is_empty() {

@@ -18,10 +18,12 @@ impl State {
         }
     }
 
-    /// Updates the timers if a lease of the desk has changed. `end` is the way in which the last command frees a lease.
+    /// Updates the timers and watches if a lease of the desk has changed. `end` is the way in which the last command frees a lease.
     pub(super) fn follow_desk_leases(&mut self, end: GrantEnd) {
-        if std::mem::take(&mut self.keys.has_desk_lease_changed) {
+        let changed = std::mem::take(&mut self.keys.changed_desk_leases);
+        if !changed.is_empty() {
             self.update_lease_timers(end);
+            self.note_ended_bots(&changed);
         }
     }
 

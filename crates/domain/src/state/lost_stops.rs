@@ -59,7 +59,7 @@ impl State {
 
         let watch = self.trading.protection.watches.get(key);
         if let Some(EndedStop { order, end, .. }) = watch.and_then(|watch| watch.ended_stop)
-            && (end != StopEnd::ByBot || !self.has_bot(key))
+            && end != StopEnd::ByBot
             && !(end == StopEnd::AtExchange && planted::is_active(planted::Bug::ExpiredStopUnreported))
         {
             return Some(LostStop::Ended(order, end));

@@ -2,7 +2,10 @@
 //!
 //! A watch must never outlive its position, or its problems would return with the next one.
 
+use std::collections::BTreeSet;
+
 use super::State;
+use crate::Key;
 use crate::limits::FAILED_EXITS_SHOWN_MS;
 use crate::orders::intent::{Intent, OrderType};
 use crate::orders::order::Order;
@@ -133,6 +136,26 @@ impl State {
                 stop.end = StopEnd::NotReplaced;
                 self.trading_touched.records = true;
             }
+        }
+    }
+
+    /// Records that the bots under these leases have ended. One that had canceled its stop will not place the next, and its
+    /// successor may not know that it must.
+    pub(super) fn note_ended_bots(&mut self, leases: &BTreeSet<Key>) {
+        let is_affected = |key: &&PositionKey| {
+            self.strategy_of(key).is_some_and(|strategy| leases.contains(&strategy.lease.key()))
+        };
+        let affected = Vec::from_iter(self.trading.protection.watches.keys().filter(is_affected).cloned());
+
+        for key in &affected {
+            self.change_watch(key, |watch| {
+                if let Some(stop) = &mut watch.ended_stop
+                    && stop.end == StopEnd::ByBot
+                    && watch.acknowledged.is_none()
+                {
+                    stop.end = StopEnd::NotReplaced;
+                }
+            });
         }
     }
 

@@ -48,9 +48,9 @@ pub struct EndedStop {
 /// Way in which a stop has ended. Digests contain its position: add new ones at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StopEnd {
-    /// Its bot has canceled it, as bots do before the next stop or the sale. That is no problem while a bot runs.
+    /// Its bot has canceled it, as bots do before the next stop or the sale. That is no problem yet.
     ByBot,
-    /// Its bot has canceled it, and the next stop or exit has failed.
+    /// Its bot has canceled it, and then the bot has ended, or its next stop or exit has failed.
     NotReplaced,
     ByOperator,
     ByCluster,

@@ -95,6 +95,9 @@ pub struct Node {
     pub cluster: Option<String>,
     /// Data directory of this node alone: log, snapshots and identity. Its disk must keep what it has synced.
     pub data: PathBuf,
+    /// Memory that this node may use, on a machine that it shares. The voter with the least limits the size of the state. At least
+    /// `128MiB`. Default: that of the machine, or the limit of the control group or the process.
+    pub memory: Option<Size>,
     /// Start of the relative paths in this file.
     #[serde(default)]
     pub relative_to: RelativeTo,
@@ -217,6 +220,9 @@ const SEGMENT_MIN: Size = Size(4 << 20);
 /// Smallest amount of log between two snapshots.
 const SNAPSHOT_MIN: Size = Size(1 << 20);
 
+/// Least `node.memory`. An idle node takes about half of it.
+const MEMORY_MIN: Size = Size(128 << 20);
+
 /// An error in a config file: the file, the setting and the correction.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
@@ -329,6 +335,11 @@ impl Config {
                 "raft.round_trip has no effect without raft.profile = \"wan\"; remove it or set the profile"
                     .into(),
             );
+        }
+        if let Some(memory) = self.node.memory.filter(|memory| memory.0 < MEMORY_MIN.0) {
+            return Err(format!(
+                "node.memory is {memory}; it must be at least {MEMORY_MIN}, and a desk needs 1GiB"
+            ));
         }
         if self.raft.snapshot_entries == 0 {
             return Err("raft.snapshot_entries is 0; it must be at least 1 (default 50000)".into());

@@ -373,6 +373,14 @@ const DISK: &[Instrument] = &[
          docs/operations.md#a-disk-is-full.",
         |seen| flag(seen.status.disk_low),
     ),
+    gauge("tenure_state_size_bytes", "Memory of the keys, the state of leases and the orders.", |seen| {
+        one(seen.status.memory.state_bytes as u64)
+    }),
+    gauge(
+        "tenure_state_capacity_bytes",
+        "Size of the state from which new data is refused. See docs/operations.md#memory-is-low.",
+        |seen| one(seen.status.memory.capacity_bytes as u64),
+    ),
     gauge("tenure_disk_full", "1 while the log cannot be written because the disk is full.", |seen| {
         atomic(&seen.wal.waits_for_space)
     }),

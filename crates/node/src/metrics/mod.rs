@@ -167,6 +167,12 @@ pub(crate) mod tests {
             fault: None,
             data_lost: false,
             disk_low: false,
+            memory: consensus::MemoryStatus {
+                state_bytes: 0,
+                capacity_bytes: 0,
+                smallest: domain::NodeId(1),
+                smallest_limit_bytes: 0,
+            },
             disk_stall: None,
             commit_pause: None,
             slow_commit: None,

@@ -50,6 +50,8 @@ pub struct Cluster {
     pub snapshot_bytes: u64,
     pub retain_bytes: u64,
     pub reserve_bytes: u64,
+    /// Memory of the nodes that have a limit.
+    pub memory_limits: BTreeMap<u64, usize>,
     /// Newest feature levels that nodes report, unless it is the newest of this build.
     pub levels: BTreeMap<u64, FeatureLevel>,
     /// Whether nodes get a state store.
@@ -111,6 +113,7 @@ impl Cluster {
             snapshot_bytes: 64 << 20,
             retain_bytes: 64 << 20,
             reserve_bytes: 0,
+            memory_limits: BTreeMap::new(),
             levels: BTreeMap::new(),
             keeps_state: true,
             first_admins: consensus::FirstAdmins::default(),
@@ -139,6 +142,7 @@ impl Cluster {
             timeouts: self.timeouts,
             snapshot_entries: self.snapshot_entries,
             snapshot_bytes: self.snapshot_bytes,
+            memory_limit_bytes: self.memory_limits.get(&id).copied().unwrap_or(usize::MAX),
             version: "test".into(),
             newest_level: self.levels.get(&id).copied().unwrap_or(FeatureLevel::NEWEST),
             pid: 0,

@@ -241,6 +241,7 @@ class NodeStatus(google.protobuf.message.Message):
     SLOW_COMMIT_MS_FIELD_NUMBER: builtins.int
     CUT_OFF_FIELD_NUMBER: builtins.int
     LACKS_VOTERS_FIELD_NUMBER: builtins.int
+    MEMORY_FIELD_NUMBER: builtins.int
     role: global___Role.ValueType
     term: builtins.int
     leader: builtins.int
@@ -287,6 +288,10 @@ class NodeStatus(google.protobuf.message.Message):
     """The cluster has lost its third voter, and no operator has accepted that."""
     @property
     def member(self) -> global___Member: ...
+    @property
+    def memory(self) -> global___StateMemory:
+        """Since 0.5.0."""
+
     def __init__(
         self,
         *,
@@ -317,9 +322,10 @@ class NodeStatus(google.protobuf.message.Message):
         slow_commit_ms: builtins.int | None = ...,
         cut_off: builtins.bool = ...,
         lacks_voters: builtins.bool = ...,
+        memory: global___StateMemory | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_commit_pause_ms", b"_commit_pause_ms", "_disk_stall_ms", b"_disk_stall_ms", "_leader", b"_leader", "_slow_commit_ms", b"_slow_commit_ms", "commit_pause_ms", b"commit_pause_ms", "disk_stall_ms", b"disk_stall_ms", "leader", b"leader", "member", b"member", "slow_commit_ms", b"slow_commit_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_commit_pause_ms", b"_commit_pause_ms", "_disk_stall_ms", b"_disk_stall_ms", "_leader", b"_leader", "_slow_commit_ms", b"_slow_commit_ms", "applied", b"applied", "commit_pause_ms", b"commit_pause_ms", "committed", b"committed", "cut_off", b"cut_off", "data_lost", b"data_lost", "digest", b"digest", "digest_index", b"digest_index", "disk_low", b"disk_low", "disk_stall_ms", b"disk_stall_ms", "draining", b"draining", "fault", b"fault", "lacks_voters", b"lacks_voters", "last_log", b"last_log", "leader", b"leader", "level", b"level", "log_bytes", b"log_bytes", "member", b"member", "newest_level", b"newest_level", "out_of_service", b"out_of_service", "pid", b"pid", "purged_index", b"purged_index", "role", b"role", "slow_commit_ms", b"slow_commit_ms", "snapshot_index", b"snapshot_index", "term", b"term", "uptime_ms", b"uptime_ms", "version", b"version"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_commit_pause_ms", b"_commit_pause_ms", "_disk_stall_ms", b"_disk_stall_ms", "_leader", b"_leader", "_slow_commit_ms", b"_slow_commit_ms", "commit_pause_ms", b"commit_pause_ms", "disk_stall_ms", b"disk_stall_ms", "leader", b"leader", "member", b"member", "memory", b"memory", "slow_commit_ms", b"slow_commit_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_commit_pause_ms", b"_commit_pause_ms", "_disk_stall_ms", b"_disk_stall_ms", "_leader", b"_leader", "_slow_commit_ms", b"_slow_commit_ms", "applied", b"applied", "commit_pause_ms", b"commit_pause_ms", "committed", b"committed", "cut_off", b"cut_off", "data_lost", b"data_lost", "digest", b"digest", "digest_index", b"digest_index", "disk_low", b"disk_low", "disk_stall_ms", b"disk_stall_ms", "draining", b"draining", "fault", b"fault", "lacks_voters", b"lacks_voters", "last_log", b"last_log", "leader", b"leader", "level", b"level", "log_bytes", b"log_bytes", "member", b"member", "memory", b"memory", "newest_level", b"newest_level", "out_of_service", b"out_of_service", "pid", b"pid", "purged_index", b"purged_index", "role", b"role", "slow_commit_ms", b"slow_commit_ms", "snapshot_index", b"snapshot_index", "term", b"term", "uptime_ms", b"uptime_ms", "version", b"version"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_commit_pause_ms", b"_commit_pause_ms"]) -> typing.Literal["commit_pause_ms"] | None: ...
     @typing.overload
@@ -330,6 +336,35 @@ class NodeStatus(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_slow_commit_ms", b"_slow_commit_ms"]) -> typing.Literal["slow_commit_ms"] | None: ...
 
 global___NodeStatus = NodeStatus
+
+@typing.final
+class StateMemory(google.protobuf.message.Message):
+    """The size of the replicated state, and what limits it."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    STATE_BYTES_FIELD_NUMBER: builtins.int
+    CAPACITY_BYTES_FIELD_NUMBER: builtins.int
+    SMALLEST_NODE_FIELD_NUMBER: builtins.int
+    SMALLEST_LIMIT_BYTES_FIELD_NUMBER: builtins.int
+    state_bytes: builtins.int
+    """The memory of keys, state of leases and orders."""
+    capacity_bytes: builtins.int
+    """From this size on, new data is refused."""
+    smallest_node: builtins.int
+    """The voter with the least memory, and its limit."""
+    smallest_limit_bytes: builtins.int
+    def __init__(
+        self,
+        *,
+        state_bytes: builtins.int = ...,
+        capacity_bytes: builtins.int = ...,
+        smallest_node: builtins.int = ...,
+        smallest_limit_bytes: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["capacity_bytes", b"capacity_bytes", "smallest_limit_bytes", b"smallest_limit_bytes", "smallest_node", b"smallest_node", "state_bytes", b"state_bytes"]) -> None: ...
+
+global___StateMemory = StateMemory
 
 @typing.final
 class StatusRequest(google.protobuf.message.Message):

@@ -57,6 +57,11 @@ fn ccxt_trades_futures_through_faults() {
     parallel("futures", &["Ccxt"]);
 }
 
+#[test]
+fn full_memory_ends_no_node() {
+    parallel("memory", &["FullMemory"]);
+}
+
 fn parallel(file: &str, classes: &[&str]) {
     suite::parallel(&format!("port_{file}"), run(file, classes));
 }

@@ -1,0 +1,186 @@
+//! Keeps the state within what the voter with the least memory can hold. Each node checks the commands that enter there, before it
+//! proposes them.
+//!
+//! The *capacity* is the size of the state from which new data is refused. A node needs several times as much memory: it holds two
+//! states while it installs a snapshot, and three things can go beyond the capacity, each by a share of it.
+//!
+//! | beyond the capacity | why |
+//! |---|---|
+//! | writes in flight | no node knows those of the others |
+//! | exits | a full memory must trap no position |
+//! | deduplication entries | renewals and deletes need them too; the leader delays commands when their share is used up |
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+
+use domain::{Action, NodeId, State};
+use parking_lot::Mutex;
+
+use crate::ProposeError;
+use crate::limits::{
+    CAPACITY_PARTS_MAX, EXIT_PARTS, IN_FLIGHT_PARTS, MEMORY_BASE_BYTES, MEMORY_PER_STATE_BYTE, OUTCOME_PARTS,
+};
+
+/// The size of the state, and what limits it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemoryStatus {
+    pub state_bytes: usize,
+    pub capacity_bytes: usize,
+    /// The voter with the least memory, and its limit.
+    pub smallest: NodeId,
+    pub smallest_limit_bytes: usize,
+}
+
+pub(crate) struct MemoryGuard {
+    limits: Mutex<Limits>,
+    /// The most that the commands in flight from this node can add to the state.
+    in_flight_bytes: AtomicUsize,
+}
+
+struct Limits {
+    /// The last known limit of each node. One that is down still counts, because it must be able to start again.
+    of_nodes: BTreeMap<NodeId, usize>,
+    smallest: NodeId,
+    voter_count: usize,
+    /// The size at which this node first found the state full. It can be far beyond the capacity, if a limit was lowered.
+    full_at: Option<usize>,
+}
+
+/// Room for a command, until its outcome is known.
+pub(crate) struct InFlight<'a> {
+    total: &'a AtomicUsize,
+    bytes: usize,
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.total.fetch_sub(self.bytes, Relaxed);
+    }
+}
+
+impl MemoryGuard {
+    pub(crate) fn new(node: NodeId, limit_bytes: usize) -> Self {
+        let limits =
+            Limits { of_nodes: [(node, limit_bytes)].into(), smallest: node, voter_count: 1, full_at: None };
+        Self { limits: Mutex::new(limits), in_flight_bytes: AtomicUsize::new(0) }
+    }
+
+    /// Notes the limits that other nodes have reported. A node before 0.5.0 reports none.
+    pub(crate) fn update(&self, voters: &BTreeSet<NodeId>, reported: impl Iterator<Item = (NodeId, usize)>) {
+        let mut limits = self.limits.lock();
+        limits.of_nodes.extend(reported);
+        limits.voter_count = voters.len().max(1);
+
+        let of_voters = limits.of_nodes.iter().filter(|(node, _)| voters.contains(node));
+        if let Some((&smallest, _)) = of_voters.min_by_key(|(_, bytes)| **bytes) {
+            limits.smallest = smallest;
+        }
+    }
+
+    /// Notes the size of the state, so that a node without clients knows too how much the exits have added.
+    pub(crate) fn observe(&self, state: &State) {
+        self.limits.lock().note_size(state.size());
+    }
+
+    pub(crate) fn status(&self, state: &State) -> MemoryStatus {
+        let limits = self.limits.lock();
+        MemoryStatus {
+            state_bytes: state.size(),
+            capacity_bytes: limits.capacity(),
+            smallest: limits.smallest,
+            smallest_limit_bytes: limits.of_nodes[&limits.smallest],
+        }
+    }
+
+    /// Returns the memory that deduplication entries may take.
+    pub(crate) fn outcome_bytes_max(&self) -> usize {
+        self.limits.lock().capacity() / OUTCOME_PARTS
+    }
+
+    /// Returns the room for a command, or refuses it.
+    pub(crate) fn admit(&self, state: &State, action: &Action) -> Result<InFlight<'_>, ProposeError> {
+        let mut limits = self.limits.lock();
+        let (size, capacity) = (state.size(), limits.capacity());
+        limits.note_size(size);
+
+        // Every other voter may have as much in flight.
+        let bytes = action.growth_max();
+        let in_flight = limits.voter_count * (self.in_flight_bytes.load(Relaxed) + bytes);
+        let has_room = size < capacity && size + in_flight <= capacity + capacity / IN_FLIGHT_PARTS;
+
+        // A bot cancels its stop before it places the next, so it must keep one that it could not replace.
+        let has_room_for_exits = limits.full_at.is_none_or(|full_at| size < full_at + capacity / EXIT_PARTS);
+        let is_admitted = has_room
+            || if state.grows_by(action) {
+                has_room_for_exits && state.submits_exit(action)
+            } else {
+                has_room_for_exits || !state.uncovers_position(action)
+            };
+        if !is_admitted {
+            return Err(ProposeError::MemoryLow);
+        }
+
+        self.in_flight_bytes.fetch_add(bytes, Relaxed);
+        Ok(InFlight { total: &self.in_flight_bytes, bytes })
+    }
+}
+
+impl Limits {
+    fn note_size(&mut self, size: usize) {
+        self.full_at = (size >= self.capacity()).then(|| self.full_at.unwrap_or(size));
+    }
+
+    fn capacity(&self) -> usize {
+        capacity_of(self.of_nodes[&self.smallest])
+    }
+}
+
+fn capacity_of(limit_bytes: usize) -> usize {
+    let beyond_base = limit_bytes.saturating_sub(MEMORY_BASE_BYTES) / MEMORY_PER_STATE_BYTE;
+    beyond_base.max(limit_bytes / CAPACITY_PARTS_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use domain::Key;
+
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+
+    #[test]
+    fn capacity_follows_the_limit() {
+        let capacities = [256, 1024, 2048, 4096].map(|limit| capacity_of(limit * MIB) / MIB);
+        assert_eq!(capacities, [16, 160, 416, 928]);
+    }
+
+    #[test]
+    fn smallest_voter_decides_also_while_silent() {
+        let guard = MemoryGuard::new(NodeId(1), 4096 * MIB);
+        let smallest_among = |voters: &[u64], reported: &[(u64, usize)]| {
+            let reported = reported.iter().map(|(node, limit)| (NodeId(*node), limit * MIB));
+            guard.update(&voters.iter().copied().map(NodeId).collect(), reported);
+            guard.status(&State::default()).smallest.0
+        };
+
+        assert_eq!(smallest_among(&[1, 2, 3], &[(2, 2048), (3, 1024), (4, 512)]), 3, "4 is a learner");
+        assert_eq!(smallest_among(&[1, 2, 3], &[(2, 2048)]), 3);
+        assert_eq!(smallest_among(&[1, 2], &[]), 2);
+    }
+
+    /// A copy is a few bytes in the log, and a whole value in the state.
+    #[test]
+    fn commands_in_flight_take_room() {
+        let (guard, state) = (MemoryGuard::new(NodeId(1), 1024 * MIB), State::default());
+        let key = |name: &str| Key { database: 0, name: name.as_bytes().into() };
+        let copy = Action::Copy { from: key("a"), to: key("b"), if_absent: false, moves: false };
+
+        let admitted = Vec::from_iter(std::iter::from_fn(|| guard.admit(&state, &copy).ok()));
+        assert_eq!(admitted.len(), 180 * MIB / copy.growth_max());
+        assert!(guard.admit(&state, &Action::Take { key: key("a") }).is_ok());
+
+        drop(admitted);
+        assert!(guard.admit(&state, &copy).is_ok());
+    }
+}
