@@ -16,9 +16,7 @@ use venue::{Purpose, Signal};
 
 use crate::account::AccountHandle;
 use crate::controller::{Controller, Inner};
-use crate::limits::{
-    GIVE_WAY_AFTER, HAND_OVER_DELAY, REFUSED_KEY_INTERVAL, ROUND_PAUSE, SUCCESSOR_SEARCH_PAUSE,
-};
+use crate::limits::{GIVE_WAY_AFTER, HAND_OVER_DELAY, ROUND_PAUSE, SUCCESSOR_SEARCH_PAUSE};
 
 /// Answers for a controller. The replica keeps it, so it must not keep the controller, which keeps the replica.
 pub(crate) struct Check(pub(crate) Weak<Inner>);
@@ -111,12 +109,11 @@ impl Controller {
             .retain(|exchange| self.accounts_at(exchange).iter().any(|it| lacking.contains(&it.account)));
         join_all(exchanges.iter().map(|exchange| self.probe_unless_paused(exchange))).await;
 
-        // So may a key, which the reconciler finds at its next check. One that passes and stays refused is that of another account.
+        // So may a key, which the reconciler finds only at its next check.
         let mut refused = self.accounts();
         refused.retain(|handle| lacking.contains(&handle.account) && handle.is_key_refused.load(Relaxed));
-        if since.elapsed() < GIVE_WAY_AFTER + REFUSED_KEY_INTERVAL
-            && join_all(refused.iter().map(|handle| self.try_key(handle))).await.contains(&true)
-        {
+        let works_again = async |handle| self.try_key(handle).await && self.is_key_of_account(handle).await;
+        if join_all(refused.iter().map(|handle| works_again(handle))).await.contains(&true) {
             return None;
         }
 
@@ -146,6 +143,21 @@ impl Controller {
         let state = self.0.replica.local();
         let account = state.trading().configuration.account(&handle.account);
         account.is_some_and(|account| handle.market_conflict(account).is_some())
+    }
+
+    /// Returns whether the exchange names the account that the log expects for a key, or one that the desk does not have yet.
+    async fn is_key_of_account(&self, handle: &AccountHandle) -> bool {
+        let Ok(holdings) = handle.adapter.holdings().await else { return false };
+
+        let state = self.0.replica.local();
+        let trading = state.trading();
+        let has_number = |account: &AccountId| trading.ledgers.number(account) == Some(&holdings.number);
+        match trading.ledgers.number(&handle.account) {
+            Some(_) => has_number(&handle.account),
+            None => {
+                !trading.configuration.accounts().any(|it| it.venue == *handle.venue() && has_number(&it.id))
+            }
+        }
     }
 
     /// Returns whether an account's key may trade, and notes a refusal. Any other error says nothing about the key.

@@ -56,17 +56,19 @@ async fn invalid_key_is_reported_until_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn leader_with_refused_key_gives_way() {
-    let mut harness = Harness::open().await;
-    let (follower, _keys) = follower_with(&mut harness, Identity { secret: "x", ..ACCOUNTS[0] }).await;
+async fn leader_with_wrong_key_gives_way() {
+    for identity in [Identity { secret: "x", ..ACCOUNTS[0] }, ACCOUNTS[1]] {
+        let mut harness = Harness::open().await;
+        let (follower, _keys) = follower_with(&mut harness, identity).await;
 
-    let leader = harness.cluster.leader().await;
-    harness.cluster.replica(leader).resign(NodeId(follower), "a test").await;
-    assert_eq!(harness.cluster.leader().await, follower);
+        let leader = harness.cluster.leader().await;
+        harness.cluster.replica(leader).resign(NodeId(follower), "a test").await;
+        assert_eq!(harness.cluster.leader().await, follower);
 
-    within(5, "it hands over", async || harness.cluster.leader().await != follower).await;
-    harness.reconciled().await;
-    harness.rest().await;
+        within(5, "it hands over", async || harness.cluster.leader().await != follower).await;
+        harness.reconciled().await;
+        harness.rest().await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

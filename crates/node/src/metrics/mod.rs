@@ -170,7 +170,7 @@ pub(crate) mod tests {
             memory: consensus::MemoryStatus {
                 state_bytes: 0,
                 capacity_bytes: 0,
-                smallest: domain::NodeId(1),
+                smallest: NodeId(1),
                 smallest_limit_bytes: 0,
             },
             disk_stall: None,
