@@ -50,6 +50,8 @@ pub(crate) struct AccountHandle {
 pub(crate) struct Faults {
     /// The exchange's refusal of the API key.
     pub(crate) key: Option<TradingBlock>,
+    /// Whether the exchange accepts the key, but as that of another account.
+    pub(crate) has_foreign_key: bool,
     /// A pause that is not in the log yet.
     pause: Option<TradingBlock>,
     pub(crate) order_count: OrderCount,

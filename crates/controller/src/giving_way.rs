@@ -77,7 +77,8 @@ impl Controller {
 
             // While this node leads, the reconciliation of an account shows whether its key works.
             for handle in self.accounts() {
-                handle.is_key_refused.store(handle.faults.lock().key.is_some(), Relaxed);
+                let faults = handle.faults.lock();
+                handle.is_key_refused.store(faults.key.is_some() || faults.has_foreign_key, Relaxed);
             }
 
             let lacking = self.0.replica.untradable_accounts();

@@ -234,7 +234,10 @@ impl Reconciler<'_> {
         }
 
         // The log does not keep a number that another account of the desk has, so it is read again.
-        let message = match self.logged_account_number() {
+        let known = self.logged_account_number();
+        self.handle.faults.lock().has_foreign_key = known.as_ref() != Some(&number);
+
+        let message = match known {
             Some(known) if known == number => return Ok(()),
             Some(known) => format!("the key belongs to account {number} of the exchange, and not to {known}"),
             None => format!(
