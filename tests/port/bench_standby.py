@@ -88,9 +88,7 @@ class StateFile(StandbyTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.other_desk = OTHER_BUILD and Desk(cls, OTHER_BUILD, BASE_PORT + 1000)
-        for desk in filter(None, (cls.desk, cls.other_desk)):
-            desk.control("settings", NO_RATE_LIMITS)
+        cls.desk.control("settings", NO_RATE_LIMITS)
 
     def test_database_of_5_mebibytes(self):
         self.measure(5)
@@ -104,16 +102,12 @@ class StateFile(StandbyTest):
 
         idle_ms = neighbor.ask("time_orders 500")
         bot, upload_s, beside_ms = self.upload(mebibytes, neighbor)
-        rows = {"an order after no change, ÷ one without a state file": self.ratio(bot, neighbor)}
-        if self.other_desk:
-            other = Holder(self, self.other_desk, PROGRAM, directory=self.directory("other"), tenure=OTHER_BUILD)
-            other.ask("time_orders 600")
-            rows["the same, ÷ one of the other build"] = self.ratio(bot, other)
+        rows = {"an order after no change, ÷ one without a state file": ratio(bot, neighbor, TURNS)}
 
         changed_ms = [bot.ask("time_orders 1 after_change")[0] for _ in range(20)]
         rows |= {
             "one changed row puts into the log": f"{self.bytes_of_one_row(bot) / 1024:.1f} KiB",
-            "an order right after a change": f"{statistics.median(changed_ms):.0f} ms, for {self.median_ms(neighbor):.1f} ms",
+            "an order right after a change": f"{statistics.median(changed_ms):.0f} ms, for {median_ms(neighbor):.1f} ms",
             "the first upload": f"{upload_s:.1f} s",
             "another bot's 99th percentile meanwhile": f"{percentile_99(beside_ms):.0f} ms, for {percentile_99(idle_ms):.0f} ms",
         }
@@ -122,9 +116,7 @@ class StateFile(StandbyTest):
 
     def upload(self, mebibytes, neighbor):
         """Starts a bot whose database the cluster lacks. Returns it, the time until its first entry, and the neighbor's times."""
-        with closing(sqlite3.connect(self.directory("a") / DATABASE)) as database, database:
-            database.execute("create table candles (filler blob)")
-            database.executemany("insert into candles values (randomblob(1 << 20))", [()] * mebibytes)
+        write_database(self.directory("a"), mebibytes)
 
         began = time.monotonic()
         bot, beside_ms = self.start("a"), []
@@ -135,14 +127,6 @@ class StateFile(StandbyTest):
             entered.result()
         return bot, time.monotonic() - began, beside_ms
 
-    def ratio(self, bot, other):
-        """Returns the median of the turns' ratios, and their middle half."""
-        low, median, high = statistics.quantiles(self.median_ms(bot) / self.median_ms(other) for _ in range(TURNS))
-        return f"{median:.2f} ({low:.2f} to {high:.2f})"
-
-    def median_ms(self, bot):
-        return statistics.median(bot.ask(f"time_orders {ORDERS_A_TURN}"))
-
     def bytes_of_one_row(self, bot):
         self.trade(bot)
         before = max(json.loads(line)["revision"] for line in self.export().splitlines())
@@ -151,9 +135,52 @@ class StateFile(StandbyTest):
         return sum(len(value["bytes"]) for value in self.values() if value["revision"] > before)
 
 
+@unittest.skipUnless(OTHER_BUILD, "TENURE_OTHER names no program")
+class OtherBuild(StandbyTest):
+    """Each build has a desk with one bot, so that both have the same orders behind them. Only this build's bot has a state file."""
+
+    mebibytes = 5
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.other_desk = Desk(cls, OTHER_BUILD, BASE_PORT + 1000)
+        for desk in (cls.desk, cls.other_desk):
+            desk.control("settings", NO_RATE_LIMITS)
+
+    def test_order_after_no_change(self):
+        write_database(self.directory("a"), self.mebibytes)
+        bots = self.start("a"), Holder(self, self.other_desk, PROGRAM, directory=self.directory("other"), tenure=OTHER_BUILD)
+        for bot in bots:
+            eventually(lambda bot=bot: "orderId" in bot.ask("trade entry"))
+            bot.ask("time_orders 100")
+
+        print(f"| {self.mebibytes} MiB: an order after no change, ÷ one of the other build | {ratio(*bots, 5 * TURNS)} |", flush=True)
+
+
+class OtherBuildWithLargeFile(OtherBuild):
+    mebibytes = 50
+
+
+def write_database(directory, mebibytes):
+    with closing(sqlite3.connect(directory / DATABASE)) as database, database:
+        database.execute("create table candles (filler blob)")
+        database.executemany("insert into candles values (randomblob(1 << 20))", [()] * mebibytes)
+
+
+def ratio(bot, other, turns):
+    """Returns the median of the turns' ratios, and their middle half."""
+    low, median, high = statistics.quantiles(median_ms(bot) / median_ms(other) for _ in range(turns))
+    return f"{median:.2f} ({low:.2f} to {high:.2f})"
+
+
+def median_ms(bot):
+    return statistics.median(bot.ask(f"time_orders {ORDERS_A_TURN}"))
+
+
 def percentile_99(times):
     return statistics.quantiles(times, n=100, method="inclusive")[-1]
 
 
 if __name__ == "__main__":
-    unittest.main(defaultTest=["Tutorial", "StateFile"])
+    unittest.main(defaultTest=["Tutorial", "StateFile", "OtherBuild", "OtherBuildWithLargeFile"])
