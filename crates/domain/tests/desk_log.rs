@@ -180,6 +180,7 @@ scripts! { Script, "tests/desk_log",
     state_goes_with_order
     stop_for_part_of_position
     stop_is_lost
+    stop_is_lost_with_its_bot
     stop_is_lost_with_its_exit
     stop_is_moved
     stop_is_moved_again
