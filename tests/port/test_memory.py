@@ -21,7 +21,10 @@ from desk import BASE_PORT, TENURE, TIMEOUT_S, Desk, Port, eventually, frozen, h
 from rest import MARKET, RESTING
 
 MIB = 1 << 20
-LIMIT = int(os.environ.get("TENURE_MEMORY_MIB", "512")) * MIB
+LIMIT = int(os.environ.get("TENURE_MEMORY_MIB", "768")) * MIB
+
+# A node takes this part of a resource limit for lost.
+UNUSED_ADDRESSES = 128 * MIB
 
 VALUE_BYTES = 64 * 1024
 PIPELINE = 8
@@ -142,7 +145,7 @@ class FullMemory(unittest.TestCase):
 
     def assert_only_new_data_is_refused(self, bot):
         (problem,) = eventually(lambda: [it for it in self.problems() if it["severity"] == "critical"] or False)
-        self.assertIn(f"{LIMIT // MIB} MiB of memory", problem["what"])
+        self.assertIn(f"{(LIMIT - UNUSED_ADDRESSES) // MIB} MiB of memory", problem["what"])
 
         self.assertEqual(self.write_state(), 429)
         self.assertIn(REFUSAL, bot.send("POST order", MARKET).body["msg"])

@@ -328,7 +328,7 @@ pub const DAY_LOOK_INTERVAL: Duration = Duration::from_millis(250);
 pub const TRACED_ORDERS_MAX: usize = 65_536;
 
 /// Memory that a busy node needs beside its state: for recent log entries, queues, and the cache of the state store.
-pub const MEMORY_BASE_BYTES: usize = 384 * 1024 * 1024;
+pub const MEMORY_BASE_BYTES: usize = 512 * 1024 * 1024;
 
 /// Memory that a node needs for each byte of the capacity of the state: twice the state with the three shares below, and the
 /// allocator's waste.

@@ -6,12 +6,16 @@ use rustix::process::{Resource, getrlimit};
 
 const CONTROL_GROUPS: &str = "/sys/fs/cgroup";
 
+/// Resource limits count addresses, also unused ones: the stacks of threads, and the rest of the allocator's last arena.
+const RESERVED_BYTES: u64 = 128 << 20;
+
 /// Returns the limit in bytes.
 pub(crate) fn find() -> u64 {
     let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
 
     let of_machine = total_in(&read("/proc/meminfo".as_ref()));
-    let of_process = [Resource::As, Resource::Data].map(|resource| getrlimit(resource).current);
+    let of_process = [Resource::As, Resource::Data]
+        .map(|resource| Some(getrlimit(resource).current?.saturating_sub(RESERVED_BYTES)));
 
     // A group without a limit has the word `max` in its place.
     let files = limit_files(&read("/proc/self/cgroup".as_ref()));

@@ -109,15 +109,8 @@ impl MemoryGuard {
         let in_flight = limits.voter_count * (self.in_flight_bytes.load(Relaxed) + bytes);
         let has_room = size < capacity && size + in_flight <= capacity + capacity / IN_FLIGHT_PARTS;
 
-        // A bot cancels its stop before it places the next, so it must keep one that it could not replace.
         let has_room_for_exits = limits.full_at.is_none_or(|full_at| size < full_at + capacity / EXIT_PARTS);
-        let is_admitted = has_room
-            || if state.grows_by(action) {
-                has_room_for_exits && state.submits_exit(action)
-            } else {
-                has_room_for_exits || !state.uncovers_position(action)
-            };
-        if !is_admitted {
+        if !has_room && !passes_while_full(state, action, has_room_for_exits) {
             return Err(ProposeError::MemoryLow);
         }
 
@@ -136,6 +129,15 @@ impl Limits {
     }
 }
 
+fn passes_while_full(state: &State, action: &Action, has_room_for_exits: bool) -> bool {
+    if state.grows_by(action) {
+        return has_room_for_exits && state.submits_exit(action);
+    }
+
+    // A bot cancels its stop before it places the next, so it must keep one that it could not replace.
+    has_room_for_exits || !state.uncovers_position(action)
+}
+
 fn capacity_of(limit_bytes: usize) -> usize {
     let beyond_base = limit_bytes.saturating_sub(MEMORY_BASE_BYTES) / MEMORY_PER_STATE_BYTE;
     beyond_base.max(limit_bytes / CAPACITY_PARTS_MAX)
@@ -152,7 +154,7 @@ mod tests {
     #[test]
     fn capacity_follows_the_limit() {
         let capacities = [256, 1024, 2048, 4096].map(|limit| capacity_of(limit * MIB) / MIB);
-        assert_eq!(capacities, [16, 160, 416, 928]);
+        assert_eq!(capacities, [16, 128, 384, 896]);
     }
 
     #[test]
@@ -177,7 +179,7 @@ mod tests {
         let copy = Action::Copy { from: key("a"), to: key("b"), if_absent: false, moves: false };
 
         let admitted = Vec::from_iter(std::iter::from_fn(|| guard.admit(&state, &copy).ok()));
-        assert_eq!(admitted.len(), 180 * MIB / copy.growth_max());
+        assert_eq!(admitted.len(), 144 * MIB / copy.growth_max());
         assert!(guard.admit(&state, &Action::Take { key: key("a") }).is_ok());
 
         drop(admitted);
