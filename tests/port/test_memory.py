@@ -93,7 +93,9 @@ class FullMemory(unittest.TestCase):
         token = self.desk.run("lease get grid")["token"]
         stop, other_stop = self.enter(bot), self.enter(other)
 
+        repeat = self.repeatable_order()
         self.fill(other)
+        self.assertTrue(self.desk.run(repeat)["existing"])
         self.assert_only_new_data_is_refused(bot)
         self.restart_each_node()
         self.add_member()
@@ -122,6 +124,15 @@ class FullMemory(unittest.TestCase):
         """Buys, and protects a part of the position. Returns the parameters that name the stop."""
         bot.ok("POST order", MARKET)
         return {"symbol": "BTCUSDT", "orderId": bot.ok("POST order", STOP)["orderId"]}
+
+    def repeatable_order(self):
+        """Places an order, and returns the command that sends it again under its key."""
+        token = self.desk.run("lease acquire manual --holder test --ttl 2h")["token"]
+        terms = "--account main --trader test --symbol BTCUSDT --side buy --quantity 0.002 --price 57000"
+        command = f"order submit --strategy manual --lease manual --token {token} --key once {terms}"
+        self.desk.run(command)
+        self.desk.run(f"lease release manual --holder test --token {token}")
+        return command
 
     def fill(self, trader):
         while self.share() < self.share_before_orders / 4:

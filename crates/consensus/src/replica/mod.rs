@@ -20,13 +20,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use domain::Audit;
-use domain::{Action, Interest, NodeId, Outcome, Serial, State, Tenure};
+use domain::{Action, Command, Interest, NodeId, Outcome, Serial, State, Tenure};
 use observe::Trace;
 use planted::Bug;
 use store::{Snapshots, Wal};
 use tokio::time::{sleep, timeout};
 
 use crate::admin::Admin;
+use crate::health::memory::InFlight;
 use crate::journal::EventBatch;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, OUTCOME_WAIT};
 use crate::metrics::Metrics;
@@ -105,14 +106,25 @@ impl Replica {
     pub async fn propose_as(&self, request: ClientRequest, action: Action) -> Result<Outcome, ProposeError> {
         self.admit(std::slice::from_ref(&action))?;
         let command = request.name(&self.shared, action);
-        let _room = {
-            // A repeated command adds nothing, and must get the outcome of its first run.
-            let state = self.local();
-            let is_new = !command.once.is_some_and(|once| state.remembers(once.id));
-            is_new.then(|| self.shared.memory.admit(&state, &command.action)).transpose()?
-        };
+        let _room = self.room_for(&command).await?;
         let _traced = self.shared.traces.follow(&command, Trace::current());
         self.router.send(vec![command]).await.pop().unwrap_or(Err(ProposeError::Unknown))
+    }
+
+    /// Returns the room in memory for a command that may be a retry. One that has run needs none, and must get its outcome.
+    async fn room_for(&self, command: &Command) -> Result<Option<InFlight<'_>>, ProposeError> {
+        let check = || {
+            let state = self.local();
+            let is_new = !command.once.is_some_and(|once| state.remembers(once.id));
+            is_new.then(|| self.shared.memory.admit(&state, &command.action)).transpose()
+        };
+        if let Ok(room) = check() {
+            return Ok(room);
+        }
+
+        // This node may not have applied the first attempt yet.
+        self.read().await.map_err(|_| ProposeError::NoQuorum)?;
+        check()
     }
 
     fn admit(&self, actions: &[Action]) -> Result<(), ProposeError> {

@@ -32,6 +32,10 @@ impl State {
             }
             Action::Acquire { key, holder, .. } => outgrows(key, holder),
             Action::Transaction { actions, .. } => actions.iter().any(|action| self.grows_by(action)),
+            // An order under a known key is a retry, which must learn that the order exists.
+            Action::Order(action) => {
+                action.submit().is_some_and(|submit| self.known(&submit.intent).is_none())
+            }
             Action::Bot(action) => match &**action {
                 BotAction::WriteState(write) => self.lease_states.growth(&write.lease, &write.change) > 0,
                 _ => false,

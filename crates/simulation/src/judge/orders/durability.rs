@@ -118,7 +118,8 @@ fn unsaid(said: &ReportContent, kept: &OrderView) -> Option<String> {
     if said.alive && matches!(status, "INTENT" | "SUBMITTING" | "SUBMIT_UNKNOWN" | "DENIED" | "REJECTED") {
         return Some("the acknowledgement by the exchange is lost".to_owned());
     }
-    if said.not_sent && status != "DENIED" {
+    // An operator can have resolved the order before the report came.
+    if said.not_sent && status != "DENIED" && !kept.has("resolved") {
         return Some("the report that it was not sent is lost".to_owned());
     }
     if said.unknown && status == "SUBMITTING" {
