@@ -93,9 +93,9 @@ class FullMemory(unittest.TestCase):
         token = self.desk.run("lease get grid")["token"]
         stop, other_stop = self.enter(bot), self.enter(other)
 
-        repeat = self.repeatable_order()
+        order_id, retry = self.place_by_hand()
         self.fill(other)
-        self.assertTrue(self.desk.run(repeat)["existing"])
+        self.assertEqual(self.desk.run(retry)["order_id"], order_id)
         self.assert_only_new_data_is_refused(bot)
         self.restart_each_node()
         self.add_member()
@@ -125,14 +125,14 @@ class FullMemory(unittest.TestCase):
         bot.ok("POST order", MARKET)
         return {"symbol": "BTCUSDT", "orderId": bot.ok("POST order", STOP)["orderId"]}
 
-    def repeatable_order(self):
-        """Places an order, and returns the command that sends it again under its key."""
+    def place_by_hand(self):
+        """Places an order. Returns its id, and the command that sends it again under its key."""
         token = self.desk.run("lease acquire manual --holder test --ttl 2h")["token"]
-        terms = "--account main --trader test --symbol BTCUSDT --side buy --quantity 0.002 --price 57000"
+        terms = "--account main --trader test --symbol BTCUSDT --side buy --type limit --quantity 0.002 --price 57000"
         command = f"order submit --strategy manual --lease manual --token {token} --key once {terms}"
-        self.desk.run(command)
+        order_id = self.desk.run(command)["order_id"]
         self.desk.run(f"lease release manual --holder test --token {token}")
-        return command
+        return order_id, command
 
     def fill(self, trader):
         while self.share() < self.share_before_orders / 4:
