@@ -330,9 +330,9 @@ pub const TRACED_ORDERS_MAX: usize = 65_536;
 /// Memory that a busy node needs beside its state: for recent log entries, queues, and the cache of the state store.
 pub const MEMORY_BASE_BYTES: usize = 512 * 1024 * 1024;
 
-/// Memory that a node needs for each byte of the capacity of the state: twice the state with the three shares below, and the
-/// allocator's waste.
-pub const MEMORY_PER_STATE_BYTE: usize = 4;
+/// Memory that a node needs for each byte of the capacity of the state. With the three shares below the state can be half as large
+/// again, and a node has held up to 3.3 times its state while snapshots were written and installed.
+pub const MEMORY_PER_STATE_BYTE: usize = 5;
 
 /// The capacity is at least one of so many parts of a node's memory, so that a small node under little load keeps working.
 pub const CAPACITY_PARTS_MAX: usize = 16;

@@ -154,7 +154,7 @@ mod tests {
     #[test]
     fn capacity_follows_the_limit() {
         let capacities = [256, 1024, 2048, 4096].map(|limit| capacity_of(limit * MIB) / MIB);
-        assert_eq!(capacities, [16, 128, 384, 896]);
+        assert_eq!(capacities, [16, 102, 307, 716]);
     }
 
     #[test]
@@ -179,7 +179,7 @@ mod tests {
         let copy = Action::Copy { from: key("a"), to: key("b"), if_absent: false, moves: false };
 
         let admitted = Vec::from_iter(std::iter::from_fn(|| guard.admit(&state, &copy).ok()));
-        assert_eq!(admitted.len(), 144 * MIB / copy.growth_max());
+        assert_eq!(admitted.len(), capacity_of(1024 * MIB) * 9 / 8 / copy.growth_max());
         assert!(guard.admit(&state, &Action::Take { key: key("a") }).is_ok());
 
         drop(admitted);
