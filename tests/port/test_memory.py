@@ -238,7 +238,9 @@ class FullMemory(unittest.TestCase):
 
 
 class FullOfOrders(FullMemory):
-    share_before_orders = 0.3
+    """Orders take the last 30 % of the capacity, and the reserve. Deleting the keys would not end the problem with more of them."""
+
+    share_before_orders = 0.7
 
 
 if __name__ == "__main__":
