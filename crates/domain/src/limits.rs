@@ -84,7 +84,7 @@ pub const OUTCOMES_RESERVED: usize = 256;
 /// Memory of an outcome without the value or holder in it, as measured by `examples/bounds.rs`.
 pub const OUTCOME_BYTES: usize = 224;
 
-/// The same for a key without its name and value, for an order with one fill, and for a tombstone.
+/// Estimated memory of a key without its name and value, of an order with one fill, and of a tombstone.
 pub const KEY_ROW_BYTES: usize = 400;
 pub const ORDER_ROW_BYTES: usize = 3500;
 pub const TOMBSTONE_BYTES: usize = 400;

@@ -119,7 +119,8 @@ fn unsaid(said: &ReportContent, kept: &OrderView) -> Option<String> {
         return Some("the acknowledgement by the exchange is lost".to_owned());
     }
     // An operator can have resolved the order before the report came.
-    if said.not_sent && status != "DENIED" && !kept.has("resolved") {
+    let is_resolved_as_absent = status == "NEVER_PLACED" && kept.has("resolved");
+    if said.not_sent && status != "DENIED" && !is_resolved_as_absent {
         return Some("the report that it was not sent is lost".to_owned());
     }
     if said.unknown && status == "SUBMITTING" {
