@@ -149,16 +149,7 @@ impl Controller {
     /// Returns whether the exchange names the account that the log expects for a key, or one that the desk does not have yet.
     async fn is_key_of_account(&self, handle: &AccountHandle) -> bool {
         let Ok(holdings) = handle.adapter.holdings().await else { return false };
-
-        let state = self.0.replica.local();
-        let trading = state.trading();
-        let has_number = |account: &AccountId| trading.ledgers.number(account) == Some(&holdings.number);
-        match trading.ledgers.number(&handle.account) {
-            Some(_) => has_number(&handle.account),
-            None => {
-                !trading.configuration.accounts().any(|it| it.venue == *handle.venue() && has_number(&it.id))
-            }
-        }
+        handle.foreign_key_fault(&self.0.replica.local(), &holdings.number).is_none()
     }
 
     /// Returns whether an account's key may trade, and notes a refusal. Any other error says nothing about the key.

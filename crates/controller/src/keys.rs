@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use domain::trading::account::Account;
 use domain::trading::breaker::venue_failures::VenueFailures;
-use domain::{AccountId, AccountNumber, Symbol, VenueId};
+use domain::{AccountId, AccountNumber, State, Symbol, VenueId};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
@@ -212,13 +212,20 @@ impl Keys {
             None => check.number.insert(adapter.holdings().await?.number),
         };
 
-        let state = self.controller.0.replica.local();
-        match state.trading().ledgers.number(&handle.account) {
-            Some(known) if known != number => {
-                Ok(Some(format!("the key belongs to account {number} of the exchange, and not to {known}")))
-            }
-            _ => Ok(None),
-        }
+        Ok(handle.foreign_key_fault(&self.controller.0.replica.local(), number))
+    }
+}
+
+impl AccountHandle {
+    /// Returns the fault of a key for which the exchange names `number`, if the log shows that to be another account.
+    pub(crate) fn foreign_key_fault(&self, state: &State, number: &AccountNumber) -> Option<String> {
+        let trading = state.trading();
+        let contradiction = match trading.ledgers.number(&self.account) {
+            Some(known) => (known != number).then(|| format!("and not to {known}")),
+            None => (trading.ledgers.account_with(&trading.configuration, self.venue(), number))
+                .map(|_| "which the desk has under another name".to_owned()),
+        };
+        Some(format!("the key belongs to account {number} of the exchange, {}", contradiction?))
     }
 }
 

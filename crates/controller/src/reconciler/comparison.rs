@@ -229,26 +229,15 @@ impl Reconciler<'_> {
             return Ok(());
         }
 
-        if self.logged_account_number().is_none() {
+        let is_logged = self.state().trading().ledgers.number(&self.handle.account).is_some();
+        if !is_logged {
             self.record_ledger(LedgerEntry::Number(number.clone())).await?;
         }
 
-        // The log does not keep a number that another account of the desk has, so it is read again.
-        let known = self.logged_account_number();
-        self.handle.faults.lock().has_foreign_key = known.as_ref() != Some(&number);
-
-        let message = match known {
-            Some(known) if known == number => return Ok(()),
-            Some(known) => format!("the key belongs to account {number} of the exchange, and not to {known}"),
-            None => format!(
-                "the key belongs to account {number} of the exchange, which the desk has under another name"
-            ),
-        };
-        Err(ReadError { message, signal: Signal::Unauthorized })
-    }
-
-    fn logged_account_number(&self) -> Option<AccountNumber> {
-        self.state().trading().ledgers.number(&self.handle.account).cloned()
+        // The log does not keep a number that another account of the desk has.
+        let fault = self.handle.foreign_key_fault(&self.state(), &number);
+        self.handle.faults.lock().has_foreign_key = fault.is_some();
+        fault.map_or(Ok(()), |message| Err(ReadError { message, signal: Signal::Unauthorized }))
     }
 
     /// Records the `listed` orders, and notes the `resting` ones that are missing. The list was requested at `asked_at`. Returns the

@@ -43,6 +43,17 @@ impl Ledgers {
         self.0.get(account)?.number.as_ref()
     }
 
+    /// Returns the account of the desk that has a number at a venue.
+    pub fn account_with(
+        &self,
+        configuration: &Configuration,
+        venue: &VenueId,
+        number: &AccountNumber,
+    ) -> Option<&AccountId> {
+        let mut at_venue = self.0.iter().filter(|(id, _)| configuration.is_at_venue(id, venue));
+        at_venue.find(|(_, ledger)| ledger.number.as_ref() == Some(number)).map(|(id, _)| id)
+    }
+
     /// Records a fact about an account, unless it contradicts a known one.
     pub(crate) fn record(
         &mut self,
@@ -79,8 +90,7 @@ impl Ledgers {
         account: AccountId,
         number: AccountNumber,
     ) -> SwitchResult {
-        let mut at_venue = self.0.iter().filter(|(id, _)| configuration.is_at_venue(id, venue));
-        let is_taken = at_venue.any(|(_, ledger)| ledger.number.as_ref() == Some(&number));
+        let is_taken = self.account_with(configuration, venue, &number).is_some();
 
         // The ledger is created even if the number is ignored, and an empty one is part of the digest.
         let ledger = self.0.entry(account).or_default();
