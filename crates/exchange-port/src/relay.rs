@@ -34,7 +34,7 @@ impl Port {
         loop {
             let error = match self.client.call_until(retry_deadline, limit, read).await {
                 Ok(response) => {
-                    if path.ends_with("/account") {
+                    if path.ends_with("/account") && response.status == 200 {
                         self.traffic.note_account_read();
                     }
                     return Ok(raw_answer(response));
