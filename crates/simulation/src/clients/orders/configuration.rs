@@ -19,6 +19,9 @@ pub(super) const EXIT_LEASE: &str = "desk-3";
 /// The only limit of that strategy, in USDT: the fees of three round trips.
 pub(super) const DAILY_LOSS_MAX: u32 = 7;
 
+/// The next trading day begins 17 minutes after the start of a run. Only steps of the wall clocks reach it, and then it is ahead.
+const DAY_OFFSET_MINUTES: i32 = 90;
+
 /// Returns the configuration as a node shows it, with no value left to a default.
 pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
     let order_types = [
@@ -78,6 +81,6 @@ pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
             account(ACCOUNT, v1::AccountMode::Direct, limits),
         ],
         strategies: vec![guarded, strategy(2), v1::Strategy { limits: Some(loss_limit), ..strategy(3) }],
-        day_offset_minutes: 0,
+        day_offset_minutes: DAY_OFFSET_MINUTES,
     }
 }
