@@ -69,10 +69,25 @@ impl Replica {
         }
 
         // A full memory refuses single commands, so that a delete passes in a pipeline with new data.
-        let rooms = {
+        let check = || {
             let state = self.local();
             Vec::from_iter(actions.iter().map(|action| self.shared.memory.admit(&state, action)))
         };
+        let mut rooms = check();
+
+        // An order can be a retry under its key, whose first attempt this node has not applied yet.
+        let is_order_refused = actions
+            .iter()
+            .zip(&rooms)
+            .any(|(action, room)| matches!(action, Action::Order(_)) && room.is_err());
+        if is_order_refused {
+            drop(rooms);
+            if self.read().await.is_err() {
+                return vec![Err(ProposeError::NoQuorum); actions.len()];
+            }
+            rooms = check();
+        }
+
         let admitted =
             actions.into_iter().zip(&rooms).filter(|(_, room)| room.is_ok()).map(|(action, _)| action);
         let mut results = self.send(admitted.collect()).await.into_iter();
