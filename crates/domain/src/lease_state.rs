@@ -200,7 +200,8 @@ impl LeaseStates {
     }
 }
 
-fn size_of(key: &str, value: &[u8]) -> usize {
+/// Returns the size that a value counts for, in the limits and in memory.
+pub fn size_of(key: &str, value: &[u8]) -> usize {
     (key.len() + value.len()).max(STATE_VALUE_BYTES_MIN)
 }
 

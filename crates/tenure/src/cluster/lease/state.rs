@@ -122,6 +122,7 @@ pub(super) async fn run(client: &Client, state: State, format: Format) -> Result
         State::Export { name } => export(client, name).await,
         State::Import { name, file, why } => {
             let entries = read_export(&file)?;
+            require_memory_for(client, &entries).await?;
             let question =
                 format!("Replace all state of {name} by the {} values of {}?", entries.len(), file.display());
             replace(client, &name, entries, confirmed(client, why, &question).await?, format).await
@@ -237,6 +238,25 @@ fn read_export(file: &Path) -> Result<Vec<v1::StateEntry>> {
         }
         None => Ok(entries),
     }
+}
+
+/// Fails unless an import fits beside the present state. A refusal midway would leave the lease with neither its old values nor the new.
+async fn require_memory_for(client: &Client, entries: &[v1::StateEntry]) -> Result<()> {
+    let sizes = entries.iter().map(|entry| domain::lease_state::size_of(&entry.key, entry.value()));
+    let needed = sizes.sum::<usize>() as u64;
+
+    let statuses = client.statuses(Duration::ZERO).await;
+    let memories = statuses.into_iter().filter_map(|(_, status)| status.ok()?.node?.memory);
+    let free = memories.map(|memory| memory.capacity_bytes.saturating_sub(memory.state_bytes)).min();
+    let Some(free) = free.filter(|free| needed > *free) else { return Ok(()) };
+
+    let message = format!(
+        "the import needs {} KiB of memory, and the cluster has {} KiB left; nothing was changed",
+        needed.div_ceil(1024),
+        free / 1024
+    );
+    let next = "delete keys or the state of a lease, or restart each node with more memory";
+    Err(Failure::new(Exit::Refused, "LIMIT", message, next).into())
 }
 
 /// Replaces all state of a free lease. If it fails midway, the lease has only a part of the new values.
