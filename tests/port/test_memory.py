@@ -94,20 +94,23 @@ class FullMemory(unittest.TestCase):
         stop, other_stop = self.enter(bot), self.enter(other)
 
         order_id, retry = self.place_by_hand()
+        self.write_note()
         self.fill(other)
         self.assertEqual(self.desk.run(retry)["order_id"], order_id)
         self.assert_only_new_data_is_refused(bot)
         self.restart_each_node()
         self.add_member()
 
+        # A bot that has used up its part of the reserve keeps its stop, and can add one, also for more than its position.
+        self.order_until_refused(other, EXPIRING_EXIT)
+        self.assertAlmostEqual(self.share(), 1.125, delta=0.01)
+        self.assertIn(REFUSAL, other.send("DELETE order", other_stop).body["msg"])
+        other.ok("POST order", {**STOP, "quantity": "0.002"})
+
         self.assertEqual(self.desk.run("lease get grid")["token"], token)
         bot.ok("DELETE order", stop)
         self.assertEqual(bot.ok("POST order", SALE)["status"], "FILLED")
 
-        # A bot that has used up the reserve keeps its stop, and an operator can still close its position.
-        self.order_until_refused(other, EXPIRING_EXIT)
-        self.assertGreater(self.share(), 1.24)
-        self.assertIn(REFUSAL, other.send("DELETE order", other_stop).body["msg"])
         self.catch_up_by_snapshot()
         self.desk.command("kill-switch engage --scope strategy:other --flatten --reason test --yes")
         self.assertLess(self.position("other"), Decimal("0.0001"))
@@ -134,6 +137,11 @@ class FullMemory(unittest.TestCase):
         self.desk.run(f"lease release manual --holder test --token {token}")
         return order_id, command
 
+    def write_note(self):
+        token = self.desk.run("lease acquire notes --holder test --ttl 2h")["token"]
+        self.desk.run(f"lease state set notes first text --token {token}")
+        self.desk.run(f"lease release notes --holder test --token {token}")
+
     def fill(self, trader):
         while self.share() < self.share_before_orders / 4:
             self.assertEqual(self.write_state(), 200)
@@ -159,6 +167,7 @@ class FullMemory(unittest.TestCase):
         self.assertIn(f"{(LIMIT - UNUSED_ADDRESSES) // MIB} MiB of memory", problem["what"])
 
         self.assertEqual(self.write_state(), 429)
+        self.assert_import_changes_nothing()
         self.assertIn(REFUSAL, bot.send("POST order", MARKET).body["msg"])
         for node in self.pids:
             eventually(lambda node=node: self.share(node) >= 1)
@@ -167,6 +176,14 @@ class FullMemory(unittest.TestCase):
 
         with self.desk.switched("kill-switch engage --yes", "kill-switch release"):
             self.assertEqual(redis(1, [("SET", "manual", "bot", "NX", "PX", 1000)]), ["+OK"], "a lease of the desk")
+
+    def assert_import_changes_nothing(self):
+        export = self.desk.directory / "export"
+        export.write_text(self.desk.command("lease state export notes").stdout)
+
+        refused = self.desk.command(f"lease state import notes {export} --reason test --yes")
+        self.assertEqual(refused.returncode, 8, refused)
+        self.assertEqual(self.desk.command("lease state export notes").stdout.count('"key"'), 1)
 
     def catch_up_by_snapshot(self):
         """A follower holds its old state and the new one, and the others write snapshots while their values are replaced."""

@@ -17,6 +17,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use domain::{Action, NodeId, State};
 use parking_lot::Mutex;
 
+use super::exit_reserve::{ExitReserve, Room};
 use crate::ProposeError;
 use crate::limits::{
     CAPACITY_PARTS_MAX, EXIT_PARTS, IN_FLIGHT_PARTS, MEMORY_BASE_BYTES, MEMORY_PER_STATE_BYTE, OUTCOME_PARTS,
@@ -43,8 +44,8 @@ struct Limits {
     of_nodes: BTreeMap<NodeId, usize>,
     smallest: NodeId,
     voter_count: usize,
-    /// The size at which this node first found the state full. It can be far beyond the capacity, if a limit was lowered.
-    full_at: Option<usize>,
+    /// Exists while the state is at or beyond its capacity.
+    exit_reserve: Option<ExitReserve>,
 }
 
 /// Room for a command, until its outcome is known.
@@ -61,8 +62,12 @@ impl Drop for InFlight<'_> {
 
 impl MemoryGuard {
     pub(crate) fn new(node: NodeId, limit_bytes: usize) -> Self {
-        let limits =
-            Limits { of_nodes: [(node, limit_bytes)].into(), smallest: node, voter_count: 1, full_at: None };
+        let limits = Limits {
+            of_nodes: [(node, limit_bytes)].into(),
+            smallest: node,
+            voter_count: 1,
+            exit_reserve: None,
+        };
         Self { limits: Mutex::new(limits), in_flight_bytes: AtomicUsize::new(0) }
     }
 
@@ -80,7 +85,7 @@ impl MemoryGuard {
 
     /// Notes the size of the state, so that a node without clients knows too how much the exits have added.
     pub(crate) fn observe(&self, state: &State) {
-        self.limits.lock().note_size(state.size());
+        self.limits.lock().note_size(state);
     }
 
     pub(crate) fn status(&self, state: &State) -> MemoryStatus {
@@ -102,15 +107,14 @@ impl MemoryGuard {
     pub(crate) fn admit(&self, state: &State, action: &Action) -> Result<InFlight<'_>, ProposeError> {
         let mut limits = self.limits.lock();
         let (size, capacity) = (state.size(), limits.capacity());
-        limits.note_size(size);
+        limits.note_size(state);
 
         // Every other voter may have as much in flight.
         let bytes = action.growth_max();
         let in_flight = limits.voter_count * (self.in_flight_bytes.load(Relaxed) + bytes);
         let has_room = size < capacity && size + in_flight <= capacity + capacity / IN_FLIGHT_PARTS;
 
-        let has_room_for_exits = limits.full_at.is_none_or(|full_at| size < full_at + capacity / EXIT_PARTS);
-        if !has_room && !passes_while_full(state, action, has_room_for_exits) {
+        if !has_room && !limits.passes_while_full(state, action) {
             return Err(ProposeError::MemoryLow);
         }
 
@@ -120,22 +124,34 @@ impl MemoryGuard {
 }
 
 impl Limits {
-    fn note_size(&mut self, size: usize) {
-        self.full_at = (size >= self.capacity()).then(|| self.full_at.unwrap_or(size));
+    fn note_size(&mut self, state: &State) {
+        if state.size() < self.capacity() {
+            self.exit_reserve = None;
+        } else {
+            self.exit_reserve.get_or_insert_with(|| ExitReserve::open(state)).count_orders(state);
+        }
+    }
+
+    fn passes_while_full(&self, state: &State, action: &Action) -> bool {
+        let room = match self.exit_reserve.as_ref().zip(state.ordering_strategy(action)) {
+            Some((reserve, strategy)) => reserve.room_of(state, strategy, self.capacity() / EXIT_PARTS),
+            None => Room::ForExits,
+        };
+
+        if !state.grows_by(action) {
+            // A bot cancels its stop before it places the next one or its sale, so it must keep a stop if either would be refused.
+            return room == Room::ForExits || !state.uncovers_position(action);
+        }
+        match room {
+            Room::ForExits => state.submits_stop(action) || state.submits_exit(action),
+            Room::ForStops => state.submits_stop(action),
+            Room::None => false,
+        }
     }
 
     fn capacity(&self) -> usize {
         capacity_of(self.of_nodes[&self.smallest])
     }
-}
-
-fn passes_while_full(state: &State, action: &Action, has_room_for_exits: bool) -> bool {
-    if state.grows_by(action) {
-        return has_room_for_exits && state.submits_exit(action);
-    }
-
-    // A bot cancels its stop before it places the next, so it must keep one that it could not replace.
-    has_room_for_exits || !state.uncovers_position(action)
 }
 
 fn capacity_of(limit_bytes: usize) -> usize {

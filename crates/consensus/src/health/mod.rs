@@ -1,6 +1,7 @@
 //! Checks whether this node and the other voters can be relied on, and the faults that take a node out of service.
 
 pub(crate) mod commit_time;
+mod exit_reserve;
 pub(crate) mod fault_check;
 pub(crate) mod memory;
 pub(crate) mod outcomes;

@@ -5,9 +5,9 @@
 
 use super::State;
 use crate::limits::{KEY_ROW_BYTES, ORDER_ROW_BYTES, TOMBSTONE_BYTES, VALUE_BYTES_MAX};
-use crate::orders::command::{Authority, Cancel, OrderAction};
-use crate::trading::Overlap;
-use crate::{Action, BotAction, Key};
+use crate::orders::command::{Authority, Cancel, OrderAction, Submit};
+use crate::trading::{Overlap, PositionKey};
+use crate::{Action, BotAction, Key, StrategyId};
 
 impl State {
     /// Returns the memory of the keys, the state of leases, and the orders with their tombstones. All other tables are small.
@@ -56,6 +56,23 @@ impl State {
         let overlap = replaced.and_then(|old| self.conditional_overlap(old, intent)).unwrap_or(Overlap::None);
         let class = self.desk().classify(intent, overlap.added_quantity(intent.quantity.into()));
         class.is_exit() || self.can_be_made_reducing(intent)
+    }
+
+    /// Returns whether a command is a stop-loss against an open position. Its quantity can exceed the position, which makes it no exit.
+    pub fn submits_stop(&self, action: &Action) -> bool {
+        let Action::Order(action) = action else { return false };
+        action.submit().is_some_and(|Submit { intent, .. }| {
+            intent.order_type.is_stop_loss() && self.is_closed_by(&PositionKey::of(intent), intent.side)
+        })
+    }
+
+    /// Returns the strategy whose order a command submits or cancels.
+    pub fn ordering_strategy<'a>(&'a self, action: &'a Action) -> Option<&'a StrategyId> {
+        let Action::Order(action) = action else { return None };
+        match &**action {
+            OrderAction::Cancel(cancel) => self.orders.get(cancel.order)?.strategy(),
+            _ => Some(&action.submit()?.intent.strategy),
+        }
     }
 
     /// Returns whether a command is a bot's cancel of a stop that its position needs.

@@ -1,0 +1,97 @@
+//! The room for exits while the memory is full, and its division among strategies.
+//!
+//! A strategy can take as much as it leaves free. So a runaway bot gets half of the reserve, and the others always find room, however
+//! many strategies the desk has. Stops can take more, so that a bot that has canceled its stop can place the next one.
+
+use std::collections::BTreeMap;
+
+use domain::limits::ORDER_ROW_BYTES;
+use domain::{LeaseName, Serial, State, StrategyId};
+
+use crate::limits::STOP_ROOM_FACTOR;
+
+/// The orders that a strategy can still add.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Room {
+    ForExits,
+    ForStops,
+    None,
+}
+
+/// The growth of the state since this node found it full.
+pub(super) struct ExitReserve {
+    /// The size of the state at that time. It can be far beyond the capacity, if a limit was lowered.
+    full_at: usize,
+    lease_sizes_at_first: BTreeMap<LeaseName, usize>,
+    new_orders: BTreeMap<StrategyId, usize>,
+    counted_to: Serial,
+}
+
+impl ExitReserve {
+    pub(super) fn open(state: &State) -> Self {
+        Self {
+            full_at: state.size(),
+            lease_sizes_at_first: state.lease_states().sizes().clone(),
+            new_orders: BTreeMap::new(),
+            counted_to: state.serial(),
+        }
+    }
+
+    /// Counts the orders that were recorded since the last call, through whichever node.
+    pub(super) fn count_orders(&mut self, state: &State) {
+        let new = state.orders().iter().rev().take_while(|order| order.id.0 > self.counted_to);
+        for strategy in new.filter_map(|order| order.strategy()) {
+            *self.new_orders.entry(strategy.clone()).or_default() += 1;
+        }
+        self.counted_to = state.serial();
+    }
+
+    pub(super) fn room_of(&self, state: &State, strategy: &StrategyId, reserve_bytes: usize) -> Room {
+        let free = (self.full_at + reserve_bytes).saturating_sub(state.size());
+        Room::of(self.taken_by(state, strategy), free)
+    }
+
+    /// Returns the memory of a strategy's new orders, and of the state that they have added to its lease.
+    fn taken_by(&self, state: &State, strategy: &StrategyId) -> usize {
+        let orders = self.new_orders.get(strategy).copied().unwrap_or_default();
+
+        let lease = state.trading().configuration.strategy(strategy).map(|strategy| &strategy.lease);
+        let [at_first, now] = [&self.lease_sizes_at_first, state.lease_states().sizes()]
+            .map(|sizes| lease.and_then(|lease| sizes.get(lease)).copied().unwrap_or_default());
+
+        orders * ORDER_ROW_BYTES + now.saturating_sub(at_first)
+    }
+}
+
+impl Room {
+    fn of(taken: usize, free: usize) -> Self {
+        if taken < free {
+            Self::ForExits
+        } else if taken < STOP_ROOM_FACTOR * free {
+            Self::ForStops
+        } else {
+            Self::None
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn runaway_strategies_leave_room_for_others() {
+        let mut free = 8100;
+        let mut run_away = |until: Room| {
+            let mut taken = 0;
+            while Room::of(taken, free) != until {
+                (taken, free) = (taken + 1, free - 1);
+            }
+            taken
+        };
+
+        let taken = [Room::None, Room::None, Room::ForStops].map(&mut run_away);
+        assert_eq!(taken, [5400, 1800, 450]);
+        assert_eq!(Room::of(0, free), Room::ForExits);
+    }
+}
