@@ -116,8 +116,8 @@ impl MarketMaker {
         let moved = add(price, part(price, parts));
         let (lowest, highest) = price_range(symbol);
 
-        // Rounding down to a tick of more than a basis point would undo each step up, and the price would only fall.
-        let is_coarse = symbol.price.step > part(opening, 1);
+        // Rounding down to a tick of a basis point or more would undo the steps up, and the price would only fall.
+        let is_coarse = symbol.price.step >= part(opening, 1);
         let grid = if is_coarse { Decimal::new(1, PLACES) } else { symbol.price.step };
         lots(moved.clamp(lowest, highest), Decimal::ONE, grid)
     }
@@ -167,4 +167,23 @@ fn beside(price: Decimal, side: Side, parts: u32, tick: Decimal) -> Decimal {
 
 fn part(amount: Decimal, parts: i64) -> Decimal {
     mul(amount, Decimal::new(parts, 4))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn price_has_no_trend() {
+        const STEPS_AN_HOUR: usize = 3600;
+
+        for symbol in [Symbol::btcusdt(), Symbol::ethbtc(), Symbol::of_asset("A")] {
+            let mut house = MarketMaker::new(Quoting::default(), Random::new(1, 1));
+            let last = (0..STEPS_AN_HOUR).fold(Decimal::ZERO, |_, _| house.wander(&symbol));
+
+            // Rounding down at each step loses up to 18 % an hour. The random steps move the price by about 1 %.
+            let change = sub(last, symbol.opening_price).abs();
+            assert!(change < part(symbol.opening_price, 500), "{}: {last}", symbol.name);
+        }
+    }
 }
