@@ -306,6 +306,7 @@ class Versions(StandbyTest):
         bot.ask(f"resize {FILES_MEBIBYTES_MAX}")
         self.assertIn("exceed the limit of 64 MiB", eventually(lambda: self.problems("state_unsaved")[0])["what"])
         self.assertRegex(bot.ask("trade entry")["msg"], "only exits pass: .* exceed the limit")
+        self.assertIn("are not saved", self.desk.command(f"lease hand-over {self.name} --reason test --yes").stderr)
         with self.desk.switched(f"kill-switch engage --scope strategy:{self.name} --yes", f"kill-switch release --scope strategy:{self.name}"):
             self.assertIn("KILLED", bot.ask("trade exit")["msg"])
         trades.append(bot.ask("trade exit")["orderId"])

@@ -63,13 +63,18 @@ pub(crate) async fn ask(
     }
 }
 
-/// Refuses a hand-over that the holder would not hear of, or that would leave the lease without a bot.
+/// Refuses a hand-over that the holder would not hear of, or that would leave the lease without a bot or without the bot's state.
 fn check_parties(lease: &v1::Lease) -> Result<(), Status> {
     let v1::Lease { name, standbys, report, .. } = lease;
-    if report.is_none() {
+    let Some(v1::HolderReport { save_fault, .. }) = report else {
         return Err(Reason::Refused.status(format!(
             "{}, the holder of {name}, cannot be asked: that takes `tenure lease exec` of 0.5.0 or later, or a client library with a watchdog; stop it on its machine",
             lease.holder()
+        )));
+    };
+    if !save_fault.is_empty() {
+        return Err(Reason::Refused.status(format!(
+            "the state files of {name} are not saved, so a standby would start from an old version: {save_fault}; fix that, or stop the bot on its machine"
         )));
     }
 
