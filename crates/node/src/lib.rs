@@ -62,6 +62,7 @@ pub struct Misconfigured {
 
 /// Runs until SIGTERM or SIGINT, then drains.
 pub fn run(file: &Path) -> Result<()> {
+    memory_limit::spare_addresses()?;
     let config = Config::load(file).map_err(misconfigured)?;
     logging::name_node(config.node.id);
     logging::set(config.node.log.as_deref());

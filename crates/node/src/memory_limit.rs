@@ -1,21 +1,37 @@
 //! Finds the memory that this process may use: the least of what its machine, its control groups and its resource limits allow.
 
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, io};
 
 use rustix::process::{Resource, getrlimit};
 
 const CONTROL_GROUPS: &str = "/sys/fs/cgroup";
 
 /// Resource limits count addresses, also unused ones: the stacks of threads, and the rest of the allocator's last arena.
-const RESERVED_BYTES: u64 = 128 << 20;
+/// The limit of all addresses counts the program's code too.
+const RESERVED_BYTES: [(Resource, u64); 2] = [(Resource::Data, 128 << 20), (Resource::As, 256 << 20)];
+
+/// The C library's setting for the number of its arenas. It reads it only at the start of a process.
+const ARENAS_MAX: &str = "MALLOC_ARENA_MAX";
+
+/// Replaces this process by one whose C library has one arena, if its addresses are limited. Otherwise each thread reserves 64 MiB
+/// of them, and an empty node uses up 1 GiB.
+pub(crate) fn spare_addresses() -> io::Result<()> {
+    if getrlimit(Resource::As).current.is_none() || env::var_os(ARENAS_MAX).is_some() {
+        return Ok(());
+    }
+    Err(Command::new(env::current_exe()?).args(env::args_os().skip(1)).env(ARENAS_MAX, "1").exec())
+}
 
 /// Returns the limit in bytes.
 pub(crate) fn find() -> u64 {
     let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
 
     let of_machine = total_in(&read("/proc/meminfo".as_ref()));
-    let of_process = [Resource::As, Resource::Data]
-        .map(|resource| Some(getrlimit(resource).current?.saturating_sub(RESERVED_BYTES)));
+    let of_process = RESERVED_BYTES
+        .map(|(resource, reserved)| Some(getrlimit(resource).current?.saturating_sub(reserved)));
 
     // A group without a limit has the word `max` in its place.
     let files = limit_files(&read("/proc/self/cgroup".as_ref()));
