@@ -350,7 +350,7 @@ pub enum Error {
         "OOM command not executed: the memory of the cluster is full, only commands that add no data are accepted"
     )]
     MemoryLow,
-    #[error("ERR this node is out of service because its state differs from the others'; use another node")]
+    #[error("ERR this node is out of service because it was removed or its data is wrong; use another node")]
     OutOfService,
     #[error("ERR command not executed: longer than the limit of {BATCH_BYTES_MAX} bytes for a log entry")]
     TooLarge,

@@ -46,7 +46,7 @@ pub trait Group: Clone + Send + Sync + 'static {
     /// Yields whenever that view may have changed.
     fn changes(&self) -> BoxStream<'static, ()>;
 
-    /// Returns whether this node has reached no leader for some seconds.
+    /// Returns whether this node is out of service, or has reached no leader for some seconds.
     fn is_cut_off(&self) -> bool;
 
     /// Yields whenever an entry has been applied on this node, and when it is cut off.

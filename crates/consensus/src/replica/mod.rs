@@ -180,13 +180,15 @@ impl Replica {
         let index = if planted::is_active(Bug::ReadBeforeApplied) { 0 } else { round.index };
         if self.shared.applied.borrow().index < index {
             let mut withdrawal = self.shared.withdrawal.subscribe();
+            let mut reach = withdrawal.clone();
             tokio::select! {
                 biased;
                 applied = timeout(OUTCOME_WAIT, self.shared.wait_applied(index)) => {
                     applied.map_err(|_| ReadError::NoQuorum)?;
                 }
-                // A node that was removed gets no more entries.
+                // A node that was removed gets no more entries, nor does one that its peers cannot reach.
                 _ = withdrawal.wait_for(|seen| seen.fault.is_some()) => {}
+                _ = reach.wait_for(|seen| seen.is_cut_off) => return Err(ReadError::NoQuorum),
             }
         }
         // An entry applied during the wait may have shown that this node's state is wrong.
@@ -267,9 +269,10 @@ impl Replica {
         self.shared.is_draining()
     }
 
-    /// Returns whether this node refuses requests at once, because it belongs to no cluster or has reached no leader for 3 s.
+    /// Returns whether this node refuses requests at once, because it belongs to no cluster, is out of service, or has reached no leader
+    /// for 3 s.
     pub fn is_cut_off(&self) -> bool {
-        self.shared.is_cut_off()
+        self.shared.is_cut_off() || self.shared.out_of_service()
     }
 
     /// Returns whether this node belongs to a cluster, and has its state.

@@ -138,7 +138,7 @@ async fn subscribe_fails_only_out_of_service() {
     client.write_all(b"SUBSCRIBE d\r\n").await.unwrap();
     expect(
         &mut client,
-        "-ERR this node is out of service because its state differs from the others'; use another node\r\n",
+        "-ERR this node is out of service because it was removed or its data is wrong; use another node\r\n",
     )
     .await;
     expect_end(&mut client).await;
