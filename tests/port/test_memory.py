@@ -23,8 +23,8 @@ from rest import MARKET, RESTING
 MIB = 1 << 20
 LIMIT = int(os.environ.get("TENURE_MEMORY_MIB", "768")) * MIB
 
-# A node takes this part of a resource limit for lost.
-UNUSED_ADDRESSES = 128 * MIB
+# A node takes this part of a resource limit for lost, by the flag of `ulimit`.
+UNUSED_ADDRESSES = {"-d": 128 * MIB, "-v": 256 * MIB}
 
 VALUE_BYTES = 64 * 1024
 PIPELINE = 8
@@ -74,11 +74,12 @@ class FullMemory(unittest.TestCase):
     """The state of a lease takes a quarter of the capacity, and keys with the longest values most of the rest."""
 
     share_before_orders = 0.97
+    resource = "-d"
 
     @classmethod
     def setUpClass(cls):
         cls.program = Path(cls.enterClassContext(tempfile.TemporaryDirectory())) / "tenure"
-        cls.program.write_text(f'#!/bin/sh\nulimit -d {LIMIT // 1024}\nexec "{TENURE}" "$@"\n')
+        cls.program.write_text(f'#!/bin/sh\nulimit {cls.resource} {LIMIT // 1024}\nexec "{TENURE}" "$@"\n')
         cls.program.chmod(0o755)
         cls.desk = Desk(cls, cls.program)
         cls.desk.control("settings", {"orders_per_day": 1_000_000, "weight_per_minute": 1_000_000, "requests_per_5_minutes": 1_000_000})
@@ -95,6 +96,7 @@ class FullMemory(unittest.TestCase):
 
         order_id, retry = self.place_by_hand()
         self.write_note()
+        redis(1, [("HSET", "lock", "owner", 2)])
         self.fill(other)
         self.assertEqual(self.desk.run(retry)["order_id"], order_id)
         self.assert_only_new_data_is_refused(bot)
@@ -164,15 +166,20 @@ class FullMemory(unittest.TestCase):
 
     def assert_only_new_data_is_refused(self, bot):
         (problem,) = eventually(lambda: [it for it in self.problems() if it["severity"] == "critical"] or False)
-        self.assertIn(f"{(LIMIT - UNUSED_ADDRESSES) // MIB} MiB of memory", problem["what"])
+        self.assertIn(f"{(LIMIT - UNUSED_ADDRESSES[self.resource]) // MIB} MiB of memory", problem["what"])
 
         self.assertEqual(self.write_state(), 429)
         self.assert_import_changes_nothing()
+        self.desk.run(f"lease state set grid level 1 --token {self.desk.run('lease get grid')['token']}")
         self.assertIn(REFUSAL, bot.send("POST order", MARKET).body["msg"])
         for node in self.pids:
             eventually(lambda node=node: self.share(node) >= 1)
             refused, renewed = redis(node, [("SET", "new", "value"), ("EXPIRE", self.keys[0], 7200)])
             self.assertEqual((refused.split()[0], renewed), ("-OOM", ":1"))
+
+        # A lock in a hash can be released.
+        self.assertEqual(redis(1, [("HINCRBY", "lock", "owner", -1), ("HSET", "lock", "second", 1)])[0], ":1")
+        self.assertEqual(redis(1, [("HLEN", "lock")]), [":1"])
 
         with self.desk.switched("kill-switch engage --yes", "kill-switch release"):
             self.assertEqual(redis(1, [("SET", "manual", "bot", "NX", "PX", 1000)]), ["+OK"], "a lease of the desk")
@@ -258,6 +265,10 @@ class FullOfOrders(FullMemory):
     """Orders take the last 30 % of the capacity, and the reserve. Deleting the keys would not end the problem with more of them."""
 
     share_before_orders = 0.7
+
+
+class FullAddresses(FullMemory):
+    resource = "-v"
 
 
 if __name__ == "__main__":

@@ -70,7 +70,7 @@ impl Entry {
     }
 
     /// Returns the memory of the key. The size of a collection counts only half of the overhead of its elements.
-    fn memory_bytes(&self, key: &Key) -> usize {
+    pub(crate) fn memory_bytes(&self, key: &Key) -> usize {
         let factor = if matches!(self.value, Value::String(_)) { 1 } else { 2 };
         crate::limits::KEY_ROW_BYTES + key.name.len() + factor * self.value.bytes()
     }

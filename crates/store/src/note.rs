@@ -19,6 +19,8 @@ pub enum Note {
     Moved,
     /// Incidents, and which of their notifications were delivered, as JSON. A node starts without it if it cannot be read.
     Incidents,
+    /// Memory limits of the other members, one a line. A node starts without it if it cannot be read.
+    MemoryLimits,
 }
 
 impl Note {
@@ -28,6 +30,7 @@ impl Note {
             Self::Withdrawn => "WITHDRAWN",
             Self::Moved => "MOVED",
             Self::Incidents => "INCIDENTS",
+            Self::MemoryLimits => "MEMORY",
         }
     }
 

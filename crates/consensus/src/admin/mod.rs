@@ -9,6 +9,7 @@
 mod first_state;
 mod founding;
 mod hand_over;
+mod memory_limits;
 mod moving;
 mod readiness;
 pub(crate) mod restoring;
@@ -252,11 +253,11 @@ impl Admin {
 
     async fn promote(&self, node: NodeId, audit: &Audit) -> Result<NodeId, AdminError> {
         let member = self.members().into_iter().find(|member| member.id == node);
-        match member {
-            None => return Err(AdminError::NotFound(node)),
-            Some(member) if member.voter => return Ok(node),
-            Some(_) => {}
+        let member = member.ok_or(AdminError::NotFound(node))?;
+        if member.voter {
+            return Ok(node);
         }
+
         let lag = self.lag(node);
         if lag.is_none_or(|lag| lag > PROMOTE_LAG_MAX) {
             let behind = lag.map_or("has received nothing yet".into(), |lag| format!("lacks {lag} entries"));
@@ -264,7 +265,9 @@ impl Admin {
                 "node {node} {behind}; start it and wait until it has caught up"
             )));
         }
+        self.check_memory_of(&member).await?;
         self.check_majority(|member| member.voter || member.id == node).await?;
+
         self.record(Action::Audit(Box::new(audit.clone()))).await?;
         self.wrote(self.raft.change_membership(ChangeMembers::AddVoterIds([node.0].into()), true)).await?;
         Ok(node)

@@ -34,7 +34,7 @@ pub(crate) struct Readiness {
     /// Whether its disk is below its reserve; `None`: it does not say.
     pub(super) is_disk_low: Option<bool>,
     /// Memory that it may use; `None`: it does not say.
-    memory_limit_bytes: Option<usize>,
+    pub(super) memory_limit_bytes: Option<usize>,
     pub(super) access: ExchangeAccess,
     /// The time that this answer took.
     pub(super) round_trip: Duration,

@@ -1,16 +1,16 @@
-//! The room for exits while the memory is full, and its division among strategies.
+//! The room for exits while the memory is full, and its division among the desk's bots, each known by its lease.
 //!
-//! A strategy can take as much as it leaves free. So a runaway bot gets half of the reserve, and the others always find room, however
-//! many strategies the desk has. Stops can take more, so that a bot that has canceled its stop can place the next one.
+//! A bot can take as much as it leaves free. So a runaway bot gets half of the reserve, and the others always find room, however many
+//! the desk has. Stops can take more, so that a bot that has canceled its stop can place the next one.
 
 use std::collections::BTreeMap;
 
 use domain::limits::ORDER_ROW_BYTES;
-use domain::{LeaseName, Serial, State, StrategyId};
+use domain::{LeaseName, Serial, State};
 
 use crate::limits::STOP_ROOM_FACTOR;
 
-/// The orders that a strategy can still add.
+/// The orders that a bot can still add.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Room {
     ForExits,
@@ -23,7 +23,7 @@ pub(super) struct ExitReserve {
     /// The size of the state at that time. It can be far beyond the capacity, if a limit was lowered.
     full_at: usize,
     lease_sizes_at_first: BTreeMap<LeaseName, usize>,
-    new_orders: BTreeMap<StrategyId, usize>,
+    new_orders: BTreeMap<LeaseName, usize>,
     counted_to: Serial,
 }
 
@@ -40,26 +40,20 @@ impl ExitReserve {
     /// Counts the orders that were recorded since the last call, through whichever node.
     pub(super) fn count_orders(&mut self, state: &State) {
         let new = state.orders().iter().rev().take_while(|order| order.id.0 > self.counted_to);
-        for strategy in new.filter_map(|order| order.strategy()) {
-            *self.new_orders.entry(strategy.clone()).or_default() += 1;
+        for strategy in new.filter_map(|order| state.trading().configuration.strategy(order.strategy()?)) {
+            *self.new_orders.entry(strategy.lease.clone()).or_default() += 1;
         }
         self.counted_to = state.serial();
     }
 
-    pub(super) fn room_of(&self, state: &State, strategy: &StrategyId, reserve_bytes: usize) -> Room {
+    pub(super) fn room_of(&self, state: &State, lease: &LeaseName, reserve_bytes: usize) -> Room {
+        let of_lease = |counts: &BTreeMap<LeaseName, usize>| counts.get(lease).copied().unwrap_or_default();
+        let new_state =
+            of_lease(state.lease_states().sizes()).saturating_sub(of_lease(&self.lease_sizes_at_first));
+        let taken = of_lease(&self.new_orders) * ORDER_ROW_BYTES + new_state;
+
         let free = (self.full_at + reserve_bytes).saturating_sub(state.size());
-        Room::of(self.taken_by(state, strategy), free)
-    }
-
-    /// Returns the memory of a strategy's new orders, and of the state that they have added to its lease.
-    fn taken_by(&self, state: &State, strategy: &StrategyId) -> usize {
-        let orders = self.new_orders.get(strategy).copied().unwrap_or_default();
-
-        let lease = state.trading().configuration.strategy(strategy).map(|strategy| &strategy.lease);
-        let [at_first, now] = [&self.lease_sizes_at_first, state.lease_states().sizes()]
-            .map(|sizes| lease.and_then(|lease| sizes.get(lease)).copied().unwrap_or_default());
-
-        orders * ORDER_ROW_BYTES + now.saturating_sub(at_first)
+        Room::of(taken, free)
     }
 }
 
@@ -80,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runaway_strategies_leave_room_for_others() {
+    fn runaway_bots_leave_room_for_others() {
         let mut free = 8100;
         let mut run_away = |until: Room| {
             let mut taken = 0;

@@ -7,7 +7,7 @@
 //! | beyond the capacity | why |
 //! |---|---|
 //! | writes in flight | no node knows those of the others |
-//! | exits | a full memory must trap no position |
+//! | exits, stops, and the state of the desk's bots | a full memory must trap no position |
 //! | deduplication entries | renewals and deletes need them too; the leader delays commands when their share is used up |
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -83,6 +83,10 @@ impl MemoryGuard {
         }
     }
 
+    pub(crate) fn limits(&self) -> BTreeMap<NodeId, usize> {
+        self.limits.lock().of_nodes.clone()
+    }
+
     /// Notes the size of the state, so that a node without clients knows too how much the exits have added.
     pub(crate) fn observe(&self, state: &State) {
         self.limits.lock().note_size(state);
@@ -133,8 +137,8 @@ impl Limits {
     }
 
     fn passes_while_full(&self, state: &State, action: &Action) -> bool {
-        let room = match self.exit_reserve.as_ref().zip(state.ordering_strategy(action)) {
-            Some((reserve, strategy)) => reserve.room_of(state, strategy, self.capacity() / EXIT_PARTS),
+        let room = match self.exit_reserve.as_ref().zip(state.desk_lease_behind(action)) {
+            Some((reserve, lease)) => reserve.room_of(state, lease, self.capacity() / EXIT_PARTS),
             None => Room::ForExits,
         };
 
@@ -143,7 +147,10 @@ impl Limits {
             return room == Room::ForExits || !state.uncovers_position(action);
         }
         match room {
-            Room::ForExits => state.submits_stop(action) || state.submits_exit(action),
+            // A successor that starts from an old state would move a stop back, or sell a position again.
+            Room::ForExits => {
+                state.submits_stop(action) || state.submits_exit(action) || state.saves_bot_state(action)
+            }
             Room::ForStops => state.submits_stop(action),
             Room::None => false,
         }
@@ -154,7 +161,8 @@ impl Limits {
     }
 }
 
-fn capacity_of(limit_bytes: usize) -> usize {
+/// Returns the size of the state from which a node with this much memory needs new data to be refused.
+pub(crate) fn capacity_of(limit_bytes: usize) -> usize {
     let beyond_base = limit_bytes.saturating_sub(MEMORY_BASE_BYTES) / MEMORY_PER_STATE_BYTE;
     beyond_base.max(limit_bytes / CAPACITY_PARTS_MAX)
 }

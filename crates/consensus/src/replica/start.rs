@@ -143,6 +143,7 @@ impl Replica {
         task("drained voter", Box::pin(admin.clone().pass_on_longer_log()));
         task("members", Box::pin(admin.clone().tend_members()));
         task("survey", Box::pin(admin.clone().survey()));
+        task("memory limits", Box::pin(admin.clone().remember_memory_limits()));
         task("past", Box::pin(fault_check::look_back(admin.clone(), wal.clone())));
         task("history", Box::pin(sealed.clone().keep_complete()));
         let caught_up = reads.clone().caught_up(shared.clone());

@@ -13,6 +13,7 @@ mod health;
 mod local_acts;
 mod long_history;
 mod membership;
+mod memory;
 mod orders;
 mod outages;
 mod pacing;

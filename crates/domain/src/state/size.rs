@@ -3,11 +3,14 @@
 //!
 //! The size is computed and not measured. So it is the same on every node and after a restart, and falls as soon as a key is deleted.
 
+use std::collections::BTreeSet;
+use std::slice;
+
 use super::State;
 use crate::limits::{KEY_ROW_BYTES, ORDER_ROW_BYTES, TOMBSTONE_BYTES, VALUE_BYTES_MAX};
 use crate::orders::command::{Authority, Cancel, OrderAction, Submit};
 use crate::trading::{Overlap, PositionKey};
-use crate::{Action, BotAction, Key, StrategyId};
+use crate::{Action, BotAction, LeaseName, Scratch, StateWrite};
 
 impl State {
     /// Returns the memory of the keys, the state of leases, and the orders with their tombstones. All other tables are small.
@@ -16,32 +19,39 @@ impl State {
         self.keys.memory_bytes() + self.lease_states.size() + orders
     }
 
-    /// Returns whether a command makes the state larger. It does not if it only replaces a value by one that is no longer, as some
-    /// locks renew themselves. The leases of the desk never count, so that a full memory locks no bot out.
+    /// Returns whether a command would make the state larger if it ran now.
     pub fn grows_by(&self, action: &Action) -> bool {
-        let outgrows = |key: &Key, value: &[u8]| {
-            let is_longer = self.keys.get(key).is_none_or(|entry| entry.value.bytes() < value.len());
-            is_longer && !self.keys.is_desk_lease(key)
-        };
-
         match action {
-            Action::Set { key, value, .. } => outgrows(key, value),
-            Action::SetMany { pairs, .. } => pairs.iter().any(|(key, value)| outgrows(key, value)),
-            Action::Acquire { key, .. } | Action::Increment { key, .. } if self.keys.get(key).is_some() => {
-                false
-            }
-            Action::Acquire { key, holder, .. } => outgrows(key, holder),
-            Action::Transaction { actions, .. } => actions.iter().any(|action| self.grows_by(action)),
+            _ if action.growth_max() == 0 => false,
             // An order under a known key is a retry, which must learn that the order exists.
             Action::Order(action) => {
                 action.submit().is_some_and(|submit| self.known(&submit.intent).is_none())
             }
-            Action::Bot(action) => match &**action {
-                BotAction::WriteState(write) => self.lease_states.growth(&write.lease, &write.change) > 0,
-                _ => false,
-            },
-            _ => action.growth_max() > 0,
+            Action::Bot(_) => state_write(action)
+                .is_some_and(|write| self.lease_states.growth(&write.lease, &write.change) > 0),
+            // A counter gains a few digits at most.
+            Action::Increment { key, .. } if self.keys.get(key).is_some() => false,
+            Action::Transaction { actions, .. } => self.enlarges_keys(actions),
+            _ => self.enlarges_keys(slice::from_ref(action)),
         }
+    }
+
+    /// Tries actions on a copy of their keys. The leases of the desk never count, so that a full memory locks no bot out.
+    fn enlarges_keys(&self, actions: &[Action]) -> bool {
+        let keys = BTreeSet::from_iter(actions.iter().flat_map(Action::changed_keys));
+        let memory_in = |state: &State| -> usize {
+            let counted = keys.iter().filter(|key| !self.keys.is_desk_lease(key));
+            counted.filter_map(|key| Some(state.get(key)?.memory_bytes(key))).sum()
+        };
+
+        let mut scratch = Scratch::new(self, self.now);
+        for key in &keys {
+            scratch.copy(key, self);
+        }
+        for action in actions {
+            scratch.run(action.clone());
+        }
+        memory_in(scratch.state()) > memory_in(self)
     }
 
     /// Returns whether a command is an order that the pre-trade check would take for an exit.
@@ -66,13 +76,22 @@ impl State {
         })
     }
 
-    /// Returns the strategy whose order a command submits or cancels.
-    pub fn ordering_strategy<'a>(&'a self, action: &'a Action) -> Option<&'a StrategyId> {
-        let Action::Order(action) = action else { return None };
-        match &**action {
-            OrderAction::Cancel(cancel) => self.orders.get(cancel.order)?.strategy(),
-            _ => Some(&action.submit()?.intent.strategy),
-        }
+    /// Returns whether a command writes the state of a lease that the desk names.
+    pub fn saves_bot_state(&self, action: &Action) -> bool {
+        state_write(action).is_some_and(|write| self.keys.is_desk_lease(&write.lease.key()))
+    }
+
+    /// Returns the lease of the bot that submits or cancels an order, or saves its state.
+    pub fn desk_lease_behind<'a>(&'a self, action: &'a Action) -> Option<&'a LeaseName> {
+        let Action::Order(action) = action else {
+            return state_write(action).filter(|_| self.saves_bot_state(action)).map(|write| &write.lease);
+        };
+
+        let strategy = match &**action {
+            OrderAction::Cancel(cancel) => self.orders.get(cancel.order)?.strategy()?,
+            _ => &action.submit()?.intent.strategy,
+        };
+        Some(&self.trading.configuration.strategy(strategy)?.lease)
     }
 
     /// Returns whether a command is a bot's cancel of a stop that its position needs.
@@ -100,11 +119,13 @@ impl Action {
                 let legs = if matches!(**action, OrderAction::SubmitOco(_)) { 2 } else { 1 };
                 legs * ORDER_ROW_BYTES + submit.state.change.size()
             }),
-            Self::Bot(action) => match &**action {
-                BotAction::WriteState(write) => write.change.size(),
-                _ => 0,
-            },
-            _ => 0,
+            _ => state_write(self).map_or(0, |write| write.change.size()),
         }
     }
+}
+
+fn state_write(action: &Action) -> Option<&StateWrite> {
+    let Action::Bot(action) = action else { return None };
+    let BotAction::WriteState(write) = &**action else { return None };
+    Some(write)
 }
