@@ -30,8 +30,8 @@ use crate::openings::Openings;
 use crate::plan::Plan;
 use crate::{coverage, exchange};
 
-/// Time after the final reads in which the watch of all orders must show what they have.
-const WATCH_CATCHES_UP_WITHIN: Duration = Duration::from_secs(4);
+/// Time that the watch of all orders adds to the final reads: up to 8 s for its stream before them, and 4 s to show what they have.
+const WATCH_TIME_MAX: Duration = Duration::from_secs(12);
 
 /// turmoil never frees the port of a refused connection, and a node that is cut off for ten minutes needs more than its default.
 const EPHEMERAL_PORTS: RangeInclusive<u16> = 10_000..=u16::MAX;
@@ -161,7 +161,7 @@ impl Run {
             None if self.plan.has_gateway() => 2 * RESOLVED_WITHIN,
             None => Duration::ZERO,
         };
-        let last_look = self.plan.liveness + settling + WATCH_CATCHES_UP_WITHIN;
+        let last_look = self.plan.liveness + settling + WATCH_TIME_MAX;
         if !self.steps_until(last_look, |run| run.clients.are_done())? {
             trouble.push(format!("the final reads took longer than {last_look:?}"));
         }
