@@ -57,7 +57,7 @@ impl Timeouts {
     }
 
     /// Returns timeouts for distant sites: ten round trips for an election, as etcd advises, and never below
-    /// [`Timeouts::LAN`]. openraft gives up a request after one heartbeat interval, so that is longer than a round
+    /// [`Timeouts::LAN`]. openraft gives up a heartbeat after one heartbeat interval, so that is longer than a round
     /// trip. Example: a round trip of 40 ms gives a heartbeat of 100 ms and an election timeout of 400 to 800 ms.
     pub fn wan(round_trip: Duration) -> Self {
         let heartbeat = (round_trip * 5 / 2).max(Self::LAN.heartbeat);

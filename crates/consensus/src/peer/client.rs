@@ -168,8 +168,8 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 paced(requests, follower.subscribe(), long_pauses.subscribe(), awaited.subscribe());
             let mut client = self.client(self.purpose)?;
             // A long-lived stream has no deadline of its own: keepalive breaks it when the peer is frozen. Only its
-            // opening has a time limit.
-            let opened = timeout(option.hard_ttl(), client.append(requests)).await;
+            // opening has a time limit. openraft offers one heartbeat interval, which would shut out a follower behind a slow link.
+            let opened = timeout(self.shared.options.timeouts.election_max, client.append(requests)).await;
             let responses = opened.map_err(|_| unanswered("append"))?.map_err(rpc_error)?.into_inner();
             let decode = move |response: Result<peer::AppendResponse, Status>| {
                 let response = response.map_err(rpc_error)?;

@@ -123,3 +123,19 @@ async fn standby_is_known_at_every_node() {
     sleep(STANDBY_TIMEOUT).await;
     assert_eq!(listed(), [0, 0, 0]);
 }
+
+/// Its round trip is three heartbeat intervals, after which openraft would give up a request.
+#[tokio::test(start_paused = true)]
+async fn follower_behind_slow_link_stays_up() {
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    let follower = 1 + leader % 3;
+
+    // Only new connections get the latency.
+    cluster.spread(Duration::from_millis(150));
+    cluster.break_connections(leader, follower);
+
+    sleep(Duration::from_secs(10)).await;
+    let up = cluster.replica(leader).status().up.expect("it still leads");
+    assert_eq!(up.len(), 3, "{up:?}");
+}
