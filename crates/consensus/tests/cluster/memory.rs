@@ -50,7 +50,15 @@ async fn full_memory_refuses_only_growth() {
     let cluster = full_cluster().await;
     let copy = |moves| Action::Copy { from: key("1"), to: key("a"), if_absent: false, moves };
 
+    let expiring = |expiry| {
+        let value = vec![b'v'].into();
+        Action::Set { key: key("new"), value, condition: SetCondition::Always, expiry, previous: false }
+    };
+    let wall_ms = cluster.replica(1).local().wall_ms().expect("a leader has recorded its clock");
+
     for (action, grows) in [
+        (expiring(Expiry::AtWallMs(wall_ms + 60_000)), true),
+        (expiring(Expiry::AtWallMs(i64::MAX)), true),
         (set("0", VALUE_BYTES + 1, SetCondition::Always), true),
         (set("0", VALUE_BYTES + 1, SetCondition::IfAbsent), false),
         (set("0", VALUE_BYTES, SetCondition::Always), false),

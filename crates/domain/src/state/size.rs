@@ -10,7 +10,7 @@ use super::State;
 use crate::limits::{KEY_ROW_BYTES, ORDER_ROW_BYTES, TOMBSTONE_BYTES, VALUE_BYTES_MAX};
 use crate::orders::command::{Authority, Cancel, OrderAction, Submit};
 use crate::trading::{Overlap, PositionKey};
-use crate::{Action, BotAction, LeaseName, Scratch, StateWrite};
+use crate::{Action, Answer, BotAction, LeaseName, Scratch, StateWrite};
 
 impl State {
     /// Returns the memory of the keys, the state of leases, and the orders with their tombstones. All other tables are small.
@@ -48,8 +48,13 @@ impl State {
         for key in &keys {
             scratch.copy(key, self);
         }
-        for action in actions {
-            scratch.run(action.clone());
+        for mut action in actions.iter().cloned() {
+            action.resolve_wall_clock(self.wall_ms().unwrap_or_default());
+
+            // The leader can accept an expiry that is out of range by this node's clock.
+            if matches!(scratch.run(action), Answer::Refused(_)) {
+                return keys.iter().any(|key| !self.keys.is_desk_lease(key));
+            }
         }
         memory_in(scratch.state()) > memory_in(self)
     }
