@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use consensus::limits::OUTCOME_WAIT;
 use consensus::{AdminError, Change, ReadError};
 use domain::NodeId;
 use testing::cluster::{Cluster, audit, member};
@@ -39,6 +40,11 @@ async fn removal_ends_waiting_read() {
     cluster.replica(leader).change(Change::Remove(NodeId(removed)), audit()).await.expect("removed");
     cluster.increment(leader, "n").await;
 
+    // The node can find itself cut off before it learns of its removal.
+    let read = timeout(OUTCOME_WAIT / 2, cluster.replica(removed).read()).await;
+    assert!(read.expect("it does not wait for an entry").is_err());
+
+    sleep(OUTCOME_WAIT).await;
     assert_eq!(cluster.replica(removed).read().await.err(), Some(ReadError::OutOfService));
 }
 
