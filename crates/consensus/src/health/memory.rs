@@ -202,7 +202,7 @@ mod tests {
         let key = |name: &str| Key { database: 0, name: name.as_bytes().into() };
         let copy = Action::Copy { from: key("a"), to: key("b"), if_absent: false, moves: false };
 
-        let admitted = Vec::from_iter(std::iter::from_fn(|| guard.admit(&state, &copy).ok()));
+        let admitted = Vec::from_iter((0..10_000).map_while(|_| guard.admit(&state, &copy).ok()));
         assert_eq!(admitted.len(), capacity_of(1024 * MIB) * 9 / 8 / copy.growth_max());
         assert!(guard.admit(&state, &Action::Take { key: key("a") }).is_ok());
 
