@@ -103,11 +103,18 @@ class FullMemory(unittest.TestCase):
         self.restart_each_node()
         self.add_member()
 
-        # A bot that has used up its part of the reserve keeps its stop, and can add one, also for more than its position.
+        # A bot that has used up its part of the reserve keeps its stop. It can add one, also for more than its position, and save that.
         self.order_until_refused(other, EXPIRING_EXIT)
         self.assertAlmostEqual(self.share(), 1.125, delta=0.01)
         self.assertIn(REFUSAL, other.send("DELETE order", other_stop).body["msg"])
         other.ok("POST order", {**STOP, "quantity": "0.002"})
+        other_token = self.desk.run("lease get other")["token"]
+        self.assertEqual(self.write_state("other", other_token), 200)
+
+        # Two bots that run away take eight ninths of the reserve, and a third still closes its position.
+        self.save_until_refused("other", other_token)
+        self.save_until_refused("manual", self.desk.run("lease acquire manual --holder test --ttl 2h")["token"])
+        self.assertAlmostEqual(self.share(), 1.222, delta=0.01)
 
         self.assertEqual(self.desk.run("lease get grid")["token"], token)
         bot.ok("DELETE order", stop)
@@ -146,7 +153,7 @@ class FullMemory(unittest.TestCase):
 
     def fill(self, trader):
         while self.share() < self.share_before_orders / 4:
-            self.assertEqual(self.write_state(), 200)
+            self.assertEqual(self.write_state("archive", self.archive_token), 200)
         while self.share() < self.share_before_orders:
             self.add_keys()
         self.assertEqual([it["severity"] for it in self.problems()], ["warning"] * (self.share_before_orders >= 0.8))
@@ -164,11 +171,16 @@ class FullMemory(unittest.TestCase):
             for sender in [pool.submit(send) for _ in range(SENDERS)]:
                 sender.result()
 
+    def save_until_refused(self, lease, token):
+        while (status := self.write_state(lease, token)) == 200:
+            pass
+        self.assertEqual(status, 429)
+
     def assert_only_new_data_is_refused(self, bot):
         (problem,) = eventually(lambda: [it for it in self.problems() if it["severity"] == "critical"] or False)
         self.assertIn(f"{(LIMIT - UNUSED_ADDRESSES[self.resource]) // MIB} MiB of memory", problem["what"])
 
-        self.assertEqual(self.write_state(), 429)
+        self.assertEqual(self.write_state("archive", self.archive_token), 429)
         self.assert_import_changes_nothing()
         self.desk.run(f"lease state set grid level 1 --token {self.desk.run('lease get grid')['token']}")
         self.assertIn(REFUSAL, bot.send("POST order", MARKET).body["msg"])
@@ -241,11 +253,11 @@ class FullMemory(unittest.TestCase):
         self.assertEqual(set(redis(1, [("SET", key, os.urandom(VALUE_BYTES)) for key in keys])), {"+OK"})
         self.keys += keys
 
-    def write_state(self):
+    def write_state(self, lease, token):
         """Adds a value to the state of a lease, and returns the HTTP status."""
         values = {f"value:{next(self.numbers)}": os.urandom(VALUE_BYTES // 2).hex()}
         try:
-            http("POST", port_of(1, "http"), "api/v1/leases/archive/state", {"token": self.archive_token, "values": values})
+            http("POST", port_of(1, "http"), f"api/v1/leases/{lease}/state", {"token": token, "values": values})
         except urllib.error.HTTPError as error:
             return error.code
         return 200

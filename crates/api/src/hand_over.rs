@@ -74,7 +74,7 @@ fn check_parties(lease: &v1::Lease) -> Result<(), Status> {
     };
     if !save_fault.is_empty() {
         return Err(Reason::Refused.status(format!(
-            "the state files of {name} are not saved, so a standby would start from an old version: {save_fault}; fix that, or stop the bot on its machine"
+            "the state files of {name} are not saved, so a standby would start from an old version: {save_fault}; fix that first"
         )));
     }
 

@@ -342,5 +342,5 @@ pub const IN_FLIGHT_PARTS: usize = 8;
 pub const EXIT_PARTS: usize = 4;
 pub const OUTCOME_PARTS: usize = 4;
 
-/// While the memory is full, a bot's exits can take as much of their reserve as is left free, and its stops so many times as much.
+/// While the memory is full, a bot's exits can take as much of their reserve as is left free, and its stops and state so many times as much.
 pub const STOP_ROOM_FACTOR: usize = 2;

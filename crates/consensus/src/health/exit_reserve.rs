@@ -1,7 +1,7 @@
 //! The room for exits while the memory is full, and its division among the desk's bots, each known by its lease.
 //!
 //! A bot can take as much as it leaves free. So a runaway bot gets half of the reserve, and the others always find room, however many
-//! the desk has. Stops can take more, so that a bot that has canceled its stop can place the next one.
+//! the desk has. Stops and state can take more, so that a bot that has canceled its stop can place the next one, and record that.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use domain::{LeaseName, Serial, State};
 
 use crate::limits::STOP_ROOM_FACTOR;
 
-/// The orders that a bot can still add.
+/// The orders that a bot can still add. With room for any of them it can save its state too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Room {
     ForExits,

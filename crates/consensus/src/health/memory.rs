@@ -146,12 +146,12 @@ impl Limits {
             // A bot cancels its stop before it places the next one or its sale, so it must keep a stop if either would be refused.
             return room == Room::ForExits || !state.uncovers_position(action);
         }
+
+        // A successor that starts from an older state than the stop would move the stop back.
+        let keeps_cover = || state.submits_stop(action) || state.saves_bot_state(action);
         match room {
-            // A successor that starts from an old state would move a stop back, or sell a position again.
-            Room::ForExits => {
-                state.submits_stop(action) || state.submits_exit(action) || state.saves_bot_state(action)
-            }
-            Room::ForStops => state.submits_stop(action),
+            Room::ForExits => keeps_cover() || state.submits_exit(action),
+            Room::ForStops => keeps_cover(),
             Room::None => false,
         }
     }
