@@ -20,7 +20,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use domain::Audit;
-use domain::{Action, Command, Interest, NodeId, Outcome, Serial, State, Tenure};
+use domain::{Action, Interest, NodeId, Outcome, RequestId, Serial, State, Tenure};
 use observe::Trace;
 use planted::Bug;
 use store::{Snapshots, Wal};
@@ -69,24 +69,10 @@ impl Replica {
         }
 
         // A full memory refuses single commands, so that a delete passes in a pipeline with new data.
-        let check = || {
-            let state = self.local();
-            Vec::from_iter(actions.iter().map(|action| self.shared.memory.admit(&state, action)))
+        let rooms = match self.rooms_for(&actions, None).await {
+            Ok(rooms) => rooms,
+            Err(error) => return vec![Err(error); actions.len()],
         };
-        let mut rooms = check();
-
-        // An order can be a retry under its key, whose first attempt this node has not applied yet.
-        let is_order_refused = actions
-            .iter()
-            .zip(&rooms)
-            .any(|(action, room)| matches!(action, Action::Order(_)) && room.is_err());
-        if is_order_refused {
-            drop(rooms);
-            if self.read().await.is_err() {
-                return vec![Err(ProposeError::NoQuorum); actions.len()];
-            }
-            rooms = check();
-        }
 
         let admitted =
             actions.into_iter().zip(&rooms).filter(|(_, room)| room.is_ok()).map(|(action, _)| action);
@@ -119,27 +105,39 @@ impl Replica {
     /// Proposes one action under an id that the client chose. If the client repeats it within 30 s, it still runs once.
     /// Another request under that id is refused.
     pub async fn propose_as(&self, request: ClientRequest, action: Action) -> Result<Outcome, ProposeError> {
-        self.admit(std::slice::from_ref(&action))?;
+        let actions = std::slice::from_ref(&action);
+        self.admit(actions)?;
+        let _room = self.rooms_for(actions, Some(RequestId::Client(request.id))).await?.remove(0)?;
+
         let command = request.name(&self.shared, action);
-        let _room = self.room_for(&command).await?;
         let _traced = self.shared.traces.follow(&command, Trace::current());
         self.router.send(vec![command]).await.pop().unwrap_or(Err(ProposeError::Unknown))
     }
 
-    /// Returns the room in memory for a command that may be a retry. One that has run needs none, and must get its outcome.
-    async fn room_for(&self, command: &Command) -> Result<Option<InFlight<'_>>, ProposeError> {
+    /// Returns the room in memory for each action, or its refusal. A retry of one that has run needs no room, and must get its outcome.
+    async fn rooms_for(
+        &self,
+        actions: &[Action],
+        id: Option<RequestId>,
+    ) -> Result<Vec<Result<Option<InFlight<'_>>, ProposeError>>, ProposeError> {
         let check = || {
             let state = self.local();
-            let is_new = !command.once.is_some_and(|once| state.remembers(once.id));
-            is_new.then(|| self.shared.memory.admit(&state, &command.action)).transpose()
+            let is_new = !id.is_some_and(|id| state.remembers(id));
+            let room_for = |action| is_new.then(|| self.shared.memory.admit(&state, action)).transpose();
+            Vec::from_iter(actions.iter().map(room_for))
         };
-        if let Ok(room) = check() {
-            return Ok(room);
+
+        // An order needs no request id to be a retry, because it has its key.
+        let may_be_retry = |action: &Action| id.is_some() || matches!(action, Action::Order(_));
+        let rooms = check();
+        if !actions.iter().zip(&rooms).any(|(action, room)| room.is_err() && may_be_retry(action)) {
+            return Ok(rooms);
         }
 
         // This node may not have applied the first attempt yet.
+        drop(rooms);
         self.read().await.map_err(|_| ProposeError::NoQuorum)?;
-        check()
+        Ok(check())
     }
 
     fn admit(&self, actions: &[Action]) -> Result<(), ProposeError> {

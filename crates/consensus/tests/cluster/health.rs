@@ -4,7 +4,7 @@ use std::sync::mpsc::{self, TryRecvError};
 use std::thread;
 use std::time::Duration;
 
-use consensus::limits::{COMMIT_PAUSE_MAX, LEADER_WAIT, PROGRESS_INTERVAL, STANDBY_TIMEOUT};
+use consensus::limits::{COMMIT_PAUSE_MAX, LEADER_WAIT, OUTCOME_WAIT, PROGRESS_INTERVAL, STANDBY_TIMEOUT};
 use consensus::{ProposeError, ReadError};
 use domain::Action;
 use domain::trading::Subject;
@@ -58,6 +58,21 @@ async fn node_that_peers_cannot_reach_is_cut_off() {
     sleep(COMMIT_PAUSE_MAX + LEADER_WAIT).await;
     assert!(cluster.replica(follower).is_cut_off());
     assert!(!cluster.replica(leader).is_cut_off());
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiting_read_ends_when_cut_off() {
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    let follower = 1 + leader % 3;
+    cluster.refuse_connections(follower);
+    cluster.break_connections(leader, follower);
+
+    // The leader confirms the read, which then waits for this entry.
+    cluster.increment(leader, "n").await;
+    let began = Instant::now();
+    assert_eq!(cluster.replica(follower).read().await.err(), Some(ReadError::NoQuorum));
+    assert!(began.elapsed() < OUTCOME_WAIT, "it waited for {:?}", began.elapsed());
 }
 
 #[tokio::test(start_paused = true)]

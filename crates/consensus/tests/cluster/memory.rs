@@ -3,7 +3,7 @@
 use consensus::limits::SURVEY_INTERVAL;
 use consensus::{AdminError, Change, ProposeError};
 use domain::{Action, Expiry, NodeId, SetCondition};
-use testing::cluster::{Cluster, audit, key, member};
+use testing::cluster::{Cluster, audit, client_request, key, member};
 use tokio::time::sleep;
 
 /// Memory for a state of 1 MiB.
@@ -69,6 +69,28 @@ async fn full_memory_refuses_only_growth() {
     ] {
         assert_eq!(is_refused(&cluster, 1, action.clone()).await, grows, "{action:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn retry_at_lagging_node_gets_its_outcome() {
+    let cluster = full_cluster().await;
+    let leader = cluster.leader().await;
+    let lagging = 1 + leader % 3;
+    let write = async |at| {
+        let action = set("new", 1, SetCondition::IfAbsent);
+        cluster.replica(at).propose_as(client_request(1, "set"), action).await.map(|outcome| outcome.answer)
+    };
+    cluster.agree().await;
+
+    // The lagging node misses both the room and the first attempt.
+    cluster.hold(leader, lagging);
+    for name in ["0", "1"] {
+        cluster.propose(leader, Action::Take { key: key(name) }).await;
+    }
+    let first = write(leader).await.expect("there is room");
+
+    cluster.heal();
+    assert_eq!(write(lagging).await, Ok(first));
 }
 
 #[tokio::test(start_paused = true)]
