@@ -38,6 +38,9 @@ const SUSPICION_MS: std::ops::Range<u64> = 1..200;
 /// Duration of a disk stall: longer than every timeout of an election, shorter than the 10 s after which a node ends itself.
 const STALL_MS: std::ops::Range<u64> = 2000..8000;
 
+/// Error of a time server that all nodes follow. It is enough to begin the next trading day.
+const WRONG_TIME_MS: i64 = 60 * 60 * 1000;
+
 pub(crate) struct Nemesis {
     plan: Arc<Plan>,
     random: StdRng,
@@ -78,6 +81,7 @@ enum ActiveFault {
     SlowDisk(Place),
     StalledDisk(Place),
     FullDisk(Place),
+    ClocksAhead,
 }
 
 impl Nemesis {
@@ -221,12 +225,17 @@ impl Nemesis {
 
     /// Lets time pass without steps. The wall clocks of all nodes leap, and so does the log time, which the leader measures.
     pub(crate) fn leap(&self, time: Duration) {
-        for node in self.nodes.values() {
-            node.clock.step(time.as_millis() as i64);
-        }
+        self.step_all_clocks(time.as_millis() as i64);
+
         // A follower whose monotonic clock leaps would suspect the leader, and elect another before the leap is logged.
         if let Some(leader) = self.leader() {
             self.nodes[&leader].clock.leap_monotonic(time);
+        }
+    }
+
+    fn step_all_clocks(&self, by_ms: i64) {
+        for node in self.nodes.values() {
+            node.clock.step(by_ms);
         }
     }
 
@@ -351,6 +360,7 @@ impl Nemesis {
             ActiveFault::SlowDisk(id) => self.nodes[&id].sync_time.set(self.plan.sync_time),
             ActiveFault::StalledDisk(id) => self.nodes[&id].sync_time.set_stalled_since(None),
             ActiveFault::FullDisk(id) => self.nodes[&id].directory.disk.set_capacity(u64::MAX),
+            ActiveFault::ClocksAhead => self.step_all_clocks(-WRONG_TIME_MS),
         }
     }
 }

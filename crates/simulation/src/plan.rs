@@ -47,7 +47,7 @@ pub enum Fault {
     DiskFull,
     /// Flips a bit in the files of a stopped node.
     BitFlip,
-    /// Steps a wall clock.
+    /// Steps one wall clock for good, or all of them ahead for a while.
     ClockStep,
     /// Transfers leadership.
     Transfer,

@@ -10,7 +10,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use turmoil::Sim;
 
 use super::stale_follower::StaleFollower;
-use super::{ActiveFault, FAULT_MS, Nemesis, STALL_MS, SUSPICION_MS, draw};
+use super::{ActiveFault, FAULT_MS, Nemesis, STALL_MS, SUSPICION_MS, WRONG_TIME_MS, draw};
 use crate::nodes::{Node, NodeRequest, Place};
 use crate::plan::Fault;
 
@@ -122,6 +122,11 @@ impl Nemesis {
                 let one = self.any();
                 self.nodes[&one].directory.disk.set_capacity(0);
                 self.lasting.push((end, ActiveFault::FullDisk(one)));
+                true
+            }
+            Fault::ClockStep if self.random.random_ratio(1, 3) => {
+                self.step_all_clocks(WRONG_TIME_MS);
+                self.lasting.push((end, ActiveFault::ClocksAhead));
                 true
             }
             Fault::ClockStep => {
