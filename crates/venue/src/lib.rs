@@ -16,7 +16,7 @@
 //!
 //! | exchange | difference | solution in the adapter |
 //! |---|---|---|
-//! | Coinbase Advanced | no query by client order id; the same request sent again returns the first order | `resolve` sends the same bytes again |
+//! | Coinbase Advanced | no query by client order id | `resolve` lists the symbol's orders since the timestamp, and looks for the id |
 //! | Deribit | labels need not be unique; the engine itself checks the deadline of an order | `resolve` lists by label; absence is proven as soon as the deadline has passed |
 //! | Kraken | a rising nonce for each key, so two senders invalidate each other's requests; open and closed orders are separate queries | `place` numbers its requests; `resolve` queries both lists |
 //! | OKX | deletes cancelled orders without fills after two hours | `resolve` returns [`Resolution::BeyondMemory`] after that |
