@@ -9,7 +9,7 @@ use super::manual::{self, INSTALL, Step};
 use super::mistakes::unchanged;
 use super::site::{NODES, Site};
 
-const HEADING: &str = "## Ten commands";
+const HEADING: &str = "## From three empty machines";
 
 const COMMANDS_MAX: usize = 10;
 
