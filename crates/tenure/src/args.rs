@@ -175,7 +175,7 @@ pub enum Command {
     /// Check whether the nodes can trade at their exchanges, configure a futures account there, or cancel all orders without a cluster.
     #[command(subcommand)]
     Venue(VenueCommand),
-    /// Run a simulated exchange with the wire format of Binance Spot.
+    /// Run a simulated exchange with the wire format of Binance Spot and USD-M futures.
     VenueSim(VenueSim),
     /// Run your bot against a local cluster, inject faults, and test a hypothesis.
     #[command(subcommand)]
