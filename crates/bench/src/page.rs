@@ -1,4 +1,4 @@
-//! Writes figures into `docs/benchmarks.md`. A benchmark replaces only the text between its two markers.
+//! Writes figures into the manual. A benchmark replaces only the text between its two markers.
 
 use std::path::{Path, PathBuf};
 
@@ -7,6 +7,10 @@ use anyhow::{Context, Result, ensure};
 
 /// Environment variable with the profile of the measured program, and whatever else its version does not show.
 const BUILD: &str = "TENURE_BUILD";
+
+/// The page with the main figures, and the one with the full tables of all loads.
+pub(crate) const MAIN: &str = "docs/benchmarks.md";
+pub(crate) const LOADS: &str = "docs/benchmarks-loads.md";
 
 /// Returns the name of the measured build. The page takes no figures of a build without a name.
 pub(crate) fn build(is_for_page: bool) -> Result<String> {
@@ -18,20 +22,20 @@ pub(crate) fn build(is_for_page: bool) -> Result<String> {
     Ok(build.unwrap_or_else(|| suite::binary().display().to_string()))
 }
 
-/// Returns the path of the page.
-pub(crate) fn path() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/benchmarks.md")
+pub(crate) fn path(page: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(page)
 }
 
-/// Replaces one section of the page.
-pub(crate) fn write(section: &str, text: &str) -> Result<()> {
-    let page = std::fs::read_to_string(path()).context("cannot read docs/benchmarks.md")?;
-    Ok(std::fs::write(path(), replace(&page, section, text)?)?)
+/// Replaces one section of a page.
+pub(crate) fn write(page: &str, section: &str, text: &str) -> Result<()> {
+    let old = std::fs::read_to_string(path(page)).with_context(|| format!("cannot read {page}"))?;
+    let new = replace(&old, section, text).with_context(|| format!("cannot update {page}"))?;
+    Ok(std::fs::write(path(page), new)?)
 }
 
 fn replace(page: &str, section: &str, text: &str) -> Result<String> {
     let (begin, end) = (format!("<!-- begin {section} -->"), format!("<!-- end {section} -->"));
-    let missing = |marker| format!("docs/benchmarks.md lacks the line {marker}; restore it");
+    let missing = |marker| format!("the line {marker} is missing; restore it");
     let (before, rest) = page.split_once(&begin).with_context(|| missing(&begin))?;
     let (_, after) = rest.split_once(&end).with_context(|| missing(&end))?;
     Ok(format!("{before}{begin}\n\n{}\n\n{end}{after}", text.trim()))
@@ -49,10 +53,10 @@ mod tests {
     }
 
     #[test]
-    fn page_has_every_section() {
-        let page = std::fs::read_to_string(path()).unwrap();
-        for section in ["summary", "loads", "order", "take-over"] {
-            replace(&page, section, "").unwrap();
+    fn pages_have_every_section() {
+        for (page, section) in [(MAIN, "summary"), (MAIN, "order"), (MAIN, "take-over"), (LOADS, "loads")] {
+            let text = std::fs::read_to_string(path(page)).unwrap();
+            replace(&text, section, "").unwrap();
         }
     }
 }

@@ -73,7 +73,7 @@ pub(crate) struct Settings {
     /// Number of kills in all rounds together. `freeze` and `order` make a fifth of them.
     #[arg(long, default_value_t = 100, value_parser = value_parser!(u32).range(1..=1000))]
     kills: u32,
-    /// Write the figures into docs/benchmarks.md, and the plot beside it.
+    /// Write the figures into docs/benchmarks.md, and the plot and the full tables beside it.
     #[arg(long, conflicts_with_all = ["scenarios", "systems"])]
     page: bool,
     /// Directory for the data and the logs of the nodes. Those of a failed measurement are kept.
@@ -123,9 +123,9 @@ async fn compare(settings: &Settings) -> Result<()> {
     let loads = report::loads(&scenarios, &results);
     println!("\n{summary}\n{loads}");
     if settings.page {
-        std::fs::write(page::path().with_extension("svg"), plot::draw(&scenarios, &results))?;
-        page::write("summary", &format!("![Tenure beside etcd](benchmarks.svg)\n\n{summary}"))?;
-        page::write("loads", &loads)?;
+        std::fs::write(page::path(page::MAIN).with_extension("svg"), plot::draw(&scenarios, &results))?;
+        page::write(page::MAIN, "summary", &format!("![Tenure beside etcd](benchmarks.svg)\n\n{summary}"))?;
+        page::write(page::LOADS, "loads", &loads)?;
     }
     ensure!(failures == 0, "{failures} of the measurements failed; see the errors above");
     Ok(())

@@ -85,7 +85,7 @@ async fn measure(settings: &Settings) -> Result<()> {
 
     let tables = alone.tables("alone") + &loaded.tables(&format!("beside {LOAD_PER_SECOND} orders a second"));
     println!("{tables}");
-    if settings.page { page::write("order", &tables) } else { Ok(()) }
+    if settings.page { page::write(page::MAIN, "order", &tables) } else { Ok(()) }
 }
 
 /// Adds one turn alone and one beside the load. It has new servers, because two desks of one build can differ by 5 % for as long as

@@ -93,7 +93,7 @@ async fn run_stages(settings: Settings) -> Result<()> {
         table.extend(results.iter().flatten().flatten().map(Figure::page_row));
     }
     if settings.page {
-        page::write("take-over", &table)?;
+        page::write(page::MAIN, "take-over", &table)?;
     }
     ensure!(failures == 0, "{failures} of the scenarios failed or missed a goal");
     println!("\nIn each scenario the log equals the ledger, and no order was sent twice.");
