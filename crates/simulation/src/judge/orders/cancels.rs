@@ -5,30 +5,36 @@
 
 use std::collections::BTreeMap;
 
-use super::authorization::{covers, of_shown};
+use super::authorization::{covers, order_names};
 use super::record::{CallOutcome, Ledger, Listing, MassCancel, OrderView, Record, VenueOrder};
 use super::{DeskConfiguration, Gateway, OrderRule, OrderViolation};
 use crate::judge::history::serial_of_token;
 
+/// Returns the orders that the cluster left open although it had to cancel them, or canceled without a cause.
 pub(super) fn examine(record: &Record, desk: &DeskConfiguration) -> Vec<OrderViolation> {
     let Some(gateway) = &desk.gateway else { return Vec::new() };
     let orders = record.orders();
 
-    let mut wrong = abandoned(&record.ledger, &orders, gateway);
+    let mut violations = abandoned(&record.ledger, &orders, gateway);
     for mass_cancel in &record.mass_cancels {
-        wrong.extend(open_when_finished(mass_cancel, &record.ledger, &orders, desk, gateway));
+        violations.extend(open_when_finished(mass_cancel, &record.ledger, &orders, desk, gateway));
     }
+
     for entered in cancelable(&record.after_last_mass_cancel, gateway).filter(|entered| entered.is_open()) {
-        wrong.push(left_open(entered, "a mass cancel of all orders"));
+        violations.push(left_open(entered, "a mass cancel of all orders"));
     }
 
     for (order, serial) in unrequested(record, &orders, desk) {
         if !may_have_lost_lease(&orders, order, serial, gateway) {
             let detail = format!("canceled at serial {serial} without a request, mass cancel or lost lease");
-            wrong.push(OrderViolation::new(OrderRule::CanceledWithoutReason, &order.client_order_id, detail));
+            violations.push(OrderViolation::new(
+                OrderRule::CanceledWithoutReason,
+                &order.client_order_id,
+                detail,
+            ));
         }
     }
-    wrong
+    violations
 }
 
 /// Returns the number of cancels that only a lost lease explains.
@@ -47,13 +53,14 @@ fn unrequested<'a>(
         let Some(order) = orders.get(id) else { continue };
         let is_of_gateway = desk.gateway.as_ref().is_some_and(|gateway| gateway.account == order.account);
 
-        // The cancel of a leg is that of its list.
+        // The cancel of one leg of an OCO list cancels the other leg too.
         let other_leg =
             record.other_leg(&order.key).and_then(|key| orders.values().find(|other| other.key == key));
-        let is_requested =
-            [order].into_iter().chain(other_leg).any(|leg| may_be_requested(record, leg, serial))
-                || record.mass_cancels.iter().any(|mass_cancel| may_cover(mass_cancel, order, serial, desk));
-        if is_of_gateway && !is_requested {
+        let by_trader = [order].into_iter().chain(other_leg).any(|leg| may_be_requested(record, leg, serial));
+        let by_mass_cancel =
+            record.mass_cancels.iter().any(|mass_cancel| may_cover(mass_cancel, order, serial, desk));
+
+        if is_of_gateway && !by_trader && !by_mass_cancel {
             unrequested.push((order, serial));
         }
     }
@@ -62,10 +69,14 @@ fn unrequested<'a>(
 
 /// Returns the orders that are open at the end although their strategy has `cancel_after_lease_loss_ms`. No trader runs then.
 pub(super) fn abandoned(ledger: &Ledger, orders: &Listing, gateway: &Gateway) -> Vec<OrderViolation> {
-    let is_guarded = |order: &OrderView| gateway.guarded_strategy.as_ref() == Some(&order.strategy);
-    let guarded = at_the_exchange(ledger, orders, gateway).filter(|(_, order)| is_guarded(order));
-    let open = guarded.filter(|(entered, _)| entered.is_open());
-    open.map(|(entered, _)| left_open(entered, "its strategy has lost the lease")).collect()
+    let mut violations = Vec::new();
+    for (entered, order) in at_the_exchange(ledger, orders, gateway) {
+        let is_guarded = gateway.guarded_strategy.as_ref() == Some(&order.strategy);
+        if is_guarded && entered.is_open() {
+            violations.push(left_open(entered, "its strategy has lost the lease"));
+        }
+    }
+    violations
 }
 
 /// Returns the orders of a mass cancel that were open at the exchange after a node had reported all as closed.
@@ -81,37 +92,47 @@ fn open_when_finished(
         return Vec::new();
     };
 
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for (entered, order) in at_the_exchange(ledger, orders, gateway) {
         let is_older = order.authorized_serial.is_some_and(|serial| serial < *engaged);
+        // The ledger has only the final state. An order that changed after the report was open until then.
         let was_open = entered.is_open() || entered.updated_ms > *finished_ms;
-        if is_older && was_open && covers(subject, &of_shown(order), desk) {
+        if is_older && was_open && covers(subject, &order_names(order), desk) {
             let after = format!("the mass cancel of {subject:?} had finished at {finished_ms}");
-            wrong.push(left_open(entered, &after));
+            violations.push(left_open(entered, &after));
         }
     }
-    wrong
+    violations
 }
 
 /// Whether a trader may have made the cancel, alone or as a part of a replacement.
 fn may_be_requested(record: &Record, order: &OrderView, serial: u64) -> bool {
     let name = &order.client_order_id;
+
     let mut cancels = record.cancels.iter().filter(|cancel| cancel.client_order_id == *name);
-    let mut replacements = record.asked.iter().filter(|asked| asked.replaces.as_ref() == Some(name));
-    cancels.any(|cancel| matches!(cancel.got, CallOutcome::Unknown) || cancel.got.answer() == Some(&serial))
-        || replacements.any(|asked| matches!(asked.got, CallOutcome::Unknown | CallOutcome::Answer { .. }))
+    let may_be_canceled = cancels
+        .any(|cancel| matches!(cancel.got, CallOutcome::Unknown) || cancel.got.answer() == Some(&serial));
+
+    let mut replacements = record.asked.iter().filter(|request| request.replaces.as_ref() == Some(name));
+    let may_be_replaced =
+        replacements.any(|request| matches!(request.got, CallOutcome::Unknown | CallOutcome::Answer { .. }));
+
+    may_be_canceled || may_be_replaced
 }
 
+/// Whether the mass cancel may have been in force for `order` at `serial`.
 fn may_cover(mass_cancel: &MassCancel, order: &OrderView, serial: u64, desk: &DeskConfiguration) -> bool {
-    // A node without a quorum keeps a kill switch, and proposes it later.
+    // An unacknowledged one may have run at any time: a node without a quorum keeps it and proposes it later.
     let may_be_engaged = mass_cancel.engaged.is_none_or(|engaged| {
         engaged < serial && mass_cancel.released.is_none_or(|released| serial < released)
     });
-    may_be_engaged && covers(&mass_cancel.subject, &of_shown(order), desk)
+    may_be_engaged && covers(&mass_cancel.subject, &order_names(order), desk)
 }
 
-/// Whether the lease may have been free at a serial. It was not if an earlier token had an order authorised later.
+/// Whether the loss of its lease may explain that `order` was canceled at `serial`.
 fn may_have_lost_lease(orders: &Listing, order: &OrderView, serial: u64, gateway: &Gateway) -> bool {
+    // A token that was granted before the cancel, and still had an order authorised after it, was valid in
+    // between.
     let proves_holder = |other: &OrderView| {
         other.lease == order.lease
             && serial_of_token(other.token) < serial
@@ -131,6 +152,8 @@ fn at_the_exchange<'a>(
     cancelable(&ledger.orders, gateway)
         .filter_map(move |entered| Some((entered, *by_name.get(entered.client_order_id.as_str())?)))
 }
+
+/// Returns the orders of the gateway account, except those in the symbol whose cancels always fail.
 
 fn cancelable<'a>(orders: &'a [VenueOrder], gateway: &'a Gateway) -> impl Iterator<Item = &'a VenueOrder> {
     orders.iter().filter(|entered| {

@@ -8,6 +8,7 @@ pub(super) fn examine(record: &Record) -> Vec<OrderViolation> {
     record.key_probes.iter().filter_map(examine_probe).collect()
 }
 
+/// Returns a violation if a new key was refused as too old, or a used key was taken for a new one.
 fn examine_probe(KeyProbe { key, used_by, got }: &KeyProbe) -> Option<OrderViolation> {
     let is_too_old = got.is_refused_for("KEY_TOO_OLD") || got.is_refused_for("KEY_EXPIRED");
     let Some(order) = used_by else {
@@ -18,7 +19,7 @@ fn examine_probe(KeyProbe { key, used_by, got }: &KeyProbe) -> Option<OrderViola
 
     let is_forgotten = match got {
         CallOutcome::Answer { value, .. } => value != order,
-        // Any other reason was found by the check of a new order.
+        // Any other reason comes from the pre-trade check, which runs only for a key that counts as new.
         CallOutcome::Refused { .. } => !is_too_old,
         CallOutcome::NotRun | CallOutcome::Unknown => false,
     };

@@ -5,7 +5,7 @@
 
 use rust_decimal::Decimal;
 
-use super::authorization::{covers, entry_in_reduce_only, of_wanted};
+use super::authorization::{covers, entry_in_reduce_only, request_names};
 use super::record::{CallOutcome, OrderRequest, OrderTerms, OrderView, Record, Switch, SwitchKind};
 use super::{DeskConfiguration, ExitTrader, OrderRule, OrderViolation};
 
@@ -26,22 +26,24 @@ struct Books {
     price_max: Decimal,
 }
 
+/// Returns the exits that a control refused, and the entries that it let pass.
 pub(super) fn examine(record: &Record, desk: &DeskConfiguration) -> Vec<OrderViolation> {
     let Some(trader) = desk.gateway.as_ref().and_then(|gateway| gateway.exit_trader.as_ref()) else {
         return Vec::new();
     };
 
+    // Each request is judged by the books before it; then its own fills are added.
     let mut books = Books::default();
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for request in record.asked.iter().filter(|request| request.wanted.strategy == trader.strategy) {
         if books.is_exit(&request.wanted) {
-            wrong.extend(refused_exit(record, request, &books, desk));
+            violations.extend(refused_exit(record, request, &books, desk));
         }
 
         let Some(order) = request.got.answer().map(|order| &order.shown) else { continue };
         if books.is_entry(&request.wanted) {
-            wrong.extend(passed_entry(&request.wanted, order, &books, trader));
-            wrong.extend(entry_in_reduce_only(record, order, desk));
+            violations.extend(passed_entry(&request.wanted, order, &books, trader));
+            violations.extend(entry_in_reduce_only(record, order, desk));
         }
 
         let fills = record.ledger.fills.get(&order.client_order_id).into_iter().flatten();
@@ -49,9 +51,10 @@ pub(super) fn examine(record: &Record, desk: &DeskConfiguration) -> Vec<OrderVio
             books.add(order.is_buy, *quantity, *price);
         }
     }
-    wrong
+    violations
 }
 
+/// Returns a violation if an exit was refused by a limit, as invalid, or by a mode that must let it pass.
 fn refused_exit(
     record: &Record,
     request: &OrderRequest,
@@ -77,21 +80,25 @@ fn may_forbid_exits(
     refused_ns: u64,
     desk: &DeskConfiguration,
 ) -> bool {
-    switches.iter().enumerate().any(|(at, switch)| {
-        let forbids = switch.on
+    switches.iter().enumerate().any(|(index, switch)| {
+        let forbids_exits = switch.on
             && matches!(switch.what, SwitchKind::CancelOnly | SwitchKind::Halted)
-            && covers(&switch.subject, &of_wanted(&request.wanted), desk);
-        let ends_it = |later: &Switch| {
+            && covers(&switch.subject, &request_names(&request.wanted), desk);
+
+        let replaces_before_request = |later: &Switch| {
             later.subject == switch.subject
                 && later.what.is_mode()
                 && matches!(later.got, CallOutcome::Answer { at_ns, .. } if at_ns < request.invoked_ns)
         };
         // A command without an answer may have run after its reversal.
-        let has_ended = switch.got.answer().is_some() && switches[at + 1..].iter().any(ends_it);
-        forbids && switch.invoked_ns < refused_ns && !has_ended
+        let was_replaced =
+            switch.got.answer().is_some() && switches[index + 1..].iter().any(replaces_before_request);
+
+        forbids_exits && switch.invoked_ns < refused_ns && !was_replaced
     })
 }
 
+/// Returns a violation if an entry was authorised as `reduce_only`, or beyond the daily loss limit.
 fn passed_entry(
     wanted: &OrderTerms,
     order: &OrderView,
@@ -99,7 +106,10 @@ fn passed_entry(
     trader: &ExitTrader,
 ) -> Option<OrderViolation> {
     let serial = order.authorized_serial?;
-    let (loss, limit) = (books.loss_min(), trader.daily_loss_max);
+    let loss = books.loss_min();
+    let limit = trader.daily_loss_max;
+
+    // A new trading day resets the loss, so the limit is judged only in runs that stay within one day.
     let control = if wanted.reduce_only {
         format!("as reduce-only, with a position of {}", books.position)
     } else if loss > limit && !trader.may_begin_day {
@@ -114,10 +124,12 @@ fn passed_entry(
 
 // The position is never short, because the trader never sells more than it has.
 impl Books {
+    /// Whether the order certainly reduces the position.
     fn is_exit(&self, wanted: &OrderTerms) -> bool {
         !wanted.is_buy && wanted.quantity < self.position
     }
 
+    /// Whether the order certainly enlarges or reverses the position.
     fn is_entry(&self, wanted: &OrderTerms) -> bool {
         wanted.is_buy || wanted.quantity > self.position * EXIT_MARGIN
     }
@@ -126,6 +138,8 @@ impl Books {
     fn loss_min(&self) -> Decimal {
         -(self.cash + self.position * self.price_max * PRICE_MARGIN)
     }
+
+    /// Books a trade. The fee is taken from the asset that it receives.
 
     fn add(&mut self, is_buy: bool, quantity: Decimal, price: Decimal) {
         let received = quantity * (Decimal::ONE - FEE_RATE);

@@ -8,19 +8,25 @@ use std::collections::BTreeSet;
 use super::record::{OrderView, Record};
 use super::{OrderRule, OrderViolation};
 
+/// Returns the lists of which one leg got further than the other.
 pub(super) fn examine(record: &Record) -> Vec<OrderViolation> {
     let entered: BTreeSet<&str> =
         record.ledger.orders.iter().map(|order| order.client_order_id.as_str()).collect();
-    let progress =
-        |leg: &OrderView| (leg.authorized_serial.is_some(), entered.contains(leg.client_order_id.as_str()));
+    let progress = |leg: &OrderView| {
+        let is_authorized = leg.authorized_serial.is_some();
+        let is_at_exchange = entered.contains(leg.client_order_id.as_str());
+        (is_authorized, is_at_exchange)
+    };
 
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for keys in &record.lists {
+        // A leg that the log does not have is `None`.
+
         let [stop, target] = keys.each_ref().map(|key| record.kept.values().find(|order| order.key == *key));
         if stop.map(progress) != target.map(progress) {
             let detail = format!("only one leg was recorded, authorised or placed: {stop:?} and {target:?}");
-            wrong.push(OrderViolation::new(OrderRule::ListSplit, format!("list {}", keys[0]), detail));
+            violations.push(OrderViolation::new(OrderRule::ListSplit, format!("list {}", keys[0]), detail));
         }
     }
-    wrong
+    violations
 }

@@ -8,7 +8,8 @@
 //! `cancels` (mass cancels and lost leases), `exits` (reducing orders and the daily loss), `eviction` (keys in a full key store),
 //! `lists` (both legs of an OCO), `state` (an order and its state), `watch` (a watch of all orders).
 //!
-//! A check never accuses on doubt: where an unknown outcome allows two possibilities, it assumes the correct one.
+//! A checker reports only certain violations: if an unknown outcome allows two explanations, it assumes the
+//! one in which the cluster was right.
 
 mod authorization;
 mod cancels;
@@ -148,20 +149,24 @@ pub enum OrderRule {
 
 /// Runs all checkers. `history` shows which tokens were granted.
 pub fn examine(record: &Record, history: &History, desk: &DeskConfiguration) -> Vec<OrderViolation> {
-    let mut wrong = names::examine(record);
-    wrong.extend(authorization::examine(record, history, desk));
-    wrong.extend(desk.limits.map(|limits| limits::examine(record, desk, limits)).unwrap_or_default());
-    wrong.extend(durability::examine(record, desk));
-    wrong.extend(ledger::examine(record, desk));
-    wrong.extend(desk.gateway.iter().flat_map(|gateway| sending::examine(record, gateway)));
-    wrong.extend(opening::examine(record));
-    wrong.extend(cancels::examine(record, desk));
-    wrong.extend(exits::examine(record, desk));
-    wrong.extend(eviction::examine(record));
-    wrong.extend(lists::examine(record));
-    wrong.extend(state::examine(record));
-    wrong.extend(watch::examine(record));
-    wrong
+    let mut violations = names::examine(record);
+    violations.extend(authorization::examine(record, history, desk));
+    if let Some(limits) = desk.limits {
+        violations.extend(limits::examine(record, desk, limits));
+    }
+    violations.extend(durability::examine(record, desk));
+    violations.extend(ledger::examine(record, desk));
+    if let Some(gateway) = &desk.gateway {
+        violations.extend(sending::examine(record, gateway));
+    }
+    violations.extend(opening::examine(record));
+    violations.extend(cancels::examine(record, desk));
+    violations.extend(exits::examine(record, desk));
+    violations.extend(eviction::examine(record));
+    violations.extend(lists::examine(record));
+    violations.extend(state::examine(record));
+    violations.extend(watch::examine(record));
+    violations
 }
 
 impl OrderViolation {

@@ -1,54 +1,74 @@
-//! Checks that a key stands for one order, whichever node is asked and whatever fails in between: the order has one id
-//! and one client order id, matches the request, and is authorised for one request.
+//! Checks that an idempotency key identifies one order, at every node and across all faults: the order has
+//! one id and one client order id, matches the request, and is authorised for one request.
 
 use std::collections::BTreeMap;
 
 use super::record::{CallOutcome, OrderRequest, OrderTerms, OrderView, Record};
 use super::{OrderRule, OrderViolation};
 
+/// Returns the keys and orders that are ambiguous, differ from their request, or were authorised twice.
 pub(super) fn examine(record: &Record) -> Vec<OrderViolation> {
-    let mut wrong = Vec::new();
-    let answers = record.asked.iter().filter_map(|asked| Some((asked, asked.got.answer()?)));
+    let mut violations = Vec::new();
     let mut names = Names::default();
-    let mut authorized: BTreeMap<u64, u64> = BTreeMap::new();
-    for (OrderRequest { wanted, node, .. }, order) in answers {
+    let mut authorizations_by_id: BTreeMap<u64, u64> = BTreeMap::new();
+
+    for OrderRequest { wanted, node, got, .. } in &record.asked {
+        let Some(order) = got.answer() else { continue };
         let shown = &order.shown;
-        wrong.extend(names.learn(shown));
+        violations.extend(names.learn(shown));
+
         if !wanted.is(shown) {
             let detail = format!("node {node} answered {wanted:?} with {shown:?}");
-            wrong.push(OrderViolation::new(OrderRule::OtherOrder, &shown.client_order_id, detail));
+            violations.push(OrderViolation::new(OrderRule::OtherOrder, &shown.client_order_id, detail));
         }
+
+        // Only one answer may show an order as newly authorised. Each order is reported once.
         if !order.existing && shown.authorized_serial.is_some() {
-            let count = authorized.entry(shown.id).or_default();
+            let count = authorizations_by_id.entry(shown.id).or_default();
             *count += 1;
             if *count == 2 {
                 let detail = "two requests were answered as the first authorisation";
-                wrong.push(OrderViolation::new(OrderRule::AuthorizedTwice, &shown.client_order_id, detail));
+                violations.push(OrderViolation::new(
+                    OrderRule::AuthorizedTwice,
+                    &shown.client_order_id,
+                    detail,
+                ));
             }
         }
     }
+
+    // The listings also have the orders whose answers were lost.
     let listings = record.ends.iter().map(|(_, listing)| listing);
     for listing in listings.chain([&record.kept]) {
-        wrong.extend(listing.values().filter_map(|shown| names.learn(shown)));
+        violations.extend(listing.values().filter_map(|shown| names.learn(shown)));
     }
-    wrong.extend(called_duplicates(record));
-    wrong
+
+    violations.extend(false_duplicates(record));
+    violations
 }
 
+/// Strategy and idempotency key.
+type Key = (String, String);
+
+/// The names under which each order was first seen.
 #[derive(Default)]
 struct Names {
-    by_key: BTreeMap<(String, String), (u64, String)>,
-    by_id: BTreeMap<u64, (String, String)>,
-    by_client: BTreeMap<String, (String, String)>,
+    /// Order id and client order id of each key.
+    by_key: BTreeMap<Key, (u64, String)>,
+    by_id: BTreeMap<u64, Key>,
+    by_client_order_id: BTreeMap<String, Key>,
 }
 
 impl Names {
+    /// Records the names of an order. Returns a violation if they contradict those of an earlier one.
     fn learn(&mut self, shown: &OrderView) -> Option<OrderViolation> {
         let OrderView { id, client_order_id, .. } = shown;
         // The key of a denied order is free again: another order may use it.
         if shown.status == "DENIED" && shown.authorized_serial.is_none() {
             return None;
         }
+
+        // One key must not have two orders.
         let key = (shown.strategy.clone(), shown.key.clone());
         let name = (*id, client_order_id.clone());
         let known = self.by_key.entry(key.clone()).or_insert_with(|| name.clone());
@@ -60,38 +80,40 @@ impl Names {
                 detail,
             ));
         }
-        let of_id = self.by_id.entry(*id).or_insert_with(|| key.clone()).clone();
-        let of_client = self.by_client.entry(client_order_id.clone()).or_insert_with(|| key.clone()).clone();
-        let other = [of_id, of_client].into_iter().find(|other| *other != key)?;
+
+        // One order must not have two keys, under either of its ids.
+        let key_of_id = self.by_id.entry(*id).or_insert_with(|| key.clone()).clone();
+        let key_of_client_id =
+            self.by_client_order_id.entry(client_order_id.clone()).or_insert_with(|| key.clone()).clone();
+        let other = [key_of_id, key_of_client_id].into_iter().find(|other| *other != key)?;
         let detail = format!("it has key {} {} and {} {}", other.0, other.1, key.0, key.1);
         Some(OrderViolation::new(OrderRule::KeyTwice, client_order_id, detail))
     }
 }
 
-/// Returns the refusals as a duplicate key for which no other order was requested.
-fn called_duplicates(record: &Record) -> Vec<OrderViolation> {
-    let mut all: BTreeMap<(&str, &str), Vec<&OrderTerms>> = BTreeMap::new();
+/// Returns the refusals as a duplicate key although every request with that key was for the same order.
+fn false_duplicates(record: &Record) -> Vec<OrderViolation> {
+    let mut terms_by_key: BTreeMap<(&str, &str), Vec<&OrderTerms>> = BTreeMap::new();
     for OrderRequest { wanted, .. } in &record.asked {
-        all.entry((&wanted.strategy, &wanted.key)).or_default().push(wanted);
+        terms_by_key.entry((&wanted.strategy, &wanted.key)).or_default().push(wanted);
     }
-    let refused = record.asked.iter().filter(|asked| asked.got.is_refused_for("DUPLICATE_KEY"));
-    let unlike = |wanted: &OrderTerms| {
-        all[&(wanted.strategy.as_str(), wanted.key.as_str())].iter().any(|other| !other.is_like(wanted))
-    };
-    let without = refused.filter(|asked| !unlike(&asked.wanted));
-    without
-        .map(|OrderRequest { wanted, node, got, .. }| {
-            let at_ms = match got {
-                CallOutcome::Refused { at_ns, .. } => at_ns / 1_000_000,
-                _ => 0,
-            };
+
+    let mut violations = Vec::new();
+    for OrderRequest { wanted, node, got, .. } in &record.asked {
+        let CallOutcome::Refused { at_ns, .. } = got else { continue };
+        if !got.is_refused_for("DUPLICATE_KEY") {
+            continue;
+        }
+
+        // A retry with the same terms must return the existing order. Only other terms justify the refusal.
+        let same_key = &terms_by_key[&(wanted.strategy.as_str(), wanted.key.as_str())];
+        if same_key.iter().all(|other| other.is_like(wanted)) {
+            let at_ms = at_ns / 1_000_000;
             let detail =
                 format!("node {node} refused it as a duplicate at {at_ms} ms, but no other order used it");
-            OrderViolation::new(
-                OrderRule::NotDuplicate,
-                format!("key {} {}", wanted.strategy, wanted.key),
-                detail,
-            )
-        })
-        .collect()
+            let label = format!("key {} {}", wanted.strategy, wanted.key);
+            violations.push(OrderViolation::new(OrderRule::NotDuplicate, label, detail));
+        }
+    }
+    violations
 }

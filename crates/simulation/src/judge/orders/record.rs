@@ -8,8 +8,10 @@ use rust_decimal::Decimal;
 /// Recorded events, in any order except [`Record::switches`], which one operator made one after the other.
 #[derive(Clone, Debug, Default)]
 pub struct Record {
+    /// Requests for new orders.
     pub asked: Vec<OrderRequest>,
     pub cancels: Vec<CancelCall>,
+    /// Reports of what became of orders.
     pub told: Vec<ReportCall>,
     pub switches: Vec<Switch>,
     /// Differences between the acknowledged configuration and one that a node showed later.
@@ -20,6 +22,7 @@ pub struct Record {
     pub ends: Vec<(u64, Listing)>,
     /// Positions of the gateway account after the last reports.
     pub positions: Positions,
+    /// Switches that were active after the power cut of all nodes.
     pub switched: Option<ActiveSwitches>,
     /// Whether an elected node has ever opened a circuit breaker by itself, by the audit history.
     pub breaker_turned: bool,
@@ -72,6 +75,8 @@ pub struct Watched {
 impl Watched {
     /// Returns whether the watch has shown an order in this state, or in a later one.
     pub fn has_seen(&self, order: &OrderView) -> bool {
+        // `None` is less than any `Some`, so an order without a message counts as not seen.
+
         self.serials.get(&order.id).and_then(|serials| serials.last()) >= Some(&order.serial)
     }
 }
@@ -379,15 +384,15 @@ impl<T> CallOutcome<T> {
 
     /// Whether the call was refused for this reason, among others.
     pub fn is_refused_for(&self, reason: &str) -> bool {
-        matches!(self, Self::Refused { reasons, .. } if reasons.iter().any(|it| it == reason))
+        matches!(self, Self::Refused { reasons, .. } if reasons.iter().any(|code| code == reason))
     }
 }
 
 impl OrderTerms {
     /// Whether both requests are for the same order. The token may differ.
     pub fn is_like(&self, other: &Self) -> bool {
-        let Self { token, .. } = self;
-        Self { token: *token, ..other.clone() } == *self
+        let other_with_same_token = Self { token: self.token, ..other.clone() };
+        other_with_same_token == *self
     }
 
     /// Whether an order matches the request.
@@ -402,7 +407,7 @@ impl OrderTerms {
 
 impl OrderView {
     pub fn has(&self, flag: &str) -> bool {
-        self.flags.iter().any(|it| it == flag)
+        self.flags.iter().any(|own| own == flag)
     }
 
     pub fn has_ended(&self) -> bool {
@@ -422,7 +427,7 @@ impl Record {
         legs.iter().map(String::as_str).find(|leg| *leg != key)
     }
 
-    /// Returns every order that the first listing or any answer shows. The listing is newer and comes first.
+    /// Returns every order that [`Record::kept`] or any answer shows. The listing is newer, so its view wins.
     pub fn orders(&self) -> Listing {
         let mut orders = self.kept.clone();
         for order in self.asked.iter().filter_map(|asked| asked.got.answer()) {

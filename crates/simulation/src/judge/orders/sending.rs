@@ -11,37 +11,41 @@ use super::{DeskConfiguration, Gateway, OrderRule, OrderViolation, cancels, ledg
 /// Statuses with a pending outcome of the order or of its cancel.
 const UNRESOLVED: [&str; 3] = ["SUBMITTING", "SUBMIT_UNKNOWN", "PENDING_CANCEL"];
 
+/// Returns the requests that break these rules, and the orders that a node still shows as unresolved.
 pub(super) fn examine(record: &Record, gateway: &Gateway) -> Vec<OrderViolation> {
-    let of_account = record.ledger.arrived.iter().filter(|arrived| arrived.account == gateway.account);
     let kept: BTreeMap<&str, &OrderView> =
         record.kept.values().map(|shown| (shown.client_order_id.as_str(), shown)).collect();
-    let (mut wrong, mut sent) = (Vec::new(), BTreeSet::new());
-    for arrived in of_account {
+    let mut violations = Vec::new();
+
+    let mut sent = BTreeSet::new();
+    for arrived in record.ledger.arrived.iter().filter(|arrived| arrived.account == gateway.account) {
         let name = arrived.client_order_id.as_str();
         if !sent.insert(name) {
             let detail =
                 format!("another request came from {} at {} ms", arrived.address, arrived.arrived_ms);
-            wrong.push(OrderViolation::new(OrderRule::SentTwice, name, detail));
+            violations.push(OrderViolation::new(OrderRule::SentTwice, name, detail));
         }
+
         let Some(shown) = kept.get(name).filter(|shown| shown.authorized_serial.is_some()) else {
             let detail = format!("it was never authorised: {arrived:?}");
-            wrong.push(OrderViolation::new(OrderRule::Unauthorized, name, detail));
+            violations.push(OrderViolation::new(OrderRule::Unauthorized, name, detail));
             continue;
         };
-        wrong.extend(unlike(arrived, shown, gateway));
-        wrong.extend(sent_by_another(arrived, shown, record));
+        violations.extend(wrong_timing(arrived, shown, gateway));
+        violations.extend(sent_by_another(arrived, shown, record));
     }
+
     for (node, listing) in &record.ends {
         for shown in unresolved(listing, gateway) {
             let detail = format!("node {node} shows it as {} {:?}", shown.status, shown.flags);
-            wrong.push(OrderViolation::new(OrderRule::Unresolved, &shown.client_order_id, detail));
+            violations.push(OrderViolation::new(OrderRule::Unresolved, &shown.client_order_id, detail));
         }
     }
-    wrong
+    violations
 }
 
-/// Returns a violation if the request differs from the authorisation or arrived too late.
-fn unlike(arrived: &VenueRequest, shown: &OrderView, gateway: &Gateway) -> Option<OrderViolation> {
+/// Returns a violation if the request was signed for another time than authorised, or arrived too late.
+fn wrong_timing(arrived: &VenueRequest, shown: &OrderView, gateway: &Gateway) -> Option<OrderViolation> {
     let VenueRequest { client_order_id, arrived_ms, timestamp_ms, window_ms, .. } = arrived;
     if (*timestamp_ms, *window_ms) != (shown.timestamp_ms, shown.window_ms) {
         let detail = format!(
@@ -50,6 +54,7 @@ fn unlike(arrived: &VenueRequest, shown: &OrderView, gateway: &Gateway) -> Optio
         );
         return Some(OrderViolation::new(OrderRule::SentOtherwise, client_order_id, detail));
     }
+
     let last_ms = timestamp_ms + window_ms.cast_signed();
     (*arrived_ms > last_ms && !gateway.may_arrive_late).then(|| {
         let detail = format!("it arrived at {arrived_ms}, but its window ended at {last_ms}");
@@ -68,6 +73,7 @@ fn sent_by_another(arrived: &VenueRequest, shown: &OrderView, record: &Record) -
     })
 }
 
+/// Returns the orders of the gateway account whose outcome or fills are still pending.
 fn unresolved<'a>(listing: &'a Listing, gateway: &Gateway) -> impl Iterator<Item = &'a OrderView> {
     let of_account = listing.values().filter(|shown| shown.account == gateway.account);
     of_account.filter(|shown| UNRESOLVED.contains(&shown.status.as_str()) || shown.has("fills_pending"))
@@ -76,9 +82,14 @@ fn unresolved<'a>(listing: &'a Listing, gateway: &Gateway) -> impl Iterator<Item
 /// Whether the log shows every order of the gateway account as the exchange has it, and no lost lease leaves one to cancel.
 pub(crate) fn is_settled(ledger: &Ledger, listing: &Listing, desk: &DeskConfiguration) -> bool {
     let Some(gateway) = &desk.gateway else { return true };
-    let (mut ledger, mut listing) = (ledger.clone(), listing.clone());
+
+    let mut ledger = ledger.clone();
     ledger.orders.retain(|entered| entered.account == gateway.account);
+    let mut listing = listing.clone();
     listing.retain(|_, shown| shown.account == gateway.account);
+
+    // The node id 0 appears only in the text of the violations, which is discarded.
+
     unresolved(&listing, gateway).next().is_none()
         && cancels::abandoned(&ledger, &listing, gateway).is_empty()
         && ledger::at_the_end(&ledger, 0, &listing).is_empty()
