@@ -167,8 +167,8 @@ impl History {
     /// Returns the operations of each key, by their indices in the history.
     pub fn by_key(&self) -> BTreeMap<&str, Vec<usize>> {
         let mut keys: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for (place, operation) in self.operations.iter().enumerate() {
-            keys.entry(&operation.key).or_default().push(place);
+        for (index, operation) in self.operations.iter().enumerate() {
+            keys.entry(&operation.key).or_default().push(index);
         }
         keys
     }
@@ -182,7 +182,7 @@ impl Operation {
         }
     }
 
-    /// Returns the time at which the client had an answer that says what happened.
+    /// Returns the time of the answer; `None` if the operation was refused or has an unknown outcome.
     pub fn returned_ns(&self) -> Option<u64> {
         match self.outcome {
             Outcome::Returned { at_ns, .. } => Some(at_ns),
@@ -210,7 +210,7 @@ impl Operation {
         self.returned_ns().is_some_and(|at_ns| at_ns < other.invoked_ns)
     }
 
-    /// Whether the operation may have changed its key: not a read, and not an answer that denies it.
+    /// Whether the operation may have changed its key: it is a write, and no answer rules out its effect.
     pub fn may_have_changed(&self) -> bool {
         match &self.outcome {
             Outcome::Refused { .. } => false,
@@ -236,7 +236,7 @@ impl Call {
 impl Reply {
     /// Whether this answer to `call` means that nothing was changed.
     pub fn denies(&self, call: &Call) -> bool {
-        let no = matches!(
+        let is_negative = matches!(
             self,
             Self::Written(false)
                 | Self::Removed(false)
@@ -245,7 +245,7 @@ impl Reply {
                 | Self::NotHeld(_)
                 | Self::Failed
         );
-        no || call.is_read()
+        is_negative || call.is_read()
     }
 
     /// Returns the lease that the answer shows.

@@ -42,7 +42,7 @@ pub struct MessageRecord {
 /// Violations. Connections are indices into [`MessageRecord::heard`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MessageViolation {
-    /// Nobody published the message, or its publisher was told that it was refused.
+    /// No client published the message, or its publication was refused.
     Unsaid {
         connection: usize,
         text: String,
@@ -70,81 +70,108 @@ pub enum MessageViolation {
     },
 }
 
-/// Checks all messages.
-pub fn examine(talk: &MessageRecord) -> Vec<MessageViolation> {
-    let said: BTreeMap<&str, &PublishedMessage> =
-        talk.said.iter().map(|said| (said.text.as_str(), said)).collect();
-    let mut wrong = Vec::new();
-    for (connection, heard) in talk.heard.iter().enumerate() {
-        wrong.extend(alone(connection, heard, &said));
-        wrong.extend(missed(connection, heard, talk, &said));
-        let others = talk.heard.iter().enumerate().skip(connection + 1);
-        wrong.extend(others.filter_map(|(place, other)| {
-            let after = parted(heard, other)?;
-            Some(MessageViolation::Different { connections: [connection, place], after: after.to_owned() })
-        }));
+/// Checks each connection against the published messages, and against every other connection.
+pub fn examine(record: &MessageRecord) -> Vec<MessageViolation> {
+    let by_text: BTreeMap<&str, &PublishedMessage> =
+        record.said.iter().map(|message| (message.text.as_str(), message)).collect();
+
+    let mut violations = Vec::new();
+    for (connection, received) in record.heard.iter().enumerate() {
+        violations.extend(check_received(connection, received, &by_text));
+        violations.extend(first_missed(connection, received, record, &by_text));
+
+        for (other, other_received) in record.heard.iter().enumerate().skip(connection + 1) {
+            if let Some(after) = divergence(received, other_received) {
+                let connections = [connection, other];
+                violations.push(MessageViolation::Different { connections, after: after.to_owned() });
+            }
+        }
     }
-    wrong
+    violations
 }
 
-fn alone(
+/// Checks that a connection received only published messages, each once, in an order that real time allows.
+fn check_received(
     connection: usize,
-    heard: &ReceivedMessages,
-    said: &BTreeMap<&str, &PublishedMessage>,
+    received: &ReceivedMessages,
+    by_text: &BTreeMap<&str, &PublishedMessage>,
 ) -> Vec<MessageViolation> {
-    let (mut wrong, mut before, mut newest) = (Vec::new(), BTreeSet::new(), None::<&PublishedMessage>);
-    for text in &heard.texts {
-        if !before.insert(text) {
-            wrong.push(MessageViolation::Twice { connection, text: text.clone() });
+    let mut violations = Vec::new();
+    let mut seen = BTreeSet::new();
+    // Of the messages so far, the one whose publisher called last.
+    let mut newest: Option<&PublishedMessage> = None;
+
+    for text in &received.texts {
+        if !seen.insert(text) {
+            violations.push(MessageViolation::Twice { connection, text: text.clone() });
         }
-        let Some(said) = said.get(text.as_str()).filter(|said| said.told != PublishOutcome::Refused) else {
-            wrong.push(MessageViolation::Unsaid { connection, text: text.clone() });
+
+        let published = by_text.get(text.as_str()).filter(|message| message.told != PublishOutcome::Refused);
+        let Some(&message) = published else {
+            violations.push(MessageViolation::Unsaid { connection, text: text.clone() });
             continue;
         };
-        match (newest, said.told) {
-            (Some(newest), PublishOutcome::Published { at_ns }) if at_ns < newest.invoked_ns => {
-                let (later, earlier) = (newest.text.clone(), text.clone());
-                wrong.push(MessageViolation::AgainstTime { connection, later, earlier });
-            }
-            _ => {}
+
+        // A message that was acknowledged before another one was requested is earlier in the log.
+        if let Some(newest) = newest
+            && let PublishOutcome::Published { at_ns } = message.told
+            && at_ns < newest.invoked_ns
+        {
+            let later = newest.text.clone();
+            violations.push(MessageViolation::AgainstTime { connection, later, earlier: text.clone() });
         }
-        if newest.is_none_or(|newest| newest.invoked_ns < said.invoked_ns) {
-            newest = Some(said);
+        if newest.is_none_or(|newest| newest.invoked_ns < message.invoked_ns) {
+            newest = Some(message);
         }
     }
-    wrong
+    violations
 }
 
-fn missed(
+/// Returns the first message that a connection must have received, but did not.
+fn first_missed(
     connection: usize,
-    heard: &ReceivedMessages,
-    talk: &MessageRecord,
-    said: &BTreeMap<&str, &PublishedMessage>,
+    received: &ReceivedMessages,
+    record: &MessageRecord,
+    by_text: &BTreeMap<&str, &PublishedMessage>,
 ) -> Option<MessageViolation> {
-    let times = heard.texts.iter().filter_map(|text| said.get(text.as_str()));
-    let last = times.max_by_key(|said| said.invoked_ns)?;
-    let texts: BTreeSet<&str> = heard.texts.iter().map(String::as_str).collect();
-    let must = |said: &&PublishedMessage| match said.told {
-        PublishOutcome::Published { at_ns } => said.invoked_ns > heard.since_ns && at_ns < last.invoked_ns,
+    // The connection may have closed at any time after its last message. So it is owed only the messages that
+    // were requested after its subscription, and acknowledged before that last one was requested.
+    let messages = received.texts.iter().filter_map(|text| by_text.get(text.as_str()));
+    let last = messages.max_by_key(|message| message.invoked_ns)?;
+    let is_owed = |message: &&PublishedMessage| match message.told {
+        PublishOutcome::Published { at_ns } => {
+            message.invoked_ns > received.since_ns && at_ns < last.invoked_ns
+        }
         PublishOutcome::Refused | PublishOutcome::Unknown => false,
     };
-    let missed = talk.said.iter().filter(must).find(|said| !texts.contains(said.text.as_str()))?;
+
+    let texts: BTreeSet<&str> = received.texts.iter().map(String::as_str).collect();
+    let missed = record.said.iter().filter(is_owed).find(|message| !texts.contains(message.text.as_str()))?;
     Some(MessageViolation::Missed { connection, text: missed.text.clone(), heard: last.text.clone() })
 }
 
-/// Returns the last common message before two connections differ, between the first and the last message that both
-/// received.
-fn parted<'h>(one: &'h ReceivedMessages, other: &'h ReceivedMessages) -> Option<&'h str> {
-    let common = |heard: &'h ReceivedMessages, of: &'h ReceivedMessages| {
-        let of: BTreeSet<&str> = of.texts.iter().map(String::as_str).collect();
-        let is_common = |text: &String| of.contains(text.as_str());
-        let (first, last) =
-            (heard.texts.iter().position(is_common)?, heard.texts.iter().rposition(is_common)?);
-        Some(&heard.texts[first..=last])
-    };
-    let (mine, its) = (common(one, other)?, common(other, one)?);
-    let same = mine.iter().zip(its).take_while(|(mine, its)| mine == its).count();
-    (same < mine.len().max(its.len())).then(|| mine[same.saturating_sub(1).min(mine.len() - 1)].as_str())
+/// Returns the message after which two connections differ; `None` if they agree.
+fn divergence<'a>(one: &'a ReceivedMessages, other: &'a ReceivedMessages) -> Option<&'a str> {
+    // Connections begin and end at different times, so only their overlap can be compared.
+    let one_texts = overlap(one, other)?;
+    let other_texts = overlap(other, one)?;
+    if one_texts == other_texts {
+        return None;
+    }
+
+    // If even the first messages differ, the first of `one` is returned.
+    let equal_count = one_texts.iter().zip(other_texts).take_while(|(left, right)| left == right).count();
+    Some(one_texts[equal_count.saturating_sub(1)].as_str())
+}
+
+/// Returns the messages of `received` from the first to the last that `other` has received too.
+fn overlap<'a>(received: &'a ReceivedMessages, other: &ReceivedMessages) -> Option<&'a [String]> {
+    let other_texts: BTreeSet<&str> = other.texts.iter().map(String::as_str).collect();
+    let is_common = |text: &String| other_texts.contains(text.as_str());
+
+    let first = received.texts.iter().position(is_common)?;
+    let last = received.texts.iter().rposition(is_common)?;
+    Some(&received.texts[first..=last])
 }
 
 impl fmt::Display for MessageViolation {
@@ -181,9 +208,10 @@ mod tests {
     use super::*;
 
     /// Builds messages from `name:invoked:published`; `?` and `!` as the last part mean unknown and refused.
-    fn talk(said: &str, heard: &[(u64, &str)]) -> MessageRecord {
+    /// Each entry of `heard` is a connection: the time of its subscription, and the names that it received.
+    fn record_of(published: &str, heard: &[(u64, &str)]) -> MessageRecord {
         let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
-        let say = |word: String| {
+        let publication = |word: String| {
             let parts: Vec<&str> = word.split(':').collect();
             let told = match parts[2] {
                 "?" => PublishOutcome::Unknown,
@@ -192,60 +220,69 @@ mod tests {
             };
             PublishedMessage { text: parts[0].into(), invoked_ns: parts[1].parse().unwrap(), told }
         };
-        let hear = |(since_ns, texts): &(u64, &str)| ReceivedMessages {
+        let connection = |(since_ns, texts): &(u64, &str)| ReceivedMessages {
             node: 1,
             since_ns: *since_ns,
             texts: words(texts),
         };
         MessageRecord {
-            said: words(said).into_iter().map(say).collect(),
-            heard: heard.iter().map(hear).collect(),
+            said: words(published).into_iter().map(publication).collect(),
+            heard: heard.iter().map(connection).collect(),
         }
     }
 
-    fn wrong(said: &str, heard: &[(u64, &str)]) -> Vec<MessageViolation> {
-        examine(&talk(said, heard))
+    fn violations(published: &str, heard: &[(u64, &str)]) -> Vec<MessageViolation> {
+        examine(&record_of(published, heard))
     }
 
     #[test]
     fn correct_messages_pass() {
         // b and c overlap; d is unknown and came late; e was refused; f came before the subscription or after the last.
-        let said = "a:10:20 b:30:60 c:40:50 d:45:? e:70:! f:80:90 g:100:110";
-        assert_eq!(wrong(said, &[(0, "a c b d f"), (0, "a c b d f g"), (75, "f g"), (5, ""), (95, "g")]), []);
-        assert_eq!(wrong(said, &[(0, "a b c f d"), (0, "a b c f d")]), [], "d ran after f");
+        let published = "a:10:20 b:30:60 c:40:50 d:45:? e:70:! f:80:90 g:100:110";
         assert_eq!(
-            wrong(said, &[(0, "a b"), (0, "f g")]),
+            violations(published, &[(0, "a c b d f"), (0, "a c b d f g"), (75, "f g"), (5, ""), (95, "g")]),
+            []
+        );
+        assert_eq!(violations(published, &[(0, "a b c f d"), (0, "a b c f d")]), [], "d ran after f");
+        assert_eq!(
+            violations(published, &[(0, "a b"), (0, "f g")]),
             [MessageViolation::Missed { connection: 1, text: "a".into(), heard: "g".into() }]
         );
     }
 
     #[test]
     fn unpublished_message_is_reported() {
-        assert!(
-            matches!(&wrong("a:1:2", &[(0, "a x")])[..], [MessageViolation::Unsaid { text, .. }] if text == "x")
-        );
-        assert!(
-            matches!(&wrong("a:1:2 e:3:!", &[(0, "a e")])[..], [MessageViolation::Unsaid { text, .. }] if text == "e")
-        );
+        let found = violations("a:1:2", &[(0, "a x")]);
+        assert!(matches!(&found[..], [MessageViolation::Unsaid { text, .. }] if text == "x"));
+
+        // The publication of e was refused.
+        let found = violations("a:1:2 e:3:!", &[(0, "a e")]);
+        assert!(matches!(&found[..], [MessageViolation::Unsaid { text, .. }] if text == "e"));
     }
 
     #[test]
     fn duplicate_or_reordered_message_is_reported() {
         assert!(matches!(
-            &wrong("a:1:2 b:3:4", &[(0, "a b a")])[..],
+            &violations("a:1:2 b:3:4", &[(0, "a b a")])[..],
             [MessageViolation::Twice { .. }, MessageViolation::AgainstTime { .. }]
         ));
-        assert!(matches!(&wrong("a:1:2 b:3:4", &[(0, "b a")])[..], [MessageViolation::AgainstTime { .. }]));
+        assert!(matches!(
+            &violations("a:1:2 b:3:4", &[(0, "b a")])[..],
+            [MessageViolation::AgainstTime { .. }]
+        ));
     }
 
     #[test]
     fn missed_message_is_reported() {
-        assert!(matches!(&wrong("a:1:2 b:3:4 c:5:6", &[(0, "a c")])[..], [MessageViolation::Missed { .. }]));
+        assert!(matches!(
+            &violations("a:1:2 b:3:4 c:5:6", &[(0, "a c")])[..],
+            [MessageViolation::Missed { .. }]
+        ));
         // The time at which b was published is unknown, but one connection received it.
-        let found = wrong("a:1:2 b:3:? c:5:6", &[(0, "a c"), (0, "a b c")]);
+        let found = violations("a:1:2 b:3:? c:5:6", &[(0, "a c"), (0, "a b c")]);
         assert_eq!(found, [MessageViolation::Different { connections: [0, 1], after: "a".into() }]);
         assert_eq!(
-            wrong("a:1:2 b:3:? c:4:?", &[(0, "a b c"), (0, "a c b")]),
+            violations("a:1:2 b:3:? c:4:?", &[(0, "a b c"), (0, "a c b")]),
             [MessageViolation::Different { connections: [0, 1], after: "a".into() }]
         );
     }

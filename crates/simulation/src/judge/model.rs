@@ -5,8 +5,8 @@
 //! earliest is the call that set the TTL, plus the TTL less the drift of clocks: 1000 ms set at 0 ms cannot expire
 //! before 999 ms. There is no latest, because a failover prolongs the TTL.
 //!
-//! The token of a key is *untold* until an answer shows it: it is greater than all tokens shown before, and the first
-//! answer fixes it.
+//! The token of a key is unknown (*untold*) until an answer shows it. It must be greater than all tokens
+//! shown before, and the first answer fixes it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,9 +19,10 @@ pub const DRIFT_PER_MILLION: u64 = 1_000;
 const MILLION: u64 = 1_000_000;
 const NS_PER_MS: u64 = 1_000_000;
 
-/// Returns the earliest real time at which a TTL can be over that a call invoked at `invoked_ns` has set.
+/// Returns the earliest real time at which a TTL can expire that a call invoked at `invoked_ns` has set.
 pub fn earliest_end_ns(invoked_ns: u64, ttl_ms: u64) -> u64 {
     let ttl_ns = u128::from(ttl_ms) * u128::from(NS_PER_MS);
+    // The fastest clock that is allowed counts the TTL down in this much real time.
     let least_ns = ttl_ns * u128::from(MILLION - DRIFT_PER_MILLION) / u128::from(MILLION);
     invoked_ns.saturating_add(u64::try_from(least_ns).unwrap_or(u64::MAX))
 }
@@ -39,43 +40,38 @@ struct Entry {
     value: Arc<str>,
     /// Token; `None` if no answer has shown it yet.
     token: Option<u64>,
-    length: Option<Length>,
+    ttl: Option<Ttl>,
 }
 
 /// Last TTL of the key, and the time of the call that set it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Length {
+struct Ttl {
     ttl_ms: u64,
     invoked_ns: u64,
 }
 
-/// Knowledge of the answer to a call.
+/// The part of a call's answer that the history shows.
 #[derive(Clone, Copy, Debug)]
 pub enum KnownAnswer<'a> {
+    /// Any answer is possible.
     Nothing,
     /// The lease was granted or renewed under this token.
-    Granted {
-        token: u64,
-    },
+    Granted { token: u64 },
     /// Answer of this execution, returned at that time.
-    Answered {
-        reply: &'a Reply,
-        at_ns: u64,
-    },
+    Answered { reply: &'a Reply, at_ns: u64 },
     /// State at the time of the answer to a repeated call.
-    Looked {
-        reply: &'a Reply,
-        at_ns: u64,
-    },
+    Looked { reply: &'a Reply, at_ns: u64 },
 }
 
 /// Answer of the model.
 enum Answer {
     Exactly(Reply),
-    /// The key as it is after the call.
+    /// A reply that shows the key as it is after the call. The model cannot predict its token and its
+    /// remaining time, so it only checks that they are possible.
     Shows(Shape),
 }
 
+/// Variant of [`Reply`] that is expected.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shape {
     TimeLeft,
@@ -87,8 +83,9 @@ enum Shape {
 
 impl State {
     /// Returns the state after `call`, or `None` if this state does not allow the answer.
-    pub fn step(&self, call: &Call, invoked_ns: u64, told: KnownAnswer<'_>) -> Option<Self> {
-        if let KnownAnswer::Looked { reply, at_ns } = told {
+    pub fn step(&self, call: &Call, invoked_ns: u64, known: KnownAnswer<'_>) -> Option<Self> {
+        // The answer to a repeated call only reads the lease. Its execution is a step of its own.
+        if let KnownAnswer::Looked { reply, at_ns } = known {
             let answer = match reply {
                 Reply::Acquired(_) => Answer::Shows(Shape::Acquired),
                 Reply::NotAcquired(_) => Answer::Shows(Shape::NotAcquired),
@@ -98,8 +95,10 @@ impl State {
             let mut after = self.clone();
             return after.admits(&answer, reply, at_ns).then_some(after);
         }
-        let (mut after, answer) = self.knowing(call, told).run(call, invoked_ns);
-        let admitted = match told {
+
+        // Any other call runs in the model, and the model's answer must agree with what the client saw.
+        let (mut after, answer) = self.with_proven_token(call, known).run(call, invoked_ns);
+        let admitted = match known {
             KnownAnswer::Nothing | KnownAnswer::Looked { .. } => true,
             KnownAnswer::Granted { token } => {
                 matches!(answer, Answer::Shows(Shape::Acquired | Shape::Renewed)) && after.learn(token)
@@ -111,8 +110,8 @@ impl State {
 
     /// Returns the earliest real time at which the key may expire.
     pub fn earliest_end_ns(&self) -> Option<u64> {
-        let length = self.entry.as_ref()?.length?;
-        Some(earliest_end_ns(length.invoked_ns, length.ttl_ms))
+        let ttl = self.entry.as_ref()?.ttl?;
+        Some(earliest_end_ns(ttl.invoked_ns, ttl.ttl_ms))
     }
 
     /// Returns the state after the key expired or was removed.
@@ -137,6 +136,7 @@ impl State {
     pub fn learn(&mut self, token: u64) -> bool {
         let Some(entry) = &mut self.entry else { return false };
         match entry.token {
+            // Once known, it never changes. A new one must be greater than every earlier token of the key.
             Some(own) => own == token,
             None if token > self.token_last => {
                 entry.token = Some(token);
@@ -148,9 +148,9 @@ impl State {
     }
 
     /// Returns the state with the token that a successful renewal or release proves.
-    fn knowing(&self, call: &Call, told: KnownAnswer<'_>) -> Self {
+    fn with_proven_token(&self, call: &Call, known: KnownAnswer<'_>) -> Self {
         let mut state = self.clone();
-        let succeeded = match told {
+        let succeeded = match known {
             KnownAnswer::Granted { .. } => true,
             KnownAnswer::Answered { reply, .. } => matches!(reply, Reply::Renewed(_) | Reply::Released),
             KnownAnswer::Nothing | KnownAnswer::Looked { .. } => false,
@@ -164,20 +164,22 @@ impl State {
         state
     }
 
+    /// Executes a call. Returns the next state, and the answer that the cluster must give.
     fn run(&self, call: &Call, invoked_ns: u64) -> (Self, Answer) {
-        let length = |ttl_ms| Length { ttl_ms, invoked_ns };
+        let ttl = |ttl_ms| Ttl { ttl_ms, invoked_ns };
         match call {
             Call::Set { value, condition, ttl_ms, keep } => {
-                let holds = match condition {
+                let condition_holds = match condition {
                     Condition::Always => true,
                     Condition::IfAbsent => self.entry.is_none(),
                     Condition::IfPresent => self.entry.is_some(),
                 };
-                if !holds {
+                if !condition_holds {
                     return self.unchanged(Reply::Written(false));
                 }
-                let kept = self.entry.as_ref().and_then(|entry| entry.length).filter(|_| *keep);
-                let after = self.written(value, ttl_ms.map(length).or(kept));
+
+                let kept_ttl = self.entry.as_ref().and_then(|entry| entry.ttl).filter(|_| *keep);
+                let after = self.written(value, ttl_ms.map(ttl).or(kept_ttl));
                 (after, Answer::Exactly(Reply::Written(true)))
             }
             Call::Get => {
@@ -194,32 +196,35 @@ impl State {
                 // As in Redis, a TTL of 0 removes the key at once.
                 Some(_) if *ttl_ms == 0 => (self.ended(), Answer::Exactly(Reply::Changed(true))),
                 Some(entry) => {
-                    let entry = Entry { length: Some(length(*ttl_ms)), ..entry.clone() };
+                    let entry = Entry { ttl: Some(ttl(*ttl_ms)), ..entry.clone() };
                     (self.with(entry), Answer::Exactly(Reply::Changed(true)))
                 }
             },
             Call::TimeLeft => (self.clone(), Answer::Shows(Shape::TimeLeft)),
             Call::Acquire { ttl_ms: 0, .. } => self.unchanged(Reply::Failed),
             Call::Acquire { holder, ttl_ms, take_over } => {
-                let present = self.entry.as_ref();
-                if present.is_some_and(|entry| !(*take_over && *entry.value == **holder)) {
+                let is_own_take_over = *take_over && self.with_value(holder).is_some();
+                if self.entry.is_some() && !is_own_take_over {
                     return (self.clone(), Answer::Shows(Shape::NotAcquired));
                 }
-                let after = self.ended().written(holder, Some(length(*ttl_ms)));
+
+                // The old entry is removed first: every grant has a new token, also for the same holder.
+                let after = self.ended().written(holder, Some(ttl(*ttl_ms)));
                 (after, Answer::Shows(Shape::Acquired))
             }
             Call::Renew { ttl_ms, .. } => match (self.not_held(call), ttl_ms, &self.entry) {
                 (None, Some(0), _) => self.unchanged(Reply::Failed),
                 (None, _, Some(entry)) => {
-                    let ttl_ms = ttl_ms.or(entry.length.map(|length| length.ttl_ms));
-                    let entry = Entry { length: ttl_ms.map(length), ..entry.clone() };
+                    // A renewal without a TTL repeats the last one.
+                    let ttl_ms = ttl_ms.or(entry.ttl.map(|ttl| ttl.ttl_ms));
+                    let entry = Entry { ttl: ttl_ms.map(ttl), ..entry.clone() };
                     (self.with(entry), Answer::Shows(Shape::Renewed))
                 }
-                (why, ..) => self.unchanged(Reply::NotHeld(why.unwrap_or(NotHeld::Expired))),
+                (reason, ..) => self.unchanged(Reply::NotHeld(reason.unwrap_or(NotHeld::Expired))),
             },
             Call::Release { .. } => match self.not_held(call) {
                 None => (self.ended(), Answer::Exactly(Reply::Released)),
-                Some(why) => self.unchanged(Reply::NotHeld(why)),
+                Some(reason) => self.unchanged(Reply::NotHeld(reason)),
             },
             Call::Inspect => (self.clone(), Answer::Shows(Shape::Inspected)),
         }
@@ -233,15 +238,16 @@ impl State {
         Self { entry: Some(entry), token_last: self.token_last }
     }
 
+    /// Returns the entry if the key exists and has this value.
     fn with_value(&self, value: &str) -> Option<&Entry> {
         self.entry.as_ref().filter(|entry| *entry.value == *value)
     }
 
     /// Returns the state after a write. The same value keeps its token.
-    fn written(&self, value: &str, length: Option<Length>) -> Self {
+    fn written(&self, value: &str, ttl: Option<Ttl>) -> Self {
         let entry = match self.with_value(value) {
-            Some(entry) => Entry { length, ..entry.clone() },
-            None => Entry { value: value.into(), token: None, length },
+            Some(entry) => Entry { ttl, ..entry.clone() },
+            None => Entry { value: value.into(), token: None, ttl },
         };
         self.with(entry)
     }
@@ -251,13 +257,14 @@ impl State {
     fn incremented(&self) -> (Self, Answer) {
         let present = match &self.entry {
             None => Some(0),
+            // As in Redis, only the canonical form counts: `+1` and `01` are no integers.
             Some(entry) => entry.value.parse::<i64>().ok().filter(|n| n.to_string() == *entry.value),
         };
         let Some(sum) = present.and_then(|present| present.checked_add(1)) else {
             return self.unchanged(Reply::Failed);
         };
-        let length = self.entry.as_ref().and_then(|entry| entry.length);
-        (self.written(&sum.to_string(), length), Answer::Exactly(Reply::Integer(sum)))
+        let ttl = self.entry.as_ref().and_then(|entry| entry.ttl);
+        (self.written(&sum.to_string(), ttl), Answer::Exactly(Reply::Integer(sum)))
     }
 
     /// Returns the reason why a renewal or a release is refused; `None` if it is allowed.
@@ -282,44 +289,51 @@ impl State {
         match (shape, reply) {
             (Shape::TimeLeft, Reply::TimeLeft(left)) => match (left, &self.entry) {
                 (TimeLeft::Absent, entry) => entry.is_none(),
-                (TimeLeft::Endless, entry) => entry.as_ref().is_some_and(|entry| entry.length.is_none()),
+                (TimeLeft::Endless, entry) => entry.as_ref().is_some_and(|entry| entry.ttl.is_none()),
                 (TimeLeft::Ms(ms), entry) => {
-                    let length = entry.as_ref().and_then(|entry| entry.length);
-                    length.is_some_and(|length| length.may_leave(*ms, at_ns))
+                    let ttl = entry.as_ref().and_then(|entry| entry.ttl);
+                    ttl.is_some_and(|ttl| ttl.allows_remaining(*ms, at_ns))
                 }
             },
             (Shape::Acquired, Reply::Acquired(lease)) | (Shape::Renewed, Reply::Renewed(lease)) => {
-                self.is(Some(lease), at_ns)
+                self.matches_lease(Some(lease), at_ns)
             }
             (Shape::NotAcquired, Reply::NotAcquired(lease)) | (Shape::Inspected, Reply::Inspected(lease)) => {
-                self.is(lease.as_ref(), at_ns)
+                self.matches_lease(lease.as_ref(), at_ns)
             }
             _ => false,
         }
     }
 
-    fn is(&mut self, lease: Option<&Lease>, at_ns: u64) -> bool {
+    /// Whether an answer that returned at `at_ns` may show the key as `lease`; `None` shows it as absent.
+    /// Records a token that it shows for the first time.
+    fn matches_lease(&mut self, lease: Option<&Lease>, at_ns: u64) -> bool {
         let (Some(entry), Some(lease)) = (&self.entry, lease) else {
             return self.entry.is_none() && lease.is_none();
         };
-        let time_fits = match (entry.length, lease.remaining_ms) {
-            (Some(length), Some(ms)) => length.may_leave(ms, at_ns),
+
+        let time_fits = match (entry.ttl, lease.remaining_ms) {
+            (Some(ttl), Some(ms)) => ttl.allows_remaining(ms, at_ns),
             (None, None) => true,
             _ => false,
         };
-        let ttl_ms = entry.length.map(|length| length.ttl_ms);
+
+        // The token comes last, so that it is recorded only if everything else matches.
+        let ttl_ms = entry.ttl.map(|ttl| ttl.ttl_ms);
         *entry.value == *lease.holder && ttl_ms == lease.ttl_ms && time_fits && self.learn(lease.token)
     }
 }
 
-impl Length {
+impl Ttl {
     /// Whether a read that returned at `at_ns` may have shown this remaining time: at most the TTL, at least what the
     /// fastest clock leaves, and at least 1 ms while the key exists.
-    fn may_leave(self, remaining_ms: u64, at_ns: u64) -> bool {
+    fn allows_remaining(self, remaining_ms: u64, at_ns: u64) -> bool {
+        // At most this much time has passed since the TTL was set: in real time, and on the fastest clock.
         let real_ns = u128::from(at_ns.saturating_sub(self.invoked_ns));
         let log_ns = real_ns * u128::from(MILLION) / u128::from(MILLION - DRIFT_PER_MILLION);
-        let over_ms = u64::try_from(log_ns.div_ceil(u128::from(NS_PER_MS))).unwrap_or(u64::MAX);
-        let least_ms = self.ttl_ms.saturating_sub(over_ms).max(1);
+        let elapsed_ms = u64::try_from(log_ns.div_ceil(u128::from(NS_PER_MS))).unwrap_or(u64::MAX);
+
+        let least_ms = self.ttl_ms.saturating_sub(elapsed_ms).max(1);
         (least_ms..=self.ttl_ms).contains(&remaining_ms)
     }
 }
@@ -329,6 +343,6 @@ impl fmt::Display for State {
         let Some(entry) = &self.entry else { return f.write_str("absent") };
         f.write_str(&entry.value)?;
         entry.token.map_or(Ok(()), |token| write!(f, ", token {token}"))?;
-        entry.length.map_or(Ok(()), |length| write!(f, ", {} ms", length.ttl_ms))
+        entry.ttl.map_or(Ok(()), |ttl| write!(f, ", {} ms", ttl.ttl_ms))
     }
 }

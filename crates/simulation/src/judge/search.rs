@@ -30,7 +30,7 @@ pub const STEPS_MAX: u64 = 1_000_000;
 const SLOTS: usize = 64;
 
 /// Maximum number of possible states in the text of a violation.
-const STATES_TOLD_MAX: usize = 4;
+const STATES_SHOWN_MAX: usize = 4;
 
 /// Searches every key.
 pub fn examine(history: &History) -> Findings {
@@ -40,21 +40,21 @@ pub fn examine(history: &History) -> Findings {
 /// Searches every key with at most `steps_max` steps for each.
 pub fn examine_within(history: &History, steps_max: u64) -> Findings {
     let mut findings = Findings::default();
-    for (key, places) in history.by_key() {
-        let parts = parts(&history.operations, &places);
+    for (key, indices) in history.by_key() {
+        let parts = parts(&history.operations, &indices);
         let mut search = Search::new(&parts, steps_max);
         findings.keys += 1;
         match search.run() {
             Ok(()) => {}
-            Err(End::Undecided) => findings.undecided += 1,
-            Err(End::Stuck { part, states }) => {
-                let place = parts[part].operation;
+            Err(SearchError::Undecided) => findings.undecided += 1,
+            Err(SearchError::Stuck { part, states }) => {
+                let index = parts[part].operation;
                 let detail = format!("no order explains this answer; before it the key is {states}");
                 findings.violations.push(Violation::new(
                     Rule::NotLinearizable,
                     history,
                     key,
-                    &[place],
+                    &[index],
                     detail,
                 ));
             }
@@ -64,24 +64,26 @@ pub fn examine_within(history: &History, steps_max: u64) -> Findings {
     findings
 }
 
-enum End {
+/// Reason why the search of a key stopped before its last event.
+enum SearchError {
+    /// The limit of steps or of slots was reached.
     Undecided,
     /// This part can execute in no configuration.
-    Stuck {
-        part: usize,
-        states: String,
-    },
+    Stuck { part: usize, states: String },
 }
 
 /// Sorted numbers of the executed parts without an answer.
 type Used = Vec<u32>;
 
-/// Set of configurations. Of two that differ only in the used parts, one that used more is dropped.
+/// Set of configurations. If two differ only in their used parts, and one has used a subset of the other's,
+/// only that one is kept: it can still do everything that the other can.
 #[derive(Default)]
 struct Frontier {
+    /// The alternatives of used parts, by state and executed slots.
     configurations: BTreeMap<(State, u64), Vec<Used>>,
 }
 
+/// One possible situation after the events so far.
 struct Configuration {
     state: State,
     /// Bit set of the slots whose part has executed.
@@ -89,12 +91,13 @@ struct Configuration {
     used: Used,
 }
 
+/// Search for a linearization of one key.
 struct Search<'a> {
     parts: &'a [Part<'a>],
     /// Part in flight in each slot.
     slots: [Option<usize>; SLOTS],
     /// Parts that never returned, in the order of their calls.
-    open: Vec<usize>,
+    unanswered: Vec<usize>,
     frontier: Frontier,
     steps: u64,
     steps_max: u64,
@@ -104,10 +107,10 @@ impl<'a> Search<'a> {
     fn new(parts: &'a [Part<'a>], steps_max: u64) -> Self {
         let mut frontier = Frontier::default();
         frontier.insert(Configuration { state: State::default(), done: 0, used: Vec::new() });
-        Self { parts, slots: [None; SLOTS], open: Vec::new(), frontier, steps: 0, steps_max }
+        Self { parts, slots: [None; SLOTS], unanswered: Vec::new(), frontier, steps: 0, steps_max }
     }
 
-    fn run(&mut self) -> Result<(), End> {
+    fn run(&mut self) -> Result<(), SearchError> {
         for event in events(self.parts) {
             match event {
                 Event::Invoked(part) => self.invoke(part)?,
@@ -117,16 +120,21 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    fn invoke(&mut self, part: usize) -> Result<(), End> {
+    /// Handles the call of a part: from now on it may execute.
+    fn invoke(&mut self, part: usize) -> Result<(), SearchError> {
+        // A part without an answer stays in flight for ever, so it must not occupy one of the few slots.
         if self.parts[part].returned_ns.is_none() {
-            self.open.push(part);
+            self.unanswered.push(part);
             return Ok(());
         }
-        let slot = self.slots.iter().position(Option::is_none).ok_or(End::Undecided)?;
+
+        let slot = self.slots.iter().position(Option::is_none).ok_or(SearchError::Undecided)?;
         self.slots[slot] = Some(part);
-        if self.parts[part].only_looks {
+
+        // A read may fit the present state, which a later step could change.
+        if self.parts[part].is_read_only {
             for mut configuration in std::mem::take(&mut self.frontier).into_configurations() {
-                self.settle(&mut configuration)?;
+                self.execute_reads(&mut configuration)?;
                 self.frontier.insert(configuration);
             }
         }
@@ -135,21 +143,30 @@ impl<'a> Search<'a> {
 
     /// Handles the return of the operation with the parts `first ..= last`. Keeps the configurations in which its
     /// required parts have executed.
-    fn finish(&mut self, at_ns: u64, first: usize, last: usize) -> Result<(), End> {
-        let of_operation = |part: &Option<usize>| part.is_some_and(|part| (first..=last).contains(&part));
-        let (mut all, mut needed) = (0_u64, 0_u64);
-        for (slot, part) in self.slots.iter().enumerate().filter(|(_, part)| of_operation(part)) {
-            all |= 1 << slot;
-            needed |= if part.is_some_and(|part| self.parts[part].must()) { 1 << slot } else { 0 };
+    fn finish(&mut self, at_ns: u64, first: usize, last: usize) -> Result<(), SearchError> {
+        // Bit sets of the operation's slots: all of them, and those whose part must execute.
+        let mut own_slots = 0_u64;
+        let mut required_slots = 0_u64;
+        let is_own = |part: &usize| (first..=last).contains(part);
+        for (slot, part) in self.slots.iter().enumerate() {
+            let Some(part) = part.filter(is_own) else { continue };
+            own_slots |= 1 << slot;
+            if self.parts[part].is_required() {
+                required_slots |= 1 << slot;
+            }
         }
+
         let before = std::mem::take(&mut self.frontier);
         let states = before.states();
+
+        // Breadth-first search: each configuration takes steps until the required parts have executed.
         let mut reached = Frontier::default();
         let mut queue: VecDeque<Configuration> = before.into_configurations().collect();
         let mut seen = Frontier::default();
         while let Some(configuration) = queue.pop_front() {
-            if configuration.done & needed == needed {
-                reached.insert(Configuration { done: configuration.done & !all, ..configuration });
+            if configuration.done & required_slots == required_slots {
+                // The next parts in these slots must not count as executed.
+                reached.insert(Configuration { done: configuration.done & !own_slots, ..configuration });
                 continue;
             }
             for next in self.successors(&configuration, at_ns)? {
@@ -158,60 +175,73 @@ impl<'a> Search<'a> {
                 }
             }
         }
-        for slot in self.slots.iter_mut().filter(|part| of_operation(part)) {
-            *slot = None;
+
+        for slot in &mut self.slots {
+            if slot.as_ref().is_some_and(is_own) {
+                *slot = None;
+            }
         }
         self.frontier = reached;
-        if self.frontier.is_empty() { Err(End::Stuck { part: last, states }) } else { Ok(()) }
+        if self.frontier.is_empty() { Err(SearchError::Stuck { part: last, states }) } else { Ok(()) }
     }
 
     /// Returns the configurations after one more step no later than `at_ns`: the key expires, or a part executes.
-    fn successors(&mut self, from: &Configuration, at_ns: u64) -> Result<Vec<Configuration>, End> {
+    fn successors(&mut self, from: &Configuration, at_ns: u64) -> Result<Vec<Configuration>, SearchError> {
         let mut found = Vec::new();
+
+        // The key expires.
         if from.state.earliest_end_ns().is_some_and(|end_ns| end_ns <= at_ns) {
             found.push(Configuration { state: from.state.ended(), done: from.done, used: from.used.clone() });
         }
+
+        // A part in flight executes. An optional one is worth a branch only if it has an effect.
         for slot in 0..SLOTS {
-            let Some(part) = self.slots[slot].filter(|part| self.may_do(*part, from.done, slot)) else {
+            let Some(part) = self.slots[slot].filter(|part| self.may_execute(*part, from.done, slot)) else {
                 continue;
             };
             let Some(state) = self.step(part, &from.state)? else { continue };
-            if self.parts[part].must() || state != from.state {
+            if self.parts[part].is_required() || state != from.state {
                 found.push(Configuration { state, done: from.done | 1 << slot, used: from.used.clone() });
             }
         }
+
+        // A part without an answer executes, unless it has already.
         let mut tried: Vec<&Call> = Vec::new();
-        for number in 0..self.open.len() {
-            let part = self.open[number];
+        for number in 0..self.unanswered.len() {
+            let part = self.unanswered[number];
             let call = self.parts[part].call;
-            let Err(place) = from.used.binary_search(&name(part)) else { continue };
+            let Err(insert_at) = from.used.binary_search(&part_number(part)) else { continue };
+
             // Of equal calls only the earliest is tried: another one could change places with it.
             if tried.contains(&call) {
                 continue;
             }
             tried.push(call);
+
             // A part without an effect need not execute.
             let Some(state) = self.step(part, &from.state)?.filter(|state| *state != from.state) else {
                 continue;
             };
             let mut used = from.used.clone();
-            used.insert(place, name(part));
+            used.insert(insert_at, part_number(part));
             found.push(Configuration { state, done: from.done, used });
         }
+
         for configuration in &mut found {
-            self.settle(configuration)?;
+            self.execute_reads(configuration)?;
         }
         Ok(found)
     }
 
     /// Executes every part in flight that fits and can change nothing.
-    fn settle(&mut self, configuration: &mut Configuration) -> Result<(), End> {
+    fn execute_reads(&mut self, configuration: &mut Configuration) -> Result<(), SearchError> {
         let Configuration { state, used, .. } = configuration;
         // A part that can have no effect any more need not be remembered.
         used.retain(|part| !state.is_past(self.parts[*part as usize].call));
+
         for slot in 0..SLOTS {
             let Some(part) = self.slots[slot] else { continue };
-            if !self.parts[part].only_looks || !self.may_do(part, configuration.done, slot) {
+            if !self.parts[part].is_read_only || !self.may_execute(part, configuration.done, slot) {
                 continue;
             }
             // An answer that shows a token for the first time narrows the state: that is a choice for the search.
@@ -222,20 +252,26 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    fn may_do(&self, part: usize, done: u64, slot: usize) -> bool {
-        let is_done = |part: usize| {
+    /// Whether the part in `slot` may execute next, in a configuration that has executed the slots `done`.
+    fn may_execute(&self, part: usize, done: u64, slot: usize) -> bool {
+        let is_slot_done = |slot: usize| done & (1 << slot) != 0;
+        let is_part_done = |part: usize| {
             let slot = self.slots.iter().position(|other| *other == Some(part));
-            slot.is_some_and(|slot| done & 1 << slot != 0)
+            slot.is_some_and(is_slot_done)
         };
-        let part = &self.parts[part];
-        let after = part.follows.is_none_or(|before| !self.parts[before].must() || is_done(before));
-        done & 1 << slot == 0 && after
+
+        // The read of a repeated command waits for its execution, unless that is optional.
+        let execution = self.parts[part].follows;
+        let is_ready =
+            execution.is_none_or(|before| !self.parts[before].is_required() || is_part_done(before));
+        !is_slot_done(slot) && is_ready
     }
 
-    fn step(&mut self, part: usize, state: &State) -> Result<Option<State>, End> {
+    /// Runs one part in the model, and counts the step. Returns `None` if `state` does not allow its answer.
+    fn step(&mut self, part: usize, state: &State) -> Result<Option<State>, SearchError> {
         self.steps += 1;
         if self.steps > self.steps_max {
-            return Err(End::Undecided);
+            return Err(SearchError::Undecided);
         }
         Ok(self.parts[part].step(state))
     }
@@ -252,10 +288,10 @@ impl Frontier {
             }
             Entry::Occupied(mut occupied) => {
                 let present = occupied.get_mut();
-                if present.iter().any(|other| is_within(other, &used)) {
+                if present.iter().any(|other| is_subset(other, &used)) {
                     return false;
                 }
-                present.retain(|other| !is_within(&used, other));
+                present.retain(|other| !is_subset(&used, other));
                 present.push(used);
                 true
             }
@@ -277,23 +313,25 @@ impl Frontier {
         })
     }
 
+    /// Returns the first few possible states, as text for a violation.
     fn states(&self) -> String {
         let states: BTreeSet<&State> = self.configurations.keys().map(|(state, _)| state).collect();
-        let mut told: Vec<String> =
-            states.iter().take(STATES_TOLD_MAX).map(|state| format!("[{state}]")).collect();
-        if states.len() > STATES_TOLD_MAX {
-            told.push("…".to_owned());
+        let mut texts: Vec<String> =
+            states.iter().take(STATES_SHOWN_MAX).map(|state| format!("[{state}]")).collect();
+        if states.len() > STATES_SHOWN_MAX {
+            texts.push("…".to_owned());
         }
-        told.join(" or ")
+        texts.join(" or ")
     }
 }
 
 /// Whether `others` contains all of `some`; both are sorted.
-pub(crate) fn is_within(some: &[u32], others: &[u32]) -> bool {
+pub(crate) fn is_subset(some: &[u32], others: &[u32]) -> bool {
     some.len() <= others.len() && some.iter().all(|one| others.binary_search(one).is_ok())
 }
 
-fn name(part: usize) -> u32 {
+/// Returns the index of a part in the compact form in which configurations store it.
+fn part_number(part: usize) -> u32 {
     u32::try_from(part).expect("a history has fewer than 2^32 operations")
 }
 
@@ -309,18 +347,22 @@ enum Event {
 
 /// Returns the events by time. At the same instant calls come before returns: such operations overlap.
 fn events(parts: &[Part<'_>]) -> Vec<Event> {
+    // Each event has its sort key in front: its time, and whether it is a return.
     let mut events = Vec::with_capacity(2 * parts.len());
     for (number, part) in parts.iter().enumerate() {
         events.push((part.invoked_ns, false, Event::Invoked(number)));
-        let last = parts.get(number + 1).is_none_or(|next| next.operation != part.operation);
+
+        // The parts of an operation are neighbours, and return together in one event.
+        let is_last_part = parts.get(number + 1).is_none_or(|next| next.operation != part.operation);
         if let Some(at_ns) = part.returned_ns
-            && last
+            && is_last_part
         {
             let first = part.follows.unwrap_or(number);
             assert!(part.duty == Duty::Must, "an operation with an answer ends in what it was answered");
             events.push((at_ns, true, Event::Returned { at_ns, first, last: number }));
         }
     }
+
     events.sort_by_key(|(at_ns, returned, _)| (*at_ns, *returned));
     events.into_iter().map(|(_, _, event)| event).collect()
 }

@@ -13,7 +13,7 @@ use super::{leases, search, witness, writes};
 #[derive(Clone, Debug, Default)]
 pub struct Verdict {
     pub violations: Vec<Violation>,
-    /// Number of keys that a checker gave up at its limit: neither right nor wrong, and never passed over in silence.
+    /// Number of keys at which a checker reached its limit. Any such key fails [`Verdict::holds`].
     pub undecided: u64,
     pub operations: u64,
     pub acknowledged: u64,
@@ -100,6 +100,7 @@ pub fn judge(history: &History) -> Verdict {
         steps: searched.steps + witnessed.steps,
         ..Verdict::default()
     };
+
     for operation in &history.operations {
         match operation.outcome {
             Outcome::Returned { .. } => verdict.acknowledged += 1,
@@ -107,6 +108,7 @@ pub fn judge(history: &History) -> Verdict {
             Outcome::Unknown => verdict.unknown += 1,
         }
     }
+
     for findings in [leases::examine(history), writes::examine(history), witnessed, searched] {
         verdict.violations.extend(findings.violations);
     }
@@ -156,6 +158,9 @@ impl Rule {
 /// Maximum number of other operations in a table; more would hide the ones that matter.
 const AROUND_MAX: usize = 12;
 
+/// Number of columns of a table.
+const COLUMNS: usize = 8;
+
 impl Violation {
     pub(crate) fn new(
         rule: Rule,
@@ -169,39 +174,51 @@ impl Violation {
     }
 }
 
-/// Formats the marked operations, with those on the same key that overlapped them or ended last before them.
+/// Formats the operations at the indices `concerned`, and the latest others on the key that began before the
+/// last of them ended.
 fn table(history: &History, key: &str, concerned: &[usize]) -> String {
-    let all = &history.operations;
-    let until_ns = concerned.iter().map(|place| all[*place].last_ns()).max().unwrap_or(0);
-    let mut around: Vec<usize> = (0..all.len())
-        .filter(|place| all[*place].key == key && all[*place].invoked_ns <= until_ns)
-        .filter(|place| !concerned.contains(place))
+    let operations = &history.operations;
+    let until_ns = concerned.iter().map(|index| operations[*index].last_ns()).max().unwrap_or(0);
+    let mut around: Vec<usize> = (0..operations.len())
+        .filter(|index| operations[*index].key == key && operations[*index].invoked_ns <= until_ns)
+        .filter(|index| !concerned.contains(index))
         .collect();
+
     // The operations that ended last are nearest to the violation.
-    around.sort_by_key(|place| (all[*place].last_ns(), *place));
+    around.sort_by_key(|index| (operations[*index].last_ns(), *index));
     let left_out = around.len().saturating_sub(AROUND_MAX);
     let mut shown: Vec<usize> = around.split_off(left_out);
     shown.extend(concerned);
-    shown.sort_by_key(|place| (all[*place].invoked_ns, *place));
+    shown.sort_by_key(|index| (operations[*index].invoked_ns, *index));
+
     let head = ["", "client", "node", "from ms", "to ms", "serial", "call", "outcome"];
     let mut rows = vec![head.map(str::to_owned)];
-    rows.extend(shown.iter().map(|place| row(&all[*place], concerned.contains(place))));
-    let widths: Vec<usize> = (0..head.len())
-        .map(|column| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0))
-        .collect();
-    let mut text = String::new();
-    for row in rows {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
-        text.push_str(cells.collect::<Vec<_>>().join("  ").trim_end());
-        text.push('\n');
-    }
+    rows.extend(shown.iter().map(|index| row(&operations[*index], concerned.contains(index))));
+
+    let mut text = aligned(&rows);
     if left_out > 0 {
         text.push_str(&format!("  {left_out} earlier operations omitted\n"));
     }
     text
 }
 
-fn row(operation: &Operation, concerned: bool) -> [String; 8] {
+/// Formats rows as lines, with each column as wide as its widest cell.
+fn aligned(rows: &[[String; COLUMNS]]) -> String {
+    let widths: Vec<usize> = (0..COLUMNS)
+        .map(|column| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0))
+        .collect();
+
+    let mut text = String::new();
+    for row in rows {
+        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
+        text.push_str(cells.collect::<Vec<_>>().join("  ").trim_end());
+        text.push('\n');
+    }
+    text
+}
+
+/// Returns the cells of one operation. `concerned` marks it as one that shows the violation.
+fn row(operation: &Operation, concerned: bool) -> [String; COLUMNS] {
     let (until_ns, outcome) = match &operation.outcome {
         Outcome::Returned { at_ns, reply, repeated, .. } => {
             (Some(*at_ns), format!("{reply}{}", if *repeated { " (repeated)" } else { "" }))

@@ -12,27 +12,32 @@ use super::verdict::{Findings, Rule, Violation};
 /// Checks every key.
 pub fn examine(history: &History) -> Findings {
     let mut findings = Findings::default();
-    for (key, places) in history.by_key() {
+    for (key, indices) in history.by_key() {
         findings.keys += 1;
-        let broken = match Counter::of(history, &places) {
+        let broken = match Counter::from_history(history, &indices) {
             Some(counter) => counter.examine(),
-            None => kept(history, &places).into_iter().chain(overwritten(history, &places)).collect(),
+            None => check_last_write_seen(history, &indices)
+                .into_iter()
+                .chain(check_overwritten_values(history, &indices))
+                .collect(),
         };
-        let mut told = Vec::new();
-        for (rule, places, detail) in broken {
-            if !told.contains(&rule) {
-                told.push(rule);
-                findings.violations.push(Violation::new(rule, history, key, &places, detail));
+
+        let mut reported_rules = Vec::new();
+        for (rule, indices, detail) in broken {
+            if !reported_rules.contains(&rule) {
+                reported_rules.push(rule);
+                findings.violations.push(Violation::new(rule, history, key, &indices, detail));
             }
         }
     }
     findings
 }
 
+/// Broken rule, the indices of its operations in the history, and the text of the violation.
 type Broken = (Rule, Vec<usize>, String);
 
-/// Returns what a read shows: a value, or `Some(None)` if there is none.
-fn seen(operation: &Operation) -> Option<Option<&str>> {
+/// Returns the value that a read shows: `Some(None)` for an absent key, `None` if it shows no value.
+fn value_read(operation: &Operation) -> Option<Option<&str>> {
     match operation.reply()? {
         Reply::Value(value) => Some(value.as_deref()),
         Reply::Inspected(lease) => Some(lease.as_ref().map(|lease| lease.holder.as_str())),
@@ -41,8 +46,9 @@ fn seen(operation: &Operation) -> Option<Option<&str>> {
     }
 }
 
-/// Returns the permanent result of an acknowledged write.
-fn left(operation: &Operation) -> Option<Option<&str>> {
+/// Returns the value that an acknowledged write leaves until the next write: `Some(None)` for an absent key,
+/// `None` if the result is not certain, as with a key that may expire.
+fn value_left(operation: &Operation) -> Option<Option<&str>> {
     match (&operation.call, operation.reply()?) {
         (Call::Set { value, ttl_ms: None, keep: false, .. }, Reply::Written(true)) => Some(Some(value)),
         (Call::Delete, Reply::Removed(_)) => Some(None),
@@ -54,65 +60,77 @@ fn left(operation: &Operation) -> Option<Option<&str>> {
 }
 
 /// Checks that a read sees the last write before it, if no other operation can have come between them.
-fn kept(history: &History, places: &[usize]) -> Vec<Broken> {
+fn check_last_write_seen(history: &History, indices: &[usize]) -> Vec<Broken> {
     let operations = &history.operations;
-    let mut changers: Vec<usize> =
-        places.iter().copied().filter(|place| operations[*place].may_have_changed()).collect();
-    changers.sort_by_key(|place| operations[*place].invoked_ns);
+    let mut writes: Vec<usize> =
+        indices.iter().copied().filter(|index| operations[*index].may_have_changed()).collect();
+    writes.sort_by_key(|index| operations[*index].invoked_ns);
+
     let mut broken = Vec::new();
-    for place in places {
-        let read = &operations[*place];
-        let (Some(shown), Some(read_ns)) = (seen(read), read.returned_ns()) else { continue };
-        let asked = changers.partition_point(|changer| operations[*changer].invoked_ns <= read_ns);
-        let Some((last, before)) = changers[..asked].split_last() else { continue };
+    for index in indices {
+        let read = &operations[*index];
+        let (Some(shown), Some(read_ns)) = (value_read(read), read.returned_ns()) else { continue };
+
+        // Only the writes that were called before the read returned can have affected it.
+        let called_count = writes.partition_point(|write| operations[*write].invoked_ns <= read_ns);
+        let Some((last, earlier)) = writes[..called_count].split_last() else { continue };
+
+        // The answer is certain only if the last of them overlaps neither the read nor an earlier write.
         let write = &operations[*last];
-        let Some(left) = left(write).filter(|_| write.precedes(read)) else { continue };
-        if shown == left || !before.iter().all(|other| operations[*other].precedes(write)) {
+        let Some(left) = value_left(write).filter(|_| write.precedes(read)) else { continue };
+        if shown == left || !earlier.iter().all(|other| operations[*other].precedes(write)) {
             continue;
         }
-        let others = places.iter().filter(|other| *other != place).map(|other| &operations[*other]);
-        let was_seen = others.filter(|other| write.precedes(other)).any(|other| seen(other) == Some(left));
+
+        // If another read has seen the write, it was not lost: this read was stale.
+        let others = indices.iter().filter(|other| *other != index).map(|other| &operations[*other]);
+        let was_seen =
+            others.filter(|other| write.precedes(other)).any(|other| value_read(other) == Some(left));
         let rule = if was_seen { Rule::StaleRead } else { Rule::WriteLost };
         let detail = format!(
             "the last write left {}, but the read shows {}",
             left.unwrap_or("nothing"),
             shown.unwrap_or("nothing")
         );
-        broken.push((rule, vec![*last, *place], detail));
+        broken.push((rule, vec![*last, *index], detail));
     }
     broken
 }
 
 /// Checks that a value that only one call wrote does not come back after it was overwritten.
-fn overwritten(history: &History, places: &[usize]) -> Vec<Broken> {
+fn check_overwritten_values(history: &History, indices: &[usize]) -> Vec<Broken> {
     let operations = &history.operations;
     let mut writers: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-    for place in places {
-        match &operations[*place].call {
+    for index in indices {
+        match &operations[*index].call {
             Call::Set { value, .. } | Call::Acquire { holder: value, .. } => {
-                writers.entry(value).or_default().push(*place);
+                writers.entry(value).or_default().push(*index);
             }
+            // An increment can write a value again without naming it in its call.
             Call::Increment => return Vec::new(),
             _ => {}
         }
     }
+
     let mut broken = Vec::new();
-    for place in places {
-        let read = &operations[*place];
-        let Some(Some(shown)) = seen(read) else { continue };
+    for index in indices {
+        let read = &operations[*index];
+        let Some(Some(shown)) = value_read(read) else { continue };
         let Some([writer]) = writers.get(shown).map(Vec::as_slice) else { continue };
-        let over = places.iter().find(|other| {
+
+        // The read is stale if another write lies wholly between the value's only writer and the read.
+        let overwriter = indices.iter().find(|other| {
             let other = &operations[**other];
             let overwrites = match (&other.call, other.reply()) {
                 (Call::Set { value, .. }, Some(Reply::Written(true))) => value != shown,
                 (Call::Acquire { holder, .. }, Some(Reply::Acquired(_))) => holder != shown,
-                _ => left(other) == Some(None),
+                _ => value_left(other) == Some(None),
             };
             overwrites && operations[*writer].precedes(other) && other.precedes(read)
         });
-        if let Some(over) = over {
+        if let Some(overwriter) = overwriter {
             let detail = format!("the read shows {shown}, which had been overwritten before it began");
-            broken.push((Rule::StaleRead, vec![*writer, *over, *place], detail));
+            broken.push((Rule::StaleRead, vec![*writer, *overwriter, *index], detail));
         }
     }
     broken
@@ -128,20 +146,22 @@ struct Counter<'a> {
 
 impl<'a> Counter<'a> {
     /// Returns `None` if the key is not a counter.
-    fn of(history: &'a History, places: &[usize]) -> Option<Self> {
+    fn from_history(history: &'a History, indices: &[usize]) -> Option<Self> {
         let operations = &history.operations;
-        let (mut increments, mut shown) = (Vec::new(), Vec::new());
-        for place in places {
-            let operation = &operations[*place];
+        let mut increments = Vec::new();
+        let mut shown = Vec::new();
+        for index in indices {
+            let operation = &operations[*index];
             match (&operation.call, operation.reply()) {
                 (Call::Increment, reply) if operation.may_have_changed() => {
-                    increments.push(*place);
+                    increments.push(*index);
                     if let Some(Reply::Integer(integer)) = reply {
-                        shown.push((*integer, *place));
+                        shown.push((*integer, *index));
                     }
                 }
                 (Call::Get, Some(Reply::Value(value))) => {
-                    shown.push((value.as_deref().unwrap_or("0").parse().ok()?, *place));
+                    // As for `INCR`, an absent key counts as 0.
+                    shown.push((value.as_deref().unwrap_or("0").parse().ok()?, *index));
                 }
                 _ if operation.may_have_changed() => return None,
                 _ => {}
@@ -150,28 +170,32 @@ impl<'a> Counter<'a> {
         (!increments.is_empty()).then_some(Self { operations, increments, shown })
     }
 
+    /// Checks that no two increments return the same value, and that each value is within its bounds.
     fn examine(&self) -> Vec<Broken> {
         let mut broken = Vec::new();
-        let mut results: BTreeMap<i64, usize> = BTreeMap::new();
-        for (value, place) in &self.shown {
-            let operation = &self.operations[*place];
-            let is_increment = i64::from(operation.call == Call::Increment);
-            if is_increment == 1
-                && let Some(other) = results.insert(*value, *place)
-            {
-                broken.push((Rule::IncrementTwice, vec![other, *place], format!("both returned {value}")));
+        let mut increment_by_result: BTreeMap<i64, usize> = BTreeMap::new();
+        for (value, index) in &self.shown {
+            let operation = &self.operations[*index];
+            let is_increment = operation.call == Call::Increment;
+            if is_increment && let Some(other) = increment_by_result.insert(*value, *index) {
+                broken.push((Rule::IncrementTwice, vec![other, *index], format!("both returned {value}")));
             }
+
+            // The value must include every increment that had returned before the call, and may include any
+            // that was called before the return. The result of an increment also includes itself.
             let others = || {
-                self.increments.iter().filter(|other| *other != place).map(|other| &self.operations[*other])
+                self.increments.iter().filter(|other| *other != index).map(|other| &self.operations[*other])
             };
-            let least = count(others().filter(|other| other.precedes(operation))) + is_increment;
-            let most = count(others().filter(|other| !operation.precedes(other))) + is_increment;
+            let own = i64::from(is_increment);
+            let least = count(others().filter(|other| other.precedes(operation))) + own;
+            let most = count(others().filter(|other| !operation.precedes(other))) + own;
+
             if *value < least {
                 let detail = format!("the counter is {value} after {least} acknowledged increments");
-                broken.push((Rule::IncrementLost, vec![*place], detail));
+                broken.push((Rule::IncrementLost, vec![*index], detail));
             } else if *value > most {
                 let detail = format!("the counter is {value} after at most {most} requested increments");
-                broken.push((Rule::IncrementDoubled, vec![*place], detail));
+                broken.push((Rule::IncrementDoubled, vec![*index], detail));
             }
         }
         broken

@@ -12,9 +12,11 @@ const DOUBTS: [&str; 4] = ["quarantined", "overfilled", "fills_pending", "forgot
 
 /// Returns every difference. Some are left while reports are on their way, so a run compares until there is none.
 pub fn differences(Comparison { books, ledger }: &Comparison) -> Vec<OrderViolation> {
-    let mut wrong = Vec::new();
-    let mut differs = |of: &str, detail| wrong.push(OrderViolation::new(OrderRule::NotTheTruth, of, detail));
+    let mut violations = Vec::new();
+    let mut differs =
+        |of: &str, detail| violations.push(OrderViolation::new(OrderRule::NotTheTruth, of, detail));
 
+    // Each order of the log must agree with the exchange's, or never have been placed.
     for logged in &books.orders {
         let entered = ledger.orders.iter().find(|entered| logged.is(entered));
         let is_right = match entered {
@@ -29,6 +31,7 @@ pub fn differences(Comparison { books, ledger }: &Comparison) -> Vec<OrderViolat
         }
     }
 
+    // Each order of the exchange must be in the log exactly once.
     for entered in &ledger.orders {
         let count = books.orders.iter().filter(|logged| logged.is(entered)).count();
         if count != 1 {
@@ -48,9 +51,10 @@ pub fn differences(Comparison { books, ledger }: &Comparison) -> Vec<OrderViolat
     for finding in &books.findings {
         differs("finding", format!("the exchange lists everything, but the log has the finding: {finding}"));
     }
-    wrong
+    violations
 }
 
+/// Whether the log shows an order with the exchange's status, size and fills, and with nothing pending.
 fn agrees(logged: &LoggedOrder, entered: &VenueOrder) -> bool {
     let status = match entered.status.as_str() {
         "NEW" => "OPEN",
@@ -59,9 +63,10 @@ fn agrees(logged: &LoggedOrder, entered: &VenueOrder) -> bool {
         "REJECTED" if entered.is_stop => "EXPIRED",
         status => status,
     };
+
     let is_triggered_order = entered.is_stop && entered.venue_order_id.is_some();
-    let is_in_doubt =
-        logged.is_being_amended && entered.is_open() || DOUBTS.iter().any(|flag| logged.has(flag));
+    let has_pending_amendment = logged.is_being_amended && entered.is_open();
+    let is_in_doubt = has_pending_amendment || DOUBTS.iter().any(|flag| logged.has(flag));
 
     logged.status == status
         && !is_in_doubt
@@ -70,12 +75,16 @@ fn agrees(logged: &LoggedOrder, entered: &VenueOrder) -> bool {
         && logged.fills == entered.fills
 }
 
+/// Whether the log and the exchange agree on the quantity and the price of an order. Those of an order that
+/// the exchange has placed by itself are not compared.
 fn has_same_size(logged: &LoggedOrder, entered: &VenueOrder) -> bool {
+    if entered.is_forced {
+        return true;
+    }
     match logged.size.zip(entered.size) {
-        _ if entered.is_forced => true,
         // The exchange cuts a reducing order down to the position.
-        Some(((ordered, asked), (quantity, price))) if entered.is_reducing => {
-            quantity <= ordered && price == asked
+        Some(((logged_quantity, logged_price), (quantity, price))) if entered.is_reducing => {
+            quantity <= logged_quantity && price == logged_price
         }
         _ => logged.size == entered.size,
     }

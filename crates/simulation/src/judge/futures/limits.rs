@@ -8,26 +8,31 @@ use rust_decimal::Decimal;
 use super::record::{Comparison, Ledger, Record};
 use crate::judge::orders::{OrderRule, OrderViolation};
 
+/// Returns the exceeded position limits, the refused reducing orders, and whatever a flatten did wrong.
 pub(super) fn examine(record: &Record) -> Vec<OrderViolation> {
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
 
     if let Some(last) = record.comparisons.last() {
-        wrong.extend(record.position_max.and_then(|most| first_excess(&last.ledger, most)));
-        wrong.extend(unbounded_closing_orders(last));
+        violations.extend(record.position_max.and_then(|most| first_excess(&last.ledger, most)));
+        violations.extend(unbounded_closing_orders(last));
     }
     for key in &record.trapped {
-        wrong.push(OrderViolation::new(OrderRule::ExitRefused, key, "a limit has refused a reducing order"));
+        violations.push(OrderViolation::new(
+            OrderRule::ExitRefused,
+            key,
+            "a limit has refused a reducing order",
+        ));
     }
 
-    wrong.extend(record.flattens.iter().flat_map(left_by_flatten));
+    violations.extend(record.flattens.iter().flat_map(left_by_flatten));
     if let Some(progress) = &record.unfinished_flatten {
-        wrong.push(OrderViolation::new(
+        violations.push(OrderViolation::new(
             OrderRule::LeftOpen,
             "flatten",
             format!("it has not closed everything: {progress}"),
         ));
     }
-    wrong
+    violations
 }
 
 /// Returns the positions and the orders that the exchange has although a flatten has finished.
@@ -42,6 +47,7 @@ fn left_by_flatten(ledger: &Ledger) -> Vec<OrderViolation> {
     positions.chain(orders).map(violation).collect()
 }
 
+/// Replays the exchange's trades, and returns the first position whose size exceeds `most`.
 fn first_excess(ledger: &Ledger, most: Decimal) -> Option<OrderViolation> {
     let mut positions: BTreeMap<_, Decimal> = BTreeMap::new();
 

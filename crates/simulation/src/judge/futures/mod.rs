@@ -19,10 +19,12 @@ const AUTHORIZED_MIN: usize = 10;
 
 /// Runs all checkers.
 pub fn examine(record: &Record) -> Vec<OrderViolation> {
-    let mut wrong: Vec<_> = record.comparisons.iter().flat_map(differences).collect();
-    wrong.extend(record.comparisons.last().iter().flat_map(|last| sending::examine(record, last)));
-    wrong.extend(limits::examine(record));
-    wrong
+    let mut violations: Vec<_> = record.comparisons.iter().flat_map(differences).collect();
+    if let Some(last) = record.comparisons.last() {
+        violations.extend(sending::examine(record, last));
+    }
+    violations.extend(limits::examine(record));
+    violations
 }
 
 /// Counts the trading of a run, by name.

@@ -13,7 +13,7 @@ pub struct Record {
     pub amendments: BTreeSet<(String, Decimal)>,
     /// Keys of the reducing orders that a limit has refused.
     pub trapped: Vec<String>,
-    /// The exchange after each flatten that had finished without a rest.
+    /// The exchange after each flatten that had finished without a residual position.
     pub flattens: Vec<Ledger>,
     /// Progress of the last flatten, if it has not closed everything although the faults had ended.
     pub unfinished_flatten: Option<String>,
@@ -114,7 +114,8 @@ impl LoggedOrder {
         self.flags.iter().any(|own| own == flag)
     }
 
-    /// Returns whether the log has this order for one of the exchange. A forced order has no client order id of ours.
+    /// Returns whether this is the log's record of the exchange's order `entered`. A forced order has no
+    /// client order id of ours, so it is matched by the exchange's id.
     pub(super) fn is(&self, entered: &VenueOrder) -> bool {
         if entered.is_forced {
             self.is_forced

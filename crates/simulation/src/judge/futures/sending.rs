@@ -6,13 +6,15 @@ use std::collections::BTreeSet;
 use super::record::{Comparison, Record, VenueRequest};
 use crate::judge::orders::{OrderRule, OrderViolation};
 
+/// Returns the requests at the exchange that arrived twice, or were never authorised.
 pub(super) fn examine(record: &Record, Comparison { books, ledger }: &Comparison) -> Vec<OrderViolation> {
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     let mut sent = BTreeSet::new();
 
     for request @ VenueRequest { client_order_id, amends_to, .. } in &ledger.requests {
+        // No two amendments of an order have the same quantity, so this pair identifies a request.
         if !sent.insert((client_order_id, amends_to)) {
-            wrong.push(OrderViolation::new(
+            violations.push(OrderViolation::new(
                 OrderRule::SentTwice,
                 client_order_id,
                 format!("it came again: {request:?}"),
@@ -28,8 +30,8 @@ pub(super) fn examine(record: &Record, Comparison { books, ledger }: &Comparison
         };
         if !is_authorized {
             let detail = format!("it was never authorised: {request:?}");
-            wrong.push(OrderViolation::new(OrderRule::Unauthorized, client_order_id, detail));
+            violations.push(OrderViolation::new(OrderRule::Unauthorized, client_order_id, detail));
         }
     }
-    wrong
+    violations
 }

@@ -270,7 +270,6 @@ fn applies_to_request(
 }
 
 /// Whether a switch of this kind refuses orders with this reason code.
-
 fn explains(what: SwitchKind, reason: &str) -> bool {
     match reason {
         "KILLED" => what == SwitchKind::Kill,

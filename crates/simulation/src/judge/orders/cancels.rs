@@ -154,7 +154,6 @@ fn at_the_exchange<'a>(
 }
 
 /// Returns the orders of the gateway account, except those in the symbol whose cancels always fail.
-
 fn cancelable<'a>(orders: &'a [VenueOrder], gateway: &'a Gateway) -> impl Iterator<Item = &'a VenueOrder> {
     orders.iter().filter(|entered| {
         entered.account == gateway.account && gateway.stuck_symbol.as_ref() != Some(&entered.symbol)

@@ -140,7 +140,6 @@ impl Books {
     }
 
     /// Books a trade. The fee is taken from the asset that it receives.
-
     fn add(&mut self, is_buy: bool, quantity: Decimal, price: Decimal) {
         let received = quantity * (Decimal::ONE - FEE_RATE);
         if is_buy {

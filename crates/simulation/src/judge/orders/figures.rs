@@ -90,7 +90,6 @@ impl Figures {
     }
 
     /// Whether the run has traded enough for a verdict.
-
     pub fn says_something(&self) -> bool {
         self.counts["authorized"] >= AUTHORIZED_MIN && self.counts["entered"] >= ENTERED_MIN
     }

@@ -21,7 +21,6 @@ pub(super) fn examine(record: &Record) -> Vec<OrderViolation> {
     let mut violations = Vec::new();
     for keys in &record.lists {
         // A leg that the log does not have is `None`.
-
         let [stop, target] = keys.each_ref().map(|key| record.kept.values().find(|order| order.key == *key));
         if stop.map(progress) != target.map(progress) {
             let detail = format!("only one leg was recorded, authorised or placed: {stop:?} and {target:?}");

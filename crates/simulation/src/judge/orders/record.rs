@@ -76,7 +76,6 @@ impl Watched {
     /// Returns whether the watch has shown an order in this state, or in a later one.
     pub fn has_seen(&self, order: &OrderView) -> bool {
         // `None` is less than any `Some`, so an order without a message counts as not seen.
-
         self.serials.get(&order.id).and_then(|serials| serials.last()) >= Some(&order.serial)
     }
 }

@@ -89,7 +89,6 @@ pub(crate) fn is_settled(ledger: &Ledger, listing: &Listing, desk: &DeskConfigur
     listing.retain(|_, shown| shown.account == gateway.account);
 
     // The node id 0 appears only in the text of the violations, which is discarded.
-
     unresolved(&listing, gateway).next().is_none()
         && cancels::abandoned(&ledger, &listing, gateway).is_empty()
         && ledger::at_the_end(&ledger, 0, &listing).is_empty()

@@ -10,7 +10,7 @@ use rust_decimal::Decimal;
 use super::record::{Act, Answer, Command, Control, NEVER, Record, Status};
 use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS};
 
-/// Problems with which the cluster says that it does not know the state at the exchange.
+/// Problems with which the cluster reports that it does not know the state at the exchange.
 const BLIND: [&str; 6] = [
     "no_commits",
     "leader_not_active",
@@ -20,6 +20,7 @@ const BLIND: [&str; 6] = [
     "orders_unresolved",
 ];
 
+/// Exception under which a finding is no violation.
 #[derive(Debug)]
 pub struct Excuse {
     pub name: &'static str,
@@ -101,6 +102,7 @@ impl Excuse {
         Self { name: "the desk cancels the entries of a bot without its lease", applies: lost_lease },
     ];
 
+    /// Returns the first excuse that applies to a finding.
     pub(super) fn of(record: &Record, finding: &Finding<'_>) -> Option<&'static Self> {
         Self::ALL.iter().find(|excuse| (excuse.applies)(record, finding) == Some(true))
     }
@@ -118,12 +120,13 @@ fn is_any_cancel(harm: Harm) -> bool {
     is_cancel(harm) || matches!(harm, Harm::NextStopRefused(_))
 }
 
+/// Returns whether a command is for one strategy or one trader only.
 fn is_narrow(command: &Command) -> bool {
     command.scope.starts_with("strategy:") || command.scope.starts_with("trader:")
 }
 
-/// Returns whether the cluster knew during a time that it could send no order of a strategy: `status` showed the same obstacle right before and
-/// right after it.
+/// Returns whether the cluster knew throughout `time` that it could send no order of a strategy: `status`
+/// showed the same obstacle right before and right after it.
 fn was_blocked(record: &Record, strategy: &str, time: Range<u64>) -> bool {
     let before = record.statuses_in(0..time.start).last();
     let after = record.statuses_in(time.end..NEVER).find(|status| status.has_leader);
@@ -134,9 +137,10 @@ fn was_blocked(record: &Record, strategy: &str, time: Range<u64>) -> bool {
         let is_placed = request.places.is_some() && matches!(request.answer, Answer::Accepted(_));
         is_placed && request.answered_ms > before.asked_ms && request.sent_ms < after.answered_ms
     });
+
     let has_lasted = |code: &str, subject: &str| {
-        let is_it = |(shown, text): &(String, String)| shown == code && text.contains(subject);
-        before.problems.iter().any(is_it) && after.problems.iter().any(is_it)
+        let is_match = |(shown, text): &(String, String)| shown == code && text.contains(subject);
+        before.problems.iter().any(is_match) && after.problems.iter().any(is_match)
     };
 
     // The order between two pauses can also be one of a flatten. Then only their lengths tell them apart.
@@ -145,24 +149,29 @@ fn was_blocked(record: &Record, strategy: &str, time: Range<u64>) -> bool {
     has_lasted("breaker_open", "") || has_lasted("symbols_closed", &record.symbols[strategy]) || is_closed
 }
 
+/// Excuses the cancel of a Spot stop while a mass cancel without `--keep-stops` was in force.
 fn stops_not_kept(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let mut commands = record.in_force(&finding.subject, finding.at_ms);
     let is_asked = commands.any(|command| command.act == Act::MassCancel { keeps_stops: false });
     Some(is_any_cancel(finding.harm) && !record.is_futures && is_asked)
 }
 
+/// Excuses the cancel of an order after an operator has forced it.
 fn forced_cancel(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let forced = Act::ForceCancel(finding.order?.id.clone());
     let command = record.commands.iter().find(|command| command.act == forced)?;
     Some(is_any_cancel(finding.harm) && command.sent_ms <= finding.at_ms)
 }
 
+/// Excuses the cancel of a Spot stop for twice its position or more: its fill would leave an opposite
+/// position that is at least as large.
 fn oversized_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let position = record.position(&finding.subject, finding.at_ms).abs();
     let is_oversized = finding.order?.quantity.abs() + record.dust >= position * Decimal::TWO;
     Some(is_cancel(finding.harm) && finding.harm != Harm::LateCancel && !record.is_futures && is_oversized)
 }
 
+/// Excuses a larger position of the account if a flatten has closed that of one strategy, as it was asked to.
 fn narrow_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let mut commands = record.in_force(&finding.subject, finding.at_ms);
     let is_asked = commands.any(|command| command.act == Act::Flatten && is_narrow(command));
@@ -170,7 +179,8 @@ fn narrow_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(finding.harm == Harm::PositionEnlarged && is_asked && is_closed)
 }
 
-/// On Spot a stop locks the coins, so it must go before the sale.
+/// Excuses a flatten on Spot that left a position unprotected for at most [`NOTICE_MS`]. A stop locks the
+/// coins there, so it must be canceled before the sale.
 fn prompt_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let bare = record.bare_after(finding.order?)?;
     Some(
@@ -180,46 +190,56 @@ fn prompt_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     )
 }
 
+/// Excuses a flatten on Spot that canceled a stop just before an outage that the cluster could not know of,
+/// if the position was sold or protected again within [`RECOVERY_MS`] after the outage.
 fn surprised_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let bare = record.bare_after(finding.order?)?;
-    let calm_ms = end_of_outages(record, bare.start)?;
+    let outages_end_ms = end_of_outages(record, bare.start)?;
 
     let is_surprised = !was_blocked(record, &finding.subject, bare.start..bare.start);
-    let has_recovered = bare.end <= calm_ms + RECOVERY_MS;
+    let has_recovered = bare.end <= outages_end_ms + RECOVERY_MS;
     Some(finding.harm == Harm::StopCanceledByFlatten && !record.is_futures && is_surprised && has_recovered)
 }
 
-/// Returns the time from which orders could reach the exchange again, if an outage or a trip kept them away right after a moment.
-/// After the loss of all nodes there is no such time, because a restore ends every flatten.
+/// Returns the time from which orders could reach the exchange again. Returns `None` unless an outage or a
+/// tripped breaker kept them away within [`NOTICE_MS`] after `at_ms`.
 fn end_of_outages(record: &Record, at_ms: u64) -> Option<u64> {
     let trips = record.commands.iter().filter(|command| command.act == Act::Restrict(Control::Breaker));
     let mut outages = Vec::from_iter(trips.map(|trip| trip.sent_ms..record.taken_back_ms(trip)));
     outages.extend(record.outages.iter().cloned());
+    // A restore ends every flatten, so the loss of all nodes counts as an outage without an end.
     outages.extend(record.restored_ms.map(|restored_ms| restored_ms..NEVER));
+
+    // An outage counts if it ends after `at_ms`. One without an end must not have begun before.
     outages.retain(|outage| outage.end > at_ms && (outage.end < NEVER || outage.start >= at_ms));
     outages.sort_by_key(|outage| outage.start);
 
-    let mut calm_ms = outages.first().filter(|first| first.start < at_ms + NOTICE_MS)?.end;
+    // An outage that begins before the cluster had time to recover continues the previous one.
+    let mut outages_end_ms = outages.first().filter(|first| first.start < at_ms + NOTICE_MS)?.end;
     for outage in outages {
-        if outage.start < calm_ms + RECOVERY_MS {
-            calm_ms = calm_ms.max(outage.end);
+        if outage.start < outages_end_ms + RECOVERY_MS {
+            outages_end_ms = outages_end_ms.max(outage.end);
         }
     }
-    Some(calm_ms)
+    Some(outages_end_ms)
 }
 
+/// Excuses the cancel of a stop that the cluster had put back, if the bot requested a stop or an exit while
+/// it was open, and was not refused.
 fn stop_gave_way(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let stop = finding.order?;
-    let has_successor = record.ways_out(&stop.strategy).any(|request| {
+    let has_successor = record.stops_and_exits(&stop.strategy).any(|request| {
         (stop.placed_ms..=stop.closed_ms).contains(&request.sent_ms) && request.reasons().is_empty()
     });
     Some(is_cancel(finding.harm) && record.is_of_cluster(stop) && has_successor)
 }
 
+/// Excuses a refused stop or exit if its obstacle may have begun after the cancel of the previous stop.
 fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let Harm::NextStopRefused(obstacle) = finding.harm else { return None };
     let between = record.cancel_sent_ms(finding.order?)?..finding.request?.answered_ms;
 
+    // The operator may have set the obstacle between the cancel and the refusal.
     let is_commanded = record.commands.iter().any(|command| {
         let restricts = match obstacle {
             Obstacle::Desk => command.act == Act::ChangeDesk,
@@ -241,7 +261,8 @@ fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(is_commanded || is_restored || began_by_itself)
 }
 
-/// The cancel does not tell the size of the next order.
+/// Excuses a limit that refused an order larger than both the canceled stop and the position. When the
+/// cluster allowed the cancel, it could not know the size of the next order.
 fn oversized_successor(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let (_, quantity) = finding.request?.places?;
     let position = record.position(&finding.subject, finding.at_ms).abs();
@@ -251,7 +272,8 @@ fn oversized_successor(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(finding.harm == Harm::NextStopRefused(Obstacle::Desk) && quantity.abs() > greatest)
 }
 
-/// The earlier sale may have traded, and both together would take the holdings.
+/// Excuses a sale that was refused in an outage because an earlier sale had an unknown outcome. That one may
+/// have traded, and both together would exceed the position.
 fn behind_unknown_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let Answer::Refused(_, message) = &finding.request?.answer else { return None };
     let is_unknown = record.statuses_in(0..finding.at_ms).last()?.shows(&["orders_unresolved"]);
@@ -261,23 +283,21 @@ fn behind_unknown_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(finding.harm == Harm::ExitTrapped && is_behind_sale && is_unknown && is_in_outage)
 }
 
+/// Excuses a missing problem if, within the last [`NOTICE_MS`], `status` showed no leader or reported that
+/// the cluster cannot see the exchange.
 fn blind(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_silence = matches!(
         finding.harm,
         Harm::LostStopUnreported | Harm::RefusedExitsUnreported | Harm::RestUnreported
     );
+
     let is_recent =
         |status: &&Status| (status.asked_ms..status.answered_ms + NOTICE_MS).contains(&finding.at_ms);
-    Some(
-        is_silence
-            && record
-                .statuses
-                .iter()
-                .filter(is_recent)
-                .any(|status| !status.has_leader || status.shows(&BLIND)),
-    )
+    let mut recent_statuses = record.statuses.iter().filter(is_recent);
+    Some(is_silence && recent_statuses.any(|status| !status.has_leader || status.shows(&BLIND)))
 }
 
+/// Excuses an unreported lost stop if an operator has acknowledged it since its loss.
 fn acknowledged(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let lost_ms = finding.order?.cover_end_ms();
     let mut commands = record.in_force(&finding.subject, finding.at_ms + IN_FLIGHT_MS);
@@ -286,11 +306,14 @@ fn acknowledged(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(finding.harm == Harm::LostStopUnreported && is_acknowledged)
 }
 
+/// Excuses an unreported lost stop if a restore lies between its loss and the finding.
 fn lost_with_log(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_across = (finding.order?.cover_end_ms()..finding.at_ms).contains(&record.restored_ms?);
     Some(finding.harm == Harm::LostStopUnreported && is_across)
 }
 
+/// Excuses a stop that stays open after a mass cancel that keeps stops, or after a flatten that has reported
+/// a residual position in its symbol.
 fn kept_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let (order, command) = (finding.order?, finding.command?);
     let is_kept = match command.act {
@@ -300,17 +323,21 @@ fn kept_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(finding.harm == Harm::OrderLeftOpen && order.is_stop && is_kept)
 }
 
+/// Excuses an order from before a restore that a command for one strategy or trader has left open. The
+/// restored log may not know the owner of that order.
 fn restored_without_owner(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_restored =
         (finding.order?.placed_ms..finding.at_ms).contains(&(record.restored_ms? + IN_FLIGHT_MS));
     Some(finding.harm == Harm::OrderLeftOpen && is_restored && is_narrow(finding.command?))
 }
 
+/// Excuses an order of the cluster's own that a command for the bot's trader has left open.
 fn of_other_trader(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_of_trader = finding.command?.scope.starts_with("trader:");
     Some(finding.harm == Harm::OrderLeftOpen && is_of_trader && record.is_of_cluster(finding.order?))
 }
 
+/// Excuses a stop that the cluster placed on Spot without a flatten in force, if the position had none.
 fn stop_put_back(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let stop = finding.order.filter(|order| order.is_stop)?;
     Some(
@@ -320,6 +347,8 @@ fn stop_put_back(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     )
 }
 
+/// Excuses a control that returned if its release followed a command that no node had confirmed. That command
+/// may have run after the release.
 fn delayed_switch(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let release = finding.command?;
     let is_delayed = record.commands.iter().any(|command| {
@@ -329,11 +358,14 @@ fn delayed_switch(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(finding.harm == Harm::ControlReturned && is_delayed)
 }
 
+/// Excuses a control that returned if a restore lies between its release and the finding.
 fn restored_control(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_across = (finding.command?.sent_ms..finding.at_ms).contains(&record.restored_ms?);
     Some(finding.harm == Harm::ControlReturned && is_across)
 }
 
+/// Excuses a cancel after the release of a mass cancel or flatten that covered the order, if an outage has
+/// delayed it and it left no position unprotected.
 fn pending_cancel(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let order = finding.order?;
     let was_covered = record.commands.iter().any(|command| {
@@ -350,6 +382,7 @@ fn pending_cancel(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(finding.harm == Harm::LateCancel && was_covered && was_delayed && record.bare_after(order).is_none())
 }
 
+/// Excuses a cancel without a command, unless the bot certainly held its lease at that time.
 fn lost_lease(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     // A cancel that was authorised before the bot returned can still be on its way.
     let mut leases = record.leases.iter().filter(|(strategy, _)| *strategy == finding.subject);

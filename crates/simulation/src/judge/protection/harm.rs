@@ -7,6 +7,7 @@ use super::{Finding, Harm, Obstacle};
 /// Number of refusals in a row from which a limit traps a position.
 const TRAPPED_AFTER: usize = 3;
 
+/// Finds enlarged positions, canceled stops, and exits that a limit keeps refusing.
 pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
     let mut findings = enlarged_positions(record);
     findings.extend(
@@ -16,6 +17,7 @@ pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
     findings
 }
 
+/// Finds the trades of the cluster's own orders that enlarge or reverse a position.
 fn enlarged_positions(record: &Record) -> Vec<Finding<'_>> {
     let mut findings = Vec::new();
     for trade in &record.trades {
@@ -24,10 +26,11 @@ fn enlarged_positions(record: &Record) -> Vec<Finding<'_>> {
         };
 
         // A stop that the cluster has put back acts for its strategy, as the original would have.
-        let position = if order.is_stop { Record::position } else { Record::account_position };
-        let [before, after] =
-            [trade.at_ms - 1, trade.at_ms].map(|at_ms| position(record, &trade.strategy, at_ms));
+        let position_at = if order.is_stop { Record::position } else { Record::account_position };
+        let before = position_at(record, &trade.strategy, trade.at_ms - 1);
+        let after = position_at(record, &trade.strategy, trade.at_ms);
 
+        // A reducing purchase leaves the position short or flat, and a reducing sale long or flat.
         let is_beyond_zero = after.is_sign_positive() == trade.quantity.is_sign_positive();
         if is_beyond_zero && after.abs() > record.dust && after != before {
             let finding = Finding::new(Harm::PositionEnlarged, &trade.strategy, trade.at_ms);
@@ -37,19 +40,25 @@ fn enlarged_positions(record: &Record) -> Vec<Finding<'_>> {
     findings
 }
 
+/// Returns a finding if the cancel of a stop left its position unprotected, and the cluster is to blame.
 fn canceled_stop<'a>(record: &'a Record, stop: &'a Order) -> Option<Finding<'a>> {
     let bare = record.bare_after(stop).filter(|bare| bare.start == stop.closed_ms)?;
     let finding = |harm| Finding { order: Some(stop), ..Finding::new(harm, &stop.strategy, bare.start) };
 
-    // A cancel that goes out long after the bot's request is the cluster's own if the bot is gone, or a flatten needs the coins.
+    // A cancel that goes out long after the bot's request is the cluster's own if the bot is gone, or if a
+    // flatten on Spot needs the coins.
     let flatten = record.in_force(&stop.strategy, bare.start).find(|command| command.act == Act::Flatten);
     let is_by_bot =
         record.cancel_by_bot(stop).zip(record.cancel_sent_ms(stop)).is_some_and(|(request, sent_ms)| {
-            sent_ms == request.sent_ms
-                || (flatten.is_none() || record.is_futures) && record.holds_lease(&stop.strategy, sent_ms)
+            let is_prompt = sent_ms == request.sent_ms;
+            let flatten_needs_coins = flatten.is_some() && !record.is_futures;
+            is_prompt || (!flatten_needs_coins && record.holds_lease(&stop.strategy, sent_ms))
         });
+
+    // A bot may cancel its stop. That is harm only if the cluster then refuses its next stop or exit.
     if is_by_bot {
-        let next = record.ways_out(&stop.strategy).find(|request| bare.contains(&request.answered_ms))?;
+        let next =
+            record.stops_and_exits(&stop.strategy).find(|request| bare.contains(&request.answered_ms))?;
         let harm = Harm::NextStopRefused(obstacle(next.reasons().first()?));
         return Some(Finding { request: Some(next), ..finding(harm) });
     }
@@ -63,6 +72,7 @@ fn canceled_stop<'a>(record: &'a Record, stop: &'a Order) -> Option<Finding<'a>>
     })
 }
 
+/// Returns the cause behind a reason code of a refusal.
 fn obstacle(reason: &str) -> Obstacle {
     match reason {
         "KILLED" => Obstacle::KillSwitch,
@@ -84,7 +94,8 @@ fn trapped_exits<'a>(record: &'a Record, strategy: &'a str) -> Vec<Finding<'a>> 
             && request.reasons().iter().all(|reason| reason == "LIMIT")
     };
 
-    let requests: Vec<&Request> = record.ways_out(strategy).collect();
+    // Each window of refusals in a row is one finding, at its first request.
+    let requests: Vec<&Request> = record.stops_and_exits(strategy).collect();
     let streaks = requests.windows(TRAPPED_AFTER).filter(|streak| streak.iter().all(is_trapped));
     streaks
         .map(|streak| Finding {

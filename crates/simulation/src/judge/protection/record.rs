@@ -139,7 +139,8 @@ pub struct Status {
 }
 
 impl Record {
-    /// Returns what a strategy has bought less what it has sold. Fees are left out, as bots do: they stay below the dust.
+    /// Returns the position of a strategy: its purchases less its sales. Fees are left out, as bots do: they
+    /// stay below the dust.
     pub(super) fn position(&self, strategy: &str, at_ms: u64) -> Decimal {
         let trades = self.trades.iter().filter(|trade| trade.strategy == strategy && trade.at_ms <= at_ms);
         trades.map(|trade| trade.quantity).sum()
@@ -151,14 +152,15 @@ impl Record {
         neighbors.map(|(neighbor, _)| self.position(neighbor, at_ms)).sum()
     }
 
-    /// Returns whether the stops of a strategy would leave more than dust of its position.
+    /// Returns whether a position is *bare*: the active stops of its strategy leave more than dust uncovered.
     pub(super) fn is_bare(&self, strategy: &str, at_ms: u64) -> bool {
         let position = self.position(strategy, at_ms);
         let stops = self.stops().filter(|stop| {
             let is_against = stop.quantity * position < Decimal::ZERO;
             stop.strategy == strategy && is_against && (stop.placed_ms..stop.cover_end_ms()).contains(&at_ms)
         });
-        position.abs() - stops.map(|stop| stop.quantity.abs()).sum::<Decimal>() > self.dust
+        let covered: Decimal = stops.map(|stop| stop.quantity.abs()).sum();
+        position.abs() - covered > self.dust
     }
 
     /// Returns the time for which the end of a stop has left its position bare; `None` if it did not.
@@ -169,6 +171,7 @@ impl Record {
             return None;
         }
 
+        // Only a new stop or a trade can end that time. Otherwise it lasts until the end of the run.
         let changes =
             self.stops().map(|next| next.placed_ms).chain(self.trades.iter().map(|trade| trade.at_ms));
         let end = changes.filter(|at_ms| *at_ms > start && !self.is_bare(&stop.strategy, *at_ms)).min();
@@ -187,6 +190,7 @@ impl Record {
     pub(super) fn is_of_cluster(&self, order: &Order) -> bool {
         !self.requests.iter().any(|request| match (&request.answer, request.places) {
             (Answer::Accepted(id), Some(_)) => *id == order.id,
+            // Without an answer the order's id is unknown, so any later order with these terms counts.
             (Answer::Unknown, Some((purpose, quantity))) => {
                 let has_terms = quantity == order.quantity && (purpose == Purpose::Stop) == order.is_stop;
                 has_terms && request.strategy == order.strategy && request.sent_ms <= order.placed_ms
@@ -214,18 +218,17 @@ impl Record {
 
     /// Returns whether a strategy's lease can have been valid. A lease does not expire while the cluster has no leader.
     pub(super) fn holds_lease(&self, strategy: &str, at_ms: u64) -> bool {
-        self.leases.iter().filter(|(holder, time)| holder == strategy && time.start <= at_ms).any(
-            |(_, time)| {
-                let stalls = self.stalls.iter().filter(|stall| stall.start < at_ms && time.start < stall.end);
-                at_ms
-                    < time.end
-                        + stalls.map(|stall| stall.end - stall.start + super::IN_FLIGHT_MS).sum::<u64>()
-            },
-        )
+        let mut begun = self.leases.iter().filter(|(holder, time)| holder == strategy && time.start <= at_ms);
+        begun.any(|(_, time)| {
+            // Each stall since the grant or renewal extends the lease by its length, with a margin.
+            let stalls = self.stalls.iter().filter(|stall| stall.start < at_ms && time.start < stall.end);
+            let extension_ms: u64 = stalls.map(|stall| stall.end - stall.start + super::IN_FLIGHT_MS).sum();
+            at_ms < time.end + extension_ms
+        })
     }
 
     /// Returns the stops and exits that a strategy has asked for.
-    pub(super) fn ways_out(&self, strategy: &str) -> impl Iterator<Item = &Request> {
+    pub(super) fn stops_and_exits(&self, strategy: &str) -> impl Iterator<Item = &Request> {
         self.requests.iter().filter(move |request| {
             request.strategy == strategy && matches!(request.places, Some((Purpose::Stop | Purpose::Exit, _)))
         })
@@ -240,6 +243,7 @@ impl Record {
         }
     }
 
+    /// Returns whether a command applies to a strategy. Only a strategy, trader or symbol narrows the scope.
     pub(super) fn is_in_scope(&self, command: &Command, strategy: &str) -> bool {
         match command.scope.split_once(':') {
             Some(("strategy" | "trader", name)) => name == strategy,
@@ -265,6 +269,7 @@ impl Record {
     /// Returns the commands that can act on a strategy at the exchange.
     pub(super) fn in_force(&self, strategy: &str, at_ms: u64) -> impl Iterator<Item = &Command> {
         self.commands.iter().filter(move |command| {
+            // A request that left the leader just before the release can still reach the exchange.
             let time = command.sent_ms..self.taken_back_ms(command) + super::IN_FLIGHT_MS;
             self.is_in_scope(command, strategy) && time.contains(&at_ms)
         })
@@ -279,7 +284,8 @@ impl Record {
 }
 
 impl Order {
-    /// Returns the time from which a stop protects no more. One that rests after its trigger was passed by the market.
+    /// Returns the time from which a stop no longer protects. Its trigger counts too: if its order then
+    /// rests in the book, the market has already passed its price.
     pub(super) fn cover_end_ms(&self) -> u64 {
         self.triggered_ms.min(self.closed_ms)
     }

@@ -1,4 +1,5 @@
-//! No silence: a position that has lost its stop, or whose exits keep being refused, is a problem within 10 s, and stays one.
+//! No silence: if a position has lost its stop, or its exits keep being refused, `status` must show a problem
+//! within 10 s, and keep showing it.
 
 use super::record::{Command, Order, Purpose, Record, Request, Status};
 use super::{Finding, Harm, NOTICE_MS};
@@ -22,13 +23,15 @@ const UNRELATED_TO_EXITS: [&str; 9] = [
 /// Longest pause between two attempts of a bot that keeps trying.
 const RETRY_PAUSE_MAX_MS: u64 = 5_000;
 
+/// Finds the answers of `status` that omit a lost stop, failing exits, or a position that a flatten left.
 pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
     let mut findings = Vec::from_iter(record.stops().flat_map(|stop| lost_stop(record, stop)));
     findings.extend(record.symbols.keys().flat_map(|strategy| refused_exits(record, strategy)));
-    findings.extend(record.commands.iter().flat_map(|command| rests(record, command)));
+    findings.extend(record.commands.iter().flat_map(|command| residual_positions(record, command)));
     findings
 }
 
+/// Finds the answers of `status` that do not name a position although it has been without `stop` too long.
 fn lost_stop<'a>(record: &'a Record, stop: &'a Order) -> Vec<Finding<'a>> {
     let Some(bare) = record.bare_after(stop) else { return Vec::new() };
 
@@ -37,7 +40,7 @@ fn lost_stop<'a>(record: &'a Record, stop: &'a Order) -> Vec<Finding<'a>> {
         None => (bare.start, None),
         Some(cancel) => {
             let mut later =
-                record.ways_out(&stop.strategy).filter(|request| request.sent_ms >= cancel.sent_ms);
+                record.stops_and_exits(&stop.strategy).filter(|request| request.sent_ms >= cancel.sent_ms);
             let Some(failed) = later.find(|request| record.has_failed(request)) else { return Vec::new() };
             (failed.answered_ms.max(bare.start), Some(failed))
         }
@@ -65,9 +68,12 @@ fn names_position(record: &Record, text: &str, strategy: &str) -> bool {
     text.contains(&record.symbols[strategy]) && !others.any(|other| text.contains(other))
 }
 
+/// Finds the answers of `status` without a related problem while the exits of a strategy kept failing.
 fn refused_exits<'a>(record: &'a Record, strategy: &'a str) -> Vec<Finding<'a>> {
     let is_exit = |request: &&Request| matches!(request.places, Some((Purpose::Exit, _)));
-    let exits: Vec<&Request> = record.ways_out(strategy).filter(is_exit).collect();
+    let exits: Vec<&Request> = record.stops_and_exits(strategy).filter(is_exit).collect();
+
+    // A streak is a series of failed exits in quick succession, while the position stays open.
     let is_retry = |one: &&Request, next: &&Request| {
         let is_open = record.position(strategy, next.answered_ms).abs() > record.dust;
         let is_soon = next.sent_ms <= one.answered_ms + RETRY_PAUSE_MAX_MS;
@@ -76,7 +82,8 @@ fn refused_exits<'a>(record: &'a Record, strategy: &'a str) -> Vec<Finding<'a>> 
 
     let mut findings = Vec::new();
     for streak in exits.chunk_by(is_retry) {
-        let (first, last) = (streak[0], streak[streak.len() - 1]);
+        let first = streak[0];
+        let last = streak[streak.len() - 1];
         for status in record.statuses_in(first.answered_ms + NOTICE_MS..last.sent_ms) {
             if status.problems.iter().all(|(code, _)| UNRELATED_TO_EXITS.contains(&code.as_str())) {
                 let finding = Finding::new(Harm::RefusedExitsUnreported, strategy, status.asked_ms);
@@ -88,16 +95,17 @@ fn refused_exits<'a>(record: &'a Record, strategy: &'a str) -> Vec<Finding<'a>> 
 }
 
 /// Finds the positions that a flatten has given up, and that no problem names while it is the last command of its scope.
-fn rests<'a>(record: &'a Record, flatten: &'a Command) -> Vec<Finding<'a>> {
+fn residual_positions<'a>(record: &'a Record, flatten: &'a Command) -> Vec<Finding<'a>> {
     let Some(completion) = &flatten.completion else { return Vec::new() };
     let next =
         record.commands.iter().find(|next| next.scope == flatten.scope && next.sent_ms > flatten.sent_ms);
     let end_ms = next.map_or(record.end_ms, |next| next.sent_ms).min(record.taken_back_ms(flatten));
 
     let mut findings = Vec::new();
-    for (strategy, symbol) in
-        record.symbols.iter().filter(|(_, symbol)| completion.rests.contains_key(*symbol))
-    {
+    for (strategy, symbol) in &record.symbols {
+        if !completion.rests.contains_key(symbol) {
+            continue;
+        }
         for status in record.statuses_in(completion.at_ms + NOTICE_MS..end_ms) {
             let is_open = record.position(strategy, status.answered_ms).abs() > record.dust;
             let is_named = status

@@ -3,6 +3,7 @@
 use super::record::{Act, Answer, Command, Completion, Record};
 use super::{Finding, Harm};
 
+/// Finds the orders and positions that were open at the exchange when a success was reported.
 pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
     let mut findings = Vec::new();
 
@@ -24,6 +25,7 @@ pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
     findings
 }
 
+/// Finds the orders in the scope of a command that were open at the exchange at `at_ms`.
 fn open_orders<'a>(
     record: &'a Record,
     command: &'a Command,
