@@ -1,10 +1,12 @@
-//! Founds a group from a first state instead of an empty log: that of a backup, or one with the first admins.
+//! Initialises a cluster from a first state instead of an empty log: that of a backup, or one with the first
+//! admins.
 //!
-//! The state becomes a snapshot whose membership is the new group. This node installs it as if a leader had sent it, and is then
-//! elected by the other founders, which are empty and receive the snapshot from it. So no node ever has a part of that state.
+//! The state becomes a snapshot whose membership is the new group. This node installs it as if a leader had
+//! sent it, and is then elected by the other initial members (the *founders*), which are empty and receive
+//! the snapshot from it. So no node ever has a part of that state.
 //!
-//! Before the snapshot is installed, an error or a crash leaves a node without data, and the operator can repeat the command.
-//! After that, the node founds the group by itself.
+//! Before the snapshot is installed, an error or a crash leaves a node without data, and the operator can
+//! repeat the command. After that, the node completes the initialisation by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,8 +25,8 @@ use crate::limits::RESTORE_ELECTION_WAIT;
 use crate::storage::machine::encode_meta;
 use crate::types::{Contact, Member, SnapshotMeta, StoredMembership, Vote, raft_id};
 
-/// The snapshot until Raft has copied it to its own files. A start removes files with this ending.
-const TEMPORARY: &str = "snap/restored.tmp";
+/// File of the snapshot until Raft has copied it to its own files. A start removes files with this ending.
+const TEMPORARY_SNAPSHOT: &str = "snap/restored.tmp";
 
 /// A node that never exists. The installed snapshot needs a leader that has sent it, and no founder may believe that it leads.
 const NOBODY: u64 = 0;
@@ -36,7 +38,8 @@ pub(super) struct FirstState {
 }
 
 impl FirstState {
-    /// Applies the actions as if the entry at its position had them.
+    /// Applies the actions as if they were in the log entry at this state's position. Fails at the first
+    /// refusal.
     pub(super) fn apply(&mut self, actions: impl IntoIterator<Item = Action>) -> Result<(), AdminError> {
         let LogId { term, index } = self.id;
         for (offset, action) in (0..).zip(actions) {
@@ -61,14 +64,18 @@ impl FirstState {
 }
 
 impl Admin {
-    /// Whether this node has log entries or a snapshot. A vote alone is no data: an interrupted founding can have left it.
+    /// Returns whether this node has log entries or a snapshot. A vote alone is no data: an interrupted
+    /// initialisation can have left it.
     pub(super) fn has_log(&self) -> bool {
         let metrics = self.raft.metrics();
         metrics.borrow_watched().last_log_index.is_some()
     }
 
-    /// Raises a first state to the founders' `level`, adds the first admins that its history does not remember, and enforces
-    /// rights. Returns the admins that were added.
+    /// Raises a first state to the founders' `level`, adds the first admins, and enforces permissions.
+    /// Returns the admins that were added.
+    ///
+    /// `remembered` has the tokens of first admins that the state's history names. They may have been
+    /// revoked, and are not added again. `None` means that the history could not be read.
     pub(super) fn admit_first_admins(
         &self,
         first: &mut FirstState,
@@ -80,6 +87,7 @@ impl Admin {
             let why = "a founder does not answer, or its version does not know access.first_admins; start or upgrade it, and repeat the command";
             return Err(AdminError::Refused(why.into()));
         }
+
         let audit = Box::new(Audit { subject: format!("feature level {level}"), ..cause.clone() });
         first.apply([Action::RaiseLevel { level, audit }])?;
 
@@ -96,6 +104,7 @@ impl Admin {
         cluster_id: [u8; 16],
         founders: &[Member],
     ) -> Result<NodeId, AdminError> {
+        // The membership of the snapshot makes every founder a voter.
         let contacts: BTreeMap<u64, Contact> =
             founders.iter().map(|founder| (founder.id.0, founder.contact())).collect();
         let voters: BTreeSet<u64> = contacts.keys().copied().collect();
@@ -104,17 +113,19 @@ impl Admin {
         let last_membership = StoredMembership::new(Some(raft_id(id)), membership);
         let meta = SnapshotMeta { last_log_id: Some(raft_id(id)), last_membership };
 
-        let encoded = encode_meta(&meta, state.level(), cluster_id);
+        let encoded_meta = encode_meta(&meta, state.level(), cluster_id);
         let disk = self.disk.clone();
-        let write = move || write(&*disk, id, &state, &encoded);
+        let write = move || write_snapshot(&*disk, id, &state, &encoded_meta);
         let written = self.in_background("write snapshot", write).await?;
         let snapshot = written.map_err(|error| AdminError::Refused(error.to_string()))?;
 
+        // openraft installs only a snapshot that a leader has sent, so it gets the vote of a made-up one.
         let vote = Vote::new_committed(id.term, NOBODY);
         let installed = self.raft.install_full_snapshot(vote, openraft::Snapshot { meta, snapshot }).await;
         installed.map_err(|_| AdminError::Unknown)?;
-        // A start removes the file, too.
-        let _ = self.disk.remove(TEMPORARY);
+
+        // A failure does not matter: the next start removes the file.
+        let _ = self.disk.remove(TEMPORARY_SNAPSHOT);
 
         self.first_leader(id.term).await
     }
@@ -123,14 +134,16 @@ impl Admin {
     async fn first_leader(&self, term: u64) -> Result<NodeId, AdminError> {
         // An error means that Raft has stopped, or that it stands for election already.
         let _ = self.raft.trigger().elect(false).await;
+
         let mut leadership = self.shared.leadership.subscribe();
-        let elected = leadership.wait_for(|seen| seen.term > term && seen.leader.is_some());
+        let elected = leadership.wait_for(|current| current.term > term && current.leader.is_some());
         match timeout(RESTORE_ELECTION_WAIT, elected).await {
-            Ok(Ok(seen)) => Ok(seen.leader.expect("it was waited for")),
+            Ok(Ok(current)) => Ok(current.leader.expect("it was waited for")),
             _ => Err(AdminError::Unknown),
         }
     }
 
+    /// Runs blocking work outside the thread of Raft, and returns its result.
     pub(super) async fn in_background<T: Send + 'static>(
         &self,
         name: &'static str,
@@ -141,12 +154,13 @@ impl Admin {
     }
 }
 
-fn write(disk: &dyn Disk, id: LogId, state: &State, meta: &[u8]) -> Result<BlockFile, store::Error> {
-    let mut writer = BlockWriter::create(disk, TEMPORARY, id)?;
+/// Writes the state to [`TEMPORARY_SNAPSHOT`], syncs the file, and opens it for reading.
+fn write_snapshot(disk: &dyn Disk, id: LogId, state: &State, meta: &[u8]) -> Result<BlockFile, store::Error> {
+    let mut writer = BlockWriter::create(disk, TEMPORARY_SNAPSHOT, id)?;
     for block in wire::encode_state(&state.image(), state.digest()) {
         writer.write_block(&block)?;
     }
     writer.end(meta)?;
     writer.sync()?;
-    BlockFile::open(disk, TEMPORARY, id)
+    BlockFile::open(disk, TEMPORARY_SNAPSHOT, id)
 }

@@ -1,8 +1,9 @@
-//! Founds the group. Every founder and every later member is adopted, which gives it the cluster id, before anything is
-//! replicated to it.
+//! Initialises the cluster. Every initial member (a *founder*) and every later member is *adopted*, which
+//! gives it the cluster id, before anything is replicated to it.
 //!
-//! A node founds the group on `tenure init`, or is adopted when another node founds it. If a founder cannot be reached or belongs
-//! to another cluster, the operator gets the reason, and can repeat the command: it continues with the same cluster id.
+//! A node initialises the cluster on `tenure init`, or is adopted when another node does. If a founder cannot
+//! be reached or belongs to another cluster, the operator gets the reason, and can repeat the command: it
+//! continues with the same cluster id.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,22 +34,26 @@ impl Admin {
         tokens_above: Option<Token>,
     ) -> Result<(), AdminError> {
         if self.shared.options.first_admins.is_empty() {
-            return self.init_open(founders, tokens_above).await;
+            return self.init_without_admins(founders, tokens_above).await;
         }
 
         // A task of its own keeps the lock to the end, also if the operator interrupts the command and repeats it.
-        let (result, done) = oneshot::channel();
+        let (sender, result) = oneshot::channel();
         let admin = self.clone();
         let founders = founders.to_vec();
         self.shared.environment.task("init", async move {
             let _founding = admin.founding.lock().await;
-            let _ = result.send(admin.init_closed(&founders, tokens_above).await);
+            let _ = sender.send(admin.init_with_admins(&founders, tokens_above).await);
         });
-        done.await.unwrap_or(Err(AdminError::Unknown))
+        result.await.unwrap_or(Err(AdminError::Unknown))
     }
 
-    /// Founds the group from a first state that has the first admins and enforces rights.
-    async fn init_closed(&self, founders: &[Member], tokens_above: Option<Token>) -> Result<(), AdminError> {
+    /// Initialises the cluster from a first state that has the first admins and enforces permissions.
+    async fn init_with_admins(
+        &self,
+        founders: &[Member],
+        tokens_above: Option<Token>,
+    ) -> Result<(), AdminError> {
         self.check_new(self.has_log(), founders)?;
 
         // The first states of two nodes would differ in their times, at the same log position.
@@ -56,40 +61,52 @@ impl Admin {
             return Err(AdminError::Refused("with access.first_admins only node 1 can run init".into()));
         }
 
-        let begin = tokens_above.map(|token| self.epoch_above(token)).transpose()?;
+        let begin_epoch = tokens_above.map(|token| self.epoch_above(token)).transpose()?;
         let cluster_id = self.founding_id(None)?;
         self.adopt_founders(cluster_id, founders).await?;
 
+        // No membership entry is applied for a snapshot, so the members are recorded in the state here.
         let mut first = FirstState { state: State::default(), id: FIRST_POSITION };
         let voters = founders.iter().map(|founder| founder.id).collect();
         first.apply([Action::Members { voters, learners: Vec::new() }])?;
 
         let level = self.level_of(founders).await;
         let cause = self.audit_of_init(String::new(), "the cluster was founded");
-        self.admit_first_admins(&mut first, level, Some(&BTreeSet::new()), &cause)?;
-        first.apply(begin)?;
+        let known_tokens = BTreeSet::new();
+        self.admit_first_admins(&mut first, level, Some(&known_tokens), &cause)?;
+        first.apply(begin_epoch)?;
 
         self.found_with(first, cluster_id, founders).await.map(drop)
     }
 
-    /// Founds the group from an empty log.
-    async fn init_open(&self, founders: &[Member], tokens_above: Option<Token>) -> Result<(), AdminError> {
+    /// Initialises the cluster from an empty log. It does not enforce permissions at first.
+    async fn init_without_admins(
+        &self,
+        founders: &[Member],
+        tokens_above: Option<Token>,
+    ) -> Result<(), AdminError> {
         let refuse = |why: String| Err(AdminError::Refused(why));
-        self.check_new(self.raft.is_initialized().await.unwrap_or(true), founders)?;
-        let begin = tokens_above.map(|token| self.epoch_above(token)).transpose()?;
+        let has_data = self.raft.is_initialized().await.unwrap_or(true);
+        self.check_new(has_data, founders)?;
+        let begin_epoch = tokens_above.map(|token| self.epoch_above(token)).transpose()?;
+
+        // A node answers other requests of its peers, such as for its feature level, only once it is adopted.
         self.adopt_founders(self.founding_id(None)?, founders).await?;
-        if let Some(begin) = &begin
-            && self.level_of(founders).await < wire::required_level(begin)
+        if let Some(begin_epoch) = &begin_epoch
+            && self.level_of(founders).await < wire::required_level(begin_epoch)
         {
             return refuse("a founder runs a version that cannot begin with greater tokens".into());
         }
+
+        // From here on the cluster exists, and the command cannot be repeated.
         let members: BTreeMap<u64, Contact> =
             founders.iter().map(|founder| (founder.id.0, founder.contact())).collect();
         let initialized = self.raft.initialize(members).await;
         initialized.map_err(|error| AdminError::Refused(error.to_string()))?;
         self.raise_founded(founders).await;
-        let Some(begin) = begin else { return Ok(()) };
-        match self.record(begin).await {
+
+        let Some(begin_epoch) = begin_epoch else { return Ok(()) };
+        match self.record(begin_epoch).await {
             Ok(Answer::Changed(true)) => Ok(()),
             outcome => refuse(format!(
                 "the cluster was founded, but its tokens may not be greater ({outcome:?}): stop the nodes, empty their data \
@@ -98,7 +115,7 @@ impl Admin {
         }
     }
 
-    /// Refuses to found a second cluster.
+    /// Refuses to initialise a second cluster.
     fn check_new(&self, has_data: bool, founders: &[Member]) -> Result<(), AdminError> {
         let refuse = |why: String| Err(AdminError::Refused(why));
         if has_data {
@@ -116,7 +133,7 @@ impl Admin {
         self.check_founders(founders)
     }
 
-    /// Refuses to be a founder beside a node with other first admins.
+    /// Refuses to be adopted by a node whose config file has other first admins than this node's.
     pub(crate) fn check_first_admins(&self, theirs: &[u8], sender: u64) -> Result<(), Status> {
         if theirs == self.shared.options.first_admins.encode() {
             return Ok(());
@@ -153,10 +170,12 @@ impl Admin {
         cluster_id: [u8; 16],
         founders: &[Member],
     ) -> Result<(), AdminError> {
-        let me = self.shared.node;
-        let route = |to: NodeId| peer::Route { cluster_id: cluster_id.to_vec().into(), from: me.0, to: to.0 };
-        self.adopt(&route(me)).map_err(|status| AdminError::Refused(status.message().into()))?;
-        for founder in founders.iter().filter(|founder| founder.id != me) {
+        let own_id = self.shared.node;
+        let route =
+            |to: NodeId| peer::Route { cluster_id: cluster_id.to_vec().into(), from: own_id.0, to: to.0 };
+        self.adopt(&route(own_id)).map_err(|status| AdminError::Refused(status.message().into()))?;
+
+        for founder in founders.iter().filter(|founder| founder.id != own_id) {
             let first_admins = Some(self.shared.options.first_admins.encode().into());
             let request = peer::AdoptRequest { route: Some(route(founder.id)), first_admins };
             let adopted = self.adopt_peer(&founder.peer, founder.id, request).await;
@@ -185,22 +204,27 @@ impl Admin {
         Audit { wall_ms, actor, action: "init".into(), subject, reason: reason.into() }
     }
 
-    /// Returns the id of an interrupted founding, because the founders adopted so far already know it. Otherwise returns
-    /// the wanted id, or a new one.
+    /// Returns the cluster id of an interrupted initialisation, because the founders adopted so far already
+    /// know it. Otherwise returns the `wanted` id, or a random one.
     pub(super) fn founding_id(&self, wanted: Option<[u8; 16]>) -> Result<[u8; 16], AdminError> {
         if let Some(cluster_id) = self.shared.cluster_id.get() {
             return Ok(*cluster_id);
         }
-        let found = Identity::open(&*self.disk).map_err(|error| AdminError::Refused(error.to_string()))?;
-        let new = || wanted.unwrap_or_else(|| self.draw_id());
-        Ok(found.map_or_else(new, |identity| identity.cluster_id))
+
+        // An attempt that failed at its last sync has left an identity on disk, but none in memory.
+        let stored = Identity::open(&*self.disk).map_err(|error| AdminError::Refused(error.to_string()))?;
+        match stored {
+            Some(identity) => Ok(identity.cluster_id),
+            None => Ok(wanted.unwrap_or_else(|| self.random_id())),
+        }
     }
 
-    fn draw_id(&self) -> [u8; 16] {
+    fn random_id(&self) -> [u8; 16] {
         let half = || u128::from(self.shared.environment.random.u64());
         (half() << 64 | half()).to_be_bytes()
     }
 
+    /// Asks a node to join the cluster in the request. An error is a text for the operator.
     pub(super) async fn adopt_peer(
         &self,
         address: &str,
@@ -209,6 +233,7 @@ impl Admin {
     ) -> Result<(), String> {
         let client = self.shared.channels.client(node, address, ConnectionPurpose::Commands);
         let mut client = client.map_err(|error| error.to_string())?;
+
         let adopted = timeout(LEADER_WAIT, client.adopt(request)).await;
         match adopted {
             Ok(Ok(_)) => Ok(()),
@@ -231,12 +256,15 @@ impl Admin {
         let Ok(cluster_id) = <[u8; 16]>::try_from(&route.cluster_id[..]) else {
             return Err(Status::invalid_argument("the cluster id must have 16 bytes"));
         };
+
+        // The same request may come again, because the operator repeats an interrupted command.
         match self.shared.cluster_id.get() {
             Some(present) if *present == cluster_id => return Ok(()),
             Some(_) => return refuse(format!("node {node} belongs to another cluster")),
             None => {}
         }
-        let identity = Identity { node_id: node.0, cluster_id, incarnation: self.draw_id() };
+
+        let identity = Identity { node_id: node.0, cluster_id, incarnation: self.random_id() };
         identity.create(&*self.disk).map_err(|error| Status::internal(error.to_string()))?;
         self.shared.cluster_id.get_or_init(|| cluster_id);
         Ok(())

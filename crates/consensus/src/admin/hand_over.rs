@@ -31,8 +31,10 @@ struct FailedHandOver {
 struct Candidates {
     /// The likeliest successor first.
     unasked: VecDeque<Member>,
-    /// Those that cannot trade every account, by the number that they lack, and then in the order of asking.
+    /// Followers that cannot trade every account. The key is the number of accounts that one cannot trade,
+    /// and then the order in which they were asked.
     limited: BTreeMap<(usize, usize), Member>,
+    /// The reason why each follower so far did not take over, for the operator.
     refusals: Vec<String>,
 }
 
@@ -40,18 +42,21 @@ impl Admin {
     /// Drains this node: it hands leadership over and stands for no election.
     pub(super) async fn drain(&self, audit: &Audit) -> Result<NodeId, AdminError> {
         if self.leads() {
-            let handed_over = match self.hears_majority() {
-                true => self.hand_over(None, Some(audit)).await,
-                false => Err(AdminError::NoQuorum),
-            };
-            handed_over.map_err(|error| match error {
-                // No node took over, because the quorum was lost meanwhile.
-                AdminError::Refused(_) if !self.hears_majority() => AdminError::NoQuorum,
-                error => error,
-            })?;
+            if !self.hears_majority() {
+                return Err(AdminError::NoQuorum);
+            }
+
+            // The hand-over also writes the audit record.
+            match self.hand_over(None, Some(audit)).await {
+                Ok(_) => {}
+                // No node took over, because the quorum was lost during the attempt.
+                Err(AdminError::Refused(_)) if !self.hears_majority() => return Err(AdminError::NoQuorum),
+                Err(error) => return Err(error),
+            }
         } else {
             self.record(Action::Audit(Box::new(audit.clone()))).await?;
         }
+
         self.shared.set_draining(true);
         Ok(self.shared.node)
     }
@@ -59,11 +64,13 @@ impl Admin {
     /// Drains this node without a quorum: it stands for no election and trades no more. The audit record follows later.
     pub(super) fn drain_alone(&self, audit: &Audit, stop: TradingStop) {
         self.shared.set_draining(true);
+
         let record = Action::Audit(Box::new(audit.clone()));
         let admin = self.clone();
         self.shared.environment.task("drain alone", async move {
             propose_until_logged(&admin.router, || admin.naming.name(&admin.shared, record.clone())).await;
-            // It may still lead, or lead again.
+
+            // This node may still lead, or lead again. Trading stays stopped here until it has handed over.
             admin.hand_over_while_drained().await;
             drop(stop);
         });
@@ -73,34 +80,35 @@ impl Admin {
     /// its vote, and can never get it. As the leader this node replicates its log, and hands over at once.
     pub(crate) async fn pass_on_longer_log(self) {
         let mut leadership = self.shared.leadership.subscribe();
-        let mut has_stood = false;
+        let mut is_candidate = false;
         loop {
-            let elected = async { drop(leadership.wait_for(|seen| seen.clock_runs).await) };
+            let elected = async { drop(leadership.wait_for(|current| current.clock_runs).await) };
             tokio::select! {
                 () = self.shared.shorter_candidate.notified() => {
                     if self.shared.is_draining() && !self.shared.out_of_service() {
                         // With a pre-vote: nothing happens while this node or a majority hears a leader.
-                        has_stood = self.raft.trigger().elect(true).await.is_ok();
+                        is_candidate = self.raft.trigger().elect(true).await.is_ok();
                     }
                 }
-                () = elected, if has_stood => {
-                    has_stood = false;
+                () = elected, if is_candidate => {
+                    is_candidate = false;
                     self.hand_over_while_drained().await;
                 }
             }
         }
     }
 
+    /// Retries the hand-over until this node no longer leads, or its drain has ended.
     async fn hand_over_while_drained(&self) {
         while self.leads() && self.shared.is_draining() && self.hand_over(None, None).await.is_err() {
             sleep(RETRY_PAUSE).await;
         }
     }
 
-    /// Whether a majority of the voters, with this leader, has answered it lately.
+    /// Returns whether a majority of the voters, counting this leader, has answered within an election
+    /// timeout.
     fn hears_majority(&self) -> bool {
-        let voters: Vec<NodeId> =
-            self.members().into_iter().filter(|member| member.voter).map(|member| member.id).collect();
+        let voters = self.voters();
         let heard = voters.iter().filter(|id| **id == self.shared.node || !self.is_silent(**id)).count();
         heard > voters.len() / 2
     }
@@ -115,20 +123,24 @@ impl Admin {
         Ok(self.shared.node)
     }
 
-    /// Hands leadership to `to`, or to the first follower that takes it, the likeliest first. If none does, this node
-    /// can lead on.
+    /// Hands leadership to `to`, or to the first follower that takes it, the likeliest first. Returns the new
+    /// leader. After a failure the group can still commit: this node continues to lead, or there is a new
+    /// election.
     pub(crate) async fn hand_over(
         &self,
         to: Option<NodeId>,
         audit: Option<&Audit>,
     ) -> Result<NodeId, AdminError> {
-        let led = self.shared.leadership.borrow().term;
+        let own_term = self.shared.leadership.borrow().term;
         let FailedHandOver { offered, why } = match self.offer(to, audit).await? {
             Ok(leader) => return Ok(leader),
-            Err(unaccepted) => unaccepted,
+            Err(failure) => failure,
         };
+
+        // After an offer this node proposes no more entries, so its term must end. If the election then
+        // brings a leader that the caller accepts, the hand-over has succeeded after all.
         if let Some(target) = offered
-            && let Some(leader) = self.step_down(led, target).await
+            && let Some(leader) = self.step_down(own_term, target).await
             && to.is_none_or(|to| to == leader)
         {
             return Ok(leader);
@@ -155,20 +167,24 @@ impl Admin {
     /// cooldown, so that faults that come and go do not pass it around.
     pub(crate) fn may_resign(&self) -> bool {
         let Some(tenure) = self.shared.state.read().tenure().cloned() else { return false };
+
+        // Until its own tenure is applied, a new leader still finds that of its predecessor.
         let leads = self.shared.as_leader.clock.stamp().is_some_and(|stamp| stamp.term == tenure.term);
 
-        let led = Duration::from_millis(self.shared.environment.clock.wall_ms().abs_diff(tenure.wall_ms));
-        leads && (tenure.cause != Cause::Transfer || led >= HAND_OVER_COOLDOWN)
+        let led_for = Duration::from_millis(self.shared.environment.clock.wall_ms().abs_diff(tenure.wall_ms));
+        leads && (tenure.cause != Cause::Transfer || led_for >= HAND_OVER_COOLDOWN)
     }
 
-    /// Hands leadership over from a node that is about to stop. If nobody takes over, this node is not made able to
-    /// lead on.
+    /// Hands leadership over from a node that is about to stop. Unlike [`Self::hand_over`], it starts no
+    /// election if no follower takes over.
     pub(crate) async fn hand_over_for_stop(&self, audit: &Audit) -> Result<NodeId, AdminError> {
-        self.offer(None, Some(audit)).await?.map_err(|unaccepted| AdminError::Refused(unaccepted.why))
+        self.offer(None, Some(audit)).await?.map_err(|failure| AdminError::Refused(failure.why))
     }
 
-    /// Offers leadership to one follower after the other. Before the first offer the audit is recorded, and the orders in flight
-    /// get their answers.
+    /// Offers leadership to one follower after the other, and returns the new leader. Before the first offer
+    /// the audit is recorded, and the orders in flight get their answers.
+    ///
+    /// The inner error means that no follower took over. The outer one ends the hand-over for another reason.
     async fn offer(
         &self,
         to: Option<NodeId>,
@@ -178,16 +194,20 @@ impl Admin {
         if to == Some(me) {
             return Ok(Ok(me));
         }
+
         let mut candidates = Candidates { unasked: self.successors(to)?.into(), ..Candidates::default() };
         let mut offered = None;
-        let mut hold = None;
+        let mut order_hold = None;
         while let Some(Member { id: target, name, .. }) = self.next_candidate(&mut candidates).await {
             if let Some(audit) = audit.take() {
-                hold.get_or_insert_with(|| self.shared.as_leader.order_hold.hold_all());
+                // New orders are held back until this function returns.
+                order_hold.get_or_insert_with(|| self.shared.as_leader.order_hold.hold_all());
+
                 // Once this entry is committed, the controller has every order that was proposed before the hold.
                 self.record(Action::Audit(Box::new(audit.clone()))).await?;
                 let _ = timeout(HAND_OVER_ANSWER_WAIT, self.shared.as_leader.orders.all_answered()).await;
             }
+
             offered = Some(target);
             match self.hand_over_to(target).await {
                 Some(leader) if to.is_none_or(|to| to == leader) => return Ok(Ok(leader)),
@@ -206,14 +226,18 @@ impl Admin {
 
     /// Returns the other voters, the likeliest successor first, or only `to` if it is one of them.
     fn successors(&self, to: Option<NodeId>) -> Result<Vec<Member>, AdminError> {
-        let is_meant = |member: &Member| {
+        let is_eligible = |member: &Member| {
             member.voter && member.id != self.shared.node && to.is_none_or(|to| to == member.id)
         };
-        let mut targets: Vec<Member> = self.members().into_iter().filter(is_meant).collect();
-        if let Some(to) = to.filter(|_| targets.is_empty()) {
+        let mut targets: Vec<Member> = self.members().into_iter().filter(is_eligible).collect();
+        if let Some(to) = to
+            && targets.is_empty()
+        {
             return Err(AdminError::NotFound(to));
         }
-        targets.sort_by_key(|it| (self.is_silent(it.id), self.lag(it.id).unwrap_or(u64::MAX)));
+
+        // Followers that answer come first, and among them the one with most of the log.
+        targets.sort_by_key(|member| (self.is_silent(member.id), self.lag(member.id).unwrap_or(u64::MAX)));
         Ok(targets)
     }
 
@@ -244,33 +268,38 @@ impl Admin {
         Ok(self.untradable(&readiness.access).len())
     }
 
-    /// Returns the node that took over from this one; `None` if `target` refused or gave no answer in time.
+    /// Offers leadership to `target`. Returns the node that took over, which can be another one; `None` if
+    /// `target` refused or gave no answer in time.
     async fn hand_over_to(&self, target: NodeId) -> Option<NodeId> {
         let me = self.shared.node;
         let mut leadership = self.shared.leadership.subscribe();
+
+        // A refusal of an earlier offer must not end this one.
         self.shared.as_leader.transfer_refused.send_replace(None);
         let mut refused = self.shared.as_leader.transfer_refused.subscribe();
         self.raft.trigger().transfer_leader(target.0).await.ok()?;
-        let new = leadership.wait_for(|seen| seen.leader.is_some_and(|leader| leader != me));
+
+        let taken_over = leadership.wait_for(|current| current.leader.is_some_and(|leader| leader != me));
         tokio::select! {
             biased;
-            seen = timeout(TRANSFER_TIMEOUT, new) => seen.ok()?.ok()?.leader,
+            current = timeout(TRANSFER_TIMEOUT, taken_over) => current.ok()?.ok()?.leader,
             _ = refused.wait_for(|refused| *refused == Some(target)) => None,
         }
     }
 
-    /// Ends the term that this node `led`, after `target` did not take the offered leadership. Returns the other node
-    /// that leads then, if one does. That may also be one that took over late, whose term goes on.
-    async fn step_down(&self, led: u64, target: NodeId) -> Option<NodeId> {
+    /// Ends `own_term`, in which this node led, after `target` did not take the offered leadership. Returns
+    /// the other node that leads then, if one does. That may also be one that took over late, whose term goes
+    /// on.
+    async fn step_down(&self, own_term: u64, target: NodeId) -> Option<NodeId> {
         let me = self.shared.node;
-        if self.shared.leadership.borrow().term == led {
+        if self.shared.leadership.borrow().term == own_term {
             // This starts the election timer, by which openraft ends a hand-over that has expired.
             tracing::warn!(successor = %target, "nobody took the offered leadership: the group elects anew");
-            self.shared.signs.suspect(led);
+            self.shared.signs.suspect(own_term);
         }
 
         let mut leadership = self.shared.leadership.subscribe();
-        let elected = leadership.wait_for(|seen| seen.term > led && seen.leader.is_some());
+        let elected = leadership.wait_for(|current| current.term > own_term && current.leader.is_some());
         timeout(LEADER_WAIT, elected).await.ok()?.ok()?.leader.filter(|leader| *leader != me)
     }
 }

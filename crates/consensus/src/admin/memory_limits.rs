@@ -11,30 +11,36 @@ use crate::limits::SURVEY_INTERVAL;
 use crate::types::Member;
 
 impl Admin {
-    /// Runs for the life of the node. A voter that is down reports no limit, and the state must not outgrow it before it returns.
+    /// Keeps the limits of the other members on disk, for the life of the node. A voter that is down reports
+    /// no limit, and the state must not outgrow it before it returns.
     pub(crate) async fn remember_memory_limits(self) {
-        let (environment, memory) = (&self.shared.environment, &self.shared.memory);
+        let environment = &self.shared.environment;
+        let memory = &self.shared.memory;
 
+        // A file that is missing or cannot be read counts as empty.
         let disk = self.disk.clone();
         let read = environment.blocking("read memory limits", move || Note::MemoryLimits.read(&*disk));
-        let mut noted = read.await.and_then(Result::ok).flatten().unwrap_or_default();
+        let mut stored_text = read.await.and_then(Result::ok).flatten().unwrap_or_default();
 
-        let known = memory.limits();
-        let recalled = noted.lines().filter_map(parse_line).filter(|(node, _)| !known.contains_key(node));
-        memory.update(&self.voters(), recalled);
+        // A limit that a member has reported since the start is newer than the stored one.
+        let reported = memory.limits();
+        let stored_limits =
+            stored_text.lines().filter_map(parse_line).filter(|(node, _)| !reported.contains_key(node));
+        memory.update(&self.voters(), stored_limits);
 
         loop {
             sleep(SURVEY_INTERVAL).await;
             let text = self.limits_as_text();
-            if text == noted {
+            if text == stored_text {
                 continue;
             }
 
-            let (disk, copy) = (self.disk.clone(), text.clone());
+            let disk = self.disk.clone();
+            let copy = text.clone();
             let write = move || Note::MemoryLimits.write(&*disk, &copy);
             match environment.blocking("note memory limits", write).await {
                 Some(Err(error)) => tracing::debug!(%error, "the memory limits are not noted yet"),
-                _ => noted = text,
+                _ => stored_text = text,
             }
         }
     }
@@ -52,13 +58,16 @@ impl Admin {
 
     /// Refuses a learner whose promotion would lower the capacity to the size of the state, and so stop new data.
     pub(super) async fn check_memory_of(&self, learner: &Member) -> Result<(), AdminError> {
-        let Some(limit) = self.ask_readiness(learner).await.and_then(|it| it.memory_limit_bytes) else {
+        let Some(limit) = self.ask_readiness(learner).await.and_then(|answer| answer.memory_limit_bytes)
+        else {
             return Ok(());
         };
 
         let present = self.shared.memory.status(&self.shared.state.read());
         let capacity = capacity_of(limit);
-        if capacity > present.state_bytes || capacity >= present.capacity_bytes {
+        let holds_state = capacity > present.state_bytes;
+        let lowers_capacity = capacity < present.capacity_bytes;
+        if holds_state || !lowers_capacity {
             return Ok(());
         }
 

@@ -1,10 +1,11 @@
-//! Changes of the group by operators: founding, members, leadership, draining. Changes of members and of leadership are
-//! made at the leader, a drain at the node itself, and the founding at one of the founders.
+//! Changes of the group by operators: initialisation, members, leadership, draining. Changes of members and
+//! of leadership are made at the leader, a drain at the node itself, and the initialisation at one of the
+//! initial members.
 //!
 //! A new member is a learner: it receives the log, but has no vote until it is promoted to a voter.
 //!
-//! Without a leader a change is tried for 3 s. After that, or if it is refused, the operator gets the reason. If the outcome is
-//! unknown, the operator must check it.
+//! Without a leader a change is tried for 3 s. After that, or if it is refused, the operator gets the reason.
+//! If the outcome is unknown, the operator must check it.
 
 mod first_state;
 mod founding;
@@ -86,32 +87,36 @@ pub(crate) struct Admin {
 
 // Members.
 impl Admin {
-    /// Runs the leader's periodic work for its members.
+    /// Runs the periodic work on the membership, for the life of the node. A follower only drops outdated
+    /// address overrides.
     pub(crate) async fn tend_members(self) {
-        let mut unfinished = None;
+        let mut joint_change = None;
         loop {
             sleep(LEADER_WAIT / 6).await;
             self.settle_moved().await;
             if self.leads() {
                 self.adopt_learners().await;
-                unfinished = self.finish_change(unfinished).await;
+                joint_change = self.finish_change(joint_change).await;
             }
         }
     }
 
-    /// Adopts learners to which nothing was ever replicated. Never voters: one that comes back empty has forgotten its
-    /// votes, and cannot rejoin under the same id.
+    /// Gives the cluster id to learners to which nothing was ever replicated. Never to voters: one that comes
+    /// back empty has forgotten its votes, and cannot rejoin under the same id.
     async fn adopt_learners(&self) {
-        let waiting: Vec<(u64, String)> = {
-            let metrics = self.raft.metrics();
-            let seen = metrics.borrow_watched();
-            let Some(replication) = &seen.replication else { return };
-            let membership = seen.membership_config.membership();
-            let fresh = |id: &u64| replication.get(id).is_none_or(|matching| matching.is_none());
-            let learners = membership.non_write_voter_ids().filter(fresh);
+        // The block releases the lock of the metrics before any request is sent: it holds up the core of
+        // Raft.
+        let new_learners: Vec<(u64, String)> = {
+            let receiver = self.raft.metrics();
+            let metrics = receiver.borrow_watched();
+            let Some(replication) = &metrics.replication else { return };
+            let membership = metrics.membership_config.membership();
+            let has_no_entries = |id: &u64| replication.get(id).is_none_or(|matching| matching.is_none());
+            let learners = membership.non_write_voter_ids().filter(has_no_entries);
             learners.filter_map(|id| Some((id, membership.get_node(&id)?.peer.clone()))).collect()
         };
-        for (id, address) in waiting {
+
+        for (id, address) in new_learners {
             let request = peer::AdoptRequest { route: Some(self.shared.route(id)), first_admins: None };
             if let Err(why) = self.adopt_peer(&address, NodeId(id), request).await {
                 tracing::info!(learner = id, why, "the new member cannot join yet");
@@ -119,18 +124,25 @@ impl Admin {
         }
     }
 
-    /// Finishes a change of voters whose leader is gone, because the operator might never repeat it. A leader before
-    /// 0.5.0 makes it in two steps, and between them everything needs both majorities.
+    /// Finishes a change of voters whose leader is gone, because the operator might never repeat it. A leader
+    /// before 0.5.0 makes it in two steps, and between them everything needs both majorities (joint
+    /// consensus).
+    ///
+    /// Returns the log id of the joint membership, if there is one. The caller passes it to the next call as
+    /// `seen_before`.
     async fn finish_change(&self, seen_before: Option<LogId>) -> Option<LogId> {
         let membership = self.shared.membership.read().clone();
+
+        // A joint membership lists the old voters first and the new ones last.
         let [_, .., voters] = &membership.membership().get_joint_config()[..] else { return None };
         let unfinished = *membership.log_id();
-        // A living leader has mostly finished its own change before the second check. If not, openraft refuses a second
-        // change.
+
+        // A live leader has usually finished its own change before the second check. If not, openraft refuses
+        // a second change.
         if seen_before == unfinished {
             tracing::info!(?voters, "finishing a change of voters that seems to be incomplete");
             let change = ChangeMembers::ReplaceAllVoters(voters.clone());
-            if let Err(error) = self.wrote(self.raft.change_membership(change, false)).await {
+            if let Err(error) = self.await_commit(self.raft.change_membership(change, false)).await {
                 tracing::info!(%error, "the change of voters is not finished yet");
             }
         }
@@ -143,9 +155,13 @@ impl Admin {
     /// Makes a change. Without a quorum this node can still be drained, and then it also trades no more.
     pub(crate) async fn change(&self, change: Change, audit: Audit) -> Result<NodeId, AdminError> {
         let attempt = self.change_with_quorum(&change, &audit);
-        if !matches!(change, Change::Drain { node, undo: false } if node == self.shared.node) {
+        let drains_this_node =
+            matches!(change, Change::Drain { node, undo: false } if node == self.shared.node);
+        if !drains_this_node {
             return attempt.await;
         }
+
+        // `stop` is set if the attempt was slow, so that trading at this node has stopped already.
         let (result, stop) = TradingStop::unless_done(&self.shared, attempt).await;
         if let Err(AdminError::NoQuorum | AdminError::Unknown) = result {
             self.drain_alone(&audit, stop.unwrap_or_else(|| TradingStop::new(self.shared.clone())));
@@ -157,15 +173,17 @@ impl Admin {
     async fn change_with_quorum(&self, change: &Change, audit: &Audit) -> Result<NodeId, AdminError> {
         let deadline = tokio::time::Instant::now() + LEADER_WAIT;
         loop {
-            let at = match change {
+            let executor = match change {
                 Change::Drain { node, .. } => Some(*node),
                 _ => self.shared.leadership.borrow().leader,
             };
-            let result = match at {
+            let result = match executor {
                 Some(node) if node == self.shared.node => self.execute(change, audit).await,
-                Some(node) => self.ask(node, change, audit).await,
+                Some(node) => self.forward(node, change, audit).await,
                 None => Err(AdminError::NoQuorum),
             };
+
+            // Only `NoQuorum` is retried: after an unknown outcome the change may have been made.
             match result {
                 Err(AdminError::NoQuorum) if tokio::time::Instant::now() < deadline => {
                     sleep(RETRY_PAUSE).await
@@ -175,7 +193,8 @@ impl Admin {
         }
     }
 
-    async fn ask(&self, node: NodeId, change: &Change, audit: &Audit) -> Result<NodeId, AdminError> {
+    /// Sends the change to another node, and translates the status codes of [`Self::serve`] back into errors.
+    async fn forward(&self, node: NodeId, change: &Change, audit: &Audit) -> Result<NodeId, AdminError> {
         let address = self.shared.peer_address(node).ok_or(AdminError::NotFound(node))?;
         let client = self.shared.channels.client(node, &address, ConnectionPurpose::Commands);
         let mut client = client.map_err(|error| AdminError::Refused(error.to_string()))?;
@@ -184,6 +203,7 @@ impl Admin {
             request: Some(encode(change)),
             audit: Some(audit.into()),
         };
+
         match timeout(TRANSFER_TIMEOUT * 5, client.administer(request)).await {
             Ok(Ok(response)) => Ok(NodeId(response.into_inner().node)),
             Ok(Err(status)) => Err(match status.code() {
@@ -208,6 +228,7 @@ impl Admin {
         let change = decode(request.request.ok_or_else(|| missing("change"))?)?;
         let audit = request.audit.ok_or_else(|| missing("audit"))?;
         let audit = Audit::from(audit);
+
         match self.execute(&change, &audit).await {
             Ok(node) => Ok(peer::AdministerResponse { node: node.0 }),
             Err(error) => {
@@ -235,19 +256,25 @@ impl Admin {
     }
 
     async fn add_learner(&self, contact: &Contact, audit: &Audit) -> Result<NodeId, AdminError> {
-        let taken = self.members().into_iter().find(|member| member.peer == contact.peer);
-        if let Some(member) = taken {
+        let same_address = self.members().into_iter().find(|member| member.peer == contact.peer);
+        if let Some(member) = same_address {
             return Err(AdminError::Refused(format!(
                 "node {} already has the peer address {}",
                 member.id, member.peer
             )));
         }
+
+        // The log assigns the id, so that no id is ever used twice.
         let node = match self.record(Action::ReserveNode { audit: Box::new(audit.clone()) }).await? {
             Answer::Node(node) => node,
             answer => return Err(AdminError::Refused(format!("no id was reserved: {answer:?}"))),
         };
         let name = if contact.name.is_empty() { format!("node{node}") } else { contact.name.clone() };
-        self.wrote(self.raft.add_learner(node.0, Contact { name, ..contact.clone() }, false)).await?;
+        let named = Contact { name, ..contact.clone() };
+
+        // The operator can start the node only with this id, so do not wait until it has caught up.
+        let wait_for_catch_up = false;
+        self.await_commit(self.raft.add_learner(node.0, named, wait_for_catch_up)).await?;
         Ok(node)
     }
 
@@ -258,6 +285,7 @@ impl Admin {
             return Ok(node);
         }
 
+        // A voter counts for the majority at once, so one that lags far behind could delay commits.
         let lag = self.lag(node);
         if lag.is_none_or(|lag| lag > PROMOTE_LAG_MAX) {
             let behind = lag.map_or("has received nothing yet".into(), |lag| format!("lacks {lag} entries"));
@@ -269,7 +297,8 @@ impl Admin {
         self.check_majority(|member| member.voter || member.id == node).await?;
 
         self.record(Action::Audit(Box::new(audit.clone()))).await?;
-        self.wrote(self.raft.change_membership(ChangeMembers::AddVoterIds([node.0].into()), true)).await?;
+        let change = ChangeMembers::AddVoterIds([node.0].into());
+        self.await_commit(self.raft.change_membership(change, true)).await?;
         Ok(node)
     }
 
@@ -280,20 +309,26 @@ impl Admin {
         if member.voter && voters == 1 {
             return Err(AdminError::Refused(format!("node {node} is the last voter")));
         }
+
+        // The leader does not remove itself. It hands over, and `NoQuorum` makes the caller repeat the change
+        // at the new leader.
         if node == self.shared.node {
             self.hand_over(None, None).await?;
             return Err(AdminError::NoQuorum);
         }
+
         if member.voter {
             self.check_majority(|member| member.voter && member.id != node).await?;
         }
+
         self.record(Action::Audit(Box::new(audit.clone()))).await?;
         let change = if member.voter {
             ChangeMembers::RemoveVoters([node.0].into())
         } else {
             ChangeMembers::RemoveNodes([node.0].into())
         };
-        self.wrote(self.raft.change_membership(change, false)).await?;
+        let keep_as_learner = false;
+        self.await_commit(self.raft.change_membership(change, keep_as_learner)).await?;
         Ok(node)
     }
 
@@ -303,24 +338,25 @@ impl Admin {
 
     /// Returns how many entries a follower lacks, as this leader knows; `None` if nothing is known of it.
     fn lag(&self, node: NodeId) -> Option<u64> {
-        let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        let matching = seen.replication.as_ref()?.get(&node.0)?.as_ref()?.index;
-        Some(seen.last_log_index.unwrap_or(0).saturating_sub(matching))
+        let receiver = self.raft.metrics();
+        let metrics = receiver.borrow_watched();
+        let matching = metrics.replication.as_ref()?.get(&node.0)?.as_ref()?.index;
+        Some(metrics.last_log_index.unwrap_or(0).saturating_sub(matching))
     }
 
     /// Returns whether a follower has acknowledged nothing for longer than an election timeout.
     fn is_silent(&self, node: NodeId) -> bool {
-        let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        let heard = seen.heartbeat.as_ref().and_then(|heard| heard.get(&node.0).copied().flatten());
-        heard.is_none_or(|heard| heard.elapsed() > self.shared.options.timeouts.election_max)
+        let receiver = self.raft.metrics();
+        let metrics = receiver.borrow_watched();
+        let heard_at = metrics.heartbeat.as_ref().and_then(|by_node| by_node.get(&node.0).copied().flatten());
+        heard_at.is_none_or(|at| at.elapsed() > self.shared.options.timeouts.election_max)
     }
 
     pub(crate) fn members(&self) -> Vec<Member> {
         members(&self.shared)
     }
 
+    /// Proposes one action through the leader, and returns its answer.
     async fn record(&self, action: Action) -> Result<Answer, AdminError> {
         let command = self.naming.name(&self.shared, action);
         match self.router.send(vec![command]).await.pop() {
@@ -331,7 +367,9 @@ impl Admin {
         }
     }
 
-    async fn wrote<T, E: std::fmt::Display>(
+    /// Waits for a change of the membership. If it fails after this node has lost leadership, the outcome is
+    /// unknown: the next leader may still commit the entry.
+    async fn await_commit<T, E: std::fmt::Display>(
         &self,
         write: impl Future<Output = Result<T, E>>,
     ) -> Result<(), AdminError> {
@@ -346,17 +384,22 @@ impl Admin {
 /// Returns the members of the latest membership applied here. During a change of voters it returns the voters before
 /// the change: they are still needed, and a new voter cannot be relied on yet.
 pub(crate) fn members(shared: &Shared) -> Vec<Member> {
-    let (membership, moved) = (shared.membership.read(), shared.moved.read());
+    let membership = shared.membership.read();
+    let overrides = shared.moved.read();
+
     let voters = membership.membership().get_joint_config().first();
     let is_voter = |id: &u64| voters.is_some_and(|voters| voters.contains(id));
-    let contact = |id: &u64, known: &Contact| moved.contacts.get(&NodeId(*id)).unwrap_or(known).clone();
-    membership.nodes().map(|(id, known)| contact(id, known).member(NodeId(*id), is_voter(id))).collect()
+
+    // An address that an operator has set at the stopped node replaces the one in the log.
+    let contact = |id: &u64, logged: &Contact| overrides.contacts.get(&NodeId(*id)).unwrap_or(logged).clone();
+    membership.nodes().map(|(id, logged)| contact(id, logged).member(NodeId(*id), is_voter(id))).collect()
 }
 
 fn encode(change: &Change) -> administer_request::Request {
     use administer_request::Request;
     match change {
         Change::AddLearner(contact) => {
+            // A new learner has no id yet; the receiver ignores this one.
             Request::AddLearner(peer::AddLearner { node: Some(encode_contact(0, contact)) })
         }
         Change::Promote(node) => Request::Promote(node.0),

@@ -20,28 +20,32 @@ impl Admin {
     pub(super) async fn update(&self, member: &Member, audit: &Audit) -> Result<NodeId, AdminError> {
         let Member { id, peer, .. } = member;
         let members = self.members();
-        let present = members.iter().find(|it| it.id == *id).ok_or(AdminError::NotFound(*id))?;
+        let present = members.iter().find(|other| other.id == *id).ok_or(AdminError::NotFound(*id))?;
         if present.contact() == member.contact() {
             return Ok(*id);
         }
+
         if let Some(other) = members.iter().find(|other| other.id != *id && other.peer == *peer) {
             return Err(AdminError::Refused(format!(
                 "node {} already has the peer address {peer}",
                 other.id
             )));
         }
+
+        // A wrong peer address would cut the member off from replication.
         if present.peer != *peer && self.ask_readiness(member).await.is_none() {
             return Err(AdminError::Refused(format!(
                 "node {id} does not answer at {peer}: start it there first"
             )));
         }
+
         self.record(Action::Audit(Box::new(audit.clone()))).await?;
         self.set_contacts([(id.0, member.contact())].into()).await?;
         Ok(*id)
     }
 
     async fn set_contacts(&self, contacts: BTreeMap<u64, Contact>) -> Result<(), AdminError> {
-        self.wrote(self.raft.change_membership(ChangeMembers::SetNodes(contacts), true)).await
+        self.await_commit(self.raft.change_membership(ChangeMembers::SetNodes(contacts), true)).await
     }
 
     /// Writes the addresses that an operator has set at stopped nodes to the log, if this node leads. Removes them once
@@ -51,21 +55,27 @@ impl Admin {
         if contacts.is_empty() {
             return;
         }
+
+        // The overrides correct the membership at `index`. A later one has them already, or newer addresses.
         let membership = self.shared.membership.read().clone();
-        if membership.log_id().is_some_and(|id| id.index > index) {
+        let is_outdated = membership.log_id().is_some_and(|id| id.index > index);
+        if is_outdated {
             match AddressOverrides::default().write(&*self.disk) {
                 Ok(()) => *self.shared.moved.write() = AddressOverrides::default(),
                 Err(error) => tracing::warn!(%error, "cannot remove outdated addresses"),
             }
         } else if self.leads() {
-            let is_member = |id: &NodeId| membership.get_node(&id.0).is_some();
-            let noted = contacts.into_iter().filter(|(id, _)| is_member(id)).map(|(id, it)| (id.0, it));
-            let mut contacts: BTreeMap<u64, Contact> = noted.collect();
-            // The others have stored where this node is; it has read its own address in its file.
+            let of_members = contacts.into_iter().filter(|(id, _)| membership.get_node(&id.0).is_some());
+            let mut contacts: BTreeMap<u64, Contact> =
+                of_members.map(|(id, contact)| (id.0, contact)).collect();
+
+            // Only the other nodes have an override for this one. It takes its own address from its config
+            // file.
             if let Some(known) = membership.get_node(&self.shared.node.0) {
                 let own = Contact { name: known.name.clone(), ..self.shared.contact.clone() };
                 contacts.entry(self.shared.node.0).or_insert(own);
             }
+
             if let Err(error) = self.set_contacts(contacts).await {
                 tracing::info!(%error, "the new addresses are not in the log yet");
             }

@@ -27,27 +27,32 @@ use crate::types::Member;
 pub(crate) struct Readiness {
     /// Reason why it would not lead, as in "is draining".
     pub(super) unfit: Option<String>,
-    /// Milliseconds by which its wall clock is ahead of this node's; `None`: it does not say, or answered too slowly.
+    /// Milliseconds by which its wall clock is ahead of this node's; `None`: not reported, or the answer was
+    /// too slow.
     pub(super) ahead_ms: Option<i64>,
-    /// Its wall clock, in milliseconds since 1970; `None`: it does not say.
+    /// Its wall clock, in milliseconds since 1970; `None`: not reported.
     pub(super) wall_ms: Option<i64>,
-    /// Whether its disk is below its reserve; `None`: it does not say.
+    /// Whether its disk is below its reserve; `None`: not reported.
     pub(super) is_disk_low: Option<bool>,
-    /// Memory that it may use; `None`: it does not say.
+    /// Memory that it may use; `None`: not reported.
     pub(super) memory_limit_bytes: Option<usize>,
     pub(super) access: ExchangeAccess,
     /// The time that this answer took.
     pub(super) round_trip: Duration,
+    /// Mean duration of the last syncs of its log.
     pub(super) sync_time: Duration,
-    /// The time that a commit takes if it leads; `None`: it does not say.
+    /// The time that a commit takes if it leads; `None`: not reported.
     pub(super) commit_time: Option<Duration>,
 }
 
 /// A node's answer to whether it can trade.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ExchangeAccess {
+    /// The exchanges that answered its last probe.
     pub(crate) exchanges: Vec<peer::ReachedExchange>,
+    /// The gateway accounts for which it has no working key, or the wrong kind of venue.
     pub(crate) unusable_accounts: Vec<String>,
+    /// Whether it fills `unusable_accounts`. A node before 0.5.0 does not.
     pub(crate) reports_keys: bool,
 }
 
@@ -74,19 +79,21 @@ impl Admin {
     /// Returns the term and the last index up to which another node's log is durable and the same as this leader's; 0
     /// if this node does not lead.
     pub(crate) fn matching(&self, node: NodeId) -> (u64, u64) {
-        let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
+        let receiver = self.raft.metrics();
+        let metrics = receiver.borrow_watched();
         let matching =
-            seen.replication.as_ref().and_then(|replication| replication.get(&node.0).copied()).flatten();
-        (seen.current_term, matching.map_or(0, |id| id.index))
+            metrics.replication.as_ref().and_then(|replication| replication.get(&node.0).copied()).flatten();
+        (metrics.current_term, matching.map_or(0, |id| id.index))
     }
 
     /// Returns whether this node leads and another was removed from the group. The answer is also true for an id that
     /// was only just reserved: its node does not run yet, and does not ask.
     pub(crate) fn has_removed(&self, node: NodeId) -> bool {
-        let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        let is_member = seen.membership_config.membership().get_node(&node.0).is_some();
+        let receiver = self.raft.metrics();
+        let metrics = receiver.borrow_watched();
+        let is_member = metrics.membership_config.membership().get_node(&node.0).is_some();
+
+        // `known` also has the ids of former members.
         self.leads() && !is_member && self.shared.state.read().members().known.contains(&node)
     }
 
@@ -94,7 +101,8 @@ impl Admin {
         self.ask_after_verifying(member, &BTreeSet::new()).await
     }
 
-    /// Asks a member, which first tries the routes and keys of these accounts.
+    /// Asks a member, which first tries the routes and keys of these accounts. Returns `None` if it does not
+    /// answer in time.
     pub(super) async fn ask_after_verifying(
         &self,
         member: &Member,
@@ -110,12 +118,13 @@ impl Admin {
         let wait = if accounts.is_empty() { DESCRIBE_WAIT } else { VERIFY_WAIT };
 
         let clock = &self.shared.environment.clock;
-        let (asked, asked_ms) = (Instant::now(), clock.wall_ms());
+        let asked_at = Instant::now();
+        let asked_ms = clock.wall_ms();
         match timeout(wait, client.describe_readiness(request)).await.ok()? {
             Ok(response) => {
                 let answer = response.into_inner();
                 Some(Readiness {
-                    unfit: Some(answer.unfit).filter(|it| !it.is_empty()),
+                    unfit: Some(answer.unfit).filter(|reason| !reason.is_empty()),
                     ahead_ms: clock_ahead_ms(asked_ms, answer.wall_ms, clock.wall_ms()),
                     wall_ms: Some(answer.wall_ms),
                     is_disk_low: answer.disk_low,
@@ -125,7 +134,7 @@ impl Admin {
                         unusable_accounts: answer.unusable_accounts,
                         reports_keys: answer.reports_keys,
                     },
-                    round_trip: asked.elapsed(),
+                    round_trip: asked_at.elapsed(),
                     sync_time: Duration::from_micros(answer.sync_us),
                     commit_time: answer.commit_us.map(Duration::from_micros),
                 })
@@ -139,46 +148,75 @@ impl Admin {
         }
     }
 
-    /// Asks the other members about their disks, their memory, their wall clocks and their speed. A follower does so too, because it may lead next.
+    /// Asks the other members about their disks, their memory, their wall clocks and their speed, for the
+    /// life of the node. A follower does so too, because it may lead next.
     pub(crate) async fn survey(self) {
         loop {
-            let others = self.members().into_iter().filter(|it| it.id != self.shared.node);
+            let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
             let ask = async |member: Member| (member.id, self.ask_readiness(&member).await);
             let answers = join_all(others.map(ask)).await;
-            let disks =
-                answers.iter().map(|(node, answer)| (*node, answer.as_ref().and_then(|it| it.is_disk_low)));
-            self.shared.space.update(&self.voters(), disks);
 
-            let memories = answers
-                .iter()
-                .filter_map(|(node, answer)| Some((*node, answer.as_ref()?.memory_limit_bytes?)));
-            self.shared.memory.update(&self.voters(), memories);
-            self.shared.memory.observe(&self.shared.state.read());
+            self.record_disks(&answers);
+            self.record_memory_limits(&answers);
+            self.record_clocks(&answers);
 
-            let ahead =
-                |(node, answer): &(NodeId, Option<Readiness>)| Some((*node, answer.as_ref()?.ahead_ms?));
-            let clocks: BTreeMap<NodeId, i64> = answers.iter().filter_map(ahead).collect();
-            let of_voters = self.voters().into_iter().filter_map(|node| clocks.get(&node).copied()).collect();
-            if let Some(ahead_ms) = majority_ahead_ms(of_voters, self.voters().len()) {
-                self.shared.majority_ahead_ms.store(ahead_ms, Ordering::Relaxed);
-            }
-            self.compare_clocks(if self.leads() { clocks } else { BTreeMap::new() });
-
+            // A commit waits for no learner.
             let voters = self.voters();
-            let of_voters = answers.iter().filter(|(node, _)| voters.contains(node));
-            let of_voters: Vec<_> =
-                of_voters.filter_map(|(node, answer)| Some((*node, answer.as_ref()?))).collect();
-            self.judge_commit_time(&of_voters).await;
+            let mut voter_answers = Vec::new();
+            for (node, answer) in &answers {
+                if voters.contains(node)
+                    && let Some(answer) = answer
+                {
+                    voter_answers.push((*node, answer));
+                }
+            }
+            self.judge_commit_time(&voter_answers).await;
 
-            sleep(if self.shared.commit_time.is_suspect() { SLOW_INTERVAL } else { SURVEY_INTERVAL }).await;
+            // A slow leader measures more often: it hands over only after it has stayed slow for a while.
+            let pause = if self.shared.commit_time.is_suspect() { SLOW_INTERVAL } else { SURVEY_INTERVAL };
+            sleep(pause).await;
         }
     }
 
-    fn compare_clocks(&self, clocks: BTreeMap<NodeId, i64>) {
-        let before = self.shared.as_leader.clocks.borrow().clone();
-        let differs = |ahead_ms: &i64| ahead_ms.unsigned_abs() > CLOCK_DIFFERENCE_MAX_MS;
-        for (node, ahead_ms) in clocks.iter().filter(|(_, ahead_ms)| differs(ahead_ms)) {
-            if !before.get(node).is_some_and(differs) {
+    /// Records which disks are low. A silent member's disk becomes unknown, and no longer counts as having
+    /// space.
+    fn record_disks(&self, answers: &[(NodeId, Option<Readiness>)]) {
+        let disks = answers
+            .iter()
+            .map(|(node, answer)| (*node, answer.as_ref().and_then(|answer| answer.is_disk_low)));
+        self.shared.space.update(&self.voters(), disks);
+    }
+
+    /// Records the memory limits. A silent member keeps its last one, because it must hold the state on its
+    /// return.
+    fn record_memory_limits(&self, answers: &[(NodeId, Option<Readiness>)]) {
+        let limits =
+            answers.iter().filter_map(|(node, answer)| Some((*node, answer.as_ref()?.memory_limit_bytes?)));
+        self.shared.memory.update(&self.voters(), limits);
+        self.shared.memory.observe(&self.shared.state.read());
+    }
+
+    /// Records by how much the wall clocks of the others are ahead of this node's.
+    fn record_clocks(&self, answers: &[(NodeId, Option<Readiness>)]) {
+        let clocks: BTreeMap<NodeId, i64> =
+            answers.iter().filter_map(|(node, answer)| Some((*node, answer.as_ref()?.ahead_ms?))).collect();
+
+        // If no majority agrees now, the last agreed difference stays.
+        let voter_clocks = self.voters().into_iter().filter_map(|node| clocks.get(&node).copied()).collect();
+        if let Some(ahead_ms) = majority_ahead_ms(voter_clocks, self.voters().len()) {
+            self.shared.majority_ahead_ms.store(ahead_ms, Ordering::Relaxed);
+        }
+
+        // Only the leader reports clock skew.
+        self.publish_clocks(if self.leads() { clocks } else { BTreeMap::new() });
+    }
+
+    /// Publishes the differences of the clocks, and warns once when a member's begins to exceed the limit.
+    fn publish_clocks(&self, clocks: BTreeMap<NodeId, i64>) {
+        let previous = self.shared.as_leader.clocks.borrow().clone();
+        let is_skewed = |ahead_ms: &i64| ahead_ms.unsigned_abs() > CLOCK_DIFFERENCE_MAX_MS;
+        for (node, ahead_ms) in &clocks {
+            if is_skewed(ahead_ms) && !previous.get(node).is_some_and(is_skewed) {
                 tracing::warn!(peer = %node, ahead_ms, "the wall clock of a member differs from this leader's");
             }
         }
@@ -193,12 +231,15 @@ impl Admin {
     /// itself accepts any change, and then waits for a majority that may never come.
     pub(super) async fn check_majority(&self, will_vote: impl Fn(&Member) -> bool) -> Result<(), AdminError> {
         let voters: Vec<Member> = self.members().into_iter().filter(will_vote).collect();
-        let ask = async |member: &Member| {
+        let name_if_silent = async |member: &Member| {
             let is_alive = member.id == self.shared.node || self.ask_readiness(member).await.is_some();
             (!is_alive).then(|| format!("node {} ({})", member.id, member.name))
         };
-        let silent: Vec<String> = join_all(voters.iter().map(ask)).await.into_iter().flatten().collect();
-        if voters.len() - silent.len() > voters.len() / 2 {
+        let silent: Vec<String> =
+            join_all(voters.iter().map(name_if_silent)).await.into_iter().flatten().collect();
+
+        let answering = voters.len() - silent.len();
+        if answering > voters.len() / 2 {
             return Ok(());
         }
         Err(AdminError::Refused(format!(
@@ -219,10 +260,12 @@ fn clock_ahead_ms(asked_ms: i64, member_ms: i64, answered_ms: i64) -> Option<i64
 /// Returns by how much the clocks of a majority of the voters are ahead of this node's: 0 if it belongs to that majority, and
 /// `None` if no majority agrees. `others` has the differences of the other voters that have answered.
 fn majority_ahead_ms(others: Vec<i64>, voters: usize) -> Option<i64> {
+    // This node's own clock comes first, so that it is chosen whenever a majority agrees with it.
     let clocks = [vec![0], others].concat();
-    let agreeing =
-        |ahead_ms: i64| clocks.iter().filter(|it| it.abs_diff(ahead_ms) <= CLOCK_DIFFERENCE_MAX_MS).count();
-    clocks.iter().copied().find(|ahead_ms| agreeing(*ahead_ms) > voters / 2)
+    let count_agreeing = |ahead_ms: i64| {
+        clocks.iter().filter(|other_ms| other_ms.abs_diff(ahead_ms) <= CLOCK_DIFFERENCE_MAX_MS).count()
+    };
+    clocks.iter().copied().find(|ahead_ms| count_agreeing(*ahead_ms) > voters / 2)
 }
 
 #[cfg(test)]

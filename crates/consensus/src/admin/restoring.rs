@@ -1,4 +1,4 @@
-//! Restores a backup: founds a group whose first state is that of the backup.
+//! Restores a backup: initialises a cluster whose first state is that of the backup.
 //!
 //! The first state stands one entry after the restored point, and `first_state.rs` installs it. The members in the backup are
 //! ignored.
@@ -6,10 +6,12 @@
 //! All that protects against the lost cluster is in the snapshot itself, so no moment exists at which the group works without it:
 //! * a new epoch: every new fencing token is greater than every old one, and holders of old ones are fenced;
 //! * every lease is blocked for its whole time;
-//! * the kill switch of all is engaged, until a person has looked, and no mass cancel or flatten goes on;
+//! * the kill switch of all is engaged, until an operator releases it, and no mass cancel or flatten
+//!   goes on;
 //! * serials begin above all that the lost cluster may have used, so no order id stands for two orders.
 //!
-//! On nodes with first admins the state also enforces rights, and gets those of their tokens that its history has never had.
+//! On nodes with first admins the state also enforces permissions, and gets those of their tokens that its
+//! history has never had.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +30,7 @@ use crate::storage::sealed::HistoryFiles;
 use crate::types::Member;
 use crate::{AdminError, first_admins};
 
-/// The group to found from a backup.
+/// The cluster to initialise from a backup.
 #[derive(Clone, Debug)]
 pub struct Restoration {
     pub cluster_id: [u8; 16],
@@ -43,7 +45,7 @@ pub struct Restoration {
     pub audit: Audit,
 }
 
-/// A group that was founded from a backup.
+/// A cluster that was initialised from a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
     pub leader: NodeId,
@@ -65,6 +67,7 @@ impl Admin {
         self.check_founders(founders)
     }
 
+    /// Initialises the cluster from the `image` of a backup, and waits for its first leader.
     pub(crate) async fn restore(
         &self,
         sealed: &HistoryFiles,
@@ -76,12 +79,17 @@ impl Admin {
         let _founding = self.founding.lock().await;
         let founders = restoration.founders.clone();
         self.check_restorable(&founders)?;
+
+        // An interrupted attempt has left its cluster id here, and only an attempt with the same id can
+        // continue.
         let cluster_id = self.founding_id(Some(restoration.cluster_id))?;
         if cluster_id != restoration.cluster_id {
             return refuse(
                 "this node belongs to a cluster that was never founded: empty its data directory".into(),
             );
         }
+
+        // Every founder will receive the state, so each must be able to read its feature level.
         self.adopt_founders(cluster_id, &founders).await?;
         let level = self.level_of(&founders).await;
         if level < image.level {
@@ -93,10 +101,11 @@ impl Admin {
 
         let id = LogId { term: restoration.term + 1, index: restoration.index + 1 };
         let cause = restoration.audit.clone();
-        let begin = move || first_state(image, digest, &restoration, id, level);
-        let mut first = self.in_background("restore state", begin).await??;
+        let build = move || first_state(image, digest, &restoration, id, level);
+        let mut first = self.in_background("restore state", build).await??;
         write_history(sealed, &mut first.state).await?;
 
+        // Adding admins writes audit records, which can seal another history file.
         let mut first_admins_added = Vec::new();
         if !self.shared.options.first_admins.is_empty() {
             let remembered = self.remembered_first_admins(sealed, &first.state).await;
@@ -109,6 +118,7 @@ impl Admin {
         let missing = sealed.count_missing(first.state.sealed_history()).await;
         let history_files_missing = missing.map_err(|error| AdminError::Refused(error.to_string()))?;
 
+        // From here on the cluster exists, and the restore cannot be repeated.
         let leader = self.found_with(first, cluster_id, &founders).await?;
         self.raise_founded(&founders).await;
         Ok(Restored { leader, serial, history_files_missing, first_admins_added, rights_enforced })
@@ -127,12 +137,13 @@ impl Admin {
             return Some(BTreeSet::new());
         }
 
-        let subjects = sealed.audit_subjects(state, first_admins::AUDIT_ACTION).await;
-        subjects
-            .inspect_err(
-                |error| tracing::warn!(%error, "no first admin is added: its token may have been revoked"),
-            )
-            .ok()
+        match sealed.audit_subjects(state, first_admins::AUDIT_ACTION).await {
+            Ok(tokens) => Some(tokens),
+            Err(error) => {
+                tracing::warn!(%error, "no first admin is added: its token may have been revoked");
+                None
+            }
+        }
     }
 }
 
@@ -145,7 +156,7 @@ async fn write_history(sealed: &HistoryFiles, state: &mut State) -> Result<(), A
     sealed.write(unwritten).await.map_err(|error| AdminError::Refused(error.to_string()))
 }
 
-/// Returns the first state of the new group.
+/// Returns the first state of the new group: that of the backup, in a new epoch and with trading stopped.
 fn first_state(
     image: Image,
     digest: Digest,
@@ -154,21 +165,7 @@ fn first_state(
     founders_level: FeatureLevel,
 ) -> Result<FirstState, AdminError> {
     let refuse = |why: String| AdminError::Refused(why);
-    let restored = State::from_image(image, digest).map_err(|wrong| refuse(wrong.to_string()))?;
-    let mut image = restored.image();
-    drop(restored);
-    let founders: BTreeSet<NodeId> = plan.founders.iter().map(|founder| founder.id).collect();
-    let known = image.members.known.union(&founders).copied().collect();
-    // The founders are new nodes. What is known of the log of their predecessors would take them out of service.
-    image.members = Members { voters: founders, known, ..Members::default() };
-    image.checkpoint = Checkpoint::default();
-    if plan.serials_above <= image.serial {
-        return Err(refuse(format!("serials must begin above {}, the last one of the backup", image.serial)));
-    }
-    image.serial = plan.serials_above;
-    let digest = digest_of(&image);
-    let state = State::from_image(image, digest).map_err(|wrong| refuse(wrong.to_string()))?;
-    let mut first = FirstState { state, id };
+    let mut first = FirstState { state: state_for_founders(image, digest, plan)?, id };
 
     // Only from this level on does a new epoch end the mass cancels and flattens of the backup.
     if first.state.level() < level::PROTECTION && founders_level >= level::PROTECTION {
@@ -177,6 +174,7 @@ fn first_state(
         first.apply([Action::RaiseLevel { level: founders_level, audit }])?;
     }
 
+    // `BeginEpoch` begins the epoch after the one that it names.
     let audit = Box::new(plan.audit.clone());
     let after = plan.epoch.get().checked_sub(1).and_then(Epoch::new);
     let after = after.ok_or_else(|| refuse("the epoch must be greater than 0".into()))?;
@@ -189,6 +187,8 @@ fn first_state(
         })),
     ];
     first.apply(actions)?;
+
+    // An epoch never falls: if the backup has reached the planned one, a later one has begun instead.
     if first.state.epoch() != plan.epoch {
         return Err(refuse(format!(
             "the backup has fencing tokens of epoch {}, so the new epoch cannot be {}",
@@ -197,4 +197,30 @@ fn first_state(
         )));
     }
     Ok(first)
+}
+
+/// Returns the state of the backup with the founders as its members, and with the serials of the plan.
+fn state_for_founders(image: Image, digest: Digest, plan: &Restoration) -> Result<State, AdminError> {
+    let refuse = |why: String| AdminError::Refused(why);
+
+    // The digest of the backup can be verified only before the image is changed.
+    let verified = State::from_image(image, digest).map_err(|wrong| refuse(wrong.to_string()))?;
+    let mut image = verified.image();
+    drop(verified);
+
+    // The founders are new nodes. The log positions and digests that their predecessors reported would take
+    // them out of service. The old ids stay known, so that no later member gets one of them.
+    let founders: BTreeSet<NodeId> = plan.founders.iter().map(|founder| founder.id).collect();
+    let known = image.members.known.union(&founders).copied().collect();
+    image.members = Members { voters: founders, known, ..Members::default() };
+    image.checkpoint = Checkpoint::default();
+
+    // The lost cluster may have used more serials after the backup, and order ids are made from serials.
+    if plan.serials_above <= image.serial {
+        return Err(refuse(format!("serials must begin above {}, the last one of the backup", image.serial)));
+    }
+    image.serial = plan.serials_above;
+
+    let digest = digest_of(&image);
+    State::from_image(image, digest).map_err(|wrong| refuse(wrong.to_string()))
 }

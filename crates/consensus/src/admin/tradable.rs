@@ -23,6 +23,8 @@ impl ExchangeAccess {
         self.exchanges.iter().find(|answer| answer.venue == venue.as_str())
     }
 
+    /// Returns whether the exchange has answered that node after `since`. It compares ages, so the clocks of
+    /// the two nodes need not agree.
     fn has_answer_since(&self, venue: &VenueId, since: Instant) -> bool {
         self.answer_of(venue).is_some_and(|answer| Duration::from_millis(answer.age_ms) < since.elapsed())
     }
@@ -32,12 +34,14 @@ impl ExchangeAccess {
     }
 
     fn can_use(&self, account: &AccountId) -> bool {
-        !self.unusable_accounts.iter().any(|it| it == account.as_str())
+        !self.unusable_accounts.iter().any(|unusable| unusable == account.as_str())
     }
 }
 
 impl Admin {
+    /// Returns this node's answer to whether it can trade.
     pub(crate) fn own_access(&self) -> ExchangeAccess {
+        // Until the controller has registered its check, no account is usable.
         let accounts = self.gateway_accounts().into_iter().map(|(account, _)| account);
         let check = self.shared.trading_check.get();
         let unusable = accounts.filter(|account| !check.is_some_and(|check| check.can_use(account)));
@@ -84,13 +88,14 @@ impl Admin {
     /// See [`Replica::voter_trading_more`](crate::Replica::voter_trading_more).
     pub(crate) async fn voter_trading_more(&self, since: Instant) -> Option<NodeId> {
         let own = self.own_access();
-        let lacking = self.untradable(&own);
-        let mut gains = self.gateway_accounts();
-        gains.retain(|(account, _)| lacking.contains(account));
+        let untradable_here = self.untradable(&own);
+        let mut possible_gains = self.gateway_accounts();
+        possible_gains.retain(|(account, _)| untradable_here.contains(account));
 
         // An older answer proves nothing: the exchange may have failed for all nodes, and this one has noticed first.
-        self.find_replacement(&lacking, |Readiness { access, .. }| {
-            gains.iter().any(|(account, venue)| {
+        self.find_replacement(&untradable_here, |Readiness { access, .. }| {
+            possible_gains.iter().any(|(account, venue)| {
+                // A node before 0.5.0 reports no keys. Its key is taken to work only if this node's does.
                 let is_key_known = access.reports_keys || own.can_use(account);
                 is_key_known && access.can_trade(account, venue) && access.has_answer_since(venue, since)
             })
@@ -113,13 +118,15 @@ impl Admin {
         .await
     }
 
-    /// Returns the first voter whose answer shows that it can replace this leader, and `is_better`. Each verifies some accounts first.
+    /// Returns the first voter to answer that can replace this leader, and for which `is_better` holds. Each
+    /// voter first tries its routes and keys of the accounts `to_verify`.
     pub(crate) async fn find_replacement(
         &self,
         to_verify: &BTreeSet<AccountId>,
         is_better: impl Fn(&Readiness) -> bool,
     ) -> Option<NodeId> {
-        let others = self.members().into_iter().filter(|it| it.voter && it.id != self.shared.node);
+        let others =
+            self.members().into_iter().filter(|member| member.voter && member.id != self.shared.node);
         let mut answers = FuturesUnordered::from_iter(
             others.map(async |member| (member.id, self.ask_after_verifying(&member, to_verify).await)),
         );
@@ -134,7 +141,8 @@ impl Admin {
 
     fn gateway_accounts(&self) -> Vec<(AccountId, VenueId)> {
         let state = self.shared.state.read();
-        let accounts = state.trading().configuration.accounts().filter(|it| it.mode == AccountMode::Gateway);
+        let accounts =
+            state.trading().configuration.accounts().filter(|account| account.mode == AccountMode::Gateway);
         accounts.map(|account| (account.id.clone(), account.venue.clone())).collect()
     }
 }

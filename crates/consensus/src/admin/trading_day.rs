@@ -21,9 +21,10 @@ impl Admin {
     pub(crate) async fn roll_day(self, sequencer: Sequencer) {
         let mut leadership = self.shared.leadership.subscribe();
         loop {
-            if leadership.wait_for(|seen| seen.clock_runs).await.is_err() {
+            if leadership.wait_for(|current| current.clock_runs).await.is_err() {
                 return;
             }
+
             if self.expects_new_day()
                 && let Some(day) = self.confirmed_new_day().await
             {
@@ -41,6 +42,9 @@ impl Admin {
         let voters = self.voters();
         let surveyed = self.shared.as_leader.clocks.borrow().clone();
         let ahead_ms: Vec<i64> = voters.iter().filter_map(|voter| surveyed.get(voter)).copied().collect();
+
+        // This node's clock is corrected only forwards. Asking too early is harmless, because the voters
+        // decide.
         let behind_ms = reached_by_majority(&ahead_ms, voters.len()).unwrap_or(0).max(0);
 
         self.new_day_at(self.shared.environment.clock.wall_ms().saturating_add(behind_ms)).is_some()
@@ -54,9 +58,10 @@ impl Admin {
         let mut clocks_ms = Vec::new();
         while let Some(answer) = answers.next().await {
             clocks_ms.extend(answer);
-            let day = reached_by_majority(&clocks_ms, voters.len()).and_then(|ms| self.new_day_at(ms));
-            if day.is_some() {
-                return day;
+            if let Some(majority_ms) = reached_by_majority(&clocks_ms, voters.len())
+                && let Some(day) = self.new_day_at(majority_ms)
+            {
+                return Some(day);
             }
         }
         None

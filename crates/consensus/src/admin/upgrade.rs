@@ -38,6 +38,7 @@ impl Admin {
         if let (Some(blocked), Some(next)) = (upgrade.blocked(), upgrade.next()) {
             return Err(AdminError::Refused(format!("{blocked}; {next}")));
         }
+
         match upgrade.newest_level() {
             level if level > upgrade.level => self.raise(level, actor, "upgrade finish", reason).await,
             level => Ok(level),
@@ -48,20 +49,26 @@ impl Admin {
     /// raise its level later.
     pub(super) async fn raise_founded(&self, founders: &[Member]) {
         let level = self.level_of(founders).await;
+
+        // A cluster has the oldest level without a record in the log.
         if !level.is_recorded() {
             return tracing::info!(feature_level = %level, "the new cluster starts at the oldest feature level");
         }
+
         let actor = format!("node {}", self.shared.node);
         if let Err(error) = self.raise(level, actor, "init", "the cluster was founded".into()).await {
             tracing::warn!(%error, "the new cluster may have the oldest feature level: see `tenure upgrade status`");
         }
     }
 
-    /// Returns the newest level that all of them can read. A founder that does not answer may run any build.
+    /// Returns the newest level that all founders can read. A founder that does not answer may run any build,
+    /// so the result is then the oldest level.
     pub(super) async fn level_of(&self, founders: &[Member]) -> FeatureLevel {
         let upgrade = self.upgrade(founders.to_vec()).await;
-        let known = upgrade.members.iter().map(|(_, build)| build.as_ref().map(|build| build.newest_level));
-        known.min().flatten().unwrap_or_default()
+
+        // `None` is less than any level, so a silent founder decides the minimum.
+        let levels = upgrade.members.iter().map(|(_, build)| build.as_ref().map(|build| build.newest_level));
+        levels.min().flatten().unwrap_or_default()
     }
 
     async fn raise(
@@ -99,15 +106,19 @@ impl Admin {
         Build { version: options.version.clone(), newest_level: options.newest_level }
     }
 
+    /// Asks a member which build it runs. Returns `None` if it does not answer in time.
     pub(crate) async fn ask_build(&self, member: &Member) -> Option<Build> {
         let mut client =
             self.shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands).ok()?;
         let request = peer::DescribeBuildRequest { route: Some(self.shared.route(member.id.0)) };
+
         match timeout(DESCRIBE_WAIT, client.describe_build(request)).await.ok()? {
             Ok(response) => {
                 let peer::DescribeBuildResponse { version, newest_level } = response.into_inner();
                 Some(Build { version, newest_level: FeatureLevel(newest_level) })
             }
+
+            // Only the release before feature levels lacks this request.
             Err(status) if status.code() == Code::Unimplemented => {
                 let newest_level = FeatureLevel::UNRECORDED;
                 let version = newest_level.first_version().expect("every level that is known has one");
@@ -137,16 +148,16 @@ pub struct Upgrade {
 }
 
 impl Upgrade {
-    /// Returns the newest feature level that any member can read.
+    /// Returns the newest feature level that any member can read, and at least the level of the group.
     pub fn newest_level(&self) -> FeatureLevel {
-        let known = self.members.iter().filter_map(|(_, build)| build.as_ref());
-        known.map(|build| build.newest_level).max().unwrap_or_default().max(self.level)
+        let builds = self.members.iter().filter_map(|(_, build)| build.as_ref());
+        builds.map(|build| build.newest_level).max().unwrap_or_default().max(self.level)
     }
 
     /// Names the members that cannot read the newest level, or do not answer. `None` if all can.
     pub fn blocked(&self) -> Option<String> {
         let newest = self.newest_level();
-        let why = |(member, build): &(Member, Option<Build>)| {
+        let obstacle_at = |(member, build): &(Member, Option<Build>)| {
             let Member { id, name, .. } = member;
             match build {
                 None => Some(format!("node {id} ({name}) does not answer")),
@@ -156,8 +167,10 @@ impl Upgrade {
                 Some(_) => None,
             }
         };
-        let all: Vec<String> = self.members.iter().filter_map(why).collect();
-        (!all.is_empty()).then(|| format!("feature level {newest} needs every member: {}", all.join("; ")))
+
+        let obstacles: Vec<String> = self.members.iter().filter_map(obstacle_at).collect();
+        (!obstacles.is_empty())
+            .then(|| format!("feature level {newest} needs every member: {}", obstacles.join("; ")))
     }
 
     /// Returns the next step for the operator; `None` if the upgrade is finished.
@@ -185,17 +198,30 @@ mod tests {
         (contact.member(NodeId(id), true), level.map(build))
     }
 
-    #[test]
-    fn next_step_follows_builds_and_level() {
-        let upgrade = |level, members: &[(u64, Option<u32>)]| Upgrade {
+    /// Returns a group at `level`. Each member has an id, and the newest level that it reads unless it is
+    /// silent.
+    fn upgrade(level: u32, members: &[(u64, Option<u32>)]) -> Upgrade {
+        Upgrade {
             level: FeatureLevel(level),
             members: members.iter().map(|(id, level)| member(*id, *level)).collect(),
-        };
+        }
+    }
+
+    #[test]
+    fn finished_upgrade_has_no_next_step() {
         assert_eq!(upgrade(4, &[(1, Some(4)), (2, Some(4))]).next(), None);
+    }
+
+    #[test]
+    fn upgraded_members_allow_finish() {
         assert_eq!(
             upgrade(3, &[(1, Some(4)), (2, Some(4))]).next(),
             Some("tenure upgrade finish --reason TEXT")
         );
+    }
+
+    #[test]
+    fn silent_and_older_members_block_upgrade() {
         let mixed = upgrade(3, &[(1, Some(5)), (2, None), (3, Some(4))]);
         assert_eq!(
             mixed.blocked().as_deref(),
