@@ -1,7 +1,7 @@
-//! The audit history: acts of operators and of the cluster itself, the newest first.
+//! The audit history: actions of operators and of the cluster itself, the newest first.
 //!
-//! A call searches at most 16 files, and names the record at which the next page continues. If a file is missing or damaged here,
-//! the client gets an error that tells it to ask another node.
+//! A call searches at most 16 files, and names the record at which the next page continues. If a file is
+//! missing or damaged here, the client gets an error that advises it to ask another node.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ pub struct AuditPage {
     pub next: Option<Serial>,
 }
 
-/// One act, with its serial and term.
+/// One action, with its serial and term.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditRecord {
     pub serial: Serial,
@@ -42,20 +42,16 @@ pub struct AuditRecord {
 
 impl AuditQuery {
     /// Returns the records that match, the newest first.
-    fn pick(&self, records: &[HistoryRecord]) -> Vec<AuditRecord> {
-        let acts = records.iter().rev().filter_map(|record| match &record.event {
-            HistoryEvent::Audit(audit) => Some((record, audit)),
-            HistoryEvent::Order(_) => None,
-        });
-        let is_asked = |(record, audit): &(&HistoryRecord, &Audit)| {
-            let is_subject = self.subject.is_empty() || self.subject == audit.subject;
-            record.serial < self.before && is_subject && audit.action.starts_with(&self.action)
-        };
-        let keep = |(record, audit): (&HistoryRecord, &Audit)| {
-            let HistoryRecord { serial, term, .. } = *record;
-            AuditRecord { serial, term, audit: audit.clone() }
-        };
-        acts.filter(is_asked).map(keep).collect()
+    fn matches_in(&self, records: &[HistoryRecord]) -> Vec<AuditRecord> {
+        let mut matches = Vec::new();
+        for record in records.iter().rev() {
+            let HistoryEvent::Audit(audit) = &record.event else { continue };
+            let has_subject = self.subject.is_empty() || self.subject == audit.subject;
+            if record.serial < self.before && has_subject && audit.action.starts_with(&self.action) {
+                matches.push(AuditRecord { serial: record.serial, term: record.term, audit: audit.clone() });
+            }
+        }
+        matches
     }
 
     /// Cuts the matches to a page. `next` is the serial from which they are complete.
@@ -68,17 +64,24 @@ impl AuditQuery {
 }
 
 impl Archive {
-    /// Returns one page of the acts that match a query. A page may be short or empty and still have a next one, because
-    /// most files hold orders.
+    /// Returns one page of the actions that match a query. A page may be short or empty and still have a next
+    /// one, because most files hold orders.
     pub async fn audits(self: &Arc<Self>, query: AuditQuery) -> Result<AuditPage, ArchiveError> {
+        // One lock for both, so that no record moves from the tail into a file in between.
         let (records, sealed) = {
             let state = self.shared.state.read();
-            (query.pick(state.history_tail()), state.sealed_count())
+            (query.matches_in(state.history_tail()), state.sealed_count())
         };
-        if sealed == 0 || records.len() >= query.limit {
-            let next = records.last().map(|last| last.serial).filter(|_| sealed > 0);
+        if sealed == 0 {
+            return Ok(query.page(records, None));
+        }
+
+        // The tail fills the page, and the files may have older matches.
+        if records.len() >= query.limit {
+            let next = records.last().map(|last| last.serial);
             return Ok(query.page(records, next));
         }
+
         let archive = self.clone();
         let read = move || archive.read_audits(&query, records, sealed);
         let read = self.shared.environment.blocking("read audits", read).await;
@@ -95,10 +98,13 @@ impl Archive {
         mut found: Vec<AuditRecord>,
         sealed: u64,
     ) -> Result<AuditPage, store::Error> {
+        let newest_file = self.files_before(query.before, sealed)?;
         let mut next = None;
-        for number in (1..=self.files_before(query.before, sealed)?).rev().take(ARCHIVE_FILES_AFTER_MAX) {
-            let records = self.records(&self.sealed(number)?)?;
-            found.extend(query.pick(&records));
+        for number in (1..=newest_file).rev().take(ARCHIVE_FILES_AFTER_MAX) {
+            let records = self.read_records(&self.describe_file(number)?)?;
+            found.extend(query.matches_in(&records));
+
+            // The next page continues before this file, unless it is the first of the history.
             next = records.first().map(|first| first.serial).filter(|_| number > 1);
             if found.len() > query.limit {
                 break;
@@ -109,17 +115,21 @@ impl Archive {
 
     /// Returns how many of the files up to `sealed` begin before a serial. Reads no file if the state lists the last of them.
     fn files_before(&self, serial: Serial, sealed: u64) -> Result<u64, store::Error> {
-        let (mut low, mut high) = (0, sealed);
-        for listed in self.shared.state.read().sealed_history().iter().filter(|it| it.number <= sealed) {
+        // The result is in `low..=high`. The files that the state lists narrow that range without a read.
+        let mut low = 0;
+        let mut high = sealed;
+        for listed in self.shared.state.read().sealed_history().iter().filter(|file| file.number <= sealed) {
             if listed.first < serial {
                 low = listed.number;
             } else {
                 high = high.min(listed.number - 1);
             }
         }
+
+        // Binary search among the older files, by the serial of each one's first record.
         while low < high {
             let probe = low.midpoint(high) + 1;
-            let records = self.files.read(&self.sealed(probe)?)?;
+            let records = self.files.read(&self.describe_file(probe)?)?;
             let first = records.first().map(|first| wire::decode_history_record(first)).transpose();
             let first = first.map_err(|error| store::Error::Unfit { why: error.to_string() })?;
             if first.is_some_and(|first| first.serial < serial) {

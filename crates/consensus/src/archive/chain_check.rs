@@ -23,6 +23,7 @@ impl Archive {
     pub async fn check_chain(self: &Arc<Self>) -> Result<ChainCheck, ArchiveError> {
         let last = self.shared.state.read().sealed_history().last().map(file);
         let Some(last) = last else { return Ok(ChainCheck::default()) };
+
         let archive = self.clone();
         let check = move || archive.check_files(&last);
         let checked = self.shared.environment.blocking("check history", check).await;
@@ -31,17 +32,21 @@ impl Archive {
             .map_err(|error| ArchiveError::Unreadable(error.to_string()))
     }
 
-    /// `last` is from the state. Its chain covers the older files, which only their own heads describe.
+    /// Computes the chain from the first file to `last`, and stops at the first file that differs. `last` is
+    /// from the state, so its chain also proves the older files, which only their own heads describe.
     fn check_files(&self, last: &SealedFile) -> Result<ChainCheck, store::Error> {
-        let (mut check, mut previous) = (ChainCheck::default(), 0);
+        let mut check = ChainCheck::default();
+        let mut previous_chain = 0;
         for number in 1..=last.number {
-            let one = if number == last.number { *last } else { self.sealed(number)? };
-            let records = self.records(&one)?;
-            if domain::history::chain(previous, &records) != one.chain {
-                return Ok(ChainCheck { broken: Some(one.number), ..check });
+            let sealed = if number == last.number { *last } else { self.describe_file(number)? };
+            let records = self.read_records(&sealed)?;
+            if domain::history::chain(previous_chain, &records) != sealed.chain {
+                return Ok(ChainCheck { broken: Some(sealed.number), ..check });
             }
-            previous = one.chain;
-            (check.files, check.records) = (check.files + 1, check.records + records.len() as u64);
+
+            previous_chain = sealed.chain;
+            check.files += 1;
+            check.records += records.len() as u64;
         }
         Ok(check)
     }

@@ -27,9 +27,9 @@ pub(super) struct Progress {
     /// Changes whenever the index may have been emptied.
     pub(super) generation: u64,
     /// The last files that were sealed here, without a gap.
-    at_hand: VecDeque<UnindexedFile>,
+    in_memory: VecDeque<UnindexedFile>,
     /// Whether the index contradicted the files and must be built again.
-    is_doubted: bool,
+    needs_rebuild: bool,
 }
 
 #[derive(Debug)]
@@ -45,58 +45,67 @@ pub(super) struct SearchSources {
     /// Whether the index holds any file.
     pub(super) is_indexed: bool,
     /// Orders that the index may not have.
-    pub(super) at_hand: Vec<Row>,
+    pub(super) in_memory: Vec<Row>,
 }
 
 /// Result of adding one file.
 enum Step {
     Added,
-    /// The file is not here yet or cannot be read, or the disk is full.
+    /// The file is not here yet or cannot be read, or the disk is full. It is tried again.
     Waiting(store::Error),
+    /// The index has refused the file, and must be built again.
     Unfit(store::Error),
 }
 
 impl Progress {
     /// Returns the sources that hold all orders of the files up to `sealed`.
-    pub(super) fn reaching(&self, sealed: u64) -> Result<SearchSources, ArchiveError> {
-        let wanted = self.indexed + 1..=sealed;
-        let at_hand = self.at_hand.iter().filter(|file| wanted.contains(&file.number));
-        if at_hand.clone().count() as u64 != sealed.saturating_sub(self.indexed) {
+    pub(super) fn sources_up_to(&self, sealed: u64) -> Result<SearchSources, ArchiveError> {
+        let unindexed = self.indexed + 1..=sealed;
+        let in_memory = self.in_memory.iter().filter(|file| unindexed.contains(&file.number));
+
+        // Each file that the index lacks must be in memory, or the answer would be incomplete.
+        let unindexed_count = sealed.saturating_sub(self.indexed);
+        if in_memory.clone().count() as u64 != unindexed_count {
             return Err(ArchiveError::Indexing { indexed: self.indexed, sealed });
         }
         Ok(SearchSources {
             generation: self.generation,
             is_indexed: self.indexed > 0,
-            at_hand: at_hand.flat_map(|file| file.orders.iter().cloned()).collect(),
+            in_memory: in_memory.flat_map(|file| file.orders.iter().cloned()).collect(),
         })
     }
 
-    pub(super) fn at_hand(&self, number: u64) -> Option<&[Row]> {
-        self.at_hand.iter().find(|file| file.number == number).map(|file| &*file.orders)
+    /// Returns the orders of a sealed file, if they are still in memory.
+    pub(super) fn in_memory(&self, number: u64) -> Option<&[Row]> {
+        self.in_memory.iter().find(|file| file.number == number).map(|file| &*file.orders)
     }
 
+    /// Keeps the orders of a file that was just sealed, until the index has it.
     fn seal(&mut self, number: u64, orders: Vec<Row>) {
-        if self.at_hand.back().is_some_and(|last| last.number + 1 != number) {
-            self.at_hand.clear();
+        // An installed snapshot can skip files. The files before such a gap complete no answer.
+        if self.in_memory.back().is_some_and(|last| last.number + 1 != number) {
+            self.in_memory.clear();
         }
+
+        // After a restart, the log seals files again that the index has already.
         if number > self.indexed {
-            self.at_hand.push_back(UnindexedFile { number, orders });
+            self.in_memory.push_back(UnindexedFile { number, orders });
         }
-        if self.at_hand.len() > ARCHIVE_FILES_AT_HAND_MAX {
-            self.at_hand.pop_front();
+        if self.in_memory.len() > ARCHIVE_FILES_AT_HAND_MAX {
+            self.in_memory.pop_front();
         }
     }
 
     fn indexed_to(&mut self, number: u64) {
         self.indexed = number;
-        self.at_hand.retain(|file| file.number > number);
+        self.in_memory.retain(|file| file.number > number);
     }
 
     /// Resets the progress. Queries that are running or come later no longer rely on what the index held.
-    fn begin_anew(&mut self) {
+    fn reset(&mut self) {
         self.indexed = 0;
         self.generation += 1;
-        self.is_doubted = false;
+        self.needs_rebuild = false;
     }
 }
 
@@ -115,7 +124,7 @@ impl Archive {
 
     /// Starts a new check for files to index. Must be called when a file has arrived.
     pub(crate) fn look_again(&self) {
-        self.look.notify_one();
+        self.wake_indexer.notify_one();
     }
 
     /// Returns how many files, from the first on, are indexed.
@@ -124,13 +133,15 @@ impl Archive {
     }
 
     /// Marks the index as damaged, so that it is built again.
-    pub(super) fn doubt(&self, generation: u64, error: &store::Error) {
+    pub(super) fn request_rebuild(&self, generation: u64, error: &store::Error) {
         let mut progress = self.progress.lock();
+
+        // After a reset, the error is about an index that is already being replaced.
         if progress.generation == generation {
             tracing::warn!(%error, "rebuilding the history index");
-            progress.begin_anew();
-            progress.is_doubted = true;
-            self.look.notify_one();
+            progress.reset();
+            progress.needs_rebuild = true;
+            self.wake_indexer.notify_one();
         }
     }
 
@@ -138,63 +149,74 @@ impl Archive {
     pub(crate) async fn keep_indexed(self: Arc<Self>, caught_up: impl Future<Output = ()>) {
         let Some(index) = self.index.clone() else { return };
         caught_up.await;
-        let mut is_sound = true;
+
+        // Only the first pass keeps what the index holds. Every later one follows an error or damage.
+        let mut keep_contents = true;
         loop {
-            match self.begin(&index, is_sound).await {
-                Ok(()) => self.follow(&index).await,
+            match self.prepare_index(&index, keep_contents).await {
+                Ok(()) => self.add_files(&index).await,
                 Err(error) => {
                     tracing::error!(%error, "cannot use the history index; retrying later");
                     sleep(INDEX_PAUSE).await;
                 }
             }
-            is_sound = false;
+            keep_contents = false;
         }
     }
 
     /// Checks the index, or empties it, and continues after the files that it holds.
-    async fn begin(&self, index: &Arc<dyn HistoryIndex>, is_sound: bool) -> Result<(), store::Error> {
-        self.progress.lock().begin_anew();
+    async fn prepare_index(
+        &self,
+        index: &Arc<dyn HistoryIndex>,
+        keep_contents: bool,
+    ) -> Result<(), store::Error> {
+        self.progress.lock().reset();
+
         let latest: Vec<_> = self.shared.state.read().sealed_history().iter().map(file).collect();
         let index = index.clone();
-        let begin = move || {
-            if !is_sound {
+        let prepare = move || {
+            if !keep_contents {
                 index.rebuild()?;
             }
             index.verify_after_start(&latest)
         };
-        // In a process that ends, no queries come any more.
-        let held = self.shared.environment.blocking("begin index", begin).await.unwrap_or(Ok(0))?;
-        let files = self.shared.state.read().sealed_count().saturating_sub(held);
+
+        // The work has no result only if the process is stopping, and then no more queries come.
+        let indexed = self.shared.environment.blocking("begin index", prepare).await.unwrap_or(Ok(0))?;
+
+        let files = self.shared.state.read().sealed_count().saturating_sub(indexed);
         if files > 0 {
             tracing::info!(files, "adding files to the history index");
         }
-        self.advance(held);
+        self.advance(indexed);
         Ok(())
     }
 
     /// Adds one file after the other until the index turns out to be damaged.
-    async fn follow(self: &Arc<Self>, index: &Arc<dyn HistoryIndex>) {
+    async fn add_files(self: &Arc<Self>, index: &Arc<dyn HistoryIndex>) {
         loop {
-            let (indexed, is_doubted) = {
+            let (indexed, needs_rebuild) = {
                 let progress = self.progress.lock();
-                (progress.indexed, progress.is_doubted)
+                (progress.indexed, progress.needs_rebuild)
             };
-            if is_doubted {
+            if needs_rebuild {
                 return;
             }
+
             let unindexed = self.shared.state.read().sealed_count().saturating_sub(indexed);
             self.shared.metrics.history_files_unindexed.set(unindexed);
             if unindexed == 0 {
-                self.look.notified().await;
+                self.wake_indexer.notified().await;
                 continue;
             }
+
             let number = indexed + 1;
-            match self.add(index, number).await {
+            match self.add_file(index, number).await {
                 Step::Added => self.advance(number),
                 Step::Waiting(error) => {
                     tracing::debug!(number, %error, "a history file cannot be indexed yet");
                     self.report_damage(&error);
-                    let _ = timeout(INDEX_PAUSE, self.look.notified()).await;
+                    let _ = timeout(INDEX_PAUSE, self.wake_indexer.notified()).await;
                 }
                 Step::Unfit(error) => {
                     tracing::warn!(number, %error, "rebuilding the history index");
@@ -204,36 +226,46 @@ impl Archive {
         }
     }
 
+    /// Records that the index holds the files up to `indexed`, unless a query has found it damaged in the
+    /// meantime.
     fn advance(&self, indexed: u64) {
         let mut progress = self.progress.lock();
-        if !progress.is_doubted {
+        if !progress.needs_rebuild {
             progress.indexed_to(indexed);
         }
     }
 
-    async fn add(self: &Arc<Self>, index: &Arc<dyn HistoryIndex>, number: u64) -> Step {
-        let (index, archive) = (index.clone(), self.clone());
+    async fn add_file(self: &Arc<Self>, index: &Arc<dyn HistoryIndex>, number: u64) -> Step {
+        let index = index.clone();
+        let archive = self.clone();
         let add = move || {
-            let next = archive.sealed(number)?;
-            let placed = placed(number, &archive.files.read(&next)?)?;
-            match index.add(&next, &placed) {
+            let file = archive.describe_file(number)?;
+            let records = indexed_records(number, &archive.files.read(&file)?)?;
+            match index.add(&file, &records) {
+                Ok(()) => Ok(Step::Added),
                 // A rebuild would need even more space.
                 Err(error @ store::Error::NoSpace { .. }) => Err(error),
-                added => Ok(added.map_or_else(Step::Unfit, |()| Step::Added)),
+                Err(error) => Ok(Step::Unfit(error)),
             }
         };
+
+        // Every other failure is no fault of the index, so the file is tried again.
         let added = self.shared.environment.blocking("index history", add).await;
         added.unwrap_or(Err(store::Error::Stopped)).unwrap_or_else(Step::Waiting)
     }
 }
 
-/// Returns the orders in a file with their places.
-fn placed(number: u64, records: &[Bytes]) -> Result<Vec<IndexedRecord>, store::Error> {
+/// Returns the search terms and the place of each order in a file. Audit records are not indexed.
+fn indexed_records(number: u64, records: &[Bytes]) -> Result<Vec<IndexedRecord>, store::Error> {
     let orders = terms::orders(number, records)?;
-    let placed = History::places(number, records).zip(&orders);
-    Ok(placed
-        .filter_map(|(place, order)| Some(IndexedRecord { indexed: terms::describe(order.as_ref()?), place }))
-        .collect())
+
+    let mut indexed = Vec::new();
+    for (place, order) in History::places(number, records).zip(&orders) {
+        if let Some(order) = order {
+            indexed.push(IndexedRecord { indexed: terms::describe(order), place });
+        }
+    }
+    Ok(indexed)
 }
 
 #[cfg(test)]
@@ -241,32 +273,36 @@ mod tests {
     use super::*;
 
     fn numbers(progress: &Progress) -> Vec<u64> {
-        progress.at_hand.iter().map(|file| file.number).collect()
+        progress.in_memory.iter().map(|file| file.number).collect()
     }
 
     #[test]
     fn unindexed_files_must_be_in_memory() {
         let mut progress = Progress::default();
-        assert!(progress.reaching(0).is_ok());
-        assert_eq!(progress.reaching(1).unwrap_err(), ArchiveError::Indexing { indexed: 0, sealed: 1 });
+        assert!(progress.sources_up_to(0).is_ok());
+        assert_eq!(progress.sources_up_to(1).unwrap_err(), ArchiveError::Indexing { indexed: 0, sealed: 1 });
+
         for number in 1..=3 {
             progress.seal(number, Vec::new());
         }
-        assert!(progress.reaching(3).is_ok() && progress.reaching(1).is_ok());
-        assert!(progress.reaching(4).is_err());
+        assert!(progress.sources_up_to(3).is_ok() && progress.sources_up_to(1).is_ok());
+        assert!(progress.sources_up_to(4).is_err());
+
         progress.indexed_to(2);
         assert_eq!(numbers(&progress), [3]);
-        assert!(progress.reaching(3).is_ok() && progress.reaching(1).is_ok());
+        assert!(progress.sources_up_to(3).is_ok() && progress.sources_up_to(1).is_ok());
+
         // After a restart the log seals files again that have long been written.
         progress.seal(4, Vec::new());
         progress.indexed_to(9);
         progress.seal(5, Vec::new());
         assert_eq!(numbers(&progress), [] as [u64; 0]);
+
         // A snapshot skipped files after the last one that was sealed here.
         progress.seal(10, Vec::new());
         progress.seal(20, Vec::new());
         assert_eq!(numbers(&progress), [20]);
-        assert!(progress.reaching(20).is_err());
+        assert!(progress.sources_up_to(20).is_err());
     }
 
     #[test]
@@ -274,21 +310,21 @@ mod tests {
         let mut progress = Progress::default();
         let most = ARCHIVE_FILES_AT_HAND_MAX as u64;
         (1..=most).for_each(|number| progress.seal(number, Vec::new()));
-        assert!(progress.reaching(most).is_ok());
+        assert!(progress.sources_up_to(most).is_ok());
         progress.seal(most + 1, Vec::new());
-        assert!(progress.reaching(most + 1).is_err());
+        assert!(progress.sources_up_to(most + 1).is_err());
         progress.indexed_to(1);
-        assert!(progress.reaching(most + 1).is_ok());
+        assert!(progress.sources_up_to(most + 1).is_ok());
     }
 
     #[test]
     fn emptied_index_changes_the_generation() {
         let mut progress = Progress::default();
         progress.indexed_to(7);
-        let before = progress.reaching(7).unwrap().generation;
-        progress.begin_anew();
-        assert!(progress.reaching(7).is_err());
+        let before = progress.sources_up_to(7).unwrap().generation;
+        progress.reset();
+        assert!(progress.sources_up_to(7).is_err());
         progress.indexed_to(7);
-        assert_ne!(progress.reaching(7).unwrap().generation, before);
+        assert_ne!(progress.sources_up_to(7).unwrap().generation, before);
     }
 }

@@ -8,9 +8,9 @@
 //! error instead of an incomplete answer.
 //!
 //! Modules in reading order: this one (queries); `terms` (what an order can be found by); `indexer` (keeps the index up
-//! to date); `audits` (operators' acts, which have no index).
+//! to date); `audits` (operators' actions, which have no index).
 //!
-//! Invariant: an answer holds everything that was history in its cut, or is an error.
+//! Invariant: an answer holds everything that was history in its extent, or is an error.
 
 mod audits;
 mod chain_check;
@@ -36,7 +36,7 @@ use tokio::sync::Notify;
 use crate::limits::{ARCHIVE_FILES_AFTER_MAX, ARCHIVE_KEY_ORDERS_MAX, ARCHIVE_PAGE_BYTES_MAX};
 use crate::shared::Shared;
 use indexer::{Progress, SearchSources};
-use terms::ENDED;
+use terms::ANY_TIME;
 
 /// The reason why this node cannot answer a query of its history.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -64,6 +64,7 @@ pub struct HistoryExtent {
     sealed_to: Serial,
     /// Orders in the open tail, which are in none of the files.
     tail: Vec<Row>,
+    /// Serial of the state at that moment.
     serial: Serial,
 }
 
@@ -94,7 +95,7 @@ pub struct Archive {
     index: Option<Arc<dyn HistoryIndex>>,
     progress: Mutex<Progress>,
     /// Signals that there may be a file to index.
-    look: Notify,
+    wake_indexer: Notify,
     /// Signals that a file is damaged and must be fetched again.
     damage: Arc<Notify>,
 }
@@ -109,8 +110,8 @@ impl HistoryExtent {
     /// Returns whether an order of the history may have changed after a serial. An order goes to the history at a later
     /// serial than that of its last change.
     pub fn may_have_changed(state: &State, after: Serial) -> bool {
-        let lately = state.history_tail().iter().rev().take_while(|record| record.serial > after);
-        sealed_to(state) > after || lately.into_iter().any(|record| changed_after(record, after))
+        let newer_in_tail = state.history_tail().iter().rev().take_while(|record| record.serial > after);
+        sealed_to(state) > after || newer_in_tail.into_iter().any(|record| changed_after(record, after))
     }
 
     fn find(&self, id: OrderId) -> Option<&Row> {
@@ -125,11 +126,18 @@ impl Archive {
         index: Option<Box<dyn HistoryIndex>>,
         damage: Arc<Notify>,
     ) -> Arc<Self> {
-        let (index, progress, look) = (index.map(Arc::from), Mutex::default(), Notify::new());
-        Arc::new(Self { shared, files, index, progress, look, damage })
+        let index = index.map(Arc::from);
+        Arc::new(Self {
+            shared,
+            files,
+            index,
+            progress: Mutex::default(),
+            wake_indexer: Notify::new(),
+            damage,
+        })
     }
 
-    /// Has a damaged file fetched again from another node.
+    /// Starts to fetch a file again from another node, if the error shows that it is damaged.
     fn report_damage(&self, error: &store::Error) {
         if let store::Error::Corrupt { .. } = error {
             tracing::error!(%error, "a history file is damaged; fetching it again");
@@ -138,24 +146,30 @@ impl Archive {
     }
 
     /// Returns one page of the orders in the history that match a query.
-    pub async fn list(self: &Arc<Self>, cut: &HistoryExtent, query: Query) -> Result<Page, ArchiveError> {
-        if !query.filter.may_be_history() || query.limit == 0 {
-            let decided_from = if query.limit == 0 { query.before } else { query.from };
-            return Ok(Page { orders: Vec::new(), decided_from });
+    pub async fn list(self: &Arc<Self>, extent: &HistoryExtent, query: Query) -> Result<Page, ArchiveError> {
+        // A page without room decides no id. A filter that accepts only open orders decides the whole range.
+        if query.limit == 0 {
+            return Ok(Page { orders: Vec::new(), decided_from: query.before });
         }
-        let sealed = cut.sealed;
-        let tail = cut.tail.clone();
-        self.search_index(cut, move |archive, index, at_hand| {
-            let asked =
-                |row: &Row| (query.from..query.before).contains(&row.id) && query.filter.meets(row, ENDED);
+        if !query.filter.may_be_history() {
+            return Ok(Page { orders: Vec::new(), decided_from: query.from });
+        }
+
+        let last_file = extent.sealed;
+        let tail = extent.tail.clone();
+        self.search_index(extent, move |archive, index, in_memory| {
             let mut found = QueryMatches { by_id: BTreeMap::new(), decided_from: query.from.0.0 };
             if let Some(index) = index {
-                found.search(index, &query, sealed)?;
+                found.search(index, &query, last_file)?;
             }
-            let here = at_hand.into_iter().chain(tail).filter(asked);
+
             // These replace the index's entries for the same orders, and need not be read from a file.
-            found.by_id.extend(here.map(|row| (row.id.0.0, OrderSource::Here(row))));
-            found.read(archive, query.limit)
+            let is_match =
+                |row: &Row| (query.from..query.before).contains(&row.id) && query.filter.meets(row, ANY_TIME);
+            let matches = in_memory.into_iter().chain(tail).filter(is_match);
+            found.by_id.extend(matches.map(|row| (row.id.0.0, OrderSource::Memory(row))));
+
+            found.read_page(archive, query.limit)
         })
         .await
     }
@@ -163,19 +177,25 @@ impl Archive {
     /// Returns an order of the history by its id.
     pub async fn find(
         self: &Arc<Self>,
-        cut: &HistoryExtent,
+        extent: &HistoryExtent,
         id: OrderId,
     ) -> Result<Option<Row>, ArchiveError> {
-        if let Some(row) = cut.find(id) {
+        if let Some(row) = extent.find(id) {
             return Ok(Some(row.clone()));
         }
-        let sealed = cut.sealed;
-        self.search_index(cut, move |archive, index, at_hand| {
-            if let Some(row) = at_hand.into_iter().find(|row| row.id == id) {
+
+        let last_file = extent.sealed;
+        self.search_index(extent, move |archive, index, in_memory| {
+            if let Some(row) = in_memory.into_iter().find(|row| row.id == id) {
                 return Ok(Some(row));
             }
-            let hit = index.map(|index| index.find(id.0.0)).transpose()?.flatten();
-            hit.filter(|hit| hit.place.file <= sealed).map(|hit| archive.read(&hit)).transpose()
+
+            // The index can have files that were sealed after the extent was taken.
+            let Some(index) = index else { return Ok(None) };
+            match index.find(id.0.0)? {
+                Some(hit) if hit.place.file <= last_file => archive.read_order(&hit).map(Some),
+                _ => Ok(None),
+            }
         })
         .await
     }
@@ -184,18 +204,27 @@ impl Archive {
     /// that was denied.
     pub async fn by_key(
         self: &Arc<Self>,
-        cut: &HistoryExtent,
+        extent: &HistoryExtent,
         key: &StrategyKey,
     ) -> Result<Option<Row>, ArchiveError> {
-        let (sealed, tail, key) = (cut.sealed, cut.tail.clone(), key.clone());
-        self.search_index(cut, move |archive, index, at_hand| {
-            let hits = index.map(|index| key_hits(index, &key)).transpose()?.unwrap_or_default();
-            let hits = hits.into_iter().filter(|hit| hit.place.file <= sealed);
-            let mut rows = hits.map(|hit| archive.read(&hit)).collect::<Result<Vec<_>, _>>()?;
-            rows.extend(at_hand.into_iter().chain(tail));
+        let last_file = extent.sealed;
+        let tail = extent.tail.clone();
+        let key = key.clone();
+        self.search_index(extent, move |archive, index, in_memory| {
+            let mut rows: Vec<Row> = Vec::new();
+            if let Some(index) = index {
+                for hit in key_hits(index, &key)? {
+                    // The index can have files that were sealed after the extent was taken.
+                    if hit.place.file <= last_file {
+                        rows.push(archive.read_order(&hit)?);
+                    }
+                }
+            }
+            rows.extend(in_memory.into_iter().chain(tail));
             rows.retain(|row| row.strategy_key().as_ref() == Some(&key));
-            // A denied order does not take the key, which may stand for another order afterwards.
-            Ok(rows.into_iter().max_by_key(|row| (row.status(ENDED) != Status::Denied, row.id)))
+
+            // A denied order does not take the key, so several orders can have the same one.
+            Ok(rows.into_iter().max_by_key(|row| (row.status(ANY_TIME) != Status::Denied, row.id)))
         })
         .await
     }
@@ -204,28 +233,39 @@ impl Archive {
     /// unless the serial is old.
     pub async fn changed_after(
         self: &Arc<Self>,
-        cut: &HistoryExtent,
+        extent: &HistoryExtent,
         after: Serial,
     ) -> Result<Vec<Row>, ArchiveError> {
-        let files = if cut.sealed_to > after { self.sealed_after(cut, after)? } else { Vec::new() };
-        let read = if files.is_empty() { Vec::new() } else { self.read_files(files, after).await? };
-        let mut rows: Vec<Row> =
-            read.into_iter().chain(cut.tail.iter().cloned()).filter(|row| row.revision > after).collect();
+        let files = if extent.sealed_to > after { self.sealed_after(extent, after)? } else { Vec::new() };
+        let from_files = if files.is_empty() { Vec::new() } else { self.read_files(files, after).await? };
+
+        let mut rows: Vec<Row> = from_files
+            .into_iter()
+            .chain(extent.tail.iter().cloned())
+            .filter(|row| row.revision > after)
+            .collect();
         rows.sort_unstable_by_key(|row| (row.revision, row.id));
         Ok(rows)
     }
 
-    /// Returns the files with records after a serial.
-    fn sealed_after(&self, cut: &HistoryExtent, after: Serial) -> Result<Vec<SealedFile>, ArchiveError> {
+    /// Returns the files with records after a serial. Fails if the state no longer lists them all, or if too
+    /// many would have to be read from disk.
+    fn sealed_after(&self, extent: &HistoryExtent, after: Serial) -> Result<Vec<SealedFile>, ArchiveError> {
         let state = self.shared.state.read();
-        let sealed = state.sealed_history().iter().take_while(|sealed| sealed.number <= cut.sealed);
+        let sealed = state.sealed_history().iter().take_while(|sealed| sealed.number <= extent.sealed);
         let files: Vec<_> = sealed.filter(|sealed| sealed.last > after).map(file).collect();
+
         let progress = self.progress.lock();
-        let read = files.iter().filter(|file| progress.at_hand(file.number).is_none()).count();
+        let files_to_read = files.iter().filter(|file| progress.in_memory(file.number).is_none()).count();
+
+        // The state lists only the latest files. An older one could also have records after the serial.
         let oldest = state.sealed_history().first();
-        let are_listed = oldest.is_none_or(|oldest| oldest.number == 1 || oldest.first <= after);
-        let is_few = are_listed && read <= ARCHIVE_FILES_AFTER_MAX;
-        if is_few { Ok(files) } else { Err(ArchiveError::TooLongAgo { after, newest: cut.serial }) }
+        let are_all_listed = oldest.is_none_or(|oldest| oldest.number == 1 || oldest.first <= after);
+
+        if !are_all_listed || files_to_read > ARCHIVE_FILES_AFTER_MAX {
+            return Err(ArchiveError::TooLongAgo { after, newest: extent.serial });
+        }
+        Ok(files)
     }
 
     /// Returns the orders in these files that changed after a serial.
@@ -238,18 +278,20 @@ impl Archive {
         let read = move || {
             let mut rows = Vec::new();
             for file in &files {
-                let at_hand = archive.progress.lock().at_hand(file.number).map(<[Row]>::to_vec);
-                let orders = match at_hand {
+                // The orders are copied, so that the lock is not held: apply needs it to seal a file.
+                let in_memory = archive.progress.lock().in_memory(file.number).map(<[Row]>::to_vec);
+                let orders = match in_memory {
                     Some(orders) => orders,
-                    None => terms::orders(file.number, &archive.files.read(file)?)?
-                        .into_iter()
-                        .flatten()
-                        .collect(),
+                    None => {
+                        let records = archive.files.read(file)?;
+                        terms::orders(file.number, &records)?.into_iter().flatten().collect()
+                    }
                 };
                 rows.extend(orders.into_iter().filter(|row| row.revision > after));
             }
             Ok(rows)
         };
+
         let read = self.shared.environment.blocking("read history", read).await;
         let read = read.unwrap_or(Err(store::Error::Stopped));
         read.map_err(|error: store::Error| {
@@ -258,32 +300,40 @@ impl Archive {
         })
     }
 
-    /// Runs a search of the index in the background, with the orders of sealed files that the index may not have yet.
-    /// Without an index, these are all.
+    /// Runs `search` with the index, and with the orders of sealed files that the index may not have yet.
+    ///
+    /// If the index holds no file, `search` gets none, and all sealed orders are in memory. Otherwise it
+    /// reads the disk, and runs in the background.
     async fn search_index<T: Send + 'static>(
         self: &Arc<Self>,
-        cut: &HistoryExtent,
-        look: impl FnOnce(&Self, Option<&dyn HistoryIndex>, Vec<Row>) -> Result<T, store::Error> + Send + 'static,
+        extent: &HistoryExtent,
+        search: impl FnOnce(&Self, Option<&dyn HistoryIndex>, Vec<Row>) -> Result<T, store::Error>
+        + Send
+        + 'static,
     ) -> Result<T, ArchiveError> {
-        let reached = self.progress.lock().reaching(cut.sealed);
-        let SearchSources { generation, is_indexed, at_hand } =
-            reached.map_err(|error| if self.index.is_some() { error } else { ArchiveError::Unindexed })?;
+        // A node without an index never catches up, so its error must not suggest a retry.
+        let sources = self.progress.lock().sources_up_to(extent.sealed);
+        let SearchSources { generation, is_indexed, in_memory } =
+            sources.map_err(|error| if self.index.is_some() { error } else { ArchiveError::Unindexed })?;
+
         let found = match self.index.clone().filter(|_| is_indexed) {
-            None => Some(look(self, None, at_hand)),
+            None => Some(search(self, None, in_memory)),
             Some(index) => {
                 let archive = self.clone();
-                let work = move || look(&archive, Some(&*index), at_hand);
+                let work = move || search(&archive, Some(&*index), in_memory);
                 self.shared.environment.blocking("search history", work).await
             }
         };
         let found = found.ok_or_else(|| ArchiveError::Unreadable("the process is stopping".into()))?;
+
         match found {
-            // An index that was emptied meanwhile may have returned too little.
             Ok(found) if self.progress.lock().generation == generation => Ok(found),
-            Ok(_) => Err(ArchiveError::Indexing { indexed: 0, sealed: cut.sealed }),
+            // The index was emptied during the search, and may have returned too little.
+            Ok(_) => Err(ArchiveError::Indexing { indexed: 0, sealed: extent.sealed }),
+            // The index is damaged, or contradicts the files.
             Err(error @ store::Error::Unfit { .. }) => {
-                self.doubt(generation, &error);
-                Err(ArchiveError::Indexing { indexed: 0, sealed: cut.sealed })
+                self.request_rebuild(generation, &error);
+                Err(ArchiveError::Indexing { indexed: 0, sealed: extent.sealed })
             }
             Err(error) => {
                 tracing::error!(%error, "cannot read the history");
@@ -293,22 +343,24 @@ impl Archive {
         }
     }
 
-    fn read(&self, hit: &IndexHit) -> Result<Row, store::Error> {
+    /// Reads the order to which the index points. Any other record there is [`store::Error::Unfit`]: the
+    /// index is wrong.
+    fn read_order(&self, hit: &IndexHit) -> Result<Row, store::Error> {
         let unfit = |why: String| store::Error::Unfit { why };
-        let record = self.files.read_record(&self.sealed(hit.place.file)?, &hit.place)?;
+        let record = self.files.read_record(&self.describe_file(hit.place.file)?, &hit.place)?;
         let order = terms::order(&record).map_err(|error| unfit(error.to_string()))?;
         let order = order.filter(|order| order.id.0.0 == hit.id);
         order.ok_or_else(|| unfit(format!("order {} is not at {:?}", hit.id, hit.place)))
     }
 
     /// Returns the description of a history file: from the state, or for an older file from its head on disk.
-    fn sealed(&self, number: u64) -> Result<SealedFile, store::Error> {
+    fn describe_file(&self, number: u64) -> Result<SealedFile, store::Error> {
         let listed = self.shared.state.read().sealed_file(number).map(file);
         listed.map_or_else(|| self.files.describe(number), Ok)
     }
 
     /// Reads and decodes a whole history file.
-    fn records(&self, sealed: &SealedFile) -> Result<Vec<HistoryRecord>, store::Error> {
+    fn read_records(&self, sealed: &SealedFile) -> Result<Vec<HistoryRecord>, store::Error> {
         let records = self.files.read(sealed)?;
         let records = records.iter().map(|bytes| wire::decode_history_record(bytes));
         records.collect::<Result<_, _>>().map_err(|error| store::Error::Unfit { why: error.to_string() })
@@ -322,12 +374,18 @@ struct QueryMatches {
 }
 
 enum OrderSource {
-    Here(Row),
-    In(IndexHit),
+    Memory(Row),
+    File(IndexHit),
 }
 
 impl QueryMatches {
-    fn search(&mut self, index: &dyn HistoryIndex, query: &Query, sealed: u64) -> Result<(), store::Error> {
+    /// Adds the matches that the index has in the files up to `last_file`.
+    fn search(
+        &mut self,
+        index: &dyn HistoryIndex,
+        query: &Query,
+        last_file: u64,
+    ) -> Result<(), store::Error> {
         let Query { filter, before, from, limit } = query;
         for terms in terms::filter_terms(filter) {
             let page = index.query(&IndexQuery {
@@ -337,30 +395,38 @@ impl QueryMatches {
                 from: from.0.0,
                 limit: *limit,
             })?;
+
+            // Each list of terms has a page of its own. Their union is complete only as far as all of them
+            // are.
             self.decided_from = self.decided_from.max(page.next.unwrap_or(0));
-            let hits = page.hits.into_iter().filter(|hit| hit.place.file <= sealed);
-            self.by_id.extend(hits.map(|hit| (hit.id, OrderSource::In(hit))));
+            let hits = page.hits.into_iter().filter(|hit| hit.place.file <= last_file);
+            self.by_id.extend(hits.map(|hit| (hit.id, OrderSource::File(hit))));
         }
         Ok(())
     }
 
-    /// Reads as many matches as a page holds.
-    fn read(self, archive: &Archive, limit: usize) -> Result<Page, store::Error> {
+    /// Reads the matches, the greatest id first, until the page is full.
+    fn read_page(self, archive: &Archive, limit: usize) -> Result<Page, store::Error> {
         let Self { by_id, decided_from } = self;
-        let (mut orders, mut bytes) = (Vec::new(), 0);
+        let mut orders = Vec::new();
+        let mut bytes = 0;
+
+        // Below `decided_from` some matches may be missing, so none is shown.
         let mut found = by_id.into_iter().rev().take_while(|(id, _)| *id >= decided_from).peekable();
-        while let Some((id, place)) = found.next() {
-            let row = match place {
-                OrderSource::Here(row) => {
+        while let Some((id, source)) = found.next() {
+            let row = match source {
+                OrderSource::Memory(row) => {
                     bytes += row.bytes();
                     row
                 }
-                OrderSource::In(hit) => {
+                OrderSource::File(hit) => {
                     bytes += hit.place.bytes as usize;
-                    archive.read(&hit)?
+                    archive.read_order(&hit)?
                 }
             };
             orders.push(row);
+
+            // A page that leaves matches out is complete only down to its own last order.
             let is_full = orders.len() >= limit || bytes >= ARCHIVE_PAGE_BYTES_MAX;
             if is_full && found.peek().is_some() {
                 return Ok(Page { orders, decided_from: OrderId(Serial(id)) });
@@ -370,10 +436,12 @@ impl QueryMatches {
     }
 }
 
-/// Returns the latest records with a key.
+/// Returns the latest records with a key, at most [`ARCHIVE_KEY_ORDERS_MAX`].
 fn key_hits(index: &dyn HistoryIndex, key: &StrategyKey) -> Result<Vec<IndexHit>, store::Error> {
     let mut query = IndexQuery { terms: vec![terms::key(key)], ..IndexQuery::default() };
     let mut hits = Vec::new();
+
+    // A page of the index can be short or empty, and still have a next one.
     loop {
         query.limit = ARCHIVE_KEY_ORDERS_MAX - hits.len();
         let page = index.query(&query)?;
@@ -390,6 +458,7 @@ pub(crate) fn file(sealed: &SealedHistory) -> SealedFile {
     SealedFile { number: sealed.number, records: sealed.records, chain: sealed.chain }
 }
 
+/// Returns the serial of the last record in the sealed files; 0 if there is no file.
 fn sealed_to(state: &State) -> Serial {
     state.sealed_history().last().map_or(Serial(0), |sealed| sealed.last)
 }

@@ -22,13 +22,13 @@ const STATUS: u8 = 4;
 const KEY: u8 = 5;
 
 /// The status of an order in the history depends on neither term nor time, because the order is closed.
-pub(super) const ENDED: TermAndTime = TermAndTime { term: 0, now: LogTime::ZERO };
+pub(super) const ANY_TIME: TermAndTime = TermAndTime { term: 0, now: LogTime::ZERO };
 
-/// Returns the order of each record in a history file.
+/// Returns the order of each record in a history file; `None` for an audit record.
 pub(super) fn orders(number: u64, records: &[Bytes]) -> Result<Vec<Option<Row>>, store::Error> {
-    records.iter().map(order).collect::<Result<_, _>>().map_err(|error| {
-        let (file, why) = (format!("history file {number}"), error.to_string());
-        store::Error::Foreign { file, why }
+    records.iter().map(order).collect::<Result<_, _>>().map_err(|error| store::Error::Foreign {
+        file: format!("history file {number}"),
+        why: error.to_string(),
     })
 }
 
@@ -40,11 +40,12 @@ pub(super) fn order(record: &Bytes) -> Result<Option<Row>, wire::DecodeError> {
     })
 }
 
+/// Returns the id, the time and the terms under which the index finds an order.
 pub(super) fn describe(order: &Order) -> RecordKeys {
     let mut terms = vec![
         term(ACCOUNT, order.account().as_str()),
         term(SYMBOL, order.symbol().as_str()),
-        status(order.status(ENDED)),
+        status(order.status(ANY_TIME)),
     ];
     terms.extend(order.strategy().map(|strategy| term(STRATEGY, strategy.as_str())));
     terms.extend(order.strategy_key().as_ref().map(key));
@@ -58,12 +59,18 @@ pub(super) fn filter_terms(filter: &Filter) -> Vec<Vec<Term>> {
     let strategy = strategy.as_ref().map(|strategy| term(STRATEGY, strategy.as_str()));
     let symbol = symbol.as_ref().map(|symbol| term(SYMBOL, symbol.as_str()));
     let terms: Vec<Term> = [account, strategy, symbol].into_iter().flatten().collect();
-    let is_any = Status::ALL.iter().all(|status| !status.is_terminal() || statuses.contains(status));
-    if statuses.is_empty() || is_any {
+
+    // All orders in the history are closed, so a filter that accepts every terminal status needs no term for
+    // it.
+    let accepts_all_closed =
+        Status::ALL.iter().all(|status| !status.is_terminal() || statuses.contains(status));
+    if statuses.is_empty() || accepts_all_closed {
         return vec![terms];
     }
-    let ended = statuses.iter().filter(|status| status.is_terminal());
-    ended.map(|ended| [terms.as_slice(), &[status(*ended)]].concat()).collect()
+
+    // The index can only require all terms of a list, so each accepted status gets a list of its own.
+    let closed = statuses.iter().filter(|status| status.is_terminal());
+    closed.map(|closed| [terms.as_slice(), &[status(*closed)]].concat()).collect()
 }
 
 /// Returns the time range of a filter, without its end.
@@ -71,7 +78,10 @@ pub(super) fn times(filter: &Filter) -> std::ops::Range<i64> {
     if filter.from_ms.is_none() && filter.to_ms.is_none() {
         return i64::MIN..i64::MAX;
     }
-    filter.from_ms.unwrap_or(NO_TIME).max(NO_TIME + 1)..filter.to_ms.unwrap_or(i64::MAX)
+
+    // An order without a time is indexed at `NO_TIME`, and must match no filter that has a bound.
+    let from_ms = filter.from_ms.unwrap_or(NO_TIME).max(NO_TIME + 1);
+    from_ms..filter.to_ms.unwrap_or(i64::MAX)
 }
 
 pub(super) fn key((strategy, key): &StrategyKey) -> Term {
