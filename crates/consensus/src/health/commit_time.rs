@@ -21,6 +21,7 @@ struct Measured {
 }
 
 impl CommitTime {
+    /// Records the result of a survey. One survey in which this node is not slow resets `slow_since`.
     pub(crate) fn record(&self, time: Option<Duration>, is_slow: bool) {
         let mut measured = self.0.lock();
         measured.time = time;
@@ -34,7 +35,7 @@ impl CommitTime {
     /// Returns the commit time of a leader that has been slow for [`SLOW_FOR`].
     pub(crate) fn if_slow(&self) -> Option<Duration> {
         let Measured { time, slow_since, .. } = *self.0.lock();
-        time.filter(|_| slow_since.is_some_and(|since| since.elapsed() >= SLOW_FOR))
+        if slow_since?.elapsed() >= SLOW_FOR { time } else { None }
     }
 
     /// Returns whether the last survey found this leader slow.

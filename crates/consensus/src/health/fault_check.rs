@@ -37,14 +37,18 @@ pub(crate) async fn look_back(admin: Admin, wal: Wal) {
         let is_voter = members.iter().any(|member| member.id == shared.node && member.voter);
         let others = members.iter().filter(|member| member.id != shared.node);
         let faults = join_all(others.map(|member| ask(&shared, &wal, member))).await;
+
         // A learner has promised nothing, so its log may have become shorter.
         let fault = faults.into_iter().flatten().find(|fault| is_voter || *fault != Fault::WentBack);
-        let is_noted = fault.map(|fault| {
+        let write_result = fault.map(|fault| {
             shared.withdraw(fault);
             fault.write(&*admin.disk)
         });
+
+        // After a start, votes and entries wait until the first check has ended here.
         shared.looked_back.send_replace(true);
-        match is_noted {
+
+        match write_result {
             Some(Ok(())) => return,
             Some(Err(error)) => tracing::error!(%error, "cannot store the reason for leaving the cluster"),
             None => {}
@@ -58,22 +62,26 @@ async fn ask(shared: &Shared, wal: &Wal, member: &Member) -> Option<Fault> {
     let mut client = shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands).ok()?;
     let request =
         peer::DescribeReadinessRequest { route: Some(shared.route(member.id.0)), ..Default::default() };
-    let told = match timeout(DESCRIBE_WAIT, client.describe_readiness(request)).await.ok()? {
-        Ok(told) => told.into_inner(),
+    let answer = match timeout(DESCRIBE_WAIT, client.describe_readiness(request)).await.ok()? {
+        Ok(answer) => answer.into_inner(),
         Err(status) => {
             let is_replaced =
                 status.code() == Code::FailedPrecondition && status.metadata().contains_key(REPLACED);
             return is_replaced.then_some(Fault::Replaced);
         }
     };
-    if told.removed {
+
+    if answer.removed {
         return Some(Fault::Removed);
     }
-    // Read after the answer, because the log may have grown meanwhile.
+
+    // The log is read after the answer, because it may have grown during the request.
     let log = wal.log_state();
-    let end = log.last.map_or(0, |last| last.index);
-    // A leader of a later term may have removed the entries of this node that were not committed.
-    let is_latest = log.vote.is_none_or(|vote| vote.term <= told.term);
-    let went_back = told.durable > end || (is_latest && told.matching > end);
+    let last_index = log.last.map_or(0, |last| last.index);
+
+    // `durable` is from the replicated state, and always counts. `matching` is one leader's view: a leader of
+    // a later term may have removed the entries of this node that were not committed.
+    let is_latest_term = log.vote.is_none_or(|vote| vote.term <= answer.term);
+    let went_back = answer.durable > last_index || (is_latest_term && answer.matching > last_index);
     went_back.then_some(Fault::WentBack)
 }

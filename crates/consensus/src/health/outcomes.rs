@@ -1,4 +1,5 @@
-//! For how long the log writer and apply of this node have stood still. Both are sampled at a fixed interval.
+//! Measures for how long the log writer and apply of this node have made no progress. Both are sampled at a
+//! fixed interval.
 
 use std::time::Duration;
 
@@ -26,10 +27,12 @@ struct Standstill {
 }
 
 impl Outcomes {
+    /// Samples the number of finished writes. A writer without work does not stall.
     pub(crate) fn observe_writes(&self, count: u64, has_work: bool) {
         self.writes.lock().observe(count, has_work);
     }
 
+    /// Samples the applied index. A node that belongs to no cluster does not stall.
     pub(crate) fn observe_applied(&self, index: u64, is_member: bool) {
         self.applied.lock().observe(index, is_member);
     }
@@ -56,6 +59,7 @@ impl Outcomes {
 
     /// Returns for how long the entry `applied` has been the last one, if that is longer than a working cluster pauses.
     pub(crate) fn commit_pause(&self, applied: u64) -> Option<Duration> {
+        // The last sample can be older than `applied`, and then its standstill has ended.
         let Standstill { count, time } = *self.applied.lock();
         (time >= COMMIT_PAUSE_MAX && count == applied).then_some(time)
     }
@@ -68,6 +72,9 @@ impl Outcomes {
 impl Standstill {
     fn observe(&mut self, count: u64, should_move: bool) {
         let is_still = should_move && count == self.count;
-        *self = Self { count, time: if is_still { self.time + PROGRESS_INTERVAL } else { Duration::ZERO } };
+        self.count = count;
+
+        // Samples are counted instead of elapsed time, so that a pause of the process is no stall.
+        self.time = if is_still { self.time + PROGRESS_INTERVAL } else { Duration::ZERO };
     }
 }

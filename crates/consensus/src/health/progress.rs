@@ -18,6 +18,7 @@ use crate::shared::Shared;
 /// Runs for the life of the node.
 pub(crate) async fn watch_progress(admin: Admin, log: Arc<WalMetrics>) {
     let stalled = Notify::new();
+
     // A hand-over can wait for the disk itself, and must not delay the end of the process.
     let resign = async {
         loop {
@@ -35,6 +36,8 @@ pub(crate) async fn watch_progress(admin: Admin, log: Arc<WalMetrics>) {
     }
 }
 
+/// Samples the progress, and notifies `stalled` while the disk hangs. Returns only after it has ended the
+/// process.
 async fn observe(shared: &Shared, log: &WalMetrics, stalled: &Notify) {
     let mut sync_totals = (0, 0.0);
     loop {
@@ -45,7 +48,8 @@ async fn observe(shared: &Shared, log: &WalMetrics, stalled: &Notify) {
         let has_work = log.queued.load(Relaxed) > 0 && log.waits_for_space.load(Relaxed) == 0;
         shared.outcomes.observe_writes(log.syncs.load(Relaxed), has_work);
 
-        let (applied, is_member) = (shared.applied.borrow().index, shared.cluster_id.get().is_some());
+        let applied = shared.applied.borrow().index;
+        let is_member = shared.cluster_id.get().is_some();
         shared.outcomes.observe_applied(applied, is_member);
         if let Some(mean) = mean_sync_time(log, &mut sync_totals) {
             shared.outcomes.set_sync_time(mean);
@@ -66,10 +70,15 @@ async fn observe(shared: &Shared, log: &WalMetrics, stalled: &Notify) {
     }
 }
 
-/// Returns the mean duration of the syncs since the last call. `totals` keeps their number and the sum of their seconds.
+/// Returns the mean duration of the syncs since the last call; `None` if there was none. `totals` keeps their
+/// number and the sum of their seconds.
 fn mean_sync_time(log: &WalMetrics, totals: &mut (u64, f64)) -> Option<Duration> {
     let times = log.sync_time.0.read();
-    let (count, seconds) = (times.counts.iter().sum::<u64>(), times.sum);
+    let count: u64 = times.counts.iter().sum();
+    let seconds = times.sum;
     let (count_before, seconds_before) = std::mem::replace(totals, (count, seconds));
-    Duration::try_from_secs_f64((seconds - seconds_before) / count.saturating_sub(count_before) as f64).ok()
+
+    // Without a new sync this divides by zero, and the conversion fails.
+    let mean_seconds = (seconds - seconds_before) / count.saturating_sub(count_before) as f64;
+    Duration::try_from_secs_f64(mean_seconds).ok()
 }

@@ -24,9 +24,10 @@ pub(crate) async fn watch_reach(shared: Arc<Shared>, reads: Reads) {
         let is_member = shared.cluster_id.get().is_some() && !shared.out_of_service();
         let age = shared.quorum_age().unwrap_or(PROBE_AGE);
         if is_member && (age >= PROBE_AGE || is_stalled(&shared)) {
+            // Only the probe ends the `select!`. It goes on after the node was declared cut off.
             tokio::select! {
                 biased;
-                () = until_proven(&shared, &reads) => set_cut_off(&shared, false),
+                () = probe_until_connected(&shared, &reads) => set_cut_off(&shared, false),
                 () = declare_cut_off(&shared) => {}
             }
         }
@@ -34,13 +35,15 @@ pub(crate) async fn watch_reach(shared: Arc<Shared>, reads: Reads) {
     }
 }
 
-async fn until_proven(shared: &Shared, reads: &Reads) {
+/// Repeats quorum rounds until one succeeds and this node is not stalled behind the others.
+async fn probe_until_connected(shared: &Shared, reads: &Reads) {
     loop {
         match reads.round(false).await {
-            // While no node commits, this one misses nothing, and can still serve reads.
+            // The others commit entries that do not arrive here.
             Ok(round) if is_stalled(shared) && shared.applied.borrow().index < round.index => {
                 let _ = timeout(PROGRESS_INTERVAL, shared.wait_applied(round.index)).await;
             }
+            // This includes a stall of all nodes: this one then misses nothing, and can still serve reads.
             Ok(_) => return,
             // A node that is out of service refuses requests for that reason.
             Err(_) if shared.out_of_service() => return,
@@ -73,7 +76,7 @@ async fn declare_cut_off(shared: &Shared) {
 
         tokio::select! {
             biased;
-            _ = leadership.wait_for(|seen| seen.leader.is_some() && *seen != known) => {}
+            _ = leadership.wait_for(|current| current.leader.is_some() && *current != known) => {}
             () = declare => {}
         }
         set_cut_off(shared, false);
@@ -81,9 +84,11 @@ async fn declare_cut_off(shared: &Shared) {
 }
 
 fn set_cut_off(shared: &Shared, is_cut_off: bool) {
-    let has_changed = shared
-        .withdrawal
-        .send_if_modified(|seen| std::mem::replace(&mut seen.is_cut_off, is_cut_off) != is_cut_off);
+    let has_changed = shared.withdrawal.send_if_modified(|withdrawal| {
+        std::mem::replace(&mut withdrawal.is_cut_off, is_cut_off) != is_cut_off
+    });
+
+    // This disconnects the subscribers, who would wait for messages in vain.
     if has_changed && is_cut_off {
         shared.journal.lose();
     }

@@ -48,7 +48,11 @@ impl VoterSpace {
 /// must be durable on the low disk, so new data is rejected.
 fn is_short(voters: &BTreeSet<NodeId>, low: &BTreeMap<NodeId, bool>) -> bool {
     let count = |is_low| voters.iter().filter(|voter| low.get(voter) == Some(&is_low)).count();
-    count(true) > 0 && count(false) <= voters.len() / 2
+    let low_voters = count(true);
+    let voters_with_space = count(false);
+
+    // If no disk is low, the missing voters are the problem, and the client must get *no quorum* instead.
+    low_voters > 0 && voters_with_space <= voters.len() / 2
 }
 
 #[cfg(test)]

@@ -23,20 +23,24 @@ pub(crate) async fn watch_voters(shared: Arc<Shared>, raft: Raft) {
     let mut log = RecentLog::default();
     loop {
         let up = {
-            let metrics = raft.metrics();
-            let seen = metrics.borrow_watched();
-            let last = seen.last_log_index.unwrap_or(0);
-            seen.replication.as_ref().and_then(|replication| {
+            let receiver = raft.metrics();
+            let metrics = receiver.borrow_watched();
+            let last = metrics.last_log_index.unwrap_or(0);
+
+            // Only a leader has metrics of replication.
+            metrics.replication.as_ref().and_then(|replication| {
                 let acknowledged =
                     replication.iter().map(|(id, matching)| (NodeId(*id), matching.map_or(0, |id| id.index)));
-                log.up(seen.current_term, Instant::now(), last, &acknowledged.collect())
+                log.up(metrics.current_term, Instant::now(), last, &acknowledged.collect())
             })
         };
         shared
             .as_leader
             .voters_up
             .send_if_modified(|published| std::mem::replace(published, up.clone()) != up);
-        // The sender is in `shared`.
+
+        // A follower has nothing to check until the leader changes. The wait cannot fail: the sender is in
+        // `shared`.
         if leadership.borrow_and_update().leader == Some(shared.node) {
             let _ = timeout(VOTERS_LOOK_INTERVAL, leadership.changed()).await;
         } else {
@@ -45,6 +49,7 @@ pub(crate) async fn watch_voters(shared: Arc<Shared>, raft: Raft) {
     }
 }
 
+/// The growth of a leader's log in the last seconds, which shows the age of an entry.
 #[derive(Default)]
 struct RecentLog {
     term: u64,
@@ -67,16 +72,22 @@ impl RecentLog {
         acknowledged: &BTreeMap<NodeId, u64>,
     ) -> Option<BTreeSet<NodeId>> {
         if self.term != term {
-            // The first entry of a term is the leader's own.
+            // The first entry of a term is the leader's own. It is new, so a voter that has it is up.
             *self = Self { term, since: Some(now), lengths: [(now, last.saturating_sub(1))].into() };
         }
+
+        // The first length is the newest that is `VOTER_SILENT_MAX` old, or that from the start of the term.
         self.lengths.push_back((now, last));
         while self.lengths.get(1).is_some_and(|(at, _)| now - *at >= VOTER_SILENT_MAX) {
             self.lengths.pop_front();
         }
-        let old = self.lengths.front().map_or(0, |(_, length)| *length);
-        let up = || acknowledged.iter().filter(|(_, index)| **index > old).map(|(id, _)| *id).collect();
-        self.since.is_some_and(|since| now - since >= VOTERS_SETTLE).then(up)
+        let old_length = self.lengths.front().map_or(0, |(_, length)| *length);
+
+        let has_settled = self.since.is_some_and(|since| now - since >= VOTERS_SETTLE);
+        if !has_settled {
+            return None;
+        }
+        Some(acknowledged.iter().filter(|(_, index)| **index > old_length).map(|(id, _)| *id).collect())
     }
 }
 

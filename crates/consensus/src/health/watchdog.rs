@@ -16,28 +16,32 @@ use crate::limits::{APPLY_STUCK_TIMEOUT, SNAPSHOT_INSTALL_TIMEOUT};
 use crate::shared::Shared;
 use crate::storage::raft::Raft;
 
-const LOOK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Makes a panic in any task end the process. A node that lost a task would go on voting with a broken state machine.
 pub fn abort_on_panic() {
-    let default = std::panic::take_hook();
+    let print_panic = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        default(panic);
+        print_panic(panic);
         std::process::abort();
     }));
 }
 
+/// Runs for the life of the node, and ends the process when apply is stuck.
 pub(crate) async fn watch_apply(shared: Arc<Shared>, raft: Raft) {
     let metrics = raft.metrics();
-    let mut every = interval(LOOK);
+    let mut checks = interval(CHECK_INTERVAL);
+
     // A process that was paused has missed checks, and these are not made up for: only time counts in which it could
     // have applied something.
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     let mut progress = Progress::default();
     loop {
-        every.tick().await;
+        checks.tick().await;
         let committed = metrics.borrow_watched().local_committed.map_or(0, |id| id.index);
         let applied = shared.applied.borrow().index;
+
         let limit = match shared.installing.load(Ordering::Relaxed) {
             true => SNAPSHOT_INSTALL_TIMEOUT,
             false => APPLY_STUCK_TIMEOUT,
@@ -54,15 +58,17 @@ pub(crate) async fn watch_apply(shared: Arc<Shared>, raft: Raft) {
 struct Progress {
     applied: u64,
     /// Checks since something was applied or there was nothing to do.
-    still: u64,
+    checks_without_progress: u64,
 }
 
 impl Progress {
+    /// Records one check. Returns whether committed entries have been pending for longer than `limit`, while
+    /// none was applied.
     fn is_stuck(&mut self, applied: u64, committed: u64, limit: Duration) -> bool {
         let is_still = applied == self.applied && applied < committed;
         self.applied = applied;
-        self.still = if is_still { self.still + 1 } else { 0 };
-        self.still > limit.as_secs() / LOOK.as_secs()
+        self.checks_without_progress = if is_still { self.checks_without_progress + 1 } else { 0 };
+        self.checks_without_progress > limit.as_secs() / CHECK_INTERVAL.as_secs()
     }
 }
 

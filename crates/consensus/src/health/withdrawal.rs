@@ -21,19 +21,19 @@ pub enum Fault {
 }
 
 impl Fault {
-    const FOR_GOOD: [Self; 3] = [Self::Replaced, Self::WentBack, Self::Removed];
+    const PERMANENT: [Self; 3] = [Self::Replaced, Self::WentBack, Self::Removed];
 
     /// Whether the fault remains after a restart. The node then takes no part in the group, because its votes cannot be
     /// relied on.
     pub(crate) fn is_for_good(self) -> bool {
-        Self::FOR_GOOD.contains(&self)
+        Self::PERMANENT.contains(&self)
     }
 
     /// Finds the fault by its message in the data directory: a changed message of a permanent fault is not recognized
     /// there.
     pub(crate) fn read(disk: &dyn Disk) -> Result<Option<Self>, Error> {
-        let note = Note::Withdrawn.read(disk)?;
-        Ok(note.and_then(|text| Self::FOR_GOOD.into_iter().find(|fault| text.trim() == fault.to_string())))
+        let Some(text) = Note::Withdrawn.read(disk)? else { return Ok(None) };
+        Ok(Self::PERMANENT.into_iter().find(|fault| text.trim() == fault.to_string()))
     }
 
     pub(crate) fn write(self, disk: &dyn Disk) -> Result<(), Error> {

@@ -19,11 +19,13 @@ pub(crate) struct AddressOverrides {
 }
 
 impl AddressOverrides {
+    /// Reads the file: the index in the first line, then one member a line, with tabs between its fields. A
+    /// missing file means no overrides.
     pub(crate) fn read(disk: &dyn Disk) -> Result<Self, Error> {
         let text = Note::Moved.read(disk)?.unwrap_or_default();
         let mut lines = text.lines();
         let index = lines.next().and_then(|index| index.parse().ok()).unwrap_or_default();
-        Ok(Self { index, contacts: lines.filter_map(parse).collect() })
+        Ok(Self { index, contacts: lines.filter_map(parse_line).collect() })
     }
 
     pub(crate) fn write(&self, disk: &dyn Disk) -> Result<(), Error> {
@@ -36,12 +38,20 @@ impl AddressOverrides {
     }
 }
 
-fn parse(line: &str) -> Option<(NodeId, Contact)> {
+fn parse_line(line: &str) -> Option<(NodeId, Contact)> {
     let mut fields = line.split('\t').map(str::to_owned);
     let id = NodeId(fields.next()?.parse().ok()?);
-    let [peer, api, redis, sentinel, http, name] = [(); 6].map(|()| fields.next());
-    let (name, peer, api) = (name?, peer?, api?);
-    Some((id, Contact { name, peer, api, redis: redis?, sentinel: sentinel?, http: http? }))
+
+    // The fields are read in the order in which they stand here, which is that of the file.
+    let contact = Contact {
+        peer: fields.next()?,
+        api: fields.next()?,
+        redis: fields.next()?,
+        sentinel: fields.next()?,
+        http: fields.next()?,
+        name: fields.next()?,
+    };
+    Some((id, contact))
 }
 
 #[cfg(test)]
@@ -54,6 +64,7 @@ mod tests {
     fn stored_addresses_are_read_back() {
         let disk = FaultyDisk::new(1).mount();
         assert_eq!(AddressOverrides::read(&*disk).unwrap(), AddressOverrides::default());
+
         let text = |text: &str| text.to_owned();
         let contact = Contact {
             name: text("a b"),

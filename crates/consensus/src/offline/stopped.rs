@@ -29,6 +29,8 @@ pub struct StoppedNode {
 }
 
 impl StoppedNode {
+    /// Opens the data directory, and finds its last membership. Fails if the node belongs to no cluster, or
+    /// has lost its log.
     pub fn open(disk: Arc<dyn Disk>, wal: WalOptions, environment: Environment) -> Result<Self, Error> {
         let identity = Identity::open(&*disk)?.ok_or(Error::NoCluster)?;
         let (wal, writer) = Wal::open(disk.clone(), wal, environment.crash.clone())?;
@@ -36,6 +38,9 @@ impl StoppedNode {
             return Err(Error::LogLost { node: NodeId(identity.node_id) });
         }
         environment.spawn.log_writer(writer);
+
+        // After a crash during the installation of a snapshot, the log is outdated. Then only the membership
+        // of the snapshot counts.
         let snapshots = Arc::new(Snapshots::open(disk.clone())?);
         let in_log = match snapshot_repair::overtaking(&wal, &snapshots)? {
             Some(_) => None,
@@ -43,7 +48,7 @@ impl StoppedNode {
         };
         let membership = match in_log {
             Some(membership) => membership,
-            None => of_snapshot(&snapshots)?.ok_or(Error::NoCluster)?,
+            None => snapshot_membership(&snapshots)?.ok_or(Error::NoCluster)?,
         };
         Ok(Self { identity, disk, wal, snapshots, environment, membership })
     }
@@ -68,25 +73,30 @@ impl StoppedNode {
     /// Stores the new address of a member until the cluster has a leader again, which writes it to the log.
     pub fn move_member(&self, member: &Member) -> Result<(), Error> {
         let index = self.membership.log_id().map_or(0, |id| id.index);
-        let noted = AddressOverrides::read(&*self.disk)?;
-        let mut moved = if noted.index == index {
-            noted
+
+        // Overrides of an earlier membership are outdated, and are dropped.
+        let stored = AddressOverrides::read(&*self.disk)?;
+        let mut overrides = if stored.index == index {
+            stored
         } else {
             AddressOverrides { index, ..AddressOverrides::default() }
         };
-        moved.contacts.insert(member.id, member.contact());
-        Ok(moved.write(&*self.disk)?)
+
+        overrides.contacts.insert(member.id, member.contact());
+        Ok(overrides.write(&*self.disk)?)
     }
 }
 
 /// Returns the last membership in the log.
 fn last_membership(wal: &Wal) -> Result<Option<StoredMembership>, Error> {
     let (Some(first), Some(last)) = (wal.first(), wal.log_state().last) else { return Ok(None) };
+
     let mut found = None;
     let mut from = first.index;
     while from <= last.index {
         let entries = wal.read(from, last.index + 1, APPLY_BYTES_MAX)?;
         for entry in &entries {
+            // The kind is checked first, so that batches of commands are not decoded.
             if wire::payload_kind(&entry.payload)? == wire::PayloadKind::Membership
                 && let Payload::Membership(membership) = wire::decode_payload(&entry.payload)?
             {
@@ -99,7 +109,7 @@ fn last_membership(wal: &Wal) -> Result<Option<StoredMembership>, Error> {
     Ok(found)
 }
 
-fn of_snapshot(snapshots: &Snapshots) -> Result<Option<StoredMembership>, Error> {
+fn snapshot_membership(snapshots: &Snapshots) -> Result<Option<StoredMembership>, Error> {
     let Some(snapshot) = snapshots.latest()? else { return Ok(None) };
     let meta = decode_meta(&snapshot.meta).map_err(|error| Error::Raft(error.to_string()))?;
     Ok(Some(meta.last_membership))

@@ -50,19 +50,24 @@ impl Replica {
     /// Returns the last applied position and the leader's wall-clock time in milliseconds since 1970 there. Without a
     /// quorum that time may be too early. `None` before anything is applied, and while the process stops.
     pub async fn backup_point(&self) -> Option<(BackupPoint, i64)> {
+        // A backup must also work without a quorum, so a failed read is no error.
         let reading = timeout(ROUND_WAIT, self.read()).await.ok().and_then(Result::ok);
+
         let point = self.raft.with_state_machine(|machine| {
             let point = machine.backup_point();
             Box::pin(std::future::ready(point))
         });
         let point = point.await.ok().flatten()?;
-        let current = reading.filter(|reading| reading.term == point.term);
+
+        // Log time stands still between two leaders, so a reading converts only log times of its own term.
+        let same_term = reading.filter(|reading| reading.term == point.term);
         let wall_ms =
-            current.map_or(point.logged_wall_ms, |reading| reading.wall_zero.wall_ms(point.log_time));
+            same_term.map_or(point.logged_wall_ms, |reading| reading.wall_zero.wall_ms(point.log_time));
         Some((point, wall_ms))
     }
 
-    /// Returns the index of the first entry in the log of this node.
+    /// Returns the index of the first entry in the log of this node. If the log is empty, returns the index
+    /// that its next entry will get.
     pub fn first_log_index(&self) -> u64 {
         let after_purged = || self.wal.log_state().purged.map_or(0, |purged| purged.index + 1);
         self.wal.first().map_or_else(after_purged, |first| first.index)
@@ -81,16 +86,20 @@ impl Replica {
         term: u64,
         index: u64,
     ) -> Result<BoxStream<'static, Result<Bytes, BackupError>>, BackupError> {
-        let (snapshots, id) = (self.snapshots.clone(), store::LogId { term, index });
+        let id = store::LogId { term, index };
+        let snapshots = self.snapshots.clone();
         let is_here = self.read_file(move || Ok(snapshots.ids()?.contains(&id))).await?;
         if !is_here {
             return Err(BackupError::Missing(format!("snapshot {id} was replaced by a newer one")));
         }
         let snapshots = self.snapshots.clone();
         let snapshot = self.read_file(move || snapshots.get(id)).await?;
+
+        // The stream carries the offset of its next piece. An empty piece marks the end of the file.
         let replica = self.clone();
         let pieces = stream::try_unfold(0, move |offset| {
-            let (replica, snapshot) = (replica.clone(), snapshot.clone());
+            let replica = replica.clone();
+            let snapshot = snapshot.clone();
             async move {
                 let piece = replica.read_file(move || snapshot.raw(offset, BACKUP_PIECE_BYTES)).await?;
                 let next = offset + piece.len() as u64;
@@ -106,16 +115,20 @@ impl Replica {
         from: u64,
         to: u64,
     ) -> BoxStream<'static, Result<Vec<ArchivedEntry>, BackupError>> {
-        let end = to.min(self.shared.applied.borrow().index);
+        let last_index = to.min(self.shared.applied.borrow().index);
+
+        // The stream carries the index of its next entry.
         let replica = self.clone();
         let batches = stream::try_unfold(from, move |from| {
             let replica = replica.clone();
             async move {
-                if from > end {
+                if from > last_index {
                     return Ok(None);
                 }
+
                 let wal = replica.wal.clone();
-                let entries = replica.read_file(move || wal.read(from, end + 1, BACKUP_LOG_BYTES)).await?;
+                let entries =
+                    replica.read_file(move || wal.read(from, last_index + 1, BACKUP_LOG_BYTES)).await?;
                 let entries: Vec<ArchivedEntry> = entries
                     .into_iter()
                     .map(|store::Entry { id, payload }| ArchivedEntry {
@@ -124,7 +137,8 @@ impl Replica {
                         payload,
                     })
                     .collect();
-                let next = entries.last().map_or(end, |last| last.index) + 1;
+
+                let next = entries.last().map_or(last_index, |last| last.index) + 1;
                 Ok(Some((entries, next)))
             }
         });
@@ -149,6 +163,7 @@ impl Replica {
         &self.shared.replaced
     }
 
+    /// Runs a blocking read outside the thread of Raft.
     async fn read_file<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> Result<T, store::Error> + Send + 'static,

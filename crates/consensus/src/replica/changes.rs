@@ -1,4 +1,5 @@
-//! The part of [`Replica`] for operators: founding the group, changing its members, and raising its feature level.
+//! The part of [`Replica`] for operators: initialising the cluster, changing its members, and raising its
+//! feature level.
 //!
 //! It serves `tenure init`, `tenure member`, `tenure leader`, `tenure drain` and `tenure upgrade`. The operator gets an
 //! [`AdminError`]: the reason of a refusal, or that the outcome is unknown. Each proposal must pass `check_level`; otherwise the
@@ -50,6 +51,8 @@ impl Replica {
     /// Rejects actions that a node of an older build may be unable to read.
     pub(super) fn check_level(&self, actions: &[Action]) -> Result<(), ProposeError> {
         let needed = actions.iter().map(wire::required_level).max().unwrap_or_default();
+
+        // Most actions need only the oldest level, and take no lock of the state here.
         if needed.is_recorded() && needed > self.shared.state.read().level() {
             return Err(ProposeError::LevelTooLow { needed });
         }

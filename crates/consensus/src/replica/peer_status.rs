@@ -20,7 +20,7 @@ use crate::types::Member;
 
 /// The answer from the peer address of a member.
 pub enum PeerStatus {
-    /// It can be that of another node or cluster, if the address is wrong.
+    /// The full status. It can be that of another node or cluster, if the address is wrong.
     Whole(Box<v1::StatusResponse>),
     /// A version before 0.3.0 reports only its build to a peer.
     Older(Member, Build),
@@ -36,7 +36,9 @@ impl Replica {
     pub async fn peer_statuses(&self, quorum_wait: Duration) -> Vec<PeerStatus> {
         let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
         let ask = |member| timeout(quorum_wait + STATUS_WAIT, self.status_at(member, quorum_wait));
-        join_all(others.map(ask)).await.into_iter().flatten().flatten().collect()
+        let answers = join_all(others.map(ask)).await;
+        let in_time = answers.into_iter().flatten();
+        in_time.flatten().collect()
     }
 
     /// Sets the receiver of other members' incidents, for as long as the caller keeps it. The first call wins.
@@ -48,7 +50,9 @@ impl Replica {
     pub async fn share_incidents(&self, incidents: &[u8], wait: Duration) -> Vec<Vec<u8>> {
         let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
         let ask = |member| timeout(wait, self.incidents_at(member, incidents.to_vec()));
-        join_all(others.map(ask)).await.into_iter().flatten().flatten().collect()
+        let answers = join_all(others.map(ask)).await;
+        let in_time = answers.into_iter().flatten();
+        in_time.flatten().collect()
     }
 
     async fn incidents_at(&self, member: Member, incidents: Vec<u8>) -> Option<Vec<u8>> {
@@ -65,6 +69,7 @@ impl Replica {
             self.shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands).ok()?;
         let route = Some(self.shared.route(member.id.0));
         let quorum_wait_ms = u32::try_from(quorum_wait.as_millis()).unwrap_or(u32::MAX);
+
         match client.describe_status(peer::DescribeStatusRequest { route, quorum_wait_ms }).await {
             Ok(answer) => Message::decode(answer.into_inner().status).ok().map(PeerStatus::Whole),
             Err(status) if status.code() == Code::Unimplemented => {

@@ -16,12 +16,13 @@ impl Replica {
         imported.map_err(|error| AdminError::Refused(error.to_string()))
     }
 
-    /// Refuses to restore a backup through this node if it has data, or if the founders cannot found a group.
+    /// Refuses to restore a backup through this node if it has data, or if the list of initial members is
+    /// invalid.
     pub fn check_restorable(&self, founders: &[Member]) -> Result<(), AdminError> {
         self.admin.check_restorable(founders)
     }
 
-    /// Founds a group with the state of a backup, through this node. `digest` is that of the image.
+    /// Initialises a cluster with the state of a backup, through this node. `digest` is that of the image.
     pub async fn restore(
         &self,
         restoration: Restoration,

@@ -49,14 +49,18 @@ impl Replica {
             sealed: self.sealed.clone(),
             receiving: tokio::sync::Mutex::default(),
         };
+
         let service = PeerServiceServer::new(peer)
             .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
             .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
         let incoming = incoming.map(|socket| socket.map(Incoming));
+
+        // The server waits for its open streams, and those of peers end only when `stopping` is set.
         let stop = async {
             stop.await;
             self.shared.stopping.send_replace(true);
         };
+
         tonic::transport::Server::builder()
             .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
             .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))

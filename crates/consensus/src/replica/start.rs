@@ -53,7 +53,7 @@ pub struct Start {
 
 impl Replica {
     /// Opens the data directory, recovers, and joins the group. Call it on the runtime that Raft is to run on. A node
-    /// without a cluster waits until it is founded or adopted.
+    /// without a cluster waits until it is initialised or added to one.
     ///
     /// Boxed, so that all of Raft is compiled once, here, and not again in every program that starts a replica.
     pub fn start(start: Start) -> BoxFuture<'static, Result<Self, Error>> {
@@ -62,23 +62,29 @@ impl Replica {
 
     async fn open(start: Start) -> Result<Self, Error> {
         let Start { node, contact, disk, wal, state_store, history_index, options, environment } = start;
+
         let identity = Identity::open(&*disk)?;
         if let Some(identity) = &identity
             && identity.node_id != node.0
         {
             return Err(Error::ForeignNode { found: NodeId(identity.node_id), configured: node });
         }
+
+        // A member without its log has forgotten its votes and entries, and must not rejoin under the same
+        // id.
         let (wal, writer) = Wal::open(disk.clone(), wal, environment.crash.clone())?;
         if identity.is_some() && wal.opened().created {
             return Err(Error::LogLost { node });
         }
         if wal.entry_bytes_max() < 2 * BATCH_BYTES_MAX {
-            let (max, least) = (wal.entry_bytes_max(), 2 * BATCH_BYTES_MAX);
+            let max = wal.entry_bytes_max();
+            let least = 2 * BATCH_BYTES_MAX;
             return Err(Error::Options(format!(
                 "log segments are too small: they hold entries of {max} bytes, and at least {least} are needed"
             )));
         }
         environment.spawn.log_writer(writer);
+
         let snapshots = Arc::new(Snapshots::open(disk.clone())?);
         let config = options.raft_config()?;
         let origin = Origin {
@@ -91,6 +97,8 @@ impl Replica {
 
         // Runs before the state store is read: a stored state is used only if the log holds its last entry.
         snapshot_repair::repair(&wal, &snapshots, &shared.environment).await?;
+
+        // The state machine begins with the stored state, if there is a usable one. Raft applies the rest.
         let sealed = HistoryFiles::open(shared.clone(), disk.clone(), history_index)?;
         let mut machine = Machine::new(shared.clone(), snapshots.clone(), sealed.clone());
         let mut state_store = match state_store {
@@ -100,11 +108,13 @@ impl Replica {
         if let Some((_, restored)) = &mut state_store {
             machine.track(restored.take());
         }
+
         let network = Network::new(shared.clone());
         let log = LogStore::new(wal.clone());
         let raft = Raft::new(node.0, Arc::new(config), network, log, machine).await;
         let raft = raft.map_err(|fatal| Error::Raft(fatal.to_string()))?;
 
+        // The paths of commands, reads and operators' changes.
         let materialiser =
             state_store.map(|(store, _)| StateWriter::new(shared.clone(), raft.clone(), wal.clone(), store));
         let sequencer = Sequencer::start(shared.clone(), raft.clone());
@@ -119,6 +129,8 @@ impl Replica {
             disk,
             founding: Arc::default(),
         };
+
+        // The background tasks run for the life of the node.
         let task = |name, task| shared.environment.spawn.task(name, task);
         task("leadership", Box::pin(leadership::follow(shared.clone(), raft.clone(), sequencer.clone())));
         task("heartbeats", Box::pin(heartbeats::send(shared.clone(), raft.clone())));
@@ -151,6 +163,7 @@ impl Replica {
         if let Some(materialiser) = &materialiser {
             task("state store", Box::pin(materialiser.clone().run()));
         }
+
         Ok(Self {
             shared,
             raft,

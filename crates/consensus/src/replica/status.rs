@@ -27,22 +27,22 @@ impl Replica {
         let memory = self.shared.memory.status(&self.shared.state.read());
         let up = self.shared.as_leader.voters_up.borrow().clone();
         let clocks = self.shared.as_leader.clocks.borrow().clone();
-        let seen = self.raft.metrics().borrow_watched().clone();
+        let metrics = self.raft.metrics().borrow_watched().clone();
 
         // Raft's own metrics are stale while its core waits for a slow disk, so these positions come from the log.
         let log = self.wal.log_state();
 
-        // A term counts once the vote in it is durable. Before that a power cut undoes it, and no other node was told
-        // of it.
-        let term = seen.current_term.min(self.wal.synced_term());
-        let leader = seen.current_leader.filter(|_| seen.current_term == term);
+        // A term counts once the vote in it is durable. Before that a power cut undoes it, and no other node
+        // has learned of it.
+        let term = metrics.current_term.min(self.wal.synced_term());
+        let leader = metrics.current_leader.filter(|_| metrics.current_term == term);
 
         let index = |id: Option<crate::types::LogId>| id.map_or(0, |id| id.index);
         Status {
             node: self.shared.node,
             contact: self.shared.contact.clone(),
             cluster_id: self.shared.cluster_id.get().copied(),
-            role: match seen.state {
+            role: match metrics.state {
                 ServerState::Leader => Role::Leader,
                 ServerState::Candidate => Role::Candidate,
                 ServerState::Follower => Role::Follower,
@@ -51,12 +51,12 @@ impl Replica {
             term,
             leader: leader.map(NodeId),
             last_log: log.last.or(log.purged).map_or(0, |id| id.index),
-            committed: index(seen.local_committed),
+            committed: index(metrics.local_committed),
             applied: applied.index,
-            snapshot: index(seen.snapshot),
+            snapshot: index(metrics.snapshot),
             purged: log.purged.map_or(0, |id| id.index),
             digest,
-            replication: seen.replication.as_ref().map(|replication| {
+            replication: metrics.replication.as_ref().map(|replication| {
                 replication.iter().map(|(id, matching)| (NodeId(*id), matching.map(|id| id.index))).collect()
             }),
             connected: self.is_connected(up.as_ref()),
@@ -92,9 +92,13 @@ impl Replica {
         if leader == Some(self.shared.node) {
             let voters: Vec<NodeId> =
                 self.members().into_iter().filter(|member| member.voter).map(|member| member.id).collect();
-            let count = up.map(|up| voters.iter().filter(|voter| up.contains(voter)).count());
-            return count.is_none_or(|count| count > voters.len() / 2);
+
+            // A new leader has not checked its voters yet, but a majority has just elected it.
+            let Some(up) = up else { return true };
+            let voters_up = voters.iter().filter(|voter| up.contains(voter)).count();
+            return voters_up > voters.len() / 2;
         }
+
         let heard_ns = self.shared.signs.get().heard_ns;
         let silent_ns = self.shared.environment.clock.monotonic_ns().saturating_sub(heard_ns);
         leader.is_some() && Duration::from_nanos(silent_ns) < VOTER_SILENT_MAX

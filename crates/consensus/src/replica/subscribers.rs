@@ -27,9 +27,12 @@ impl Replica {
     pub async fn count_elsewhere(&self, family: u32, names: &[Arc<[u8]>]) -> Vec<u64> {
         let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
         let answers = join_all(others.map(|member| self.count_at(member, family, names))).await;
+
         let mut sums = vec![0; names.len()];
         for counts in answers.into_iter().flatten() {
-            sums.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count);
+            for (sum, count) in sums.iter_mut().zip(counts) {
+                *sum += count;
+            }
         }
         sums
     }

@@ -1,7 +1,8 @@
-//! Acts that stop trading while there is no quorum: this node obeys them at once, and they enter the log when a majority answers
-//! again.
+//! Commands that stop trading while there is no quorum: this node obeys them at once, and they enter the log
+//! when a majority answers again.
 //!
-//! Kill switches and drains are such acts. A node that restarts before that forgets them, and the operator is told so.
+//! Kill switches and drains are such commands. A node that restarts before they are logged forgets them, and
+//! the answer to the operator warns of that.
 
 use domain::{Action, Answer, Refusal};
 use observe::Trace;
@@ -13,17 +14,18 @@ use crate::write::trading_stop::TradingStop;
 use crate::write::until_logged::propose_until_logged;
 
 impl Replica {
-    /// Returns a request under a new id, for an act whose client gave none.
+    /// Returns a request under a new id, for a command whose client gave none.
     pub fn own_request(&self) -> ClientRequest {
         self.naming.request(&self.shared)
     }
 
+    /// Stops all trading at this node until the caller drops the returned stop.
     pub fn stop_trading(&self) -> TradingStop {
         TradingStop::new(self.shared.clone())
     }
 
-    /// Waits for an act of an operator that restricts trading. If the log does not take it soon, all trading at this node
-    /// stops until the caller drops the returned stop.
+    /// Waits for an operator's command that restricts trading. If the log does not take it soon, all trading
+    /// at this node stops until the caller drops the returned stop.
     pub async fn stop_trading_unless_done<T>(
         &self,
         act: impl Future<Output = T>,
@@ -40,16 +42,21 @@ impl Replica {
     /// client's id the action does not run again if the client has reached another node meanwhile. Below feature level 7 the log
     /// remembers that id only for [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS).
     pub fn log_later(&self, request: Option<ClientRequest>, action: Action, stop: TradingStop) {
-        let (shared, router, naming) = (self.shared.clone(), self.router.clone(), self.naming.clone());
+        let shared = self.shared.clone();
+        let router = self.router.clone();
+        let naming = self.naming.clone();
         self.shared.environment.task("log later", async move {
             // All attempts have one id, because one whose answer was lost may have run.
             let own_request = naming.request(&shared);
             let own_command = || own_request.name(&shared, action.clone());
-            let command =
-                || request.map_or_else(own_command, |request| request.name(&shared, action.clone()));
+            let command = || match request {
+                Some(request) => request.name(&shared, action.clone()),
+                None => own_command(),
+            };
             let outcome = propose_until_logged(&router, command).await;
 
-            // The answer promised that the log will get the action, and the client can no longer learn that its id was taken.
+            // The client's id belongs to another request. The client was promised that the log will get this
+            // action and can no longer learn of the conflict, so the action goes under this node's own id.
             if outcome.answer == Answer::Refused(Refusal::ReusedId) {
                 propose_until_logged(&router, own_command).await;
             }
@@ -63,9 +70,9 @@ impl Replica {
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
-        let (done, result) = oneshot::channel();
+        let (sender, result) = oneshot::channel();
         let work = Trace::scope(Trace::current(), work);
-        self.shared.environment.task("finish", async move { drop(done.send(work.await)) });
+        self.shared.environment.task("finish", async move { drop(sender.send(work.await)) });
         result.await.ok()
     }
 }
