@@ -26,18 +26,23 @@ impl ActivityCounts {
         match activity {
             Activity::Order { order, status, is_new, .. } => {
                 let counts = self.accounts.entry(order.account().clone()).or_default();
-                match order.is_external() {
-                    true => counts.external += u64::from(*is_new),
-                    false => counts.statuses[*status as usize] += 1,
+                if order.is_external() {
+                    // An external order is counted once, and not by its statuses.
+                    counts.external += u64::from(*is_new);
+                } else {
+                    counts.statuses[*status as usize] += 1;
                 }
             }
             Activity::OrderRefused { intent, reasons, .. } => {
-                // A client can make up any number of names.
+                // A client can make up any number of account names, and each would get counters.
                 if configuration.account(&intent.account).is_some() {
                     let counts = self.accounts.entry(intent.account.clone()).or_default();
                     counts.statuses[Status::Denied as usize] += 1;
                 }
-                reasons.first().inspect(|reason| *self.denied.entry(reason.code()).or_default() += 1);
+
+                if let Some(reason) = reasons.first() {
+                    *self.denied.entry(reason.code()).or_default() += 1;
+                }
                 self.fenced += u64::from(is_fenced(reasons));
             }
             Activity::CancelRefused { reasons, .. } => self.fenced += u64::from(is_fenced(reasons)),

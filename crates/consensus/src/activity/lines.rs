@@ -18,7 +18,8 @@ pub(super) fn write(activity: &Activity, trace: Option<Trace>) {
         }
         Activity::OrderRefused { intent, order, reasons } => {
             let Intent { key, account, strategy, symbol, quantity, lease, token, .. } = &**intent;
-            // The target of a line is a constant.
+
+            // `tracing` needs the target of a line as a constant, so a function cannot take it.
             macro_rules! refused {
                 ($target:literal) => {
                     warn!(
@@ -29,6 +30,8 @@ pub(super) fn write(activity: &Activity, trace: Option<Trace>) {
                     )
                 };
             }
+
+            // A refusal that has an order id is recorded in the order log.
             if order.is_some() { refused!("trading") } else { refused!("refusals") }
         }
         Activity::CancelRefused { order, lease, token, reasons } => warn!(
@@ -60,22 +63,23 @@ pub(super) fn write(activity: &Activity, trace: Option<Trace>) {
 }
 
 fn write_order(order: &Order, client_order_id: Option<ClientOrderId>, status: Status, trace: Option<Trace>) {
-    let (intent, evidence) = (order.intent(), order.evidence());
+    let intent = order.intent();
+    let evidence = order.evidence();
     info!(
         target: "trading",
         %status,
         order = %order.id,
         client_order_id = client_order_id.map(display),
-        key = intent.map(|it| it.key.as_str()),
+        key = intent.map(|intent| intent.key.as_str()),
         account = order.account().as_str(),
-        strategy = intent.map(|it| it.strategy.as_str()),
+        strategy = intent.map(|intent| intent.strategy.as_str()),
         symbol = order.symbol().as_str(),
         side = order.side().map(|side| if side == Side::Buy { "BUY" } else { "SELL" }),
-        quantity = order.quantity(&evidence).map(|it| display(Total::from(it))),
-        price = intent.and_then(|it| it.price).map(display),
+        quantity = order.quantity(&evidence).map(|quantity| display(Total::from(quantity))),
+        price = intent.and_then(|intent| intent.price).map(display),
         filled = %Total::from(order.filled_quantity()),
-        lease = intent.map(|it| it.lease.as_str()),
-        token = intent.map(|it| display(it.token)),
+        lease = intent.map(|intent| intent.lease.as_str()),
+        token = intent.map(|intent| display(intent.token)),
         reason = explanation::of(order, &evidence),
         trace_id = trace.map(|trace| display(trace.id())),
         "{}",

@@ -22,20 +22,25 @@ pub(crate) fn report(shared: &Shared, request: Option<Trace>, activities: &[Acti
     let traces = &shared.traces;
     for activity in activities {
         let trace = match activity {
-            // A request leads to these. All later changes of the order belong to the trace of its last request.
+            // A client's request leads to these statuses. All later changes of the order belong to the trace
+            // of its last request.
             Activity::Order {
                 order,
                 status: Status::Intent | Status::Submitting | Status::PendingCancel,
                 ..
             } => {
-                request.inspect(|trace| traces.follow_order(order.id, *trace));
+                if let Some(trace) = request {
+                    traces.follow_order(order.id, trace);
+                }
                 traces.of_order(order.id)
             }
             Activity::Order { order, .. } => traces.of_order(order.id),
             Activity::Position { order, .. } => traces.of_order(*order),
+            // Time causes an expiry, not the command during which it is noticed.
             Activity::LeaseExpired(_) => None,
             _ => request,
         };
+
         lines::write(activity, trace);
         shared.metrics.activity.lock().count(activity, &shared.state.read().trading().configuration);
     }

@@ -26,8 +26,11 @@ pub(crate) struct Traces {
 pub(crate) struct TracedCommand(Pending, RequestId);
 
 impl Traces {
+    /// Keeps the trace of a command under its id, until the returned guard is dropped. Returns `None` if
+    /// there is no trace, or the command has no id.
     pub(crate) fn follow(&self, command: &Command, trace: Option<Trace>) -> Option<TracedCommand> {
-        let (trace, id) = (trace?, command.once?.id);
+        let trace = trace?;
+        let id = command.once?.id;
         self.commands.lock().insert(id, trace);
         Some(TracedCommand(self.commands.clone(), id))
     }
@@ -39,10 +42,13 @@ impl Traces {
     /// Starts a span in the trace of each of these commands.
     pub(crate) fn spans(&self, commands: &[Command], name: &str) -> Vec<Span> {
         let mut traces: Vec<Trace> = commands.iter().filter_map(|command| self.of(command)).collect();
+
+        // The commands of one request follow each other, and get one span together.
         traces.dedup();
         traces.into_iter().map(|trace| Span::child(Some(trace), name, SpanKind::Internal)).collect()
     }
 
+    /// Remembers the trace of an order. Beyond the limit, the oldest order loses its trace.
     pub(super) fn follow_order(&self, order: OrderId, trace: Trace) {
         let mut orders = self.orders.lock();
         orders.insert(order, trace);
@@ -71,7 +77,8 @@ mod tests {
     #[test]
     fn oldest_order_loses_its_trace() {
         let trace = Trace::parse("00-5c1e7d0a9b2f4e6c8d3a1b0f7e9c2d4a-1f2e3d4c5b6a7988-01");
-        let (traces, order) = (Traces::default(), |id| OrderId(Serial(id)));
+        let traces = Traces::default();
+        let order = |id| OrderId(Serial(id));
         (0..=TRACED_ORDERS_MAX as u64).for_each(|id| traces.follow_order(order(id), trace.unwrap()));
         assert_eq!([0, 1].map(|id| traces.of_order(order(id))), [None, trace]);
     }

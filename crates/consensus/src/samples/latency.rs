@@ -27,21 +27,28 @@ pub(crate) struct OrderTimer {
 }
 
 impl OrderTimer {
-    /// Looks at the orders that an entry of `term` has changed. `before` is the serial before that entry.
+    /// Starts or stops the timer of each order that an entry of `term` has changed. `before` is the serial
+    /// before that entry.
     pub(crate) fn observe(&mut self, state: &State, before: Serial, term: u64) {
         for order in state.orders().changed_after(before) {
             let Some(authorization) = order.authorization else { continue };
-            if authorization.serial > before {
+            let is_newly_authorized = authorization.serial > before;
+            if is_newly_authorized {
                 self.start(order.id);
                 continue;
             }
 
-            let has = |fact: fn(&Evidence) -> bool| fact(&order.venue) || fact(&order.hints);
-            let is_answered = has(|side| side.is_alive() || side.is_rejected() || !side.unknown.is_empty());
-            if !is_answered && !has(|side| side.not_sent || side.absent) {
+            // Both sources of reports count. An unknown outcome, such as a timeout, counts as an answer.
+            let is_reported = |fact: fn(&Evidence) -> bool| fact(&order.venue) || fact(&order.hints);
+            let is_answered = is_reported(|evidence| {
+                evidence.is_alive() || evidence.is_rejected() || !evidence.unknown.is_empty()
+            });
+            if !is_answered && !is_reported(|evidence| evidence.not_sent || evidence.absent) {
                 continue;
             }
 
+            // An order that never reached the exchange only loses its timer. Log times of two terms give no
+            // real latency.
             let was_timed = self.unanswered.remove(&order.id);
             if was_timed && is_answered && authorization.term == term {
                 let elapsed_ns = state.now().as_ns().saturating_sub(authorization.at.as_ns());
@@ -65,6 +72,7 @@ impl OrderTimer {
 
 impl Latencies {
     fn record(&mut self, elapsed_ns: u64) {
+        // The buckets are logarithmic, and bucket 0 has everything up to a microsecond.
         let micros = (elapsed_ns as f64 / 1e3).max(1.0);
         let index = (micros.log2() * BUCKETS_PER_DOUBLING).round() as u32;
         *self.0.entry(index).or_default() += 1;

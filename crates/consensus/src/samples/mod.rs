@@ -67,7 +67,8 @@ impl Samples {
         self.timer.lock().take()
     }
 
-    /// Makes a sample that of its step in every range. The step keeps the latencies of its earlier samples.
+    /// Stores a sample as that of its step, in every range. The step keeps the latencies of its earlier
+    /// samples.
     pub fn record(&self, sample: &peer::Sample) {
         for range in SampleRange::ALL {
             let step = range.step_at(sample.at_unix_ms);
@@ -94,9 +95,11 @@ impl Samples {
         peer::Sample::decode(encoded).ok()
     }
 
-    /// Returns the shortest range that leaves out no step of a longer one.
+    /// Returns the shortest range that reaches back to the oldest sample of any range.
     pub fn fitting_range(&self, now_ms: i64) -> SampleRange {
         let ranges = self.ranges.lock();
+
+        // A sample can be from any time in its step, so the end of the step stands for it.
         let first_end_ms = |range: SampleRange| {
             let (first, _) = ranges.get(&range.step_ms)?.range(range.steps_until(now_ms)).next()?;
             Some(range.start_ms(first + 1))
@@ -104,18 +107,22 @@ impl Samples {
         let earliest_ms = SampleRange::ALL.into_iter().filter_map(first_end_ms).min().unwrap_or(i64::MAX);
 
         let [shorter @ .., longest] = SampleRange::ALL;
-        let fits = |range: &SampleRange| range.start_ms(*range.steps_until(now_ms).start()) < earliest_ms;
+        let fits = |range: &SampleRange| {
+            let first_step = *range.steps_until(now_ms).start();
+            range.start_ms(first_step) < earliest_ms
+        };
         shorter.into_iter().find(fits).unwrap_or(longest)
     }
 
     /// Returns the content of the file `samples`. If not all steps fit, it has the newest ones of the longest ranges.
     pub fn to_file(&self) -> Vec<u8> {
-        let mut all = Vec::new();
+        let mut by_priority = Vec::new();
         for (step_ms, steps) in self.ranges.lock().iter().rev() {
-            all.extend(steps.keys().rev().map(|number| (*step_ms, *number)));
+            by_priority.extend(steps.keys().rev().map(|number| (*step_ms, *number)));
         }
 
-        let message = self.select(all, SAMPLE_FILE_BYTES_MAX - size_of::<u32>()).encode_to_vec();
+        // The file is a CRC-32C in little-endian order, and then the message.
+        let message = self.select(by_priority, SAMPLE_FILE_BYTES_MAX - size_of::<u32>()).encode_to_vec();
         [&crc32c::crc32c(&message).to_le_bytes(), &message[..]].concat()
     }
 
@@ -135,6 +142,7 @@ impl Samples {
     fn missing(&self, now_ms: i64) -> Vec<(u32, i64)> {
         let mut missing = Vec::new();
         for range in SampleRange::ALL {
+            // The present step is skipped: this node still samples it itself.
             let past = range.steps_until(now_ms).rev().skip(1);
             missing.extend(past.map(|step| (range.step_ms, step)));
         }
@@ -150,6 +158,7 @@ impl Samples {
             let Some(sample) = self.encoded(step_ms, number) else { continue };
             let step = peer::SampledStep { step_ms, number, sample };
 
+            // This includes the tag and length of the step as field 1 of `SampledSteps`.
             bytes += prost::encoding::message::encoded_len(1, &step);
             if bytes > bytes_max {
                 break;
@@ -168,7 +177,7 @@ impl Samples {
                 continue;
             };
 
-            // The copy frees the buffer of the whole message.
+            // Without a copy, the sample would keep the buffer of the whole message alive.
             let steps = ranges.entry(step_ms).or_default();
             steps.entry(number).or_insert_with(|| Bytes::copy_from_slice(&sample));
             drop_surplus(steps, range, range.step_at(now_ms));
