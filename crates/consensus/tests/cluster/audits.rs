@@ -5,23 +5,25 @@ use domain::Audit;
 use domain::{Action, Serial};
 use testing::cluster::{Cluster, audit};
 
-/// Some thousand acts fit into one file.
-const ACTS: u64 = 9_000;
+/// Number of audit records. A few thousand fit into one file.
+const RECORDS: u64 = 9_000;
 
-/// Every act with a multiple of this number is that of a circuit breaker.
+/// Every record whose number is a multiple of this is that of a circuit breaker.
 const BREAKER_EVERY: u64 = 1_000;
 
 #[tokio::test(start_paused = true)]
 async fn audit_pages_cover_all_files() {
     let cluster = Cluster::founded(1).await;
-    let act = |number: u64| {
+
+    // The reason of a record is its number. The subjects of the breakers alternate.
+    let record = |number: u64| {
         let is_breaker = number.is_multiple_of(BREAKER_EVERY);
         let action = if is_breaker { "breaker open" } else { "test" }.to_owned();
         let subject = if number.is_multiple_of(2 * BREAKER_EVERY) { "even" } else { "odd" }.to_owned();
         Action::Audit(Box::new(Audit { action, subject, reason: number.to_string(), ..audit() }))
     };
-    for part in (0..ACTS).collect::<Vec<_>>().chunks(500) {
-        let outcomes = cluster.replica(1).propose(part.iter().map(|number| act(*number)).collect()).await;
+    for part in (0..RECORDS).collect::<Vec<_>>().chunks(500) {
+        let outcomes = cluster.replica(1).propose(part.iter().map(|number| record(*number)).collect()).await;
         assert!(outcomes.iter().all(Result::is_ok));
     }
     assert!(cluster.replica(1).local().sealed_history().len() >= 2, "some are in files");

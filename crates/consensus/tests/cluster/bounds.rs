@@ -11,6 +11,8 @@ use domain::{Action, Answer, Expiry, Outcome, SetCondition};
 use testing::cluster::{Cluster, client_request, key};
 use tokio::time::{Instant, sleep, sleep_until};
 
+use crate::follower_of;
+
 const FULL: ProposeError = ProposeError::Overloaded("too many outcomes kept for deduplication");
 
 fn set(value: &[u8], condition: SetCondition, previous: bool) -> Action {
@@ -21,7 +23,7 @@ fn increment() -> Action {
     Action::Increment { key: key("n"), by: 1 }
 }
 
-fn kill() -> Action {
+fn engage_kill_switch() -> Action {
     let audit = Box::new(Audit {
         wall_ms: 0,
         actor: "ann".into(),
@@ -33,7 +35,7 @@ fn kill() -> Action {
 }
 
 /// Returns three nodes with a long value at `k`.
-async fn cluster() -> Cluster {
+async fn cluster_with_long_value() -> Cluster {
     let mut cluster = Cluster::new();
     // The store would hold every answer in full.
     cluster.keeps_state = false;
@@ -45,31 +47,33 @@ async fn cluster() -> Cluster {
 
 /// Proposes more commands than the deduplication table holds. The outcome of each contains the long value that it
 /// found.
-async fn fill(cluster: &Cluster, leader: u64) -> Vec<Result<Outcome, ProposeError>> {
-    let ask = || (0..1024).map(|_| set(b"", SetCondition::IfAbsent, true)).collect::<Vec<_>>();
+async fn fill_table(cluster: &Cluster, leader: u64) -> Vec<Result<Outcome, ProposeError>> {
+    let batch = || (0..1024).map(|_| set(b"", SetCondition::IfAbsent, true)).collect::<Vec<_>>();
     let mut results = Vec::new();
     while results.len() < OUTCOMES_BYTES_MAX / VALUE_BYTES_MAX {
-        results.extend(cluster.replica(leader).propose(ask()).await);
+        results.extend(cluster.replica(leader).propose(batch()).await);
     }
     results
 }
 
 #[tokio::test(start_paused = true)]
 async fn commands_wait_for_room_in_order() {
-    let cluster = cluster().await;
+    let cluster = cluster_with_long_value().await;
     let leader = cluster.leader().await;
-    let other = 1 + leader % 3;
-    let from = Instant::now();
-    let results = fill(&cluster, leader).await;
+    let other = follower_of(leader);
+    let filled_at = Instant::now();
+    let results = fill_table(&cluster, leader).await;
     assert!(results.contains(&Err(FULL)), "nothing more can be remembered");
-    let oldest_goes = from + Duration::from_millis(VALID_MS);
-    sleep_until(oldest_goes - Duration::from_millis(900)).await;
 
-    let here = cluster.replica(leader).propose((0..500).map(|_| increment()).collect());
-    let there = cluster.replica(other).propose((0..500).map(|_| increment()).collect());
-    let (here, there) = tokio::join!(here, there);
-    assert!(Instant::now() >= oldest_goes, "nothing is forgotten early");
-    for results in [&here, &there] {
+    // The commands come less than `ROOM_WAIT` before the oldest deduplication entries expire.
+    let first_expiry = filled_at + Duration::from_millis(VALID_MS);
+    sleep_until(first_expiry - Duration::from_millis(900)).await;
+
+    let at_leader = cluster.replica(leader).propose((0..500).map(|_| increment()).collect());
+    let at_follower = cluster.replica(other).propose((0..500).map(|_| increment()).collect());
+    let (at_leader, at_follower) = tokio::join!(at_leader, at_follower);
+    assert!(Instant::now() >= first_expiry, "nothing is forgotten early");
+    for results in [&at_leader, &at_follower] {
         let counted: Vec<i64> = results
             .iter()
             .map(|result| match result.as_ref().expect("it waited for room").answer {
@@ -84,16 +88,16 @@ async fn commands_wait_for_room_in_order() {
 
 #[tokio::test(start_paused = true)]
 async fn full_deduplication_table_refuses_commands() {
-    let cluster = cluster().await;
+    let cluster = cluster_with_long_value().await;
     let leader = cluster.leader().await;
-    let other = 1 + leader % 3;
+    let other = follower_of(leader);
     let first = cluster
         .replica(other)
         .propose_as(client_request(1, "increment"), increment())
         .await
         .expect("there is room");
 
-    let results = fill(&cluster, leader).await;
+    let results = fill_table(&cluster, leader).await;
     // The last entry was proposed with room for answers without a value: `apply` itself refused the rest.
     let taken = results.iter().filter(|result| result.is_ok()).count();
     assert!(taken.abs_diff(OUTCOMES_BYTES_MAX / (VALUE_BYTES_MAX + OUTCOME_BYTES)) <= 1, "{taken}");
@@ -108,8 +112,9 @@ async fn full_deduplication_table_refuses_commands() {
     }
     // While it waits for room, the leader commits ticks.
     assert!(metrics.commands_proposed.get() - proposed < 500, "nothing but ticks");
-    // Repeated commands, and commands that stop trading, do not wait meanwhile.
-    let asks = Instant::now();
+
+    // While a command waits for room, repeated commands and those that stop trading pass it.
+    let started = Instant::now();
     let late = cluster.replica(leader).propose(vec![increment()]);
     let others = async {
         let again = cluster
@@ -120,15 +125,15 @@ async fn full_deduplication_table_refuses_commands() {
         assert!(again.repeated && again.made == first.made, "{again:?}");
         let stopped = cluster
             .replica(other)
-            .propose_as(client_request(2, "kill"), kill())
+            .propose_as(client_request(2, "kill"), engage_kill_switch())
             .await
             .expect("room is kept for it");
         assert!(matches!(stopped.answer, Answer::Trading(_)), "{stopped:?}");
-        asks.elapsed()
+        started.elapsed()
     };
     let (late, others) = tokio::join!(late, others);
     assert_eq!(late, [Err(FULL)]);
-    assert!(others < asks.elapsed() / 2, "they waited {others:?}");
+    assert!(others < started.elapsed() / 2, "they waited {others:?}");
 
     // Ticks go on, and with time there is room again.
     sleep(Duration::from_secs(11)).await;

@@ -1,4 +1,5 @@
-//! Failover by evidence: who replaces a leader how soon, and what is no reason for an election. Times are simulated.
+//! Failover by evidence: which node replaces a leader how soon, and what is no reason for an election. Times
+//! are simulated.
 
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 const HEARTBEAT: Duration = Timeouts::LAN.heartbeat;
 
 /// Longer than any of Raft's timeouts.
-const WHILE: Duration = Duration::from_secs(5);
+const PAST_TIMEOUTS: Duration = Duration::from_secs(5);
 
 /// Returns a group whose logs are equal, its leader, and the followers by id.
 async fn group(nodes: u64) -> (Cluster, u64, Vec<u64>) {
@@ -56,6 +57,7 @@ async fn restarted_leader_is_replaced_within_heartbeat() {
     assert!(took < HEARTBEAT && elections == 1, "{elections} elections in {took:?}");
 }
 
+/// `phase_ms` moves the cut across the interval between two heartbeats.
 #[tokio::test(start_paused = true)]
 async fn silent_leader_is_replaced_after_six_heartbeats() {
     for phase_ms in [0, 20, 40, 70, 90] {
@@ -76,6 +78,8 @@ async fn silent_leader_is_replaced_after_six_heartbeats() {
 async fn longer_log_beats_lower_id() {
     let (mut cluster, leader, followers) = group(3).await;
     let term = cluster.replica(leader).status().term;
+
+    // The follower with the lower id misses the last entry.
     cluster.hold(leader, followers[0]);
     cluster.increment(leader, "n").await;
     cluster.kill(leader).await;
@@ -103,12 +107,16 @@ async fn drained_node_passes_on_the_longest_log() {
     let [drained, behind] = followers[..] else { unreachable!("there are two") };
     let drain = Change::Drain { node: NodeId(drained), undo: false };
     cluster.replica(leader).change(drain, audit()).await.expect("drained");
+
+    // The only node that may lead lacks an entry, so the drained one cannot vote for it at first.
     cluster.hold(leader, behind);
     cluster.increment(leader, "n").await;
     cluster.kill(leader).await;
     sleep(4 * Timeouts::LAN.election_max).await;
+
     assert_eq!(cluster.replica(drained).status().leader, Some(NodeId(behind)));
     assert_eq!(cluster.increment(behind, "n").await, 3);
+
     let state = cluster.replica(behind).local();
     let causes: Vec<_> = state.tenures().map(|tenure| tenure.cause).collect();
     assert!(causes.contains(&Cause::Crash), "the outage counts as unplanned: {causes:?}");
@@ -127,10 +135,12 @@ async fn drained_node_does_not_stand_against_a_leader() {
 #[tokio::test(start_paused = true)]
 async fn timeouts_elect_when_evidence_comes_late() {
     let (mut cluster, leader, followers) = group(3).await;
-    sleep(WHILE).await;
+    sleep(PAST_TIMEOUTS).await;
+
+    // The followers cannot agree that the leader is dead until their connection is back.
     cluster.hold(followers[0], followers[1]);
     cluster.kill(leader).await;
-    sleep(WHILE).await;
+    sleep(PAST_TIMEOUTS).await;
     cluster.heal();
     let began = Instant::now();
     let successor = cluster.leader().await;
@@ -143,9 +153,9 @@ async fn keeps_leader(fault: impl AsyncFnOnce(&Cluster, u64, &[u64])) {
     let (cluster, leader, followers) = group(3).await;
     let term = cluster.replica(leader).status().term;
     fault(&cluster, leader, &followers).await;
-    sleep(WHILE).await;
+    sleep(PAST_TIMEOUTS).await;
     cluster.heal();
-    sleep(WHILE).await;
+    sleep(PAST_TIMEOUTS).await;
     cluster.agree().await;
     assert_eq!([1, 2, 3].map(|id| cluster.replica(id).status().term), [term; 3]);
 }
@@ -192,6 +202,8 @@ async fn one_rejected_follower_causes_no_election() {
 #[tokio::test(start_paused = true)]
 async fn false_suspicion_loses_no_write() {
     let (cluster, leader, followers) = group(3).await;
+
+    // To the followers this looks like a crash, but the leader is alive and takes a write.
     cluster.refuse_connections(leader);
     followers.iter().for_each(|follower| cluster.break_connections(leader, *follower));
     assert_eq!(cluster.increment(leader, "n").await, 2);
@@ -204,12 +216,14 @@ async fn re_elected_leader_times_failover_from_its_own_term() {
     let mut cluster = Cluster::new();
     cluster.spread(Duration::from_millis(20));
     cluster.found(3).await;
+
+    // A first failover, long before the one that is measured.
     let first = cluster.leader().await;
     cluster.kill(first).await;
     let leader = cluster.leader().await;
     cluster.start(first).await;
     cluster.agree().await;
-    sleep(4 * WHILE).await;
+    sleep(4 * PAST_TIMEOUTS).await;
 
     let term = cluster.replica(leader).status().term;
     cluster.isolate(leader);
@@ -224,17 +238,18 @@ async fn re_elected_leader_times_failover_from_its_own_term() {
             }
         }
     };
-    let candidate = timeout(WHILE, candidate).await.expect("a follower stands");
+    let candidate = timeout(PAST_TIMEOUTS, candidate).await.expect("a follower stands");
+
     // The candidate deposes the leader, and never learns that it has won.
     let voter = (1..=3).find(|id| ![leader, candidate].contains(id)).expect("a third node");
     cluster.hold(voter, candidate);
     sleep(HEARTBEAT).await;
     cluster.release(leader, voter);
     cluster.release(voter, leader);
-    sleep(2 * WHILE).await;
+    sleep(2 * PAST_TIMEOUTS).await;
 
     let tenure = cluster.replica(leader).local().tenure().cloned().expect("a tenure");
     assert!(tenure.term > term && tenure.node == NodeId(leader), "{tenure:?}");
     assert_eq!((tenure.from, tenure.cause), (Some(NodeId(leader)), Cause::Timeout));
-    assert!(Duration::from_millis(tenure.active_ms) < 2 * WHILE, "{tenure:?}");
+    assert!(Duration::from_millis(tenure.active_ms) < 2 * PAST_TIMEOUTS, "{tenure:?}");
 }

@@ -8,25 +8,26 @@ use testing::cluster::{Cluster, key};
 use tokio::time::sleep;
 
 use crate::failover::acquire;
+use crate::follower_of;
 
 /// Each node's wall clock is different.
 #[tokio::test(start_paused = true)]
 async fn expiry_time_is_equal_on_all_nodes() {
     let cluster = Cluster::founded(3).await;
     for at in 1..=3 {
-        let named = 1_700_000_100_000 + at as i64;
+        let expiry_ms = 1_700_000_100_000 + at as i64;
         let set = Action::Set {
             key: key("k"),
             value: (*b"v").into(),
             condition: SetCondition::Always,
-            expiry: Expiry::AtWallMs(named),
+            expiry: Expiry::AtWallMs(expiry_ms),
             previous: false,
         };
         cluster.propose(at, set).await;
         for asked in 1..=3 {
             let reading = cluster.replica(asked).read().await.expect("a quorum");
             let end = reading.state().get(&key("k")).and_then(|entry| entry.expires_at).expect("it ends");
-            assert_eq!(reading.wall_zero.wall_ms(end), named, "set at node {at}, asked of node {asked}");
+            assert_eq!(reading.wall_zero.wall_ms(end), expiry_ms, "set at node {at}, asked of node {asked}");
         }
     }
 }
@@ -36,13 +37,15 @@ async fn expiry_time_is_equal_on_all_nodes() {
 async fn old_reading_shortens_no_new_lease() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let other = 1 + leader % 3;
+    let other = follower_of(leader);
     cluster.increment(other, "n").await;
     let written = cluster.replica(other).local().now();
+
     // The clock of the test is paused. An idle cluster writes no timestamps, so its log time gets ahead of the log.
     sleep(Duration::from_millis(2_500)).await;
     let reading = cluster.replica(other).read().await.expect("a quorum");
     assert!(reading.now(&reading.state()) >= written.plus_ms(2_000));
+
     cluster.kill(leader).await;
     cluster.propose(other, acquire("desk", "bot", 3_000)).await;
     cluster.agree().await;
@@ -56,16 +59,21 @@ async fn idle_lease_costs_one_sync_a_tick() {
     let cluster = Cluster::founded(3).await;
     cluster.propose(1, acquire("lease", "bot", 60_000)).await;
     sleep(Duration::from_secs(1)).await;
-    let count = |id| {
+    let syncs_and_applied = |id| {
         (
             cluster.replica(id).log_metrics().syncs.load(Ordering::Relaxed),
             cluster.replica(id).status().applied,
         )
     };
-    let before = [1, 2, 3].map(count);
+
+    // While a lease is held the leader ticks every 200 ms, so 25 times in 5 s.
+    let before = [1, 2, 3].map(syncs_and_applied);
     sleep(Duration::from_secs(5)).await;
-    for ((syncs_before, applied_before), (syncs, applied)) in before.into_iter().zip([1, 2, 3].map(count)) {
-        let (syncs, ticks) = (syncs - syncs_before, applied - applied_before);
+    for ((syncs_before, applied_before), (syncs, applied)) in
+        before.into_iter().zip([1, 2, 3].map(syncs_and_applied))
+    {
+        let syncs = syncs - syncs_before;
+        let ticks = applied - applied_before;
         assert!(ticks >= 24 && syncs <= ticks + 2, "{syncs} syncs for {ticks} ticks");
     }
 }

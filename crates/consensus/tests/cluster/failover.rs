@@ -7,6 +7,8 @@ use domain::{Action, Answer, Cause, NodeId};
 use testing::cluster::{Cluster, audit, client_request, key};
 use tokio::time::{Instant, timeout};
 
+use crate::{follower_of, other_follower_of};
+
 pub(crate) fn acquire(name: &str, holder: &str, ttl_ms: u64) -> Action {
     Action::Acquire { key: key(name), holder: holder.as_bytes().into(), ttl_ms, take_over: false }
 }
@@ -16,7 +18,8 @@ async fn every_node_serves_reads_and_writes() {
     let cluster = Cluster::founded(3).await;
     for at in 1..=3 {
         assert_eq!(cluster.increment(at, "n").await, at as i64);
-        let reading = cluster.replica(4 - at).read().await.expect("a quorum");
+        let reader = 4 - at;
+        let reading = cluster.replica(reader).read().await.expect("a quorum");
         assert_eq!(
             **reading.state().get(&key("n")).expect("written").value.string().unwrap(),
             *at.to_string().as_bytes()
@@ -30,16 +33,21 @@ async fn dead_leader_is_replaced_without_loss() {
     let mut cluster = Cluster::founded(3).await;
     for round in 1..=5 {
         let leader = cluster.leader().await;
-        let other = 1 + leader % 3;
+        let other = follower_of(leader);
         assert_eq!(cluster.increment(other, "n").await, 2 * round - 1);
+
         cluster.kill(leader).await;
-        let (started, term) = (Instant::now(), cluster.replica(other).status().term);
+        let started = Instant::now();
+        let term = cluster.replica(other).status().term;
         assert_eq!(cluster.increment(other, "n").await, 2 * round);
-        let (took, elections) = (started.elapsed(), cluster.replica(other).status().term - term);
+        let took = started.elapsed();
+        let elections = cluster.replica(other).status().term - term;
         assert!(took < Duration::from_millis(50) && elections == 1, "{elections} elections took {took:?}");
+
         cluster.start(leader).await;
         cluster.agree().await;
     }
+
     let causes: Vec<Cause> = cluster.replica(1).tenures().iter().map(|tenure| tenure.cause).collect();
     assert_eq!(causes[0], Cause::Start);
     assert!(causes.len() >= 6, "{causes:?}");
@@ -49,16 +57,19 @@ async fn dead_leader_is_replaced_without_loss() {
 async fn isolated_leader_serves_nothing() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let other = 1 + leader % 3;
+    let other = follower_of(leader);
     cluster.increment(leader, "n").await;
+
     cluster.isolate(leader);
     let started = Instant::now();
     // The client is at another node and sets no deadline: the command is sent again to the next leader.
     assert_eq!(cluster.increment(other, "n").await, 2);
     assert!(started.elapsed() < Duration::from_secs(2), "took {:?}", started.elapsed());
+
     assert_eq!(cluster.replica(leader).read().await.err(), Some(ReadError::NoQuorum));
     let stuck = cluster.replica(leader).propose(vec![Action::Increment { key: key("n"), by: 1 }]).await;
     assert!(stuck[0].is_err(), "{stuck:?}");
+
     cluster.heal();
     cluster.agree().await;
     let reading = cluster.replica(leader).read().await.expect("healed");
@@ -83,6 +94,7 @@ async fn late_answers(apart: Duration) {
     let followers: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
     assert_eq!(cluster.increment(leader, "n").await, 1);
     cluster.agree().await;
+
     // Both followers hold the second increment; their answers are on the way.
     followers.iter().for_each(|follower| cluster.hold(*follower, leader));
     let before = cluster.replica(leader).status().last_log;
@@ -97,11 +109,13 @@ async fn late_answers(apart: Duration) {
         }
     };
     timeout(Duration::from_secs(1), arrived).await.expect("the increment is at both");
+
     // The followers lose their leader and elect another one, of which the old leader hears nothing.
     cluster.refuse_connections(leader);
     followers.iter().for_each(|follower| cluster.hold(leader, *follower));
     let successor = cluster.leader_among(&followers).await;
     assert_eq!(cluster.increment(successor, "n").await, 3);
+
     // The answers arrive while the old leader asks whether it leads. They date from before the question. But after the
     // first one, the old leader has a commit to report to the other follower, in a request that ends at the same entry.
     let late = async {
@@ -120,19 +134,22 @@ async fn late_answers(apart: Duration) {
 async fn lost_quorum_question_is_repeated() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let (dead, needed) = (1 + leader % 3, 1 + (leader + 1) % 3);
+    let dead = follower_of(leader);
+    let needed = other_follower_of(leader);
     cluster.increment(leader, "n").await;
     cluster.kill(dead).await;
-    let lost = async {
+
+    // The only live follower answers the quorum round, and its answer is lost with the connection.
+    let lose_answer = async {
         cluster.hold(needed, leader);
         tokio::time::sleep(Duration::from_millis(10)).await;
         cluster.break_connections(leader, needed);
         cluster.release(needed, leader);
     };
-    let reading = Instant::now();
-    let (read, ()) = tokio::join!(cluster.replica(leader).read(), lost);
+    let started = Instant::now();
+    let (read, ()) = tokio::join!(cluster.replica(leader).read(), lose_answer);
     assert!(read.is_ok(), "{:?}", read.err());
-    assert!(reading.elapsed() < Duration::from_millis(150), "took {:?}", reading.elapsed());
+    assert!(started.elapsed() < Duration::from_millis(150), "took {:?}", started.elapsed());
 }
 
 #[tokio::test(start_paused = true)]
@@ -141,16 +158,18 @@ async fn commands_run_once_through_hand_overs() {
     let mut counts = Vec::new();
     for round in 0..20_u64 {
         let leader = cluster.leader().await;
-        let other = 1 + leader % 3;
+        let other = follower_of(leader);
+
+        // Batches at a follower and at the leader race with the hand-over.
         let actions = || (0..50).map(|_| Action::Increment { key: key("n"), by: 1 }).collect();
         let transfer = cluster.replica(other).change(Change::Transfer(None), audit());
-        let (a, b, moved) = tokio::join!(
+        let (at_follower, at_leader, moved) = tokio::join!(
             cluster.replica(other).propose(actions()),
             cluster.replica(leader).propose(actions()),
             transfer
         );
         moved.expect("handed over");
-        for result in a.into_iter().chain(b) {
+        for result in at_follower.into_iter().chain(at_leader) {
             match result.expect("no error in a planned hand-over").answer {
                 Answer::Integer(value) => counts.push(value),
                 answer => panic!("{answer:?}"),
@@ -158,6 +177,8 @@ async fn commands_run_once_through_hand_overs() {
         }
         assert_ne!(cluster.leader().await, leader, "round {round}");
     }
+
+    // 20 rounds of two batches of 50.
     counts.sort_unstable();
     assert_eq!(counts, (1..=2000).collect::<Vec<_>>(), "each increment ran exactly once");
     cluster.agree().await;
@@ -167,7 +188,7 @@ async fn commands_run_once_through_hand_overs() {
 async fn repeated_id_returns_outcome_after_failover() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let other = 1 + leader % 3;
+    let other = follower_of(leader);
     let id = client_request(7, "of a");
     let first =
         cluster.replica(leader).propose_as(id, acquire("desk", "a", 30_000)).await.expect("an outcome");
@@ -176,6 +197,7 @@ async fn repeated_id_returns_outcome_after_failover() {
         cluster.replica(other).propose_as(id, acquire("desk", "a", 30_000)).await.expect("an outcome");
     assert!(again.repeated);
     assert_eq!(again.made, first.made);
+
     let Answer::Lease { granted, lease: Some(lease) } = again.answer else { panic!("{again:?}") };
     assert!(granted);
     assert_eq!(&*lease.holder, b"a");
@@ -185,11 +207,13 @@ async fn repeated_id_returns_outcome_after_failover() {
 async fn failover_never_shortens_a_lease() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let other = 1 + leader % 3;
+    let other = follower_of(leader);
     let sent = Instant::now();
     cluster.propose(leader, acquire("desk", "a", 10_000)).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
     cluster.kill(leader).await;
+
+    // Another holder tries until it gets the lease.
     let freed = async {
         loop {
             let outcome = cluster.propose(other, acquire("desk", "b", 10_000)).await;
@@ -200,6 +224,7 @@ async fn failover_never_shortens_a_lease() {
         }
     };
     timeout(Duration::from_secs(20), freed).await.expect("it ends");
+
     let after = sent.elapsed();
     assert!(after >= Duration::from_millis(9_990), "freed early, after {after:?}");
     assert!(after <= Duration::from_secs(12), "freed late, after {after:?}");
@@ -212,12 +237,16 @@ async fn lease_expires_on_idle_group() {
     cluster.propose(1, acquire("desk", "a", 300)).await;
     let serial = cluster.replica(1).local().serial();
     let mut watch = cluster.replica(2).watch();
-    // The follower hears of the commit after the answer.
-    for is_held in [false, true] {
-        while cluster.replica(2).local().get(&key("desk")).is_some() == is_held {
-            watch.changed().await;
-        }
+
+    // The follower learns of the commit after the answer, so the lease first appears there, and then expires.
+    let is_held = || cluster.replica(2).local().get(&key("desk")).is_some();
+    while !is_held() {
+        watch.changed().await;
     }
+    while is_held() {
+        watch.changed().await;
+    }
+
     assert!(sent.elapsed() >= Duration::from_millis(300), "{:?}", sent.elapsed());
     assert!(sent.elapsed() < Duration::from_millis(350), "{:?}", sent.elapsed());
     assert!(cluster.replica(2).local().serial() > serial);
@@ -248,17 +277,22 @@ async fn planned_stop_answers_everything() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
     let replica = cluster.replica(leader).clone();
+
+    // The commands race with the drain.
     let work: Vec<_> = (0..200).map(|_| Action::Increment { key: key("n"), by: 1 }).collect();
     let (results, ()) = tokio::join!(replica.propose(work), replica.drain());
     assert!(results.iter().all(Result::is_ok), "{results:?}");
+
     let successor = cluster.leader().await;
     assert_ne!(successor, leader);
+
     // It answers until it stops.
     assert_eq!(cluster.increment(leader, "n").await, 201);
     let stopping = Instant::now();
     cluster.stop(leader).await;
     assert!(stopping.elapsed() < Duration::from_millis(100), "took {:?}", stopping.elapsed());
     assert_eq!(cluster.increment(successor, "n").await, 202);
+
     let last = cluster.replica(successor).tenures().pop().expect("recorded");
     assert_eq!((last.cause, last.node, last.from), (Cause::Drain, NodeId(successor), Some(NodeId(leader))));
 }
@@ -279,20 +313,23 @@ async fn leader_stops_without_followers() {
 async fn leadership_goes_to_a_live_follower() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let (gone, there) = (1 + leader % 3, 1 + (leader + 1) % 3);
-    for (gone, there) in [(gone, there), (there, gone)] {
+    let first = follower_of(leader);
+    let second = other_follower_of(leader);
+    for (silent, live) in [(first, second), (second, first)] {
+        // Both rounds begin with the same leader.
         cluster.leader().await;
         cluster
             .replica(1)
             .change(Change::Transfer(Some(NodeId(leader))), audit())
             .await
             .expect("transferred");
-        cluster.isolate(gone);
+
+        cluster.isolate(silent);
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let handing = Instant::now();
+        let started = Instant::now();
         let moved = cluster.replica(leader).change(Change::Transfer(None), audit()).await;
-        assert_eq!(moved, Ok(NodeId(there)));
-        assert!(handing.elapsed() < Duration::from_millis(100), "took {:?}", handing.elapsed());
+        assert_eq!(moved, Ok(NodeId(live)));
+        assert!(started.elapsed() < Duration::from_millis(100), "took {:?}", started.elapsed());
         cluster.heal();
     }
 }
@@ -308,7 +345,8 @@ async fn follower_behind_purge_gets_snapshot() {
     let members: Vec<_> = (1..=3).map(testing::cluster::member).collect();
     cluster.replica(1).init(&members).await.expect("founded");
     let leader = cluster.leader().await;
-    let behind = 1 + leader % 3;
+    let behind = follower_of(leader);
+
     cluster.kill(behind).await;
     for _ in 0..400 {
         cluster.increment(leader, "n").await;
@@ -320,6 +358,7 @@ async fn follower_behind_purge_gets_snapshot() {
         }
     };
     timeout(Duration::from_secs(30), purged).await.expect("the log is purged");
+
     cluster.start(behind).await;
     cluster.agree().await;
     assert!(cluster.replica(behind).metrics().snapshots_installed.get() > 0);
@@ -329,12 +368,15 @@ async fn follower_behind_purge_gets_snapshot() {
 async fn large_requests_become_several_entries() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let other = 1 + leader % 3;
+    let other = follower_of(leader);
     let value: std::sync::Arc<[u8]> = vec![b'x'; domain::limits::VALUE_BYTES_MAX].into();
+
+    // Each request almost fills a log entry, so the concurrent ones cannot share one.
     let request = |name: String| {
         let pairs = (0..14).map(|i| (key(&format!("{name}-{i}")), value.clone())).collect();
         cluster.replica(other).propose(vec![Action::SetMany { pairs, if_none_exist: false }])
     };
+
     let all = futures_util::future::join_all((0..16).map(|n| request(format!("large{n}")))).await;
     for results in all {
         assert_eq!(results[0].as_ref().map(|outcome| &outcome.answer), Ok(&Answer::Changed(true)));
@@ -352,6 +394,7 @@ async fn transfer_under_load_is_recorded() {
             let _ = cluster.replica(1).propose(work).await;
         }
     };
+
     let transfers = async {
         for round in 0..10 {
             let to = NodeId(1 + round % 3);
@@ -365,6 +408,7 @@ async fn transfer_under_load_is_recorded() {
             }
         }
     };
+
     tokio::select! {
         () = busy => {}
         () = transfers => {}
@@ -394,9 +438,11 @@ async fn distant_nodes_elect_and_write() {
     for count in 1..=20 {
         assert_eq!(cluster.increment(leader, "n").await, count);
     }
+
     let term = cluster.replica(leader).status().term;
     tokio::time::sleep(Duration::from_secs(30)).await;
     assert_eq!(cluster.replica(leader).status().term, term, "the leader is not deposed");
+
     cluster.kill(leader).await;
     let next = cluster.leader().await;
     assert_eq!(cluster.increment(next, "n").await, 21);

@@ -10,9 +10,10 @@ use parking_lot::Mutex;
 use testing::cluster::{Cluster, audit, member};
 use tokio::time::{sleep, timeout};
 
+use crate::membership::NEW_ADDRESS;
 use crate::restoring::{back_up, lose_all, restore};
 
-/// Each admin with the byte of which the hash of its token consists.
+/// Each admin with a byte. The hash of its token repeats that byte, and the tests name the token by it.
 const ADMINS: [(&str, u8); 2] = [("admin", 1), ("backup", 2)];
 
 fn first_admins(admins: &[(&str, u8)]) -> FirstAdmins {
@@ -21,6 +22,7 @@ fn first_admins(admins: &[(&str, u8)]) -> FirstAdmins {
     )
 }
 
+/// Returns three running nodes with [`ADMINS`], before `init`.
 async fn started() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.first_admins = first_admins(&ADMINS);
@@ -74,7 +76,8 @@ async fn remove(cluster: &Cluster, user: &str) {
 }
 
 async fn add(cluster: &Cluster, user: &str, role: Role) {
-    let (user, rights) = (user.parse().expect("a name"), Rights::new(role));
+    let user = user.parse().expect("a name");
+    let rights = Rights::new(role);
     change(cluster, AccessAction::AddUser { user, rights, audit: Box::new(audit()) }).await;
 }
 
@@ -243,7 +246,10 @@ async fn restored_open_cluster_is_closed() {
     let mut cluster = Cluster::founded(3).await;
     assert_eq!(restore_onto(&mut cluster, &ADMINS, 1).await.unwrap(), ["admin", "backup"]);
     assert_logins(&cluster, Some(&[1, 2]));
+}
 
+#[tokio::test(start_paused = true)]
+async fn restore_without_possible_admin_is_refused() {
     let mut cluster = Cluster::founded(3).await;
     add(&cluster, "admin", Role::Viewer).await;
     let refused = restore_onto(&mut cluster, &[("admin", 1)], 1).await.unwrap_err();
@@ -279,12 +285,15 @@ async fn learner_skips_old_logins() {
     for (mut cluster, expected) in [(revoked, vec![2]), (older, vec![])] {
         let leader = cluster.leader().await;
         cluster.first_admins = first_admins(&ADMINS);
-        let added = cluster.replica(leader).change(Change::AddLearner(member(9).contact()), audit()).await;
+        let added =
+            cluster.replica(leader).change(Change::AddLearner(member(NEW_ADDRESS).contact()), audit()).await;
         let learner = added.expect("added").0;
-        cluster.start_at(learner, 9).await;
+        cluster.start_at(learner, NEW_ADDRESS).await;
 
+        // A task records each set of logins that the learner publishes while it catches up.
         let seen = Arc::new(Mutex::new(Vec::new()));
-        let (noted, mut access) = (seen.clone(), cluster.replica(learner).access());
+        let noted = seen.clone();
+        let mut access = cluster.replica(learner).access();
         tokio::spawn(async move {
             while access.changed().await.is_ok() {
                 noted.lock().push(logins_of(&access.borrow_and_update()));

@@ -8,6 +8,7 @@ use testing::cluster::{Cluster, audit};
 use tokio::time::{sleep, timeout};
 
 use crate::membership::add_learner;
+use crate::{follower_of, other_follower_of};
 
 /// Longer than an election takes after a vote was given away.
 const ELECTED_WITHIN: Duration = Duration::from_secs(5);
@@ -32,11 +33,13 @@ fn end_drain(node: u64) -> Change {
 async fn removal_without_majority_is_refused() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let (alive, dead) = (1 + leader % 3, 1 + (leader + 1) % 3);
+    let alive = follower_of(leader);
+    let dead = other_follower_of(leader);
     cluster.kill(dead).await;
     let why = refused(&cluster, leader, Change::Remove(NodeId(alive))).await;
     assert!(why.contains(&format!("node {dead} (node{dead}) would not answer")), "{why}");
     cluster.increment(leader, "n").await;
+
     cluster
         .replica(leader)
         .change(Change::Remove(NodeId(dead)), audit())
@@ -50,7 +53,7 @@ async fn promotion_without_majority_is_refused() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
     let newcomer = add_learner(&mut cluster, leader).await;
-    let dead = 1 + leader % 3;
+    let dead = follower_of(leader);
     for node in [newcomer, dead] {
         cluster.kill(node).await;
     }
@@ -63,10 +66,11 @@ async fn promotion_without_majority_is_refused() {
 async fn last_possible_leader_is_not_drained() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let followers = [1 + leader % 3, 1 + (leader + 1) % 3];
+    let followers = [follower_of(leader), other_follower_of(leader)];
     for follower in followers {
         cluster.replica(leader).change(drain(follower), audit()).await.expect("another can lead");
     }
+
     for change in [drain(leader), Change::Transfer(None), Change::Transfer(Some(NodeId(followers[0])))] {
         let why = refused(&cluster, followers[0], change.clone()).await;
         assert!(why.contains(&format!("node {} (node{}) is draining", followers[0], followers[0])), "{why}");
@@ -80,10 +84,11 @@ async fn last_possible_leader_is_not_drained() {
 async fn drain_ends_without_a_leader() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let followers = [1 + leader % 3, 1 + (leader + 1) % 3];
+    let followers = [follower_of(leader), other_follower_of(leader)];
     for follower in followers {
         cluster.replica(leader).change(drain(follower), audit()).await.expect("another can lead");
     }
+
     cluster.kill(leader).await;
     sleep(ELECTED_WITHIN).await;
     cluster.replica(followers[1]).change(end_drain(followers[0]), audit()).await.expect("it needs no leader");
@@ -94,11 +99,14 @@ async fn drain_ends_without_a_leader() {
 async fn failed_hand_over_causes_new_election() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let successor = 1 + leader % 3;
-    let (replica, before) = (cluster.replica(leader).clone(), cluster.replica(leader).status().last_log);
+    let successor = follower_of(leader);
+    let replica = cluster.replica(leader).clone();
+    let before = cluster.replica(leader).status().last_log;
     let transfer = Change::Transfer(Some(NodeId(successor)));
     let transferred = tokio::spawn(async move { replica.change(transfer, audit()).await });
-    // The audit is recorded once the successor has agreed.
+
+    // The audit is recorded once the successor has agreed, so it is killed between its consent and the offer.
+    // The loop yields instead of sleeping, because during a sleep the hand-over would complete.
     for turn in 0.. {
         if cluster.replica(leader).status().last_log > before {
             break;
@@ -107,6 +115,7 @@ async fn failed_hand_over_causes_new_election() {
         tokio::task::yield_now().await;
     }
     cluster.kill(successor).await;
+
     let transferred = transferred.await.expect("it ends");
     assert!(matches!(transferred, Err(AdminError::Refused(_))), "{transferred:?}");
     let written = timeout(ELECTED_WITHIN, cluster.increment(leader, "n")).await;
@@ -117,24 +126,27 @@ async fn failed_hand_over_causes_new_election() {
 async fn silent_voter_is_not_up() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let silent = 1 + leader % 3;
+    let silent = follower_of(leader);
     let status = |node| cluster.replica(node).status();
-    let until_tolerated = async |voters| {
+    let until_tolerated = async |failures| {
         let tolerated = async {
-            while status(leader).failure_tolerance() != Some(voters) {
+            while status(leader).failure_tolerance() != Some(failures) {
                 sleep(Duration::from_millis(50)).await;
             }
         };
         timeout(ELECTED_WITHIN, tolerated).await.unwrap_or_else(|_| panic!("{:?}", status(leader)));
     };
     until_tolerated(1).await;
+
     cluster.isolate(silent);
     until_tolerated(0).await;
     sleep(Duration::from_secs(3)).await;
     assert!(!status(silent).connected && status(leader).connected);
+
     cluster.heal();
     until_tolerated(1).await;
     assert!(status(silent).connected);
+
     cluster.isolate(leader);
     sleep(ELECTED_WITHIN).await;
     assert!(!status(leader).connected, "it may still believe to lead, and serves nobody");
@@ -144,7 +156,7 @@ async fn silent_voter_is_not_up() {
 async fn leader_measures_clock_differences() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let other = 1 + leader % 3;
+    let other = follower_of(leader);
     let compared = async {
         loop {
             if let Some(ahead_ms) = cluster.replica(leader).status().clocks.get(&NodeId(other)) {
@@ -154,6 +166,7 @@ async fn leader_measures_clock_differences() {
         }
     };
     let ahead_ms = timeout(Duration::from_secs(30), compared).await.expect("clocks are compared");
+
     // In this cluster the clock of node n is fast by n times 1,234.57 ms.
     let expected = 1_234.567_89 * (other as f64 - leader as f64);
     assert!((ahead_ms as f64 - expected).abs() < 3.0, "{ahead_ms} ms and not {expected}");

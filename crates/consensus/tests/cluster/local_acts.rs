@@ -1,4 +1,5 @@
-//! Acts that stop trading at one node: no order gets past them, whenever it entered, and a client that goes away does not undo them.
+//! Commands that stop trading at one node: no order gets past them, whenever it entered, and a client that
+//! goes away does not undo them.
 
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use domain::{Action, NodeId, Token};
 use testing::cluster::{Cluster, audit, key};
 use tokio::time::{sleep, timeout};
 
+use crate::follower_of;
 use crate::orders::{acquire, configure, draft, submission};
 
 /// Long enough for the other nodes to elect a leader.
@@ -37,7 +39,7 @@ fn orders_at(cluster: &Cluster, node: u64) -> usize {
 #[tokio::test(start_paused = true)]
 async fn stopped_node_refuses_orders_and_batches() {
     let (cluster, leader, token) = trading().await;
-    let follower = 1 + leader % 3;
+    let follower = follower_of(leader);
     for node in [leader, follower] {
         let stop = cluster.replica(node).stop_trading();
         for action in [order(1, token), batch(2, token)] {
@@ -53,7 +55,8 @@ async fn stopped_node_refuses_orders_and_batches() {
 #[tokio::test(start_paused = true)]
 async fn pending_order_is_refused_after_stop() {
     let (cluster, leader, token) = trading().await;
-    let follower = 1 + leader % 3;
+    let follower = follower_of(leader);
+
     // The follower sends both commands to a leader that hears nothing.
     cluster.isolate(leader);
     let replica = cluster.replica(follower).clone();
@@ -62,6 +65,8 @@ async fn pending_order_is_refused_after_stop() {
         tokio::join!(replica.propose(vec![batch(1, token)]), replica.propose(vec![increment]))
     });
     sleep(Duration::from_millis(10)).await;
+
+    // The stop comes before the election, after which the follower would send both again.
     let _stop = cluster.replica(follower).stop_trading();
     let (order, other) = timeout(ELECTED_WITHIN, pending).await.expect("a new leader").expect("it ends");
     assert_eq!(order, [Err(ProposeError::Unknown)], "the first leader may have executed it");
@@ -73,7 +78,7 @@ async fn pending_order_is_refused_after_stop() {
 async fn stopped_leader_takes_no_forwarded_order() {
     let (cluster, leader, token) = trading().await;
     let _stop = cluster.replica(leader).stop_trading();
-    let refused = cluster.replica(1 + leader % 3).propose(vec![batch(1, token)]).await;
+    let refused = cluster.replica(follower_of(leader)).propose(vec![batch(1, token)]).await;
     assert_eq!(refused, [Err(ProposeError::NoQuorum)]);
     assert_eq!(orders_at(&cluster, leader), 0);
 }
@@ -82,15 +87,20 @@ async fn stopped_leader_takes_no_forwarded_order() {
 async fn drain_stops_trading_without_its_client() {
     for is_leader in [true, false] {
         let (cluster, leader, _) = trading().await;
-        let node = if is_leader { leader } else { 1 + leader % 3 };
+        let node = if is_leader { leader } else { follower_of(leader) };
         cluster.isolate(node);
         let drain = Change::Drain { node: NodeId(node), undo: false };
         let replica = cluster.replica(node);
+
+        // The client gives up after trading has stopped (`ACT_WAIT`), and before the drain fails
+        // (`LEADER_WAIT`).
         let left = timeout(Duration::from_millis(1500), replica.change(drain, audit())).await;
         assert!(left.is_err(), "the client gives up first: {left:?}");
         assert!(replica.is_trading_stopped());
+
         sleep(Duration::from_secs(15)).await;
         assert!(replica.is_draining() && replica.is_trading_stopped());
+
         cluster.heal();
         let traded = async {
             while replica.is_trading_stopped() {

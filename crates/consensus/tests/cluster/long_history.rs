@@ -10,6 +10,7 @@ use testing::cluster::{Cluster, audit};
 use tokio::time::sleep;
 
 use crate::storage::{file, until};
+use crate::{follower_of, third_node};
 
 const FILES: u64 = HISTORY_FILES_LISTED_MAX as u64 + 3;
 
@@ -40,21 +41,26 @@ async fn unlisted_files_are_fetched_and_verified() {
     cluster.retain_bytes = 1;
     cluster.found(3).await;
     let leader = cluster.leader().await;
-    let behind = 1 + leader % 3;
-    let third = 6 - leader - behind;
+    let behind = follower_of(leader);
+    let third = third_node(leader, behind);
+
     cluster.kill(behind).await;
     fill(&cluster, leader).await;
     let replica = cluster.replica(leader).clone();
     assert_eq!(replica.local().sealed_history().len(), HISTORY_FILES_LISTED_MAX);
     until("the log is purged", || replica.status().purged > 50).await;
+
     let sound = cluster.disks[&leader].bytes(&file(1)).expect("it was sealed");
+
+    // The forged file 1 is consistent in itself, so the chain breaks only at file 2.
     cluster.disks[&leader].overwrite(&file(1), &other_first_file(sound.clone()));
     assert_eq!(replica.archive().check_chain().await.expect("the files are sound").broken, Some(2));
 
     // File 2 needs the chain of file 1, so the leader's wrong one costs both.
     cluster.isolate(third);
     cluster.start(behind).await;
-    let (returned, metrics) = (cluster.replica(behind).clone(), cluster.replica(behind).metrics());
+    let returned = cluster.replica(behind).clone();
+    let metrics = cluster.replica(behind).metrics();
     until("it has the sound files", || metrics.history_files_fetched.get() == FILES - 2).await;
     sleep(Duration::from_secs(5)).await;
     assert_eq!((metrics.history_files_missing.get(), cluster.disks[&behind].bytes(&file(1))), (2, None));
@@ -63,6 +69,7 @@ async fn unlisted_files_are_fetched_and_verified() {
     until("all files are indexed", || returned.archive().indexed() == FILES).await;
     assert_eq!(cluster.disks[&behind].bytes(&file(1)), Some(sound));
 
+    // The pages of a search reach the unlisted files too: it finds the first record of every proposal.
     let mut query =
         AuditQuery { action: "first".into(), subject: String::new(), before: Serial(u64::MAX), limit: 36 };
     let mut serials = Vec::new();

@@ -20,6 +20,8 @@ use domain::{Action, Answer, Decimal, LeaseName, Token};
 use testing::cluster::{Cluster, audit, key};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::{follower_of, other_follower_of};
+
 const MINUTES_OF_A_DAY: i32 = 24 * 60;
 
 fn name<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T {
@@ -88,6 +90,7 @@ pub async fn configure(cluster: &Cluster, at: u64, draft: Draft) {
     assert!(matches!(*answer, TradingAnswer::Configured { .. }), "{answer:?}");
 }
 
+/// Takes the lease `desk`, also from a holder, and returns its new token.
 pub async fn acquire(cluster: &Cluster, at: u64) -> Token {
     let holder = (*b"bot").into();
     let outcome = cluster
@@ -103,6 +106,7 @@ async fn submit(cluster: &Cluster, at: u64, account: &str, number: u32, token: T
     order(cluster, at, submission(account, number, token)).await
 }
 
+/// Returns a limit order whose idempotency key is made from `number`.
 pub fn submission(account: &str, number: u32, token: Token) -> OrderAction {
     let intent = Intent {
         key: name(&format!("1700000000000-{number}")),
@@ -133,7 +137,7 @@ async fn order(cluster: &Cluster, at: u64, action: OrderAction) -> OrderAnswer {
     }
 }
 
-async fn filled(cluster: &Cluster, at: u64, id: OrderId) {
+async fn report_fill(cluster: &Cluster, at: u64, id: OrderId) {
     let report = Report {
         account: name("direct"),
         symbol: name("BTCUSDT"),
@@ -154,6 +158,7 @@ fn status(cluster: &Cluster, at: u64, id: OrderId) -> Status {
     state.orders().get(id).expect("it is in memory").status(present)
 }
 
+/// Returns the id of an order, and panics unless it was authorised.
 fn authorized(answer: &OrderAnswer) -> OrderId {
     match answer {
         OrderAnswer::Authorized { order, .. } => *order,
@@ -170,9 +175,9 @@ async fn orders_and_limits_survive_restarts() {
     let first = submit(&cluster, leader, "direct", 1, token).await;
     let id = authorized(&first);
     authorized(&submit(&cluster, leader, "direct", 2, token).await);
-    filled(&cluster, leader, id).await;
+    report_fill(&cluster, leader, id).await;
 
-    // The next leader knows the key, the fill, and how many orders are open.
+    // The next leader knows the key, the fill, and how many orders are open. The limit is three.
     cluster.kill(leader).await;
     let next = cluster.leader().await;
     assert_eq!(status(&cluster, next, id), Status::Filled);
@@ -197,8 +202,9 @@ async fn orders_and_limits_survive_restarts() {
     cluster.agree().await;
     assert_eq!(
         submit(&cluster, last, "direct", 4, token).await,
-        OrderAnswer::Existing { order: OrderId(id_of(&cluster, last, 4)) }
+        OrderAnswer::Existing { order: OrderId(order_id_of(&cluster, last, 4)) }
     );
+
     // An old token is rejected.
     let newer = acquire(&cluster, last).await;
     let OrderAnswer::Refused { reasons } = submit(&cluster, last, "direct", 6, token).await else {
@@ -207,7 +213,7 @@ async fn orders_and_limits_survive_restarts() {
     assert!(reasons.contains(&Reason::Fenced { current: newer }), "{reasons:?}");
 }
 
-fn id_of(cluster: &Cluster, at: u64, number: u32) -> domain::Serial {
+fn order_id_of(cluster: &Cluster, at: u64, number: u32) -> domain::Serial {
     let state = cluster.replica(at).local();
     let key = (name("maker"), name(&format!("1700000000000-{number}")));
     state.orders().by_key(&key).expect("it is known").id.0
@@ -218,11 +224,12 @@ fn id_of(cluster: &Cluster, at: u64, number: u32) -> domain::Serial {
 async fn follower_shows_forwarded_order_at_once() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let follower = 1 + leader % 3;
+    let follower = follower_of(leader);
     configure(&cluster, leader, draft(0)).await;
     let token = acquire(&cluster, leader).await;
     let order = authorized(&submit(&cluster, leader, "direct", 1, token).await);
     cluster.agree().await;
+
     let lease = LeaseName::new("desk").expect("a name");
     let cancel = Cancel { order, sender: Sender::Bot, by: Authority::Lease { lease, token }, wall_ms: None };
     let batch = Action::Order(Box::new(submission("direct", 2, token)));
@@ -253,10 +260,12 @@ async fn new_leader_closes_gateway_accounts() {
         answer => panic!("{answer:?}"),
     };
     unreconciled(submit(&cluster, leader, "gateway", 1, token).await);
+
     let term = cluster.replica(leader).status().term;
     let reconciled = TradingAction::RecordReconciled { account: name("gateway"), term };
     cluster.propose(leader, Action::Trading(Box::new(reconciled))).await;
     authorized(&submit(&cluster, leader, "gateway", 1, token).await);
+
     cluster.kill(leader).await;
     let next = cluster.leader().await;
     unreconciled(submit(&cluster, next, "gateway", 2, token).await);
@@ -269,12 +278,12 @@ async fn snapshot_contains_orders() {
     cluster.retain_bytes = 1;
     cluster.found(3).await;
     let leader = cluster.leader().await;
-    let behind = 1 + leader % 3;
+    let behind = follower_of(leader);
     cluster.kill(behind).await;
     configure(&cluster, leader, draft(0)).await;
     let token = acquire(&cluster, leader).await;
     let id = authorized(&submit(&cluster, leader, "direct", 1, token).await);
-    filled(&cluster, leader, id).await;
+    report_fill(&cluster, leader, id).await;
     for _ in 0..400 {
         cluster.increment(leader, "n").await;
     }
@@ -285,6 +294,7 @@ async fn snapshot_contains_orders() {
         }
     };
     timeout(Duration::from_secs(30), purged).await.expect("the log is purged");
+
     cluster.start(behind).await;
     cluster.agree().await;
     assert_eq!(status(&cluster, behind, id), Status::Filled);
@@ -299,7 +309,8 @@ async fn snapshot_contains_orders() {
 async fn trading_day_begins_once_at_midnight() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    // The desk's time zone is behind UTC so far that its midnight is less than a minute ahead.
+
+    // The offset puts the desk's midnight less than a minute ahead.
     let minutes_since_midnight = 22 * 60 + 13;
     configure(&cluster, leader, draft(MINUTES_OF_A_DAY - 1 - minutes_since_midnight)).await;
     let day = |at| cluster.replica(at).local().trading().counters.day;
@@ -308,12 +319,16 @@ async fn trading_day_begins_once_at_midnight() {
             sleep(Duration::from_millis(100)).await;
         }
     };
+
+    // 2023-11-14, in days since 1970.
     let first = Day(19_675);
     timeout(Duration::from_secs(2), until(first)).await.expect("a day begins at once");
+
     let serial = cluster.replica(leader).local().serial();
     timeout(Duration::from_secs(60), until(Day(first.0 + 1))).await.expect("and another at midnight");
     cluster.agree().await;
     assert!((1..=3).all(|at| day(at) == Day(first.0 + 1)));
+
     sleep(Duration::from_secs(30)).await;
     let commands = cluster.replica(leader).local().serial().0 - serial.0;
     assert!(commands < 150, "it is begun once, and not with every look: {commands}");
@@ -323,7 +338,8 @@ async fn trading_day_begins_once_at_midnight() {
 async fn trading_day_follows_majority_of_clocks() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let (second, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    let second = follower_of(leader);
+    let third = other_follower_of(leader);
     configure(&cluster, leader, draft(0)).await;
     let day_after_survey = async |cluster: &Cluster| {
         sleep(2 * consensus::limits::SURVEY_INTERVAL).await;

@@ -9,6 +9,8 @@ use tokio::time::{Instant, sleep};
 /// Time in which the leader compares the clocks, and records them.
 const SETTLE: Duration = Duration::from_secs(6);
 
+/// Returns a cluster and its leader. A lease is held, so that the leader ticks often and outages are timed
+/// closely.
 async fn with_lease() -> (Cluster, u64) {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
@@ -28,9 +30,10 @@ async fn assert_one_outage(cluster: &Cluster, at: u64, since: Instant, cause: Ou
     }
     let waited_ms = since.elapsed().as_millis() as i64;
     sleep(Duration::from_secs(1)).await;
+
     let state = cluster.replica(at).local();
     let down: Vec<&Outage> =
-        state.uptime().expect("records").outages.iter().filter(|it| !it.cause.is_unknown()).collect();
+        state.uptime().expect("records").outages.iter().filter(|outage| !outage.cause.is_unknown()).collect();
     let [outage] = down[..] else { panic!("{down:?}") };
     let error_ms = (outage.end_ms - outage.start_ms).abs_diff(waited_ms);
     assert!(outage.cause == cause && error_ms <= 300, "{outage:?} after {waited_ms} ms");
@@ -39,7 +42,8 @@ async fn assert_one_outage(cluster: &Cluster, at: u64, since: Instant, cause: Ou
 #[tokio::test(start_paused = true)]
 async fn failover_is_timed_despite_clock_skew() {
     let (mut cluster, leader) = with_lease().await;
-    let (since, others) = (Instant::now(), Vec::from_iter((1..=3).filter(|id| *id != leader)));
+    let since = Instant::now();
+    let others = Vec::from_iter((1..=3).filter(|id| *id != leader));
     cluster.kill(leader).await;
     let next = cluster.leader_among(&others).await;
     assert_one_outage(&cluster, next, since, OutageCause::Crash).await;

@@ -8,6 +8,8 @@ use domain::{Action, Serial};
 use testing::cluster::{Cluster, audit, key};
 use tokio::time::{Instant, sleep};
 
+use crate::{follower_of, other_follower_of};
+
 const REQUESTS: u32 = 50;
 
 /// Time between two requests. A follower without a pause would get each by itself.
@@ -39,7 +41,7 @@ async fn longest_lag(cluster: &Cluster, entry: u64, follower: u64, action: Actio
 async fn spare_follower_syncs_less_and_catches_up() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let followers = [1 + leader % 3, 1 + (leader + 1) % 3];
+    let followers = [follower_of(leader), other_follower_of(leader)];
     let syncs = |id| cluster.replica(id).log_metrics().syncs.load(Ordering::Relaxed);
     let before = followers.map(syncs);
     for _ in 0..REQUESTS {
@@ -47,6 +49,7 @@ async fn spare_follower_syncs_less_and_catches_up() {
         sleep(GAP).await;
     }
     cluster.agree().await;
+
     let mut counts = [0, 1].map(|at| syncs(followers[at]) - before[at]);
     counts.sort();
     assert!(counts[0] < u64::from(REQUESTS) / 2 && counts[1] >= u64::from(REQUESTS) - 1, "{counts:?}");
@@ -57,7 +60,7 @@ async fn stalled_follower_delays_requests_once() {
     let cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
     // Each of them is the faster one when it stalls.
-    for stalled in [1 + leader % 3, 1 + (leader + 1) % 3, 1 + leader % 3] {
+    for stalled in [follower_of(leader), other_follower_of(leader), follower_of(leader)] {
         cluster.hold(stalled, leader);
         let mut waited = Duration::ZERO;
         for _ in 0..REQUESTS {
@@ -110,7 +113,7 @@ async fn only_follower_without_clients_lags_long() {
     let leader = cluster.leader().await;
     let write = || Action::Increment { key: key("n"), by: 1 };
 
-    for follower in [1 + leader % 3, 1 + (leader + 1) % 3] {
+    for follower in [follower_of(leader), other_follower_of(leader)] {
         let unwatched = longest_lag(&cluster, leader, follower, write()).await;
         assert!(unwatched > SHORT_PAUSES && unwatched <= 2 * LONG_FOLLOWER_PAUSE, "{unwatched:?}");
 

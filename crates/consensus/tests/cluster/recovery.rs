@@ -10,18 +10,20 @@ use store::FaultyDisk;
 use testing::cluster::{Cluster, key, member};
 use tokio::time::{sleep, timeout};
 
+use crate::follower_of;
+
 /// Long enough for a node to have asked the others what they know of its past.
 const ASKED_WITHIN: Duration = Duration::from_secs(20);
 
 const TTL_MS: u64 = 10_000;
 
-fn take(holder: &str) -> Action {
+fn acquire_action(holder: &str) -> Action {
     Action::Acquire { key: key("desk"), holder: holder.as_bytes().into(), ttl_ms: TTL_MS, take_over: false }
 }
 
 /// Returns the token of the present holder, and whether this attempt took the lease.
 async fn acquire(cluster: &Cluster, at: u64, holder: &str) -> (bool, Token) {
-    match cluster.propose(at, take(holder)).await.answer {
+    match cluster.propose(at, acquire_action(holder)).await.answer {
         Answer::Lease { granted, lease: Some(lease) } => (granted, lease.token),
         answer => panic!("{answer:?}"),
     }
@@ -51,6 +53,7 @@ async fn recovered_survivor_grants_greater_tokens() {
     }
     let (_, token) = acquire(&cluster, leader, "a").await;
     cluster.agree().await;
+
     let before = cluster.replica(leader).cluster_id();
     kill_all(&mut cluster).await;
     let cluster_id = cluster.recover(2).await.expect("recovered");
@@ -60,6 +63,7 @@ async fn recovered_survivor_grants_greater_tokens() {
     assert_ne!(Some(cluster_id), before);
     assert_eq!(cluster.increment(2, "n").await, 6, "nothing is lost");
 
+    // The old lease is blocked for its whole TTL, also for its holder.
     assert_eq!(acquire(&cluster, 2, "b").await, (false, token), "it is blocked");
     let renew = Action::Renew { key: key("desk"), holder: (*b"a").into(), token: Some(token), ttl_ms: None };
     let renewed = cluster.propose(2, renew).await.answer;
@@ -82,10 +86,10 @@ async fn old_members_learn_of_replacement() {
     }
     until_fault(&cluster, 1, Fault::Replaced).await;
     until_fault(&cluster, 2, Fault::Replaced).await;
-    assert!(cluster.replica(1).propose(vec![take("a")]).await[0].is_err());
+    assert!(cluster.replica(1).propose(vec![acquire_action("a")]).await[0].is_err());
     assert_eq!(cluster.replica(3).status().fault, None);
 
-    // They know it without the node that told them.
+    // The fault is on their disks: they find it again while the recovered node is down.
     kill_all(&mut cluster).await;
     for id in 1..=2 {
         cluster.start(id).await;
@@ -122,6 +126,7 @@ async fn interrupted_recovery_can_be_repeated() {
         cluster.increment(1, "n").await;
         cluster.agree().await;
         kill_all(&mut cluster).await;
+
         cluster.disks[&1].lose_power_in(point);
         let has_recovered = cluster.recover(1).await.is_ok();
         cluster.disks[&1].crash();
@@ -137,10 +142,10 @@ async fn interrupted_recovery_can_be_repeated() {
 }
 
 /// Returns three nodes, their leader, and a follower with a copy of its disk from 50 entries ago.
-async fn copied() -> (Cluster, u64, u64, FaultyDisk) {
+async fn cluster_with_old_disk() -> (Cluster, u64, u64, FaultyDisk) {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let node = 1 + leader % 3;
+    let node = follower_of(leader);
     cluster.agree().await;
     cluster.kill(node).await;
     let copy = cluster.disks[&node].fork(node);
@@ -153,34 +158,31 @@ async fn copied() -> (Cluster, u64, u64, FaultyDisk) {
 
 #[tokio::test(start_paused = true)]
 async fn restored_data_directory_is_detected() {
-    let (mut cluster, leader, node, copy) = copied().await;
+    let (mut cluster, leader, node, copy) = cluster_with_old_disk().await;
     cluster.agree().await;
     cluster.kill(node).await;
     cluster.disks.insert(node, copy);
     cluster.forget(node);
     cluster.start(node).await;
     until_fault(&cluster, node, Fault::WentBack).await;
+
     cluster.kill(node).await;
     cluster.start(node).await;
     assert_eq!(cluster.replica(node).status().fault, Some(Fault::WentBack), "it is noted");
+
     // The others go on, and do not rely on this node.
     assert_eq!(cluster.increment(leader, "n").await, 51);
 }
 
 #[tokio::test(start_paused = true)]
 async fn new_leader_detects_restored_directory() {
-    let (mut cluster, leader, node, copy) = copied().await;
+    let (mut cluster, leader, node, copy) = cluster_with_old_disk().await;
     // A checkpoint comes within some seconds, and each node reports its digest there.
     let index = cluster.replica(leader).status().applied;
     let reported = async {
         let is_reported = || {
-            cluster
-                .replica(leader)
-                .local()
-                .members()
-                .durable
-                .get(&member(node).id)
-                .is_some_and(|it| *it > index)
+            let state = cluster.replica(leader).local();
+            state.members().durable.get(&member(node).id).is_some_and(|durable| *durable > index)
         };
         while !is_reported() {
             cluster.increment(leader, "n").await;
@@ -189,6 +191,8 @@ async fn new_leader_detects_restored_directory() {
     };
     timeout(Duration::from_secs(60), reported).await.expect("a report");
     cluster.agree().await;
+
+    // With the leader gone, only the replicated state shows how long the log of the node was.
     cluster.kill(node).await;
     cluster.kill(leader).await;
     cluster.disks.insert(node, copy);
@@ -224,12 +228,15 @@ async fn new_cluster_grants_greater_tokens() {
         cluster.start(id).await;
     }
     let members: Vec<_> = (1..=3).map(member).collect();
+
+    // A token has its epoch above the 44 bits of its serial.
     let greatest = Token::from_u64((7 << 44) + 12_345).expect("a token");
     cluster.replica(1).init_above(&members, greatest).await.expect("founded");
     let leader = cluster.leader().await;
     let (granted, token) = acquire(&cluster, leader, "a").await;
     assert!(granted && token > greatest, "{token}");
-    let none = Token::from_u64((1 << 53) - 1).expect("a token");
-    assert!(cluster.replica(1).init_above(&members, none).await.is_err());
+
+    let last_possible = Token::from_u64((1 << 53) - 1).expect("a token");
+    assert!(cluster.replica(1).init_above(&members, last_possible).await.is_err());
     assert!(cluster.replica(leader).local().get(&Key::new(0, *b"desk")).is_some());
 }

@@ -7,12 +7,17 @@ use testing::cluster::{Cluster, client_request, key};
 use tokio::time::sleep;
 
 use crate::failover::acquire;
+use crate::follower_of;
 
 const REUSED: Answer = Answer::Refused(Refusal::ReusedId);
 
-/// Asks for the lease under the id 7.
+/// The request id of all requests in these tests.
+const ID: u8 = 7;
+
+/// Asks for the lease under [`ID`]. The holder makes the request a different one.
 async fn acquire_as(cluster: &Cluster, at: u64, holder: &str) -> Outcome {
-    let proposed = cluster.replica(at).propose_as(client_request(7, holder), acquire("desk", holder, 60_000));
+    let proposed =
+        cluster.replica(at).propose_as(client_request(ID, holder), acquire("desk", holder, 60_000));
     proposed.await.expect("an outcome")
 }
 
@@ -22,7 +27,7 @@ async fn binding_survives_snapshot_and_failover() {
     cluster.snapshot_entries = 20;
     cluster.found(3).await;
     let leader = cluster.leader().await;
-    let late = 1 + leader % 3;
+    let late = follower_of(leader);
 
     // One node learns of the id only after the others have made snapshots.
     cluster.stop(late).await;
@@ -81,9 +86,10 @@ async fn late_stop_is_logged_despite_used_id() {
     let leader = cluster.leader().await;
     acquire_as(&cluster, leader, "a").await;
 
+    // The id is bound to the lease request now. An increment stands for the stop, because it can be counted.
     let replica = cluster.replica(leader);
     let act = Action::Increment { key: key("n"), by: 1 };
-    replica.log_later(Some(client_request(7, "stop")), act, replica.stop_trading());
+    replica.log_later(Some(client_request(ID, "stop")), act, replica.stop_trading());
     while replica.is_trading_stopped() {
         sleep(Duration::from_millis(10)).await;
     }

@@ -10,8 +10,11 @@ use tokio::time::sleep;
 
 const TTL_MS: u64 = 10_000;
 
+/// Id of the restored cluster.
+const CLUSTER_ID: [u8; 16] = [9; 16];
+
 /// Serials that the lost group may have used after its backup.
-const SKIPPED: u64 = 1_000_000_000;
+const SKIPPED_SERIALS: u64 = 1_000_000_000;
 
 /// State of a lost group.
 pub(crate) struct Backup {
@@ -37,20 +40,22 @@ pub(crate) async fn lose_all(cluster: &mut Cluster) {
     }
 }
 
+/// Restores a backup through node 1. The new tokens get the given `epoch`.
 pub(crate) async fn restore(cluster: &Cluster, backup: &Backup, epoch: u16) -> Result<Restored, AdminError> {
     let founders: Vec<Member> = (1..=3).map(member).collect();
     let restoration = Restoration {
-        cluster_id: [9; 16],
+        cluster_id: CLUSTER_ID,
         founders,
         term: backup.point.term,
         index: backup.point.index,
         epoch: Epoch::new(epoch).expect("an epoch"),
-        serials_above: Serial(backup.point.serial.0 + SKIPPED),
+        serials_above: Serial(backup.point.serial.0 + SKIPPED_SERIALS),
         audit: audit(),
     };
     cluster.replica(1).restore(restoration, backup.image.clone(), backup.digest).await
 }
 
+/// Tries to take the lease. Returns whether it was granted, and the token of its present holder.
 async fn acquire(cluster: &Cluster, at: u64, holder: &str) -> (bool, Token) {
     let take = Action::Acquire {
         key: key("desk"),
@@ -81,10 +86,11 @@ async fn restored_group_fences_the_lost_one() {
     assert_eq!(restored.history_files_missing, 0);
     let leader = cluster.leader().await;
     cluster.agree().await;
-    assert_eq!(cluster.replica(2).cluster_id(), Some([9; 16]));
+    assert_eq!(cluster.replica(2).cluster_id(), Some(CLUSTER_ID));
     assert_eq!(cluster.increment(leader, "n").await, 6, "nothing up to the backup is lost");
-    assert!(cluster.replica(leader).local().serial() > Serial(backup.point.serial.0 + SKIPPED));
+    assert!(cluster.replica(leader).local().serial() > Serial(backup.point.serial.0 + SKIPPED_SERIALS));
 
+    // The old lease is blocked for its whole TTL, also for its holder.
     assert_eq!(acquire(&cluster, leader, "b").await, (false, token), "it is blocked");
     let renew = Action::Renew { key: key("desk"), holder: (*b"a").into(), token: Some(token), ttl_ms: None };
     let renewed = cluster.propose(leader, renew).await.answer;
@@ -128,10 +134,13 @@ async fn token_epoch_of_the_backup_is_refused() {
     let backup = back_up(&cluster, leader).await;
     lose_all(&mut cluster).await;
     restore(&cluster, &backup, 2).await.expect("restored");
+
+    // The second backup is of a cluster in epoch 2.
     let leader = cluster.leader().await;
     cluster.agree().await;
     let backup = back_up(&cluster, leader).await;
     lose_all(&mut cluster).await;
+
     for epoch in 1..=2 {
         let refused = restore(&cluster, &backup, epoch).await.expect_err("it was used");
         assert!(refused.to_string().contains("fencing tokens of epoch 2"), "{refused}");
@@ -150,11 +159,13 @@ async fn interrupted_restore_can_be_repeated() {
         cluster.agree().await;
         let backup = back_up(&cluster, leader).await;
         lose_all(&mut cluster).await;
+
         cluster.disks[&1].lose_power_in(point);
         let _ = restore(&cluster, &backup, 1).await;
         cluster.kill(1).await;
         cluster.disks[&1].crash();
         cluster.start(1).await;
+
         if restore(&cluster, &backup, 2).await.is_ok() {
             repeated += 1;
         }

@@ -8,6 +8,8 @@ use testing::cluster::Cluster;
 use tokio::time::{sleep, timeout};
 use wire::Payload;
 
+use crate::{follower_of, third_node};
+
 /// A follower that is down, while the others have purged the log that it needs, in a later term than its own.
 struct Behind {
     cluster: Cluster,
@@ -17,16 +19,17 @@ struct Behind {
     last: LogId,
 }
 
-async fn behind() -> Behind {
+async fn follower_behind_purge() -> Behind {
     let mut cluster = Cluster::new();
     cluster.snapshot_entries = 20;
     cluster.retain_bytes = 1;
     cluster.found(3).await;
     let leader = cluster.leader().await;
-    let node = 1 + leader % 3;
+    let node = follower_of(leader);
     cluster.agree().await;
     cluster.kill(node).await;
     let last = log_of(&cluster.disks[&node]).await.log_state().last.expect("an entry");
+
     let leader = elect_after(&mut cluster, last.term).await;
     for _ in 0..100 {
         cluster.increment(leader, "n").await;
@@ -37,6 +40,7 @@ async fn behind() -> Behind {
         }
     };
     timeout(Duration::from_secs(60), purged).await.expect("the log is purged");
+
     Behind { cluster, leader, node, last }
 }
 
@@ -52,6 +56,7 @@ async fn elect_after(cluster: &mut Cluster, term: u64) -> u64 {
     }
 }
 
+/// Opens the log on the disk of a stopped node.
 async fn log_of(disk: &FaultyDisk) -> Wal {
     let options = WalOptions { segment_bytes: 4 << 20, ..WalOptions::default() };
     let (wal, writer) = Wal::open(disk.mount(), options, Arc::new(|why| panic!("{why}"))).expect("a log");
@@ -84,7 +89,7 @@ fn copy_snapshot(from: &FaultyDisk, to: &FaultyDisk) -> LogId {
 
 #[tokio::test(start_paused = true)]
 async fn node_starts_when_snapshot_contradicts_log() {
-    let Behind { mut cluster, leader, node, last } = behind().await;
+    let Behind { mut cluster, leader, node, last } = follower_behind_purge().await;
     let disk = cluster.disks[&node].clone();
     let snapshot = copy_snapshot(&cluster.disks[&leader], &disk);
     // The log is longer than the snapshot, and from an older term.
@@ -95,7 +100,7 @@ async fn node_starts_when_snapshot_contradicts_log() {
 
 #[tokio::test(start_paused = true)]
 async fn node_starts_when_snapshot_is_older_than_shorter_log() {
-    let Behind { mut cluster, leader, node, last } = behind().await;
+    let Behind { mut cluster, leader, node, last } = follower_behind_purge().await;
     let disk = cluster.disks[&node].clone();
     let snapshot = copy_snapshot(&cluster.disks[&leader], &disk);
     // The log is shorter than the snapshot, and from a newer term, in which this node led alone.
@@ -110,9 +115,9 @@ async fn node_starts_when_snapshot_is_older_than_shorter_log() {
 
 #[tokio::test(start_paused = true)]
 async fn survivor_recovers_from_interrupted_snapshot() {
-    let Behind { mut cluster, leader, node, .. } = behind().await;
+    let Behind { mut cluster, leader, node, .. } = follower_behind_purge().await;
     copy_snapshot(&cluster.disks[&leader], &cluster.disks[&node]);
-    for id in [leader, 6 - leader - node] {
+    for id in [leader, third_node(leader, node)] {
         cluster.kill(id).await;
     }
     cluster.recover(node).await.expect("recovered");
@@ -121,14 +126,16 @@ async fn survivor_recovers_from_interrupted_snapshot() {
     assert!(cluster.increment(node, "n").await > 80, "the state of the snapshot is kept");
 }
 
+/// Cuts the power at each disk operation in turn, until the installation completes before the cut.
 #[tokio::test(start_paused = true)]
 async fn crash_at_any_point_of_snapshot_installation_is_recovered() {
-    let Behind { mut cluster, leader, node, last } = behind().await;
+    let Behind { mut cluster, leader, node, last } = follower_behind_purge().await;
     append_uncommitted(&cluster.disks[&node], last.term, last.index + 500).await;
-    let others = [leader, 6 - leader - node];
+    let others = [leader, third_node(leader, node)];
     for id in others {
         cluster.kill(id).await;
     }
+
     let before = cluster.disks.clone();
     let mut interrupted = 0;
     for point in 0.. {
@@ -141,19 +148,24 @@ async fn crash_at_any_point_of_snapshot_installation_is_recovered() {
             cluster.start(id).await;
         }
         cluster.leader().await;
+
+        // The node is isolated while it starts, so that the count of operations begins with the installation.
         cluster.isolate(node);
         cluster.start(node).await;
         let disk = cluster.disks[&node].clone();
         disk.lose_power_in(point);
         cluster.heal();
+
         // Entries after the snapshot are applied only once the old log has been dropped.
-        let (leading, following) = (cluster.replica(others[0]).clone(), cluster.replica(node).clone());
+        let leading = cluster.replica(others[0]).clone();
+        let following = cluster.replica(node).clone();
         let ended = async {
             while !disk.has_lost_power() && following.status().applied < leading.status().applied {
                 sleep(Duration::from_millis(1)).await;
             }
         };
         timeout(Duration::from_secs(60), ended).await.expect("the snapshot and what follows");
+
         let has_crashed = disk.has_lost_power();
         disk.crash();
         cluster.kill(node).await;

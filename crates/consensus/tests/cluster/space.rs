@@ -8,6 +8,8 @@ use domain::{Action, Answer, NodeId};
 use testing::cluster::{Cluster, audit, key};
 use tokio::time::{sleep, timeout};
 
+use crate::follower_of;
+
 const RESERVE: u64 = 1 << 20;
 
 /// Nodes check their disks every 2 s and ask each other every 5 s.
@@ -20,7 +22,7 @@ async fn founded() -> Cluster {
     cluster
 }
 
-fn set() -> Action {
+fn new_data() -> Action {
     Action::Increment { key: key("new"), by: 1 }
 }
 
@@ -41,7 +43,7 @@ async fn until(holds: impl AsyncFn() -> bool) {
 }
 
 async fn rejects_new_data(cluster: &Cluster, at: u64) -> bool {
-    match cluster.replica(at).propose(vec![set()]).await.remove(0) {
+    match cluster.replica(at).propose(vec![new_data()]).await.remove(0) {
         Ok(_) => false,
         Err(ProposeError::DiskLow) => true,
         Err(error) => panic!("node {at}: {error}"),
@@ -52,6 +54,7 @@ async fn rejects_new_data(cluster: &Cluster, at: u64) -> bool {
 async fn leader_without_space_hands_over() {
     let cluster = founded().await;
     let leader = cluster.leader().await;
+
     // The first follower with space is drained and would not lead.
     let others: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
     let drain = Change::Drain { node: NodeId(others[0]), undo: false };
@@ -70,8 +73,9 @@ async fn leader_without_space_hands_over() {
 async fn new_data_needs_a_majority_with_space() {
     let cluster = founded().await;
     let leader = cluster.leader().await;
-    let spacious = 1 + leader % 3;
-    cluster.propose(leader, set()).await;
+    let spacious = follower_of(leader);
+    cluster.propose(leader, new_data()).await;
+
     for id in (1..=3).filter(|id| *id != spacious) {
         fill_disk(&cluster, id).await;
     }
@@ -79,9 +83,12 @@ async fn new_data_needs_a_majority_with_space() {
         until(async || rejects_new_data(&cluster, id).await).await;
     }
     until(async || cluster.replica(spacious).local().is_disk_low()).await;
+
     // Existing data can be deleted through every node.
     let remove = Action::Remove { keys: vec![key("new")], holder: None };
     assert_eq!(cluster.propose(spacious, remove).await.answer, Answer::Count(1));
+
+    // A second disk with space makes a majority again.
     cluster.disks[&leader].set_capacity(u64::MAX);
     for id in 1..=3 {
         until(async || !rejects_new_data(&cluster, id).await).await;
@@ -92,17 +99,20 @@ async fn new_data_needs_a_majority_with_space() {
 #[tokio::test(start_paused = true)]
 async fn low_disk_gives_back_log_and_older_snapshot() {
     let mut cluster = Cluster::new();
-    (cluster.reserve_bytes, cluster.snapshot_entries) = (RESERVE, 50);
+    cluster.reserve_bytes = RESERVE;
+    cluster.snapshot_entries = 50;
     cluster.found(3).await;
     let leader = cluster.leader().await;
     for _ in 0..200 {
-        cluster.propose(leader, set()).await;
+        cluster.propose(leader, new_data()).await;
     }
+
     let snapshots =
         |id: u64| cluster.disks[&id].names().iter().filter(|name| name.ends_with(".snap")).count();
-    let low = 1 + leader % 3;
+    let low = follower_of(leader);
     until(async || snapshots(low) == 2).await;
     assert_eq!(cluster.replica(low).status().purged, 0, "the log is kept for nodes that were away");
+
     fill_disk(&cluster, low).await;
     until(async || snapshots(low) == 1 && cluster.replica(low).status().purged > 0).await;
 }

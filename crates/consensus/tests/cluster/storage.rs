@@ -1,5 +1,5 @@
-//! The state store, which may be behind, ahead, damaged or wrong, and the sealed history, which has the same bytes on
-//! every node.
+//! The state store, which may be behind, ahead, damaged or wrong, and the sealed history, which has the same
+//! bytes on every node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +13,19 @@ use testing::cluster::{Cluster, audit, key};
 use tokio::time::{sleep, timeout};
 use wire::StateDecoder;
 
+use crate::{follower_of, third_node};
+
+/// Keys that are in the state store before a restart. Each takes one command.
+const STORED_KEYS: u64 = 500;
+
+/// Keys that are set while a node is down.
+const NEWER_KEYS: u64 = 20;
+
+/// Far fewer commands than [`STORED_KEYS`], with room for the leader's own commands, such as ticks.
+const FEW_COMMANDS: u64 = 200;
+
 /// Sets `count` keys and returns the index of the last entry.
-async fn fill(cluster: &Cluster, at: u64, count: u64) -> u64 {
+async fn set_keys(cluster: &Cluster, at: u64, count: u64) -> u64 {
     let set = |number: u64| Action::Set {
         key: key(&format!("k{number}")),
         value: number.to_string().as_bytes().into(),
@@ -25,11 +36,13 @@ async fn fill(cluster: &Cluster, at: u64, count: u64) -> u64 {
     propose(cluster, at, (0..count).map(set).collect()).await
 }
 
+/// Proposes the actions at a node, and returns the index of the last entry.
 async fn propose(cluster: &Cluster, at: u64, actions: Vec<Action>) -> u64 {
     let results = cluster.replica(at).propose(actions).await;
     results.into_iter().map(|result| result.expect("an outcome").made.index).max().expect("some actions")
 }
 
+/// Waits until a condition holds. `what` describes it in the message of a timeout.
 pub async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let held = async {
         while !holds() {
@@ -40,7 +53,7 @@ pub async fn until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 /// Waits until the state store of a node has reached an entry.
-async fn kept(cluster: &mut Cluster, id: u64, index: u64) {
+async fn wait_for_store(cluster: &mut Cluster, id: u64, index: u64) {
     let store = cluster.store(id);
     until("the state store is up to date", || store.index() >= index).await;
 }
@@ -49,11 +62,12 @@ fn metric(cluster: &Cluster, id: u64, read: impl Fn(&Metrics) -> u64) -> u64 {
     read(&cluster.replica(id).metrics())
 }
 
-fn applied(cluster: &Cluster, id: u64) -> u64 {
+/// Returns the number of commands that a node has applied since its start.
+fn commands_applied(cluster: &Cluster, id: u64) -> u64 {
     metric(cluster, id, |metrics| metrics.commands_applied.get())
 }
 
-fn discarded(cluster: &Cluster, id: u64) -> u64 {
+fn stores_discarded(cluster: &Cluster, id: u64) -> u64 {
     metric(cluster, id, |metrics| metrics.state_discarded.get())
 }
 
@@ -67,31 +81,49 @@ async fn restart(cluster: &mut Cluster, id: u64) {
 async fn restart_applies_only_newer_entries() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let node = 1 + leader % 3;
-    let index = fill(&cluster, leader, 500).await;
-    kept(&mut cluster, node, index).await;
+    let node = follower_of(leader);
+    let index = set_keys(&cluster, leader, STORED_KEYS).await;
+    wait_for_store(&mut cluster, node, index).await;
+
     cluster.kill(node).await;
-    fill(&cluster, leader, 20).await;
+    set_keys(&cluster, leader, NEWER_KEYS).await;
     cluster.start(node).await;
     cluster.agree().await;
-    assert_eq!(discarded(&cluster, node), 0);
-    assert!((20..200).contains(&applied(&cluster, node)), "{}", applied(&cluster, node));
+
+    assert_eq!(stores_discarded(&cluster, node), 0);
+    let applied = commands_applied(&cluster, node);
+    assert!((NEWER_KEYS..FEW_COMMANDS).contains(&applied), "{applied}");
     assert_eq!(
         metric(&cluster, node, |metrics| metrics.state_rebuilds.get()),
         0,
         "it goes on with what is there"
     );
+}
 
-    // Without its store the node applies everything again, which shows that the number above means something.
+/// The control for the test above: it shows that the count of applied commands depends on the store.
+#[tokio::test(start_paused = true)]
+async fn restart_without_store_applies_whole_log() {
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    let node = follower_of(leader);
+    let index = set_keys(&cluster, leader, STORED_KEYS + NEWER_KEYS).await;
+    wait_for_store(&mut cluster, node, index).await;
+
     cluster.forget(node);
     restart(&mut cluster, node).await;
-    assert!(applied(&cluster, node) > 500, "{}", applied(&cluster, node));
 
-    // All nodes restart at once, each from its own store.
-    let index = fill(&cluster, leader, 30).await;
+    assert!(commands_applied(&cluster, node) > STORED_KEYS, "{}", commands_applied(&cluster, node));
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_nodes_restart_from_their_stores() {
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    let index = set_keys(&cluster, leader, STORED_KEYS).await;
     for id in 1..=3 {
-        kept(&mut cluster, id, index).await;
+        wait_for_store(&mut cluster, id, index).await;
     }
+
     for id in 1..=3 {
         cluster.kill(id).await;
     }
@@ -100,22 +132,28 @@ async fn restart_applies_only_newer_entries() {
     }
     cluster.leader().await;
     cluster.agree().await;
-    assert!((1..=3).all(|id| applied(&cluster, id) < 200 && discarded(&cluster, id) == 0));
+
+    for id in 1..=3 {
+        assert!(commands_applied(&cluster, id) < FEW_COMMANDS, "node {id}");
+        assert_eq!(stores_discarded(&cluster, id), 0, "node {id}");
+    }
     assert_eq!(cluster.increment(1, "n").await, 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn orderly_stop_leaves_nothing_to_apply() {
     let mut cluster = Cluster::founded(1).await;
-    fill(&cluster, 1, 500).await;
+    set_keys(&cluster, 1, 500).await;
     let replica = cluster.replica(1).clone();
     replica.shutdown().await;
     let stood = cluster.store(1).index();
+
     cluster.kill(1).await;
     cluster.start(1).await;
     cluster.leader().await;
+
     // Only the entries of the new term are applied.
-    assert!(applied(&cluster, 1) < 10, "{} from {stood}", applied(&cluster, 1));
+    assert!(commands_applied(&cluster, 1) < 10, "{} from {stood}", commands_applied(&cluster, 1));
     assert_eq!(cluster.replica(1).local().key_count(), 500);
 }
 
@@ -124,13 +162,14 @@ async fn stuck_state_store_delays_no_stop() {
     for work in ["write state store", "flush state store"] {
         let mut cluster = Cluster::founded(3).await;
         cluster.hold_up(Some(work));
-        fill(&cluster, 1, 10).await;
+        set_keys(&cluster, 1, 10).await;
         let stopped = timeout(Duration::from_secs(10), cluster.stop(2)).await;
         stopped.unwrap_or_else(|_| panic!("it waits for {work:?}"));
+
         cluster.hold_up(None);
         cluster.start(2).await;
-        let index = fill(&cluster, 1, 10).await;
-        until("it follows", || applied(&cluster, 2) >= index).await;
+        let index = set_keys(&cluster, 1, 10).await;
+        until("it follows", || commands_applied(&cluster, 2) >= index).await;
     }
 }
 
@@ -138,37 +177,43 @@ async fn stuck_state_store_delays_no_stop() {
 async fn store_ahead_of_log_is_discarded() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let node = 1 + leader % 3;
-    fill(&cluster, leader, 10).await;
+    let node = follower_of(leader);
+    set_keys(&cluster, leader, 10).await;
     cluster.agree().await;
+
+    // The copy of the disk stays behind, while the state store goes on.
     cluster.kill(node).await;
-    let before = cluster.disks[&node].fork(node);
+    let older_disk = cluster.disks[&node].fork(node);
     cluster.start(node).await;
-    let index = fill(&cluster, leader, 100).await;
-    kept(&mut cluster, node, index).await;
+    let index = set_keys(&cluster, leader, 100).await;
+    wait_for_store(&mut cluster, node, index).await;
+
     // A power cut may leave this state: the log has lost what was not synced. All nodes are killed, because a living
     // leader does not accept that a follower's log has become shorter.
     for id in 1..=3 {
         cluster.kill(id).await;
     }
-    cluster.disks.insert(node, before);
+    cluster.disks.insert(node, older_disk);
     for id in 1..=3 {
         cluster.start(id).await;
     }
-    assert_eq!(discarded(&cluster, node), 1);
+
+    assert_eq!(stores_discarded(&cluster, node), 1);
     let leader = cluster.leader().await;
     cluster.agree().await;
-    let index = fill(&cluster, leader, 10).await;
-    kept(&mut cluster, node, index).await;
+    let index = set_keys(&cluster, leader, 10).await;
+    wait_for_store(&mut cluster, node, index).await;
     restart(&mut cluster, node).await;
-    assert_eq!(discarded(&cluster, node), 0, "what was written since is good");
+    assert_eq!(stores_discarded(&cluster, node), 0, "what was written since is good");
 }
 
 #[tokio::test(start_paused = true)]
 async fn damaged_state_store_is_discarded() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let node = 1 + leader % 3;
+    let node = follower_of(leader);
+
+    // Each damage is a change of the rows, and one of the store's version.
     let same = |stored: StoredVersion| stored;
     let other_digest = |stored: StoredVersion| StoredVersion { digest: stored.digest ^ 1, ..stored };
     let mut lost_row = store::Changes::default();
@@ -179,6 +224,7 @@ async fn damaged_state_store_is_discarded() {
     lost_head.delete("head", b"".as_slice());
     let mut lost_place = store::Changes::default();
     lost_place.delete("place", b"meta".as_slice());
+
     type Damage = (&'static str, store::Changes, fn(StoredVersion) -> StoredVersion);
     let damages: [Damage; 5] = [
         ("another digest", store::Changes::default(), other_digest),
@@ -187,15 +233,16 @@ async fn damaged_state_store_is_discarded() {
         ("no head", lost_head, same),
         ("no place", lost_place, same),
     ];
-    for (what, changes, stored) in damages {
-        let index = fill(&cluster, leader, 10).await;
-        kept(&mut cluster, node, index).await;
+
+    for (what, changes, change_version) in damages {
+        let index = set_keys(&cluster, leader, 10).await;
+        wait_for_store(&mut cluster, node, index).await;
         cluster.kill(node).await;
         let store = cluster.store(node);
-        let now = store.stored().expect("it was written");
-        store.tamper(&changes, stored(now));
+        let version = store.stored().expect("it was written");
+        store.tamper(&changes, change_version(version));
         cluster.start(node).await;
-        assert_eq!(discarded(&cluster, node), 1, "{what}");
+        assert_eq!(stores_discarded(&cluster, node), 1, "{what}");
         cluster.agree().await;
     }
 }
@@ -207,27 +254,29 @@ async fn store_behind_purged_log_yields_to_snapshot() {
     cluster.retain_bytes = 1;
     cluster.found(3).await;
     let leader = cluster.leader().await;
-    let node = 1 + leader % 3;
-    let index = fill(&cluster, leader, 10).await;
-    kept(&mut cluster, node, index).await;
-    let old = cluster.store(node).copy();
+    let node = follower_of(leader);
+    let index = set_keys(&cluster, leader, 10).await;
+    wait_for_store(&mut cluster, node, index).await;
+    let old_store = cluster.store(node).copy();
+
     for _ in 0..300 {
         cluster.increment(leader, "n").await;
     }
     let replica = cluster.replica(node).clone();
-    until("the log is purged beyond the old store", || replica.status().purged > old.index()).await;
-    let index = fill(&cluster, leader, 10).await;
-    kept(&mut cluster, node, index).await;
+    until("the log is purged beyond the old store", || replica.status().purged > old_store.index()).await;
+    let index = set_keys(&cluster, leader, 10).await;
+    wait_for_store(&mut cluster, node, index).await;
 
     // The new store is used, and entries behind the snapshot are not needed.
     restart(&mut cluster, node).await;
-    assert_eq!(discarded(&cluster, node), 0);
-    assert!(applied(&cluster, node) < 100, "{}", applied(&cluster, node));
+    assert_eq!(stores_discarded(&cluster, node), 0);
+    assert!(commands_applied(&cluster, node) < 100, "{}", commands_applied(&cluster, node));
 
+    // The log no longer has the entries after the old store, so the node starts from its snapshot.
     cluster.kill(node).await;
-    cluster.replace_store(node, old);
+    cluster.replace_store(node, old_store);
     cluster.start(node).await;
-    assert_eq!(discarded(&cluster, node), 0, "a store that lagged is not damaged");
+    assert_eq!(stores_discarded(&cluster, node), 0, "a store that lagged is not damaged");
     assert!(metric(&cluster, node, |metrics| metrics.snapshots_installed.get()) > 0);
     cluster.agree().await;
 }
@@ -239,7 +288,9 @@ async fn snapshot_waits_until_log_outgrows_it() {
     cluster.found(3).await;
     let leader = cluster.leader().await;
     let replica = cluster.replica(leader).clone();
-    let write = async |keys: u64| {
+
+    // Each value has 64 KiB, so 16 of them reach the limit of 1 MiB.
+    let snapshots_after_writing = async |keys: u64| {
         let value: Arc<[u8]> = vec![b'x'; domain::limits::VALUE_BYTES_MAX].into();
         for n in 0..keys {
             let pairs = vec![(key(&n.to_string()), value.clone())];
@@ -248,10 +299,12 @@ async fn snapshot_waits_until_log_outgrows_it() {
         sleep(Duration::from_secs(10)).await;
         replica.metrics().snapshots_built.get()
     };
-    assert_eq!(write(24).await, 1);
-    // More than the limit and less than the snapshot holds.
-    assert_eq!(write(20).await, 1);
-    assert_eq!(write(20).await, 2);
+
+    assert_eq!(snapshots_after_writing(24).await, 1);
+
+    // The log grows by more than the limit, but at first by less than the snapshot holds.
+    assert_eq!(snapshots_after_writing(20).await, 1);
+    assert_eq!(snapshots_after_writing(20).await, 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -261,8 +314,10 @@ async fn installed_snapshot_rewrites_state_store() {
     cluster.retain_bytes = 1;
     cluster.found(3).await;
     let leader = cluster.leader().await;
-    let node = 1 + leader % 3;
-    fill(&cluster, leader, 50).await;
+    let node = follower_of(leader);
+    set_keys(&cluster, leader, 50).await;
+
+    // The node misses the deletion of all keys, and learns of it only through a snapshot.
     cluster.kill(node).await;
     propose(&cluster, leader, vec![Action::Flush { database: None, audit: Box::new(audit()) }]).await;
     for _ in 0..300 {
@@ -273,37 +328,43 @@ async fn installed_snapshot_rewrites_state_store() {
     cluster.start(node).await;
     cluster.agree().await;
     assert!(metric(&cluster, node, |metrics| metrics.snapshots_installed.get()) > 0);
-    let index = fill(&cluster, leader, 3).await;
-    kept(&mut cluster, node, index).await;
+
+    let index = set_keys(&cluster, leader, 3).await;
+    wait_for_store(&mut cluster, node, index).await;
     restart(&mut cluster, node).await;
-    assert_eq!(discarded(&cluster, node), 0, "no row of the state before the snapshot is left");
-    assert!(applied(&cluster, node) < 100, "{}", applied(&cluster, node));
+    assert_eq!(stores_discarded(&cluster, node), 0, "no row of the state before the snapshot is left");
+    assert!(commands_applied(&cluster, node) < 100, "{}", commands_applied(&cluster, node));
 }
 
 #[tokio::test(start_paused = true)]
 async fn state_store_catches_up_after_load() {
     let mut cluster = Cluster::founded(1).await;
-    kept(&mut cluster, 1, 1).await;
-    let many = |from: u64| {
+    wait_for_store(&mut cluster, 1, 1).await;
+    let set_thousand_keys = |from: u64| {
         let pair = |number: u64| (key(&number.to_string()), b"v".as_slice().into());
         Action::SetMany { pairs: (from..from + 1000).map(pair).collect(), if_none_exist: false }
     };
+
     // First more rows than are written in a second, then more than the state keeps track of.
     for (count, rebuilds) in [(10, 0), (TOUCHED_ROWS_MAX as u64 / 1000 + 2, 1)] {
-        let before = cluster.replica(1).metrics();
-        let (put_off, rebuilt) = (before.state_writes_put_off.get(), before.state_rebuilds.get());
+        let metrics = cluster.replica(1).metrics();
+        let put_off_before = metrics.state_writes_put_off.get();
+        let rebuilds_before = metrics.state_rebuilds.get();
+
         let mut index = 0;
         for number in 0..count {
-            index = propose(&cluster, 1, vec![many(1000 * number)]).await;
+            index = propose(&cluster, 1, vec![set_thousand_keys(1000 * number)]).await;
         }
-        kept(&mut cluster, 1, index).await;
-        assert!(before.state_writes_put_off.get() > put_off, "{count} thousand keys");
-        assert_eq!(before.state_rebuilds.get() - rebuilt, rebuilds, "{count} thousand keys");
+        wait_for_store(&mut cluster, 1, index).await;
+
+        assert!(metrics.state_writes_put_off.get() > put_off_before, "{count} thousand keys");
+        assert_eq!(metrics.state_rebuilds.get() - rebuilds_before, rebuilds, "{count} thousand keys");
     }
+
     let keys = cluster.replica(1).local().key_count();
     cluster.kill(1).await;
     cluster.start(1).await;
-    assert_eq!((discarded(&cluster, 1), cluster.replica(1).local().key_count()), (0, keys));
+    assert_eq!((stores_discarded(&cluster, 1), cluster.replica(1).local().key_count()), (0, keys));
 }
 
 /// Returns the state of a store with one value changed. Its rows and its digest match each other.
@@ -314,8 +375,11 @@ fn falsified(cluster: &mut Cluster, id: u64) -> (store::Changes, StoredVersion) 
         decoder.push(&value).expect("a row");
     }
     let (mut image, _) = decoder.finish().expect("all rows");
+
+    // The error of a wrong digest contains the right one.
     image.keys[0].1.value = (*b"false").into();
     let digest = State::from_image(image.clone(), Digest(0)).expect_err("it has another digest").computed;
+
     let mut changes = store::Changes::default();
     for row in wire::encode_changes(&Changes::from(image), digest) {
         changes.put(row.table, row.key, row.value.expect("all rows are there"));
@@ -328,24 +392,29 @@ fn falsified(cluster: &mut Cluster, id: u64) -> (store::Changes, StoredVersion) 
 async fn wrong_state_is_not_restored() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let node = 1 + leader % 3;
-    let index = fill(&cluster, leader, 10).await;
-    kept(&mut cluster, node, index).await;
+    let node = follower_of(leader);
+    let index = set_keys(&cluster, leader, 10).await;
+    wait_for_store(&mut cluster, node, index).await;
+
     cluster.kill(node).await;
     let (changes, stored) = falsified(&mut cluster, node);
     cluster.store(node).tamper(&changes, stored);
     cluster.start(node).await;
-    assert_eq!(discarded(&cluster, node), 0, "nothing in it shows that it is wrong");
+    assert_eq!(stores_discarded(&cluster, node), 0, "nothing in it shows that it is wrong");
+
     cluster.increment(leader, "n").await;
     let replica = cluster.replica(node).clone();
     until("a checkpoint shows it", || replica.status().out_of_service).await;
+
+    // The node empties its store, so that a restart computes the state again and agrees with the others.
     let store = cluster.store(node);
     until("the state store is empty", || store.stored().is_none()).await;
     restart(&mut cluster, node).await;
 }
 
-/// Records audits of some size and returns the index of the last entry.
-async fn act(cluster: &Cluster, at: u64, count: usize) -> u64 {
+/// Records audits of some size, of which a few thousand fill a history file. Returns the index of the last
+/// entry.
+async fn record_audits(cluster: &Cluster, at: u64, count: usize) -> u64 {
     let text = |name: &str| format!("{name} {}", "x".repeat(100));
     let one = Audit { actor: text("ops"), subject: text("bot 7"), ..audit() };
     let mut index = 0;
@@ -375,11 +444,11 @@ fn check_history(cluster: &Cluster, id: u64) {
     }
 }
 
-fn written(cluster: &Cluster, id: u64) -> u64 {
+fn files_written(cluster: &Cluster, id: u64) -> u64 {
     metric(cluster, id, |metrics| metrics.history_files_written.get())
 }
 
-fn fetched(cluster: &Cluster, id: u64) -> u64 {
+fn files_fetched(cluster: &Cluster, id: u64) -> u64 {
     metric(cluster, id, |metrics| metrics.history_files_fetched.get())
 }
 
@@ -387,30 +456,30 @@ fn fetched(cluster: &Cluster, id: u64) -> u64 {
 async fn sealed_history_is_identical_on_nodes() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    act(&cluster, leader, 5_000).await;
+    record_audits(&cluster, leader, 5_000).await;
     cluster.agree().await;
     let bytes = cluster.disks[&leader].bytes(&file(1)).expect("it was sealed");
     for id in 1..=3 {
         assert_eq!(cluster.disks[&id].bytes(&file(1)).as_ref(), Some(&bytes));
-        assert_eq!(written(&cluster, id), 1);
+        assert_eq!(files_written(&cluster, id), 1);
         check_history(&cluster, id);
     }
 
     // A node that lost power after it applied the entry and before it wrote the file writes the file when it applies
     // the entry again.
-    let node = 1 + leader % 3;
+    let node = follower_of(leader);
     let remove = |cluster: &Cluster| cluster.disks[&node].mount().remove(&file(1)).expect("it was there");
     cluster.kill(node).await;
     remove(&cluster);
     cluster.forget(node);
     cluster.start(node).await;
     cluster.agree().await;
-    assert_eq!((written(&cluster, node), fetched(&cluster, node)), (1, 0));
+    assert_eq!((files_written(&cluster, node), files_fetched(&cluster, node)), (1, 0));
     assert_eq!(cluster.disks[&node].bytes(&file(1)).as_ref(), Some(&bytes));
 
     // A node that begins behind the entry fetches the file from a peer.
-    let index = act(&cluster, leader, 10).await;
-    kept(&mut cluster, node, index).await;
+    let index = record_audits(&cluster, leader, 10).await;
+    wait_for_store(&mut cluster, node, index).await;
     cluster.kill(node).await;
     remove(&cluster);
     cluster.start(node).await;
@@ -424,17 +493,18 @@ async fn sealed_history_is_identical_on_nodes() {
 async fn damaged_history_is_fetched_again() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
-    let index = act(&cluster, leader, 5_000).await;
+    let index = record_audits(&cluster, leader, 5_000).await;
     cluster.agree().await;
-    let node = 1 + leader % 3;
-    kept(&mut cluster, node, index).await;
+    let node = follower_of(leader);
+    wait_for_store(&mut cluster, node, index).await;
     cluster.kill(node).await;
-    // The head is sound.
+
+    // The damage is far behind the head of the file, so it shows only when the indexer reads the records.
     cluster.disks[&node].flip_bit(&file(1), 8 * 1000);
     cluster.start(node).await;
     let replica = cluster.replica(node).clone();
     until("it is indexed", || replica.archive().indexed() == 1).await;
-    assert_eq!(fetched(&cluster, node), 1);
+    assert_eq!(files_fetched(&cluster, node), 1);
     check_history(&cluster, node);
 }
 
@@ -445,16 +515,19 @@ async fn missing_history_is_fetched_and_verified() {
     cluster.retain_bytes = 1;
     cluster.found(3).await;
     let leader = cluster.leader().await;
-    let behind = 1 + leader % 3;
-    let third = 6 - leader - behind;
+    let behind = follower_of(leader);
+    let third = third_node(leader, behind);
+
+    // A node misses three history files, and the log from which it could write them itself.
     cluster.kill(behind).await;
-    act(&cluster, leader, 13_000).await;
+    record_audits(&cluster, leader, 13_000).await;
     let replica = cluster.replica(leader).clone();
     assert_eq!(replica.local().sealed_history().len(), 3);
     for _ in 0..100 {
         cluster.increment(leader, "n").await;
     }
     until("the log is purged", || replica.status().purged > 50).await;
+
     // The leader's second file has other records under the same name, and the chain that is looked for. The third file
     // of the other node is lost.
     let sealed = replica.local().sealed_history()[1];
@@ -463,6 +536,7 @@ async fn missing_history_is_fetched_and_verified() {
     cluster.disks[&leader].overwrite(&file(2), &wrong);
     cluster.disks[&third].mount().remove(&file(3)).expect("it was there");
 
+    // Only the leader answers at first, so file 2 stays missing.
     cluster.isolate(third);
     cluster.start(behind).await;
     let metrics = cluster.replica(behind).metrics();
@@ -481,12 +555,13 @@ async fn missing_history_is_fetched_and_verified() {
     assert_eq!(metrics.history_files_written.get(), 0);
     check_history(&cluster, behind);
     for number in 1..=3 {
-        let whole = if number == 2 { third } else { leader };
-        let bytes = cluster.disks[&whole].bytes(&file(number));
+        let source = if number == 2 { third } else { leader };
+        let bytes = cluster.disks[&source].bytes(&file(number));
         assert_eq!(cluster.disks[&behind].bytes(&file(number)), bytes, "file {number}");
     }
+
     // The node continues where the fetched files end.
-    act(&cluster, leader, 4_000).await;
+    record_audits(&cluster, leader, 4_000).await;
     cluster.agree().await;
     assert_eq!(metrics.history_files_written.get(), 1);
     check_history(&cluster, behind);
