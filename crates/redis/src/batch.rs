@@ -24,13 +24,15 @@ use crate::session::Planned;
 use crate::{Error, Failure, Protocol, Reply};
 
 /// Reads of the state after which the task yields to others.
-const LOOKS_PER_TURN: usize = 16;
+const READS_PER_YIELD: usize = 16;
 
 #[derive(Default)]
 pub(crate) struct RequestBatch {
     kind: Option<BatchKind>,
     requests: VecDeque<Planned>,
+    /// Length of all arguments.
     bytes: usize,
+    /// Upper bound of the values in the answers to the writes.
     answer_bytes: usize,
 }
 
@@ -45,6 +47,7 @@ enum BatchKind {
     Waiting,
 }
 
+/// Returns the kind of batch that executes a plan, or `None` if any batch can.
 fn kind(plan: &Plan) -> Option<BatchKind> {
     match plan {
         Plan::Local(_) => None,
@@ -80,19 +83,24 @@ impl RequestBatch {
     /// Adds a request, or returns it if it belongs to the next batch.
     pub(crate) fn push(&mut self, planned: Planned) -> Result<(), Planned> {
         let kind = kind(&planned.plan);
-        let other = kind.is_some() && self.kind.is_some() && kind != self.kind;
+        // A request with an immediate reply has no kind, and joins any batch.
+        let is_other_kind = kind.is_some() && self.kind.is_some() && kind != self.kind;
+
+        // The first request is accepted at any size, or it would never be executed.
         let answer_bytes = match &planned.plan {
             Plan::Write { actions, .. } => actions.iter().map(Action::answer_bytes_max).sum(),
             _ => 0,
         };
         let is_large = self.bytes + planned.bytes > RUN_BYTES_MAX
             || self.answer_bytes + answer_bytes > RUN_ANSWER_BYTES_MAX;
-        let full = self.requests.len() >= RUN_REQUESTS_MAX || (!self.requests.is_empty() && is_large);
+        let is_full = self.requests.len() >= RUN_REQUESTS_MAX || (!self.requests.is_empty() && is_large);
+
         // A blocking pop can wait for long, and the requests before it must be answered first.
-        let waits = [kind, self.kind].contains(&Some(BatchKind::Waiting)) && !self.is_empty();
-        if other || full || waits {
+        let needs_own_batch = [kind, self.kind].contains(&Some(BatchKind::Waiting)) && !self.is_empty();
+        if is_other_kind || is_full || needs_own_batch {
             return Err(planned);
         }
+
         self.kind = self.kind.or(kind);
         self.bytes += planned.bytes;
         self.answer_bytes += answer_bytes;
@@ -114,6 +122,7 @@ impl RequestBatch {
         self.requests.is_empty()
     }
 
+    /// Executes the requests in their order, and encodes their replies.
     pub(crate) async fn execute<G: Group>(self, group: G, node: Arc<Node>, client: SocketAddr) -> Executed {
         let mut executed = Executed {
             output: BytesMut::new(),
@@ -131,22 +140,26 @@ impl RequestBatch {
                 transact(self.requests, &group, &node, &mut executed).await
             }
             Some(BatchKind::Subscription) => subscribe(self.requests, &group, &node, &mut executed).await,
-            _ => read(self.requests, &group, &node, &mut executed).await,
+            Some(BatchKind::Read) | None => read(self.requests, &group, &node, &mut executed).await,
         }
         executed
     }
 }
 
 impl Executed {
-    fn say(&mut self, node: &Node, said: &ReplyContext, reply: &Reply) {
-        node.count(self.client, said.command, reply);
-        node.metrics.time(said.command, reply, self.began, (node.monotonic)());
-        if !said.silent || matches!(reply, Reply::Several(_)) {
-            encode(reply, said.protocol, &mut self.output);
+    /// Counts a reply in the metrics, and appends it to the output.
+    fn add_reply(&mut self, node: &Node, context: &ReplyContext, reply: &Reply) {
+        node.count(self.client, context.command, reply);
+        node.metrics.time(context.command, reply, self.began, (node.monotonic)());
+
+        // As in Redis, `CLIENT REPLY` does not suppress the acknowledgements of subscriptions.
+        if !context.silent || matches!(reply, Reply::Several(_)) {
+            encode(reply, context.protocol, &mut self.output);
         }
-        self.end = said.end;
-        self.protocol = said.protocol;
-        self.last = said.last;
+
+        self.end = context.end;
+        self.protocol = context.protocol;
+        self.last = context.last;
     }
 }
 
@@ -166,45 +179,54 @@ impl Planned {
     }
 }
 
+/// Reply to a request in a batch of writes, before the proposal.
 enum PendingReply {
     Ready(Reply),
-    Results { count: usize, reply: OnAnswers },
+    /// Made from the next `count` results of the proposal.
+    Results {
+        count: usize,
+        reply: OnAnswers,
+    },
 }
 
+/// Proposes the actions of all requests together, and gives each request its share of the results.
 async fn write<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Arc<Node>, executed: &mut Executed) {
     let mut actions = Vec::new();
-    let mut waiting = Vec::with_capacity(requests.len());
+    let mut pending_replies = Vec::with_capacity(requests.len());
     for planned in requests {
-        let (said, plan) = planned.split();
-        waiting.push((
-            said,
-            match plan {
-                Plan::Write { actions: more, reply } => {
-                    let count = more.len();
-                    actions.extend(more);
-                    PendingReply::Results { count, reply }
-                }
-                Plan::Local(reply) => PendingReply::Ready(reply),
-                _ => unreachable!("a batch of writes holds nothing else"),
-            },
-        ));
+        let (context, plan) = planned.split();
+        let pending = match plan {
+            Plan::Write { actions: own_actions, reply } => {
+                let count = own_actions.len();
+                actions.extend(own_actions);
+                PendingReply::Results { count, reply }
+            }
+            Plan::Local(reply) => PendingReply::Ready(reply),
+            _ => unreachable!("a batch of writes holds nothing else"),
+        };
+        pending_replies.push((context, pending));
     }
+
+    // Refused locks can reveal a Redlock client, which takes the three nodes for three servers.
     let attempts = Attempts::among(&actions);
     let results = propose(group, actions).await;
     attempts.look(&results, group, node);
+
     let mut results = results.into_iter();
-    for (said, waiting) in waiting {
-        let reply = match waiting {
+    for (context, pending) in pending_replies {
+        let reply = match pending {
             PendingReply::Ready(reply) => reply,
             PendingReply::Results { count, reply } => reply(results.by_ref().take(count).collect()),
         };
-        executed.say(node, &said, &reply);
+        executed.add_reply(node, &context, &reply);
     }
 }
 
 /// Proposes the actions of a batch together. The group refuses a whole proposal because of one action that needs disk space, or a
 /// higher feature level. The other actions are then proposed again alone: a release must always be possible.
 async fn propose<G: Group>(group: &G, actions: Vec<Action>) -> Vec<Result<Answer, Failure>> {
+    // A second proposal needs a copy of the actions. It is made only if some of them, but not all, can cause
+    // a refusal.
     let is_mixed = |failure| {
         let refused = actions.iter().filter(|action| is_cause(action, failure)).count();
         0 < refused && refused < actions.len()
@@ -215,19 +237,20 @@ async fn propose<G: Group>(group: &G, actions: Vec<Action>) -> Vec<Result<Answer
 
     let mut results = group.propose(actions.clone()).await;
     for failure in [Failure::LevelTooLow, Failure::DiskLow] {
-        let refused = (0..actions.len()).filter(|place| results[*place] == Err(failure));
-        let places: Vec<usize> = refused.filter(|place| !is_cause(&actions[*place], failure)).collect();
+        // These actions were refused only because they shared the proposal with a cause.
+        let refused = (0..actions.len()).filter(|index| results[*index] == Err(failure));
+        let to_retry: Vec<usize> = refused.filter(|index| !is_cause(&actions[*index], failure)).collect();
 
-        // If a later action has run, a repetition would come after it, against the order of the pipeline.
-        let is_in_order =
+        // If a later action has run, a retry would come after it, against the order of the pipeline.
+        let none_has_run =
             results.iter().all(|result| result.as_ref().is_err_and(|error| *error != Failure::Unknown));
-        if places.is_empty() || !is_in_order {
+        if to_retry.is_empty() || !none_has_run {
             continue;
         }
 
-        let again = places.iter().map(|place| actions[*place].clone()).collect();
-        for (place, result) in places.into_iter().zip(group.propose(again).await) {
-            results[place] = result;
+        let retried = to_retry.iter().map(|index| actions[*index].clone()).collect();
+        for (index, result) in to_retry.into_iter().zip(group.propose(retried).await) {
+            results[index] = result;
         }
     }
     results
@@ -242,17 +265,21 @@ fn is_cause(action: &Action, failure: Failure) -> bool {
     }
 }
 
+/// Answers the requests after one quorum round. Stops when the replies reach [`UNREAD_BYTES_SOFT`], and
+/// leaves the other requests in `executed.rest`.
 async fn read<G: Group>(mut requests: VecDeque<Planned>, group: &G, node: &Node, executed: &mut Executed) {
-    let looks = requests.iter().any(|planned| kind(&planned.plan) == Some(BatchKind::Read));
-    let reading = if looks { group.read().await } else { Err(Failure::NoQuorum) };
-    let mut turn = 0;
+    // Immediate replies need no quorum round, and never look at the placeholder failure.
+    let has_reads = requests.iter().any(|planned| kind(&planned.plan) == Some(BatchKind::Read));
+    let reading = if has_reads { group.read().await } else { Err(Failure::NoQuorum) };
+
+    let mut reads = 0;
     while let Some(planned) = requests.pop_front() {
-        let (said, plan) = planned.split();
+        let (context, plan) = planned.split();
         let reply = match plan {
             Plan::Local(reply) => reply,
             Plan::Read(on_view) => {
-                turn += 1;
-                if turn % LOOKS_PER_TURN == 0 {
+                reads += 1;
+                if reads % READS_PER_YIELD == 0 {
                     tokio::task::yield_now().await;
                 }
                 match &reading {
@@ -266,7 +293,8 @@ async fn read<G: Group>(mut requests: VecDeque<Planned>, group: &G, node: &Node,
             },
             _ => unreachable!("a batch of reads holds nothing else"),
         };
-        executed.say(node, &said, &reply);
+
+        executed.add_reply(node, &context, &reply);
         if executed.output.len() >= UNREAD_BYTES_SOFT {
             break;
         }
@@ -282,7 +310,7 @@ async fn transact<G: Group>(
     executed: &mut Executed,
 ) {
     while let Some(planned) = requests.pop_front() {
-        let (said, plan) = planned.split();
+        let (context, plan) = planned.split();
         let reply = match plan {
             Plan::Local(reply) => reply,
             Plan::BlockingPop(pop) => pop.execute(group, node).await,
@@ -291,14 +319,17 @@ async fn transact<G: Group>(
             Plan::Loading(loading) => loading.execute(group).await,
             Plan::Counting(counting) => counting.execute(group, node).await,
             Plan::Transaction(transaction) => transaction.execute(group, node).await,
+            // There is no reply yet: the connection plans the request again, with this result.
             Plan::Login(verification) => {
                 executed.verdict = Some(verification.finish().await);
-                (executed.end, executed.protocol) = (said.end, said.protocol);
+                executed.end = context.end;
+                executed.protocol = context.protocol;
                 return;
             }
             _ => unreachable!("a batch of transactions holds nothing else"),
         };
-        executed.say(node, &said, &reply);
+
+        executed.add_reply(node, &context, &reply);
         if executed.output.len() >= UNREAD_BYTES_SOFT {
             break;
         }
@@ -313,33 +344,34 @@ async fn transact<G: Group>(
 /// later ones after them.
 async fn subscribe<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Node, executed: &mut Executed) {
     let begins = |planned: &Planned| matches!(planned.plan, Plan::Subscription { begins: true, .. });
-    let round = if requests.iter().any(begins) { group.read().await.err() } else { None };
+    let round_failure = if requests.iter().any(begins) { group.read().await.err() } else { None };
+
     let mut registry = node.hub.lock();
     for planned in requests {
-        let (said, plan) = planned.split();
+        let (context, plan) = planned.split();
         let reply = match plan {
             Plan::Local(reply) => reply,
             // The state of this node differs from the others', so its messages would be wrong.
-            Plan::Subscription { begins: true, .. } if round == Some(Failure::OutOfService) => {
-                executed.say(node, &said, &Error::OutOfService.into());
+            Plan::Subscription { begins: true, .. } if round_failure == Some(Failure::OutOfService) => {
+                executed.add_reply(node, &context, &Error::OutOfService.into());
                 executed.last = true;
                 return;
             }
             Plan::Subscription { client, ask, .. } => {
-                client.mailbox.empty_into(&mut executed.output, said.protocol);
+                client.mailbox.empty_into(&mut executed.output, context.protocol);
                 ask(&mut registry)
             }
             _ => unreachable!("a batch of subscriptions holds nothing else"),
         };
-        executed.say(node, &said, &reply);
+        executed.add_reply(node, &context, &reply);
     }
 }
 
 /// Executes a walk. Each step reads a state that is at least as new as the quorum round.
 async fn execute_walk(mut walk: Walk, reading: &impl StateReader) -> Reply {
     loop {
-        let ahead = reading.look(|view| walk.ahead(view));
-        walk = match walk.go(ahead) {
+        let step = reading.look(|view| walk.ahead(view));
+        walk = match walk.go(step) {
             Ok(walk) => walk,
             Err(reply) => return reply,
         };

@@ -28,6 +28,7 @@ pub(crate) struct Client {
     since_ms: i64,
     active_ms: AtomicI64,
     table: Table,
+    /// Index of the last command in `table`; out of range before the first one.
     command: AtomicUsize,
     database: AtomicU8,
     protocol: AtomicU8,
@@ -79,10 +80,14 @@ impl Client {
         let Labels { name, library, library_version } = self.labels.lock().clone();
         let user =
             self.login.lock().as_ref().map_or_else(|| DEFAULT_USER.into(), |login| login.user.to_string());
+
+        // The wall clock can be set back, so a difference can be negative.
         let age = now_ms.saturating_sub(self.since_ms).max(0) / 1000;
         let idle = now_ms.saturating_sub(self.active_ms.load(Relaxed)).max(0) / 1000;
+
         let command = self.table.0.get(self.command.load(Relaxed)).map_or("NULL", |spec| spec.name);
-        let (database, protocol) = (self.database.load(Relaxed), self.protocol.load(Relaxed));
+        let database = self.database.load(Relaxed);
+        let protocol = self.protocol.load(Relaxed);
         let Self { id, address, local, .. } = self;
         let flags = if self.is_subscriber() { 'P' } else { 'N' };
         let [sub, psub, ssub] = Family::ALL.map(|family| self.subscriptions(family));

@@ -51,10 +51,12 @@ pub(crate) struct Connection<G, S> {
     /// Protocol version of the last reply; published messages use the same.
     protocol: Protocol,
     /// Bytes of `output` to send now: the replies to complete pipelines.
-    due: usize,
+    due_bytes: usize,
+    /// Bytes were written to the stream since its last flush.
     unflushed: bool,
-    /// Positions in the client's byte stream: the end of the executed requests, and the end of the current pipeline.
+    /// End of the executed requests in the client's byte stream.
     executed: u64,
+    /// End of the current pipeline in that stream: everything that had arrived when the pipeline began.
     pipeline_end: u64,
     /// No more input is read.
     input_ended: bool,
@@ -83,7 +85,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
             backlog: VecDeque::new(),
             output: BytesMut::new(),
             protocol: Protocol::default(),
-            due: 0,
+            due_bytes: 0,
             unflushed: false,
             executed: 0,
             pipeline_end: 0,
@@ -100,43 +102,48 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
     /// Serves the client until it disconnects, is killed, or the server drains. Every request that was read gets its
     /// reply.
     pub(crate) async fn serve(&mut self, draining: &mut watch::Receiver<bool>) -> io::Result<()> {
-        let mut run: Option<BoxFuture<'static, Executed>> = None;
+        let mut batch: Option<BoxFuture<'static, Executed>> = None;
         let client = self.client.clone();
         loop {
-            self.hear()?;
-            if run.is_none() {
-                run = self.begin();
+            self.deliver_messages()?;
+            if batch.is_none() {
+                batch = self.start_batch();
             }
+
             if self.output.len() > UNREAD_BYTES_MAX {
                 self.node.metrics.connections_stalled.add(1);
                 return Err(io::Error::other("the client does not read its replies"));
             }
-            let idle = run.is_none() && self.output.is_empty() && !self.unflushed;
-            if idle && (self.closing || self.input_ended) {
+            let is_idle = batch.is_none() && self.output.is_empty() && !self.unflushed;
+            if is_idle && (self.closing || self.input_ended) {
                 return self.writer.shutdown().await;
             }
-            let reads = !self.input_ended
-                && !self.closing
-                && self.decoder.waiting() < INPUT_BYTES_MAX
-                && self.output.len() < UNREAD_BYTES_SOFT;
-            let writes = self.due > 0 || self.output.len() >= FLUSH_BYTES;
-            let stops = !self.input_ended;
-            let hears = self.output.len() < UNREAD_BYTES_SOFT;
+
+            // Backpressure: a client that does not read its replies is not read from, and gets no messages.
+            let has_room = self.output.len() < UNREAD_BYTES_SOFT;
+            let may_read = self.accepts_input() && has_room;
+            let must_write = self.due_bytes > 0 || self.output.len() >= FLUSH_BYTES;
+            // `draining` stays true, so without this condition its arm would be ready in every iteration.
+            let may_stop = !self.input_ended;
+
             tokio::select! {
-                executed = finished(&mut run), if run.is_some() => {
-                    run = None;
-                    self.take(executed);
+                executed = finished(&mut batch), if batch.is_some() => {
+                    batch = None;
+                    self.finish_batch(executed);
                 }
-                pushed = push(&mut self.writer, &mut self.output, writes), if writes || self.unflushed => {
-                    match pushed? {
+                written = write_or_flush(&mut self.writer, &mut self.output, must_write),
+                    if must_write || self.unflushed =>
+                {
+                    match written? {
                         Some(bytes) => self.wrote(bytes)?,
                         None => self.flushed(),
                     }
                 }
-                read = receive(&mut self.reader, &mut self.decoder), if reads => self.received(read?),
-                _ = draining.wait_for(|draining| *draining), if stops => self.stop_reading(),
-                () = client.killed.notified(), if stops => self.stop_reading(),
-                () = client.mailbox.arrived(), if hears => {}
+                read = receive(&mut self.reader, &mut self.decoder), if may_read => self.received(read?),
+                _ = draining.wait_for(|draining| *draining), if may_stop => self.stop_reading(),
+                () = client.killed.notified(), if may_stop => self.stop_reading(),
+                // These two only wake the loop: `deliver_messages` handles the mailbox.
+                () = client.mailbox.arrived(), if has_room => {}
                 () = client.mailbox.closed() => {}
             }
         }
@@ -145,19 +152,20 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
     /// Reads and drops what the client still sends after the last reply. Closing a socket with unread bytes would
     /// reset it, and the client could lose replies that it has not read yet.
     pub(crate) async fn linger(&mut self) {
-        let mut taken = 0;
-        let mut waste = BytesMut::new();
-        while taken < LINGER_BYTES_MAX {
-            waste.clear();
-            match self.reader.read_buf(&mut waste).await {
+        let mut dropped_bytes = 0;
+        let mut discarded = BytesMut::new();
+        while dropped_bytes < LINGER_BYTES_MAX {
+            discarded.clear();
+            match self.reader.read_buf(&mut discarded).await {
                 Ok(0) | Err(_) => return,
-                Ok(bytes) => taken += bytes,
+                Ok(bytes) => dropped_bytes += bytes,
             }
         }
     }
 
-    /// Moves published messages to the output, if the client has room for them.
-    fn hear(&mut self) -> io::Result<()> {
+    /// Moves published messages to the output, if the client has room for them. Fails if the client has
+    /// missed one: a subscriber gets every message or is disconnected.
+    fn deliver_messages(&mut self) -> io::Result<()> {
         let mailbox = &self.client.mailbox;
         match mailbox.lost() {
             Some(DisconnectReason::Slow) => {
@@ -166,53 +174,70 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
             Some(DisconnectReason::Gap) => return Err(io::Error::other("messages were lost on this node")),
             None => {}
         }
+
         if self.output.len() < UNREAD_BYTES_SOFT && mailbox.empty_into(&mut self.output, self.protocol) {
-            self.due = self.output.len();
+            self.due_bytes = self.output.len();
         }
         Ok(())
     }
 
-    /// Collects the next batch, unless the client has too many unread replies.
-    fn begin(&mut self) -> Option<BoxFuture<'static, Executed>> {
+    /// Collects the next batch and returns its execution. Returns `None` if no request is complete, or if the
+    /// client has too many unread replies.
+    fn start_batch(&mut self) -> Option<BoxFuture<'static, Executed>> {
+        // Replies are held until their whole pipeline is executed, so that they need few writes.
         if self.executed >= self.pipeline_end {
-            self.due = self.output.len();
+            self.due_bytes = self.output.len();
             self.pipeline_end = self.decoder.received();
         }
+
+        // The client must read before more is executed, so it gets the replies even in the middle of a
+        // pipeline.
         if self.output.len() >= UNREAD_BYTES_SOFT {
-            self.due = self.output.len();
+            self.due_bytes = self.output.len();
             return None;
         }
-        let mut run = RequestBatch::default();
-        while let Some(planned) = self.backlog.pop_front().or_else(|| self.understand()) {
-            if let Err(planned) = run.push(planned) {
+
+        let mut batch = RequestBatch::default();
+        while let Some(planned) = self.backlog.pop_front().or_else(|| self.plan_next_request()) {
+            if let Err(planned) = batch.push(planned) {
                 self.backlog.push_front(planned);
                 break;
             }
-            if run.is_login() {
+            // A login changes what the later requests may do, so they must not be planned yet.
+            if batch.is_login() {
                 break;
             }
         }
-        if run.is_empty() {
-            self.due = self.output.len();
+
+        // Held replies must not wait for the rest of an incomplete request, nor for a blocking pop or a
+        // login.
+        if batch.is_empty() {
+            self.due_bytes = self.output.len();
             return None;
         }
-        if run.may_wait() {
-            self.due = self.output.len();
+        if batch.may_wait() {
+            self.due_bytes = self.output.len();
         }
-        Some(run.execute(self.group.clone(), self.node.clone(), self.client.address).boxed())
+        Some(batch.execute(self.group.clone(), self.node.clone(), self.client.address).boxed())
     }
 
-    fn understand(&mut self) -> Option<Planned> {
+    /// Decodes and plans one request. Returns `None` if none is complete, or if the connection is closing.
+    fn plan_next_request(&mut self) -> Option<Planned> {
         if self.closing {
             return None;
         }
-        let next = match self.session.verdict.and_then(|_| self.session.unverified.take()) {
+
+        // A request whose password has just been verified is planned again, before any new one.
+        let verified = if self.session.verdict.is_some() { self.session.unverified.take() } else { None };
+        let next = match verified {
             Some(request) => Ok(Some(request)),
             None => self.decoder.next(self.session.allowance(&self.node)),
         };
+
         let mut planned = match next {
             Ok(None) => return None,
             Ok(Some(request)) => {
+                // A listener at its limit closes only connections that have not sent a request.
                 self.requested.set();
                 self.session.plan(&self.node, request)
             }
@@ -225,23 +250,34 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
                 Planned::goodbye(Some(error), self.session.protocol)
             }
         };
+
         planned.end = self.decoder.consumed();
         self.closing = planned.last;
         Some(planned)
     }
 
-    fn take(&mut self, executed: Executed) {
+    /// Takes over the replies of an executed batch, and queues the requests that it has left.
+    fn finish_batch(&mut self, executed: Executed) {
         let Executed { output, rest, end, last, protocol, verdict, .. } = executed;
         self.session.verdict = verdict;
         self.protocol = protocol;
         self.output.unsplit(output);
+
+        // These requests are older than any in the backlog.
         for planned in rest.into_iter().rev() {
             self.backlog.push_front(planned);
         }
+
         self.executed = end;
         self.closing |= last;
     }
 
+    /// Whether the input is open, and the decoder has room for another read.
+    fn accepts_input(&self) -> bool {
+        !self.input_ended && !self.closing && self.decoder.waiting() < INPUT_BYTES_MAX
+    }
+
+    /// Records a read. One of 0 bytes means that the client has closed its side.
     fn received(&mut self, bytes: usize) {
         self.node.metrics.bytes_read.add(bytes as u64);
         if bytes == 0 {
@@ -253,7 +289,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
         if bytes == 0 {
             return Err(io::ErrorKind::WriteZero.into());
         }
-        self.due = self.due.saturating_sub(bytes);
+        self.due_bytes = self.due_bytes.saturating_sub(bytes);
         self.unflushed = true;
         self.node.metrics.bytes_written.add(bytes as u64);
         Ok(())
@@ -269,7 +305,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
 
     /// Reads what has already arrived, then ends the input.
     fn stop_reading(&mut self) {
-        while !self.input_ended && !self.closing && self.decoder.waiting() < INPUT_BYTES_MAX {
+        while self.accepts_input() {
             match receive(&mut self.reader, &mut self.decoder).now_or_never() {
                 Some(Ok(bytes)) => self.received(bytes),
                 Some(Err(_)) | None => break,
@@ -288,8 +324,8 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
 /// Reads at most [`READ_BYTES`]. The buffer is on the stack, so an idle client uses no memory for it.
 async fn receive<S: AsyncRead>(reader: &mut ReadHalf<S>, decoder: &mut Decoder) -> io::Result<usize> {
     poll_fn(|context| {
-        let mut room = [MaybeUninit::uninit(); READ_BYTES];
-        let mut read = ReadBuf::uninit(&mut room);
+        let mut buffer = [MaybeUninit::uninit(); READ_BYTES];
+        let mut read = ReadBuf::uninit(&mut buffer);
         ready!(Pin::new(&mut *reader).poll_read(context, &mut read))?;
         decoder.take(read.filled());
         Poll::Ready(Ok(read.filled().len()))
@@ -297,18 +333,20 @@ async fn receive<S: AsyncRead>(reader: &mut ReadHalf<S>, decoder: &mut Decoder) 
     .await
 }
 
-/// Writes a part of the output, or flushes what was written. Cancel-safe: a canceled write has written nothing.
-async fn push<S: AsyncWrite>(
+/// Writes a part of the output and returns its length, or flushes and returns `None`. Cancel-safe: a canceled
+/// write has written nothing.
+async fn write_or_flush<S: AsyncWrite>(
     writer: &mut WriteHalf<S>,
     output: &mut BytesMut,
-    writes: bool,
+    must_write: bool,
 ) -> io::Result<Option<usize>> {
-    if writes { writer.write_buf(output).await.map(Some) } else { writer.flush().await.map(|()| None) }
+    if must_write { writer.write_buf(output).await.map(Some) } else { writer.flush().await.map(|()| None) }
 }
 
-async fn finished(run: &mut Option<BoxFuture<'static, Executed>>) -> Executed {
-    match run {
-        Some(run) => run.await,
+/// Waits for the result of the batch. Never returns if there is no batch.
+async fn finished(batch: &mut Option<BoxFuture<'static, Executed>>) -> Executed {
+    match batch {
+        Some(batch) => batch.await,
         None => std::future::pending().await,
     }
 }

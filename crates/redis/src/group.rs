@@ -55,14 +55,14 @@ pub trait Group: Clone + Send + Sync + 'static {
 
 /// Read access to the state after a quorum round. It can be used any number of times.
 pub trait StateReader: Send + Sync {
-    /// Calls `look` with the locked state. It must be brief: nothing is applied meanwhile.
+    /// Calls `look` with the locked state. It must be brief: no entry is applied until it returns.
     fn look<T>(&self, look: impl FnOnce(&View<'_>) -> T) -> T;
 }
 
 /// A node's local view of the group. It can be out of date, so no decision may depend on it.
 #[derive(Clone, Debug)]
 pub struct GroupStatus {
-    /// This node, and the id of its cluster once that is founded.
+    /// This node, and the id of its cluster once that is initialised.
     pub node: NodeId,
     pub cluster_id: Option<[u8; 16]>,
     /// The node is neither draining nor out of service.
@@ -83,7 +83,8 @@ pub struct Addresses {
 }
 
 impl GroupStatus {
+    /// Returns the Redis address of a member.
     pub(crate) fn address(&self, node: NodeId) -> Option<&str> {
-        self.addresses.iter().find(|(id, _)| *id == node).map(|(_, at)| at.redis.as_str())
+        self.addresses.iter().find(|(id, _)| *id == node).map(|(_, addresses)| addresses.redis.as_str())
     }
 }

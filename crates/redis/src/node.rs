@@ -39,6 +39,7 @@ pub(crate) struct Node {
     pub(crate) compiler: Mutex<lua::Engine>,
     pub(crate) lanes: WorkerPools,
     pub(crate) turns: ConflictLocks,
+    /// Number of seeds that were handed out.
     seeds: AtomicU64,
     pub(crate) wall_ms: WallClock,
     pub(crate) started_ms: i64,
@@ -62,8 +63,8 @@ pub(crate) struct GroupQueries {
 }
 
 impl Node {
-    pub(crate) fn new(options: Options, environment: &Environment, seams: GroupQueries) -> Self {
-        let GroupQueries { group_status, listen, scripts_flushed } = seams;
+    pub(crate) fn new(options: Options, environment: &Environment, queries: GroupQueries) -> Self {
+        let GroupQueries { group_status, listen, scripts_flushed } = queries;
         let commands = match options.purpose {
             Purpose::Keys => command::COMMANDS,
             Purpose::Sentinel { .. } => sentinel::COMMANDS,
@@ -71,6 +72,7 @@ impl Node {
         let metrics = Arc::new(Metrics::new(commands));
         // Invalid letters were already refused when the configuration file was read.
         let notify = Notify::parse(&options.notify_keyspace_events).unwrap_or_default();
+
         let Environment { wall_ms, spawn, aside, clock, monotonic, sleep, process } = environment;
         Self {
             hub: Arc::new(Hub::new(notify, listen, metrics.clone(), options.gate.clone())),
@@ -104,8 +106,8 @@ impl Node {
     /// Counts a reply to a client. `place` is the index of the command in the table; `None` if it is unknown or was only queued.
     pub(crate) fn count(&self, client: SocketAddr, place: Option<usize>, reply: &Reply) {
         self.metrics.count(place, reply);
-        if let Some(refused) =
-            place.and_then(|place| RefusedWrite::of_reply(self.commands.0[place].name, reply))
+        if let Some(place) = place
+            && let Some(refused) = RefusedWrite::of_reply(self.commands.0[place].name, reply)
         {
             refused.record(self, client);
         }

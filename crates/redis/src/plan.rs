@@ -69,18 +69,20 @@ impl Plan {
         action: Action,
         reply: impl FnOnce(&Answer) -> Option<Reply> + Send + Sync + 'static,
     ) -> Self {
-        let reply = move |mut results: Vec<Result<Answer, Failure>>| match results.pop() {
-            Some(Ok(answer)) => reply(&answer).unwrap_or_else(|| match answer {
-                Answer::Refused(refusal) => Error::refused(command, refusal).into(),
-                answer => Error::unexpected(command, &answer).into(),
-            }),
+        let on_answers = move |mut results: Vec<Result<Answer, Failure>>| match results.pop() {
+            Some(Ok(answer)) => match (reply(&answer), answer) {
+                (Some(reply), _) => reply,
+                (None, Answer::Refused(refusal)) => Error::refused(command, refusal).into(),
+                (None, answer) => Error::unexpected(command, &answer).into(),
+            },
             Some(Err(failure)) => Error::from(failure).into(),
             None => Error::OutcomeUnknown.into(),
         };
-        Self::Write { actions: vec![action], reply: Box::new(reply) }
+        Self::Write { actions: vec![action], reply: Box::new(on_answers) }
     }
 
-    /// Proposes a change of a key's elements.
+    /// Proposes a change of a key's elements. Like [`Self::write`], but `TooLarge` means the collection here,
+    /// not the log entry.
     pub(crate) fn alter(
         command: &'static str,
         key: Key,
@@ -94,6 +96,7 @@ impl Plan {
         Self::write(command, Action::Alter { key, alteration }, reply)
     }
 
+    /// Reads the state after a quorum round. If the round fails, the reply is its error.
     pub(crate) fn read<R: Into<Reply>>(look: impl Fn(&View<'_>) -> R + Send + Sync + 'static) -> Self {
         Self::Read(Box::new(move |view| match view {
             Ok(view) => look(view).into(),
@@ -118,9 +121,9 @@ pub struct View<'a> {
     pub active: Option<NodeId>,
 }
 
-/// Iteration over the keys of a database in small steps, between which other tasks run: reading all keys at once
-/// would block `apply` for as long as it takes. It is no snapshot: a key that is created or removed meanwhile can be
-/// visited or not; every other key is visited once.
+/// Iteration over the keys of a database in small steps, between which other tasks run: reading all keys at
+/// once would block `apply` for as long as it takes. It is no snapshot: a key that is created or removed
+/// during the walk can be visited or not; every other key is visited once.
 #[derive(Clone)]
 pub(crate) struct Walk {
     database: u8,
@@ -187,29 +190,38 @@ impl Walk {
 
     /// Reads the next step. Nothing else happens while the state is locked.
     pub(crate) fn ahead(&self, view: &View<'_>) -> WalkStep {
-        // Most of the names may be skipped.
-        let wants = if self.sight.is_everything() { self.visitor.wants() } else { WALK_STEP_KEYS };
-        let names_max = wants.min(WALK_STEP_KEYS);
+        // Most names may be hidden from a client with a limited scope, so it reads a full step however few it
+        // needs.
+        let wanted = if self.sight.is_everything() { self.visitor.wants() } else { WALK_STEP_KEYS };
+        let names_max = wanted.min(WALK_STEP_KEYS);
+
         match &self.from {
             WalkPosition::Name(last) => {
                 let from = last.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-                WalkStep::of(view.state.keys_from(self.database, from), names_max)
+                WalkStep::from_keys(view.state.keys_from(self.database, from), names_max)
             }
             WalkPosition::Scan(position, last) => {
-                WalkStep::of(view.state.scan(self.database, *position, last.as_deref()), names_max)
+                WalkStep::from_keys(view.state.scan(self.database, *position, last.as_deref()), names_max)
             }
         }
     }
 
-    /// Visits the names of one step. Returns the rest of the walk, or the reply when it ends.
-    pub(crate) fn go(mut self, ahead: WalkStep) -> Result<Self, Reply> {
-        let WalkStep { names, is_last } = ahead;
+    /// Visits the names of one step. Returns the rest of the walk, or `Err` with the reply when the walk
+    /// ends.
+    pub(crate) fn go(mut self, step: WalkStep) -> Result<Self, Reply> {
+        let WalkStep { names, is_last } = step;
+        // The next step begins after the last name that was read, even if the client may not see it.
         let last = names.last().map(|(name, _)| name.clone());
-        let mut visible = names.into_iter().filter(|(name, _)| self.sight.has_lease(name));
-        let more = visible.all(|(name, kind)| self.visitor.meet(name, kind)) && !is_last;
-        if !more {
+
+        for (name, kind) in names {
+            if self.sight.has_lease(&name) && !self.visitor.meet(name, kind) {
+                return Err(self.visitor.reply());
+            }
+        }
+        if is_last {
             return Err(self.visitor.reply());
         }
+
         self.from = match (self.from, last) {
             (WalkPosition::Scan(..), Some(last)) => {
                 WalkPosition::Scan(domain::scan_position(&last), Some(last))
@@ -222,7 +234,8 @@ impl Walk {
 }
 
 impl WalkStep {
-    fn of<'a>(keys: impl Iterator<Item = (&'a Key, &'a Entry)>, names_max: usize) -> Self {
+    /// Takes the first `names_max` names, or fewer once they reach [`WALK_STEP_BYTES`].
+    fn from_keys<'a>(keys: impl Iterator<Item = (&'a Key, &'a Entry)>, names_max: usize) -> Self {
         let mut names = Vec::new();
         let mut bytes = 0;
         for (key, entry) in keys {
@@ -319,6 +332,8 @@ impl View<'_> {
         }
     }
 
+    /// Returns the value of `tenure:leader`, `tenure:mode:ACCOUNT` or `tenure:breaker:VENUE`. Any other
+    /// virtual key is absent.
     fn virtual_value(&self, name: &[u8]) -> Option<Arc<[u8]>> {
         let name = str::from_utf8(name.strip_prefix(VIRTUAL_PREFIX)?).ok()?;
         let trading = self.state.trading();

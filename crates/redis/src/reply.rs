@@ -63,25 +63,26 @@ impl Reply {
 
     /// Returns the approximate size in memory and on the wire.
     pub(crate) fn bytes(&self) -> usize {
-        const EACH: usize = 32;
-        let of_all = |replies: &[Self]| replies.iter().map(Self::bytes).sum::<usize>();
-        EACH + match self {
-            Self::Bulk(bytes) => bytes.len(),
-            Self::Text(text) | Self::Simple(text) => text.len(),
-            Self::Verbatim(text) => text.len(),
-            Self::Array(replies) | Self::Set(replies) | Self::Push(replies) | Self::Several(replies) => {
-                of_all(replies)
+        const OVERHEAD_BYTES: usize = 32;
+        let total_bytes = |replies: &[Self]| replies.iter().map(Self::bytes).sum::<usize>();
+        OVERHEAD_BYTES
+            + match self {
+                Self::Bulk(bytes) => bytes.len(),
+                Self::Text(text) | Self::Simple(text) => text.len(),
+                Self::Verbatim(text) => text.len(),
+                Self::Array(replies) | Self::Set(replies) | Self::Push(replies) | Self::Several(replies) => {
+                    total_bytes(replies)
+                }
+                Self::Map(pairs) | Self::Pairs(pairs) => {
+                    pairs.iter().map(|(key, value)| key.bytes() + value.bytes()).sum()
+                }
+                Self::Error(_)
+                | Self::Integer(_)
+                | Self::Null
+                | Self::NullArray
+                | Self::Bool(_)
+                | Self::Double(_) => 0,
             }
-            Self::Map(pairs) | Self::Pairs(pairs) => {
-                pairs.iter().map(|(key, value)| key.bytes() + value.bytes()).sum()
-            }
-            Self::Error(_)
-            | Self::Integer(_)
-            | Self::Null
-            | Self::NullArray
-            | Self::Bool(_)
-            | Self::Double(_) => 0,
-        }
     }
 
     pub fn texts(texts: impl IntoIterator<Item = &'static str>) -> Self {

@@ -87,7 +87,7 @@ impl Arguments {
 
     /// Takes all remaining arguments as keys to read.
     pub(crate) fn keys(&mut self, database: u8) -> Result<Vec<Key>, Error> {
-        self.few(KEYS_PER_REQUEST_MAX)?;
+        self.check_key_count(KEYS_PER_REQUEST_MAX)?;
         (0..self.len()).map(|_| self.key(database)).collect()
     }
 
@@ -97,7 +97,7 @@ impl Arguments {
     }
 
     pub(crate) fn own_keys_up_to(&mut self, keys_max: usize, database: u8) -> Result<Vec<Key>, Error> {
-        self.few(keys_max)?;
+        self.check_key_count(keys_max)?;
         (0..self.len()).map(|_| self.own_key(database)).collect()
     }
 
@@ -112,7 +112,7 @@ impl Arguments {
         (0..self.len()).map(|_| self.value()).collect()
     }
 
-    fn few(&self, keys_max: usize) -> Result<(), Error> {
+    fn check_key_count(&self, keys_max: usize) -> Result<(), Error> {
         if self.len() > keys_max { Err(Error::TooManyKeys(keys_max)) } else { Ok(()) }
     }
 }

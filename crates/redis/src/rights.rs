@@ -25,6 +25,8 @@ impl Session {
         if !node.options.gate.has_users() {
             return Ok(());
         }
+
+        // A subcommand has its own permission, and Redis names it `command|subcommand` in errors.
         let subcommand = arguments.first().and_then(|name| spec.subcommand_named(name));
         let (needs, name) = match subcommand {
             Some(subcommand) => (subcommand.needs, format!("{}|{}", spec.name, subcommand.name).into()),
@@ -33,6 +35,8 @@ impl Session {
         let caller = Caller { request: name, admitted: Some(needs), ..self.caller() };
         let refused = |refused| error(&caller, refused);
         node.options.gate.admit(&caller, needs).map_err(refused)?;
+
+        // The keys of a script follow their count, so its handler checks them.
         if spec.kind != Kind::Script {
             for key in spec.keys.among(arguments) {
                 permit_key(node, &caller, key)?;
@@ -65,8 +69,8 @@ impl Session {
         needs: Permission,
     ) -> Result<(), Error> {
         let caller = Caller { request: command.into(), admitted: Some(needs), ..self.caller() };
-        let decided = node.options.gate.check(&caller, Subject::AllLeases);
-        decided.map_err(|refused| error(&caller, refused))
+        let decision = node.options.gate.check(&caller, Subject::AllLeases);
+        decision.map_err(|refused| error(&caller, refused))
     }
 
     /// Checks the right to subscribe to a channel.
@@ -92,8 +96,8 @@ impl Session {
 
     fn permit_name(&self, node: &Node, command: &'static str, name: &[u8]) -> Result<(), Error> {
         let caller = Caller { request: command.into(), ..self.caller() };
-        let decided = node.options.gate.check(&caller, Subject::Lease(name));
-        decided.map_err(|refused| match refused {
+        let decision = node.options.gate.check(&caller, Subject::Lease(name));
+        decision.map_err(|refused| match refused {
             Refused::Denied(_) => Error::NoChannelPermission,
             refused => error(&caller, refused),
         })
@@ -153,16 +157,17 @@ fn caller(client: &Client, login: Option<Login>) -> Caller {
     Caller { login, address: Some(client.address.ip()), ..Caller::default() }
 }
 
+/// Checks the right to a key. A virtual key needs one only if it shows the mode of an account.
 fn permit_key(node: &Node, caller: &Caller, key: &[u8]) -> Result<(), Error> {
     let gate = &node.options.gate;
-    let decided = match key.strip_prefix(VIRTUAL_PREFIX) {
+    let decision = match key.strip_prefix(VIRTUAL_PREFIX) {
         None => gate.check(caller, Subject::Lease(key)),
         Some(name) => match account_in(name) {
             Some(account) => gate.check(caller, Subject::Account(&account)),
             None => Ok(()),
         },
     };
-    decided.map_err(|refused| match refused {
+    decision.map_err(|refused| match refused {
         Refused::Denied(_) => Error::NoKeyPermission,
         refused => error(caller, refused),
     })
@@ -186,13 +191,16 @@ fn error(caller: &Caller, refused: Refused) -> Error {
 /// Returns the name that must be in the scope of a subscriber: the key of a keyspace channel, else the channel itself. Every user may
 /// subscribe to keyevent channels; their messages are filtered.
 fn scope_of(channel: &[u8]) -> Option<&[u8]> {
-    let after_database = |rest: &'_ [u8]| rest.iter().position(|byte| *byte == b':').map(|at| at + 1);
     if channel.starts_with(KEYEVENT) {
         return None;
     }
     let Some(rest) = channel.strip_prefix(KEYSPACE) else { return Some(channel) };
-    let key = after_database(rest).map(|at| &rest[at..]);
-    Some(key.unwrap_or(channel))
+
+    // `rest` is `DATABASE__:KEY`.
+    match rest.iter().position(|byte| *byte == b':') {
+        Some(colon) => Some(&rest[colon + 1..]),
+        None => Some(channel),
+    }
 }
 
 /// Whether a subscriber may get a message. Disconnects it if its login has ended.
@@ -200,11 +208,14 @@ pub(crate) fn may_hear(gate: &access::Gate, client: &Client, published: &Publish
     if !gate.is_enforced() {
         return true;
     }
+
     let caller = caller(client, client.login.lock().clone());
     if !gate.is_valid(&caller) {
         client.killed.notify_one();
         return false;
     }
+
+    // On a keyevent channel the message is the name of the key.
     gate.sight(&caller).has_lease(scope_of(&published.channel).unwrap_or(&published.message))
 }
 

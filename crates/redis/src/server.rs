@@ -90,29 +90,34 @@ pub struct Server<G> {
 
 impl<G: Group> Server<G> {
     pub fn new(group: G, environment: Environment, options: Options) -> Self {
-        let group_status = group.clone();
-        let listening = group.clone();
+        // `Node` is not generic over the group, so it reaches the group through closures.
+        let status_group = group.clone();
+        let listen_group = group.clone();
         let listen: Listen = match options.purpose {
-            Purpose::Keys => Box::new(move |interest| listening.listen(interest)),
+            Purpose::Keys => Box::new(move |interest| listen_group.listen(interest)),
+            // A Sentinel publishes nothing from the log.
             Purpose::Sentinel { .. } => Box::new(|_| 0),
         };
-        let flushing = group.clone();
-        let seams = GroupQueries {
-            group_status: Box::new(move || group_status.group_status()),
+        let scripts_group = group.clone();
+        let queries = GroupQueries {
+            group_status: Box::new(move || status_group.group_status()),
             listen,
-            scripts_flushed: Box::new(move || flushing.scripts_flushed()),
+            scripts_flushed: Box::new(move || scripts_group.scripts_flushed()),
         };
-        let node = Arc::new(Node::new(options, &environment, seams));
+        let node = Arc::new(Node::new(options, &environment, queries));
+
+        // Other nodes ask this one for its subscribers when a client sends them `PUBSUB NUMSUB`.
         if node.options.purpose == Purpose::Keys {
             // A weak reference: the node holds the group, so the group must not hold the node.
-            let counting = Arc::downgrade(&node);
+            let weak_node = Arc::downgrade(&node);
             group.answer_counts(Arc::new(move |family, names| {
-                match counting.upgrade().zip(Family::from_number(family)) {
+                match weak_node.upgrade().zip(Family::from_number(family)) {
                     Some((node, family)) => counts(&node.hub.lock(), family, names),
                     None => vec![0; names.len()],
                 }
             }));
         }
+
         Self {
             group,
             node,
@@ -134,13 +139,13 @@ impl<G: Group> Server<G> {
     {
         let mut draining = self.draining.subscribe();
         let mut source = Source::new(&self.group, &self.node.options.purpose);
-        let mut vigil = pin!(self.keep_vigil());
+        let mut quorum_probes = pin!(self.probe_quorum());
         loop {
             let accepted = tokio::select! {
                 _ = draining.wait_for(|draining| *draining) => return,
-                () = &mut vigil => unreachable!("the loop never ends"),
-                heard = source.next(&self.group) => {
-                    self.node.hub.hand_out(heard);
+                () = &mut quorum_probes => unreachable!("the loop never ends"),
+                events = source.next(&self.group) => {
+                    self.node.hub.hand_out(events);
                     continue;
                 }
                 accepted = incoming.next() => accepted,
@@ -153,7 +158,8 @@ impl<G: Group> Server<G> {
         }
     }
 
-    async fn keep_vigil(&self) {
+    /// Runs the quorum probes of a Sentinel, and does nothing for the listener for keys. Never returns.
+    async fn probe_quorum(&self) {
         match self.node.options.purpose {
             Purpose::Keys => std::future::pending().await,
             Purpose::Sentinel { .. } => quorum_probe::keep(&self.group, &self.node).await,
@@ -169,6 +175,7 @@ impl<G: Group> Server<G> {
         let _ = answering.wait_for(|answering| *answering == 0).await;
     }
 
+    /// Spawns the task that serves a new client, or that refuses it if the listener is at its limit.
     fn accept<S>(&self, accepted: Accepted<S>)
     where
         S: AsyncRead + AsyncWrite + Send + 'static,
@@ -181,34 +188,41 @@ impl<G: Group> Server<G> {
             (self.environment.spawn)(Box::pin(refuse(stream)));
             return;
         };
+
+        // The connection is counted before its task starts, so that a drain cannot miss it.
         let entered = self.node.clients.enter(peer, local, self.node.now_ms());
-        let answering = Answering::new(self.answering.clone());
+        let answering = AnsweringGuard::new(self.answering.clone());
         let mut connection =
             Connection::new(self.group.clone(), self.node.clone(), entered.client.clone(), stream, requested);
+
+        // The certificate of an unknown user does not replace the password in the config file.
         let gate = &self.node.options.gate;
-        // The certificate of an unknown user does not replace the password in the node's file.
-        if let Some(login) =
-            gate.login(identity.as_ref(), None).filter(|login| gate.access().users.contains_key(&login.user))
+        if let Some(login) = gate.login(identity.as_ref(), None)
+            && gate.access().users.contains_key(&login.user)
         {
             connection.log_in(login);
         }
-        let task = attend(connection, entered, answering, self.node.clone(), self.draining.subscribe());
+
+        let task = serve_client(connection, entered, answering, self.node.clone(), self.draining.subscribe());
         (self.environment.spawn)(Box::pin(task));
     }
 }
 
-async fn attend<G, S>(
+/// Serves one client until its connection closes, then removes its subscriptions.
+async fn serve_client<G, S>(
     mut connection: Connection<G, S>,
     entered: Entered,
-    answering: Answering,
+    answering: AnsweringGuard,
     node: Arc<Node>,
     mut draining: watch::Receiver<bool>,
 ) where
     G: Group,
     S: AsyncRead + AsyncWrite + Send + 'static,
 {
-    let _open = Open::new(node.metrics.clone());
+    let _open = OpenGuard::new(node.metrics.clone());
     let result = connection.serve(&mut draining).await;
+
+    // No reply is owed any more, so a drain need not wait while the connection lingers.
     node.hub.lock().leave(entered.client.id);
     drop(answering);
     match result {
@@ -218,6 +232,7 @@ async fn attend<G, S>(
     }
 }
 
+/// Sends the error for too many clients, and closes the connection.
 async fn refuse(stream: impl AsyncWrite + Send) {
     let mut stream = Box::pin(stream);
     let _ = stream.write_all(format!("-{}\r\n", Error::TooManyClients).as_bytes()).await;
@@ -225,32 +240,32 @@ async fn refuse(stream: impl AsyncWrite + Send) {
 }
 
 /// Counts a connection as one that may still owe a reply, until it is dropped.
-struct Answering(watch::Sender<usize>);
+struct AnsweringGuard(watch::Sender<usize>);
 
-impl Answering {
+impl AnsweringGuard {
     fn new(count: watch::Sender<usize>) -> Self {
         count.send_modify(|count| *count += 1);
         Self(count)
     }
 }
 
-impl Drop for Answering {
+impl Drop for AnsweringGuard {
     fn drop(&mut self) {
         self.0.send_modify(|count| *count -= 1);
     }
 }
 
 /// Counts a connection as open, until it is dropped.
-struct Open(Arc<Metrics>);
+struct OpenGuard(Arc<Metrics>);
 
-impl Open {
+impl OpenGuard {
     fn new(metrics: Arc<Metrics>) -> Self {
         metrics.connections_open.add(1);
         Self(metrics)
     }
 }
 
-impl Drop for Open {
+impl Drop for OpenGuard {
     fn drop(&mut self) {
         self.0.connections_open.fetch_sub(1, std::sync::atomic::Ordering::Relaxed);
     }

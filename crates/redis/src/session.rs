@@ -58,6 +58,17 @@ pub(crate) enum ReplyMode {
     SkipNext,
 }
 
+impl ReplyMode {
+    /// Returns the mode for the next request.
+    fn after_request(self) -> Self {
+        match self {
+            Self::On | Self::SkipNext => Self::On,
+            Self::Off => Self::Off,
+            Self::SkipThis => Self::SkipNext,
+        }
+    }
+}
+
 /// A planned request, with everything that encoding its reply needs.
 pub(crate) struct Planned {
     pub(crate) plan: Plan,
@@ -65,16 +76,19 @@ pub(crate) struct Planned {
     pub(crate) command: Option<usize>,
     /// Protocol version when the request was read: a later `HELLO` in the pipeline does not change it.
     pub(crate) protocol: Protocol,
+    /// The reply is not sent.
     pub(crate) silent: bool,
     /// The connection closes after this reply.
     pub(crate) last: bool,
+    /// Length of all arguments, for the limit on a batch.
     pub(crate) bytes: usize,
     /// End of the request in the client's byte stream, set by the connection from the decoder.
     pub(crate) end: u64,
 }
 
 impl Planned {
-    /// Returns the last reply to a client that does not speak the protocol.
+    /// Returns the last reply to a client that does not speak the protocol. Without an error the connection
+    /// closes silently.
     pub(crate) fn goodbye(error: Option<Error>, protocol: Protocol) -> Self {
         let silent = error.is_none();
         let reply = error.map_or(Reply::Null, Reply::Error);
@@ -113,6 +127,7 @@ impl Session {
         self.tell_subscriptions();
     }
 
+    /// Returns the limits for decoding the next request.
     pub(crate) fn allowance(&self, node: &Node) -> Allowance {
         Allowance::new(self.is_logged_in(node))
     }
@@ -121,16 +136,22 @@ impl Session {
     pub(crate) fn plan(&mut self, node: &Node, request: Vec<Bytes>) -> Planned {
         let bytes = request.iter().map(Bytes::len).sum();
         let place = request.first().and_then(|name| node.commands.find(name));
-        let is_open = place.is_some_and(|place| node.commands.0[place].open_to_strangers);
-        let again = is_open.then(|| request.clone());
+
+        // A request with a password is planned a second time, after its verification. Only commands that are
+        // allowed before a login have one, so no other request is copied.
+        let may_log_in = place.is_some_and(|place| node.commands.0[place].open_to_strangers);
+        let request_copy = may_log_in.then(|| request.clone());
+
         let mut arguments = Arguments::new(request);
         let name = arguments.take().unwrap_or_default();
         if is_http(&name) {
-            // A browser can be tricked into sending commands in the body of a request. Redis has the same guard.
+            // A browser can be tricked into sending commands in the body of a request. Redis has the same
+            // guard.
             tracing::warn!(client = %self.client.address, "HTTP request on the Redis port: client disconnected");
             self.closing = true;
             return Planned::goodbye(None, self.protocol);
         }
+
         let is_queued =
             self.queue.is_some() && place.is_some_and(|place| !node.commands.0[place].is_never_queued);
         let plan = match place {
@@ -139,16 +160,18 @@ impl Session {
                 self.call(node, place, arguments).unwrap_or_else(|error| Plan::Local(error.into()))
             }
             None => {
-                self.spoil();
+                self.break_queue();
                 node.metrics.unknown_commands.add(1);
                 self.record(node, RefusedWrite::of_unknown(&name));
-                Plan::Local(unknown(&name, arguments).into())
+                Plan::Local(unknown_command(&name, arguments).into())
             }
         };
-        // It must never count for another request.
+
+        // A verified password must never log in another request.
         self.verdict = None;
         if let Plan::Login(_) = plan {
-            self.unverified = again;
+            // The request is answered and counted when it is planned the second time.
+            self.unverified = request_copy;
             return Planned {
                 plan,
                 command: None,
@@ -159,51 +182,54 @@ impl Session {
                 end: 0,
             };
         }
-        let (voice, silent) = match self.voice {
-            ReplyMode::On => (ReplyMode::On, false),
-            ReplyMode::Off => (ReplyMode::Off, true),
-            ReplyMode::SkipThis => (ReplyMode::SkipNext, true),
-            ReplyMode::SkipNext => (ReplyMode::On, true),
-        };
-        self.voice = voice;
+
+        let silent = self.voice != ReplyMode::On;
+        self.voice = self.voice.after_request();
+
         // The metrics count a queued request when it is executed.
         let command = place.filter(|_| !is_queued);
         Planned { plan, command, protocol: self.protocol, silent, last: self.closing, bytes, end: 0 }
     }
 
+    /// Checks a request, then queues it if a transaction is open, or else calls its handler. `place` is the
+    /// index of its command in the table.
     fn call(&mut self, node: &Node, place: usize, mut arguments: Arguments) -> Result<Plan, Error> {
         let spec = &node.commands.0[place];
+        // The checks have Redis's order: arity, login, permissions, subscriber mode. The arity counts the
+        // name too.
         if !spec.arity.fits(arguments.len() + 1) {
-            self.spoil();
+            self.break_queue();
             return Err(Error::Arity(spec.name.to_owned()));
         }
         if !self.authenticated && !spec.open_to_strangers {
             return Err(Error::AuthenticationRequired);
         }
         if let Err(refused) = self.permit(node, spec, arguments.as_slice()) {
-            self.spoil();
+            self.break_queue();
             return Err(refused);
         }
         if self.is_listening() && !spec.is_for_listeners {
             let subcommand = spec.subcommand(&arguments)?.map(|subcommand| format!("|{}", subcommand.name));
             return Err(Error::OnlyForListeners(spec.name.to_owned() + &subcommand.unwrap_or_default()));
         }
+
         if let Some(queue) = &mut self.queue
             && !spec.is_never_queued
         {
+            // A change of the session could not be undone if `EXEC` then does nothing.
             if spec.changes_session {
-                self.spoil();
+                self.break_queue();
                 return Err(Error::NotInMulti(spec.name));
             }
-            return match spec.subcommand(&arguments) {
-                Ok(_) => queue.push(place, arguments).inspect_err(|error| {
-                    self.record(node, Some(RefusedWrite::Limit { command: "exec", error: error.clone() }));
-                }),
-                Err(error) => {
-                    queue.broken = true;
-                    Err(error)
-                }
-            };
+
+            // As in Redis, an invalid subcommand is reported now, and makes `EXEC` fail.
+            if let Err(error) = spec.subcommand(&arguments) {
+                queue.broken = true;
+                return Err(error);
+            }
+            return queue.push(place, arguments).inspect_err(|error| {
+                self.record(node, Some(RefusedWrite::Limit { command: "exec", error: error.clone() }));
+            });
         }
         self.handle(node, spec, arguments)
     }
@@ -260,18 +286,19 @@ impl Session {
     }
 
     /// Marks the queue as broken, so that `EXEC` does nothing: a request could not be queued.
-    fn spoil(&mut self) {
+    fn break_queue(&mut self) {
         if let Some(queue) = &mut self.queue {
             queue.broken = true;
         }
     }
 
-    /// Plans a queued request.
+    /// Plans a request of a transaction or a script.
     pub(crate) fn part(&mut self, node: &Node, place: usize, arguments: Vec<Bytes>) -> QueuedRequest {
         let spec = &node.commands.0[place];
         let database = self.database;
         let keys = spec.keys.among(&arguments).map(|name| Key::new(database, &name[..])).collect();
-        // Rights may have changed since the request was queued, and a script can call any command.
+
+        // Permissions may have changed since the request was queued, and a script can call any command.
         let permitted = self.permit(node, spec, &arguments);
         let plan = match permitted.and_then(|()| self.handle(node, spec, Arguments::new(arguments))) {
             Ok(Plan::Loading(loading)) => loading.into_write(),
@@ -287,15 +314,15 @@ fn is_http(name: &[u8]) -> bool {
 }
 
 /// Returns the error for an unknown command. It repeats as many arguments as Redis does: clients compare this text.
-fn unknown(name: &[u8], arguments: Arguments) -> Error {
-    let mut told = String::new();
+fn unknown_command(name: &[u8], arguments: Arguments) -> Error {
+    let mut echoed = String::new();
     for argument in arguments {
-        let Some(room) = limits::UNKNOWN_COMMAND_ECHO_BYTES.checked_sub(told.len()).filter(|room| *room > 0)
-        else {
+        let room = limits::UNKNOWN_COMMAND_ECHO_BYTES.saturating_sub(echoed.len());
+        if room == 0 {
             break;
-        };
+        }
         let argument = &argument[..argument.len().min(room)];
-        told.push_str(&format!("'{}' ", String::from_utf8_lossy(argument)));
+        echoed.push_str(&format!("'{}' ", String::from_utf8_lossy(argument)));
     }
-    Error::UnknownCommand { name: echo(name), arguments: told }
+    Error::UnknownCommand { name: echo(name), arguments: echoed }
 }

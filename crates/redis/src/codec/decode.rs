@@ -8,6 +8,8 @@ use bytes::{Buf, Bytes, BytesMut};
 use super::inline;
 use crate::limits;
 
+/// Length of `\r\n`.
+const LINE_END_BYTES: usize = 2;
 /// Limits on a request. They are lower before authentication.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Allowance {
@@ -41,10 +43,12 @@ pub(crate) struct Decoder {
 /// A request that is not complete yet.
 #[derive(Debug)]
 struct Partial {
+    /// Number of arguments that are not complete yet.
     missing: usize,
     /// The length of the next argument, once its header has arrived.
     bulk: Option<usize>,
     arguments: Vec<Bytes>,
+    /// Sum of the lengths that were announced so far.
     bytes: usize,
 }
 
@@ -63,8 +67,10 @@ impl Decoder {
     pub(crate) fn next(&mut self, allowance: Allowance) -> Result<Option<Vec<Bytes>>, ProtocolError> {
         loop {
             if self.partial.is_some() {
-                return self.array(allowance);
+                return self.continue_array(allowance);
             }
+
+            // As in Redis, `*` begins an array of bulk strings, and any other byte an inline request.
             match self.buffer.first() {
                 None => {
                     self.buffer = BytesMut::new();
@@ -72,7 +78,7 @@ impl Decoder {
                 }
                 Some(b'*') => {
                     let Some(line) = self.line("too big mbulk count string")? else { return Ok(None) };
-                    self.begin(&line[1..], allowance)?;
+                    self.start_array(&line[1..], allowance)?;
                 }
                 Some(_) => {
                     let Some(line) = self.line("too big inline request")? else { return Ok(None) };
@@ -112,13 +118,16 @@ impl Decoder {
         self.received - self.buffer.len() as u64
     }
 
-    fn begin(&mut self, header: &[u8], allowance: Allowance) -> Result<(), ProtocolError> {
+    /// Begins a request. `header` is the number of its arguments, the text after `*`.
+    fn start_array(&mut self, header: &[u8], allowance: Allowance) -> Result<(), ProtocolError> {
         let count = integer(header).ok_or_else(|| error("invalid multibulk length"))?;
+
         // An array of length 0 or less is no request. Redis skips it without a reply.
         let Ok(missing) = usize::try_from(count) else { return Ok(()) };
         if missing == 0 {
             return Ok(());
         }
+
         if missing > allowance.arguments {
             let text = if allowance.authenticated { "invalid" } else { "unauthenticated" };
             return Err(beyond_limit(&format!("{text} multibulk length")));
@@ -127,48 +136,52 @@ impl Decoder {
         Ok(())
     }
 
-    fn array(&mut self, allowance: Allowance) -> Result<Option<Vec<Bytes>>, ProtocolError> {
+    /// Decodes more arguments of the partial request, each `$length\r\nbytes\r\n`. Returns the request once
+    /// it is complete.
+    fn continue_array(&mut self, allowance: Allowance) -> Result<Option<Vec<Bytes>>, ProtocolError> {
         loop {
             let Some(partial) = &mut self.partial else { return Ok(None) };
             if partial.missing == 0 {
                 return Ok(self.partial.take().map(|partial| partial.arguments));
             }
+
+            // The header comes first, so a request that is too long is refused before its bytes arrive.
             let Some(length) = partial.bulk else {
                 let Some(line) = self.line("too big bulk count string")? else { return Ok(None) };
                 let length = bulk_length(&line, allowance)?;
                 if let Some(partial) = &mut self.partial {
-                    partial.bulk = Some(length);
-                    partial.bytes += length;
-                    if partial.bytes > limits::REQUEST_BYTES_MAX {
-                        let max = limits::REQUEST_BYTES_MAX;
-                        return Err(beyond_limit(&format!(
-                            "request is longer than the limit of {max} bytes"
-                        )));
-                    }
+                    partial.announce_argument(length)?;
                 }
                 continue;
             };
-            if self.buffer.len() < length + 2 {
+
+            // As in Redis, the two bytes after an argument are skipped without checking that they are a line
+            // end.
+            if self.buffer.len() < length + LINE_END_BYTES {
                 return Ok(None);
             }
             partial.arguments.push(self.buffer.split_to(length).freeze());
             partial.missing -= 1;
             partial.bulk = None;
-            self.buffer.advance(2);
+            self.buffer.advance(LINE_END_BYTES);
         }
     }
 
-    /// Returns the next line without its line end, or `None` until it is complete.
+    /// Returns the next line without its line end, or `None` until it is complete. `too_long` is the text of
+    /// the error for a line beyond the limit.
     fn line(&mut self, too_long: &str) -> Result<Option<Bytes>, ProtocolError> {
         let Some(offset) = self.buffer[self.scanned..].iter().position(|&byte| byte == b'\n') else {
             self.scanned = self.buffer.len();
             return if self.scanned > limits::INLINE_BYTES_MAX { Err(error(too_long)) } else { Ok(None) };
         };
+
+        // The limit holds for a complete line too, or the result would depend on how the bytes were split.
         let end = self.scanned + offset;
         self.scanned = 0;
         if end > limits::INLINE_BYTES_MAX {
             return Err(error(too_long));
         }
+
         let mut line = self.buffer.split_to(end).freeze();
         self.buffer.advance(1);
         if line.last() == Some(&b'\r') {
@@ -178,14 +191,32 @@ impl Decoder {
     }
 }
 
+impl Partial {
+    /// Records the length of the next argument. Fails if the whole request becomes too long.
+    fn announce_argument(&mut self, length: usize) -> Result<(), ProtocolError> {
+        self.bulk = Some(length);
+        self.bytes += length;
+
+        let max = limits::REQUEST_BYTES_MAX;
+        if self.bytes > max {
+            return Err(beyond_limit(&format!("request is longer than the limit of {max} bytes")));
+        }
+        Ok(())
+    }
+}
+
+/// Parses the header of an argument, `$length`. The errors have Redis's texts.
 fn bulk_length(line: &[u8], allowance: Allowance) -> Result<usize, ProtocolError> {
     let Some((b'$', length)) = line.split_first() else {
+        // Redis reports the first byte, which for an empty line is that of its line end.
         let got = line.first().map_or('\r', |&byte| char::from(byte));
         return Err(error(&format!("expected '$', got '{got}'")));
     };
+
     let length = integer(length).and_then(|length| usize::try_from(length).ok());
     match length {
         Some(length) if length <= allowance.bulk_bytes => Ok(length),
+        // This length would be accepted after a login.
         Some(length) if !allowance.authenticated && length <= limits::BULK_BYTES_MAX => {
             Err(beyond_limit("unauthenticated bulk length"))
         }
@@ -291,16 +322,16 @@ mod tests {
 
     #[test]
     fn unauthenticated_requests_are_small() {
-        let stranger = Allowance::new(false);
+        let unauthenticated = Allowance::new(false);
         assert_eq!(
-            decode([&b"*11\r\n"[..]], stranger).1.as_deref(),
+            decode([&b"*11\r\n"[..]], unauthenticated).1.as_deref(),
             Some("unauthenticated multibulk length")
         );
         assert_eq!(
-            decode([&b"*1\r\n$16385\r\n"[..]], stranger).1.as_deref(),
+            decode([&b"*1\r\n$16385\r\n"[..]], unauthenticated).1.as_deref(),
             Some("unauthenticated bulk length")
         );
-        assert_eq!(decode([&b"*10\r\n$16384\r\n"[..]], stranger).1, None);
+        assert_eq!(decode([&b"*10\r\n$16384\r\n"[..]], unauthenticated).1, None);
     }
 
     #[test]

@@ -20,6 +20,7 @@ pub(crate) fn encode(reply: &Reply, protocol: Protocol, out: &mut BytesMut) {
         Reply::Bulk(bytes) => bulk(out, bytes),
         Reply::Text(text) => bulk(out, text.as_bytes()),
         Reply::Verbatim(text) if resp3 => {
+            // The length includes the four bytes of the format, `txt:`.
             header(out, b'=', text.len() + 4);
             out.put_slice(b"txt:");
             out.put_slice(text.as_bytes());
@@ -47,7 +48,12 @@ pub(crate) fn encode(reply: &Reply, protocol: Protocol, out: &mut BytesMut) {
             }
         }
         Reply::Map(pairs) => {
-            header(out, if resp3 { b'%' } else { b'*' }, if resp3 { pairs.len() } else { pairs.len() * 2 });
+            if resp3 {
+                header(out, b'%', pairs.len());
+            } else {
+                // RESP2 has no maps: keys and values alternate in one array.
+                header(out, b'*', pairs.len() * 2);
+            }
             for (key, value) in pairs {
                 encode(key, protocol, out);
                 encode(value, protocol, out);
@@ -77,6 +83,7 @@ fn array(out: &mut BytesMut, kind: u8, items: &[Reply], protocol: Protocol) {
     }
 }
 
+/// Appends a type byte and a number as one line: an integer, or the length of the value that follows.
 fn header(out: &mut BytesMut, kind: u8, number: impl std::fmt::Display) {
     out.put_u8(kind);
     write!(out, "{number}\r\n").expect("a buffer grows as needed");
@@ -87,7 +94,7 @@ mod tests {
     use super::*;
     use crate::Error;
 
-    fn said(reply: &Reply, protocol: Protocol) -> String {
+    fn encoded(reply: &Reply, protocol: Protocol) -> String {
         let mut out = BytesMut::new();
         encode(reply, protocol, &mut out);
         out.escape_ascii().to_string()
@@ -118,14 +125,14 @@ mod tests {
             (Reply::Map(vec![(one(), one())]), r"*2\r\n:1\r\n:1\r\n", r"%1\r\n:1\r\n:1\r\n"),
         ];
         for (reply, resp2, resp3) in cases {
-            assert_eq!(said(&reply, Protocol::Resp2), resp2);
-            assert_eq!(said(&reply, Protocol::Resp3), resp3);
+            assert_eq!(encoded(&reply, Protocol::Resp2), resp2);
+            assert_eq!(encoded(&reply, Protocol::Resp3), resp3);
         }
     }
 
     #[test]
     fn error_stays_one_line() {
         let error = Error::Custom("ERR a\r\n+OK".into());
-        assert_eq!(said(&Reply::Error(error), Protocol::Resp2), r"-ERR a  +OK\r\n");
+        assert_eq!(encoded(&Reply::Error(error), Protocol::Resp2), r"-ERR a  +OK\r\n");
     }
 }

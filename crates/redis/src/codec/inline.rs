@@ -20,14 +20,20 @@ pub(crate) fn split(line: &[u8]) -> Option<Vec<Bytes>> {
     Some(words)
 }
 
+/// Returns the first word and the bytes after it, or `None` if its quotes are unbalanced.
 fn word(mut rest: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let mut word = Vec::new();
     while let Some((&byte, after)) = rest.split_first() {
         match byte {
             b'"' | b'\'' => {
-                let closed = if byte == b'"' { double(after, &mut word)? } else { single(after, &mut word)? };
-                let ends = closed.first().is_none_or(u8::is_ascii_whitespace);
-                return ends.then_some((word, closed));
+                let after_quote = if byte == b'"' {
+                    double_quoted(after, &mut word)?
+                } else {
+                    single_quoted(after, &mut word)?
+                };
+                // As in Redis, a quote can open in the middle of a word, but must close at its end.
+                let ends_word = after_quote.first().is_none_or(u8::is_ascii_whitespace);
+                return ends_word.then_some((word, after_quote));
             }
             byte if byte.is_ascii_whitespace() => return Some((word, rest)),
             byte => word.push(byte),
@@ -37,7 +43,9 @@ fn word(mut rest: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     Some((word, rest))
 }
 
-fn double<'a>(mut rest: &'a [u8], word: &mut Vec<u8>) -> Option<&'a [u8]> {
+/// Appends the unescaped text up to the closing `"` to `word`. Returns the bytes after that quote, or `None`
+/// if it is missing.
+fn double_quoted<'a>(mut rest: &'a [u8], word: &mut Vec<u8>) -> Option<&'a [u8]> {
     loop {
         rest = match rest {
             [b'"', after @ ..] => return Some(after),
@@ -67,7 +75,8 @@ fn double<'a>(mut rest: &'a [u8], word: &mut Vec<u8>) -> Option<&'a [u8]> {
     }
 }
 
-fn single<'a>(mut rest: &'a [u8], word: &mut Vec<u8>) -> Option<&'a [u8]> {
+/// Like [`double_quoted`], for the closing `'`.
+fn single_quoted<'a>(mut rest: &'a [u8], word: &mut Vec<u8>) -> Option<&'a [u8]> {
     loop {
         rest = match rest {
             [b'\'', after @ ..] => return Some(after),
@@ -94,12 +103,16 @@ mod tests {
     }
 
     #[test]
-    fn words_and_quotes() {
+    fn line_splits_at_unquoted_spaces() {
         assert_eq!(words("  set  k v "), Some(vec!["set".into(), "k".into(), "v".into()]));
         assert_eq!(words(r#"set k "a b\x41\n""#).unwrap()[2], r"a bA\n");
         assert_eq!(words(r#"set k 'a "b" \' c'"#).unwrap()[2], r#"a \"b\" \' c"#);
         assert_eq!(words(r#"set k """#).unwrap()[2], "");
         assert_eq!(words(""), Some(vec![]));
+    }
+
+    #[test]
+    fn unbalanced_quotes_are_refused() {
         for unbalanced in [r#"get "a"#, "get 'a", r#"get "a"b"#, r#"get "a\"#] {
             assert_eq!(words(unbalanced), None, "{unbalanced}");
         }
