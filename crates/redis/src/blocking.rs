@@ -43,33 +43,41 @@ impl BlockingPop {
         let waiting = self.client.blocked.begin();
         // This comes before the first read, so that no entry applied after it is missed.
         let mut applied = group.applied();
-        let patience = async {
+
+        // The wait ends with the first of these two. Each gives the reply.
+        let timed_out = async {
             match self.timeout {
                 Some(timeout) => (node.sleep)(timeout).await,
                 None => future::pending().await,
             }
             Ok(Reply::NullArray)
         };
-        let given_up = async {
+        let interrupted = async {
             match waiting.ended().await {
                 Ending::Error => Err(Error::Unblocked),
                 Ending::Timeout | Ending::Gone => Ok(Reply::NullArray),
             }
         };
-        let (patience, given_up) = (pin!(patience), pin!(given_up));
-        let mut ended = future::select(patience, given_up);
+        let timed_out = pin!(timed_out);
+        let interrupted = pin!(interrupted);
+        let mut ended = future::select(timed_out, interrupted);
+
+        // One quorum round is enough: each later look sees a state that is at least as new.
         let reading = group.read().await?;
         loop {
             if let Some((key, action)) = reading.look(|view| self.look(view))? {
-                // The right may have been revoked during the wait.
+                // The permission may have been revoked during the wait.
                 for changed in action.changed_keys() {
                     permit_waiting(node, &self.client, self.command, &changed.name)?;
                 }
+
                 let answer = group.propose(vec![action]).await.pop().ok_or(Error::OutcomeUnknown)?;
                 if let Some(reply) = self.reply(&key, &answer?)? {
                     return Ok(reply);
                 }
             }
+
+            // All lists are empty, or another client was faster. Look again after the next entry.
             let _blocked = node.metrics.block_client();
             match future::select(&mut ended, applied.next()).await {
                 Either::Left((Either::Left((reply, _)) | Either::Right((reply, _)), _)) => return reply,
@@ -148,6 +156,7 @@ pub(crate) enum Ending {
 }
 
 impl Blocked {
+    /// Begins a wait. If the client is gone, the wait has ended from the start.
     fn begin(&self) -> Waiting<'_> {
         self.0.send_if_modified(|stage| {
             let begins = *stage != Stage::Ended(Ending::Gone);
@@ -159,7 +168,8 @@ impl Blocked {
         Waiting(self)
     }
 
-    /// Ends the wait. Returns false if the client is not waiting.
+    /// Ends the wait. Returns false if the client is not waiting. [`Ending::Gone`] is recorded in any case,
+    /// because it must end later waits too.
     pub(crate) fn end(&self, ending: Ending) -> bool {
         self.0.send_if_modified(|stage| {
             let ends = *stage == Stage::Waiting || ending == Ending::Gone;
@@ -175,6 +185,7 @@ impl Blocked {
 struct Waiting<'b>(&'b Blocked);
 
 impl Waiting<'_> {
+    /// Waits until another task ends the wait, and returns the reason.
     async fn ended(&self) -> Ending {
         let mut stages = self.0.0.subscribe();
         loop {
@@ -194,6 +205,7 @@ impl Drop for Waiting<'_> {
             if *stage != Stage::Ended(Ending::Gone) {
                 *stage = Stage::Not;
             }
+            // No receiver needs to be woken.
             false
         });
     }

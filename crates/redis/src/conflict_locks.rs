@@ -26,52 +26,57 @@ impl Default for ConflictLocks {
 
 /// Locks that one writer holds.
 pub(crate) struct ConflictGuard<'t> {
-    turns: &'t ConflictLocks,
-    places: BTreeSet<usize>,
+    locks: &'t ConflictLocks,
+    /// Indices of the locks in `held`.
+    indices: BTreeSet<usize>,
     held: Vec<MutexGuard<'t, ()>>,
 }
 
 impl<'t> ConflictGuard<'t> {
-    pub(crate) fn new(turns: &'t ConflictLocks) -> Self {
-        Self { turns, places: BTreeSet::new(), held: Vec::new() }
+    pub(crate) fn new(locks: &'t ConflictLocks) -> Self {
+        Self { locks, indices: BTreeSet::new(), held: Vec::new() }
     }
 
     /// Locks the keys of `guards`, first come, first served, until this is dropped. After [`TURN_WAIT_MAX`] the
     /// writer goes on without the locks: a holder may itself be waiting for a leader.
     pub(crate) async fn wait(&mut self, guards: &[Guard], sleep: &Sleep) {
-        let places: BTreeSet<usize> = guards.iter().map(place).collect();
-        if places == self.places {
+        let indices: BTreeSet<usize> = guards.iter().map(lock_index).collect();
+        if indices == self.indices {
             return;
         }
+
+        // The old locks are released first: keeping them would break the ascending order that prevents
+        // deadlocks.
         self.held.clear();
-        self.places.clear();
-        if let Some(held) = line_up(self.turns, &places, sleep).await {
+        self.indices.clear();
+        if let Some(held) = lock_all(self.locks, &indices, sleep).await {
             self.held = held;
-            self.places = places;
+            self.indices = indices;
         }
     }
 }
 
 /// Takes the locks in ascending order, which prevents deadlocks. Returns `None` after the timeout.
-async fn line_up<'t>(
-    turns: &'t ConflictLocks,
-    places: &BTreeSet<usize>,
+async fn lock_all<'t>(
+    locks: &'t ConflictLocks,
+    indices: &BTreeSet<usize>,
     sleep: &Sleep,
 ) -> Option<Vec<MutexGuard<'t, ()>>> {
-    let line = async {
+    let acquire = async {
         let mut held = Vec::new();
-        for place in places {
-            held.push(turns.0[*place].lock().await);
+        for index in indices {
+            held.push(locks.0[*index].lock().await);
         }
         held
     };
-    match future::select(pin!(line), sleep(TURN_WAIT_MAX)).await {
+    match future::select(pin!(acquire), sleep(TURN_WAIT_MAX)).await {
         Either::Left((held, _)) => Some(held),
         Either::Right(_) => None,
     }
 }
 
-fn place(guard: &Guard) -> usize {
+/// Returns the index of the lock for a guard's key or database.
+fn lock_index(guard: &Guard) -> usize {
     let mut hasher = DefaultHasher::new();
     match guard {
         Guard::Key { key, .. } => (key.database, &key.name).hash(&mut hasher),
@@ -91,28 +96,28 @@ mod tests {
 
     #[test]
     fn writers_of_same_key_wait() {
-        let turns = ConflictLocks::default();
-        let for_ever: Sleep = Arc::new(|_| future::pending().boxed());
+        let locks = ConflictLocks::default();
+        let no_timeout: Sleep = Arc::new(|_| future::pending().boxed());
         let guard = |name: &[u8]| Guard::Key { key: Key::new(0, name), as_of: Serial(1) };
         let (a, b) = ([guard(b"a")], [guard(b"a"), guard(b"b")]);
-        let (mut first, mut second) = (ConflictGuard::new(&turns), ConflictGuard::new(&turns));
-        assert!(first.wait(&a, &for_ever).now_or_never().is_some());
-        assert!(first.wait(&a, &for_ever).now_or_never().is_some(), "it holds the lock already");
-        assert!(second.wait(&b, &for_ever).now_or_never().is_none());
+        let (mut first, mut second) = (ConflictGuard::new(&locks), ConflictGuard::new(&locks));
+        assert!(first.wait(&a, &no_timeout).now_or_never().is_some());
+        assert!(first.wait(&a, &no_timeout).now_or_never().is_some(), "it holds the lock already");
+        assert!(second.wait(&b, &no_timeout).now_or_never().is_none());
         drop(first);
-        assert!(second.wait(&b, &for_ever).now_or_never().is_some());
-        let mut third = ConflictGuard::new(&turns);
-        assert!(third.wait(&[guard(b"b")], &for_ever).now_or_never().is_none());
+        assert!(second.wait(&b, &no_timeout).now_or_never().is_some());
+        let mut third = ConflictGuard::new(&locks);
+        assert!(third.wait(&[guard(b"b")], &no_timeout).now_or_never().is_none());
     }
 
     #[test]
     fn writer_continues_after_timeout() {
-        let turns = ConflictLocks::default();
-        let at_once: Sleep = Arc::new(|_| future::ready(()).boxed());
+        let locks = ConflictLocks::default();
+        let instant_timeout: Sleep = Arc::new(|_| future::ready(()).boxed());
         let guards = [Guard::Key { key: Key::new(0, *b"a"), as_of: Serial(1) }];
-        let (mut first, mut second) = (ConflictGuard::new(&turns), ConflictGuard::new(&turns));
-        assert!(first.wait(&guards, &at_once).now_or_never().is_some());
-        assert!(second.wait(&guards, &at_once).now_or_never().is_some());
+        let (mut first, mut second) = (ConflictGuard::new(&locks), ConflictGuard::new(&locks));
+        assert!(first.wait(&guards, &instant_timeout).now_or_never().is_some());
+        assert!(second.wait(&guards, &instant_timeout).now_or_never().is_some());
         assert_eq!((first.held.len(), second.held.len()), (1, 0));
     }
 }

@@ -53,11 +53,13 @@ impl Evaluation {
         self.try_execute(group, node).await.unwrap_or_else(Reply::Error)
     }
 
+    /// Runs the script and commits its writes, again after each conflict.
     async fn try_execute<G: Group>(self, group: &G, node: &Arc<Node>) -> Result<Reply, Error> {
-        let mut turn = ConflictGuard::new(&node.turns);
+        let mut conflict_guard = ConflictGuard::new(&node.turns);
         for _ in 0..TRANSACTION_ATTEMPTS_MAX {
             let reading = Arc::new(group.read().await?);
             let (ScriptResult { reply, refused_writes }, effects) = self.run(node, &reading).await?;
+
             let guards = effects.guards.clone();
             if commit(group, &*reading, effects, "eval").await?.is_some() {
                 for refused in refused_writes {
@@ -65,24 +67,30 @@ impl Evaluation {
                 }
                 return Ok(reply);
             }
+
+            // A key that the script read has changed. Queue behind this node's other writers of those keys,
+            // instead of conflicting with them again.
             node.metrics.script_conflicts.add(1);
-            turn.wait(&guards, &node.sleep).await;
+            conflict_guard.wait(&guards, &node.sleep).await;
         }
         Err(Error::TransactionConflict)
     }
 
+    /// Runs the script once on a worker thread, on fresh copies of its keys. Nothing is proposed yet.
     async fn run<L: StateReader + 'static>(
         &self,
         node: &Arc<Node>,
         reading: &Arc<L>,
     ) -> Result<(ScriptResult, Effects), Error> {
-        let (evaluation, of, reading) = (self.clone(), node.clone(), reading.clone());
-        let run = move |engine: &mut Engine, in_time: &dyn Fn() -> bool| {
+        let evaluation = self.clone();
+        let worker_node = node.clone();
+        let reading = reading.clone();
+        let attempt = move |engine: &mut Engine, in_time: &dyn Fn() -> bool| {
             let mut overlay = Overlay::new(&*reading, in_time, evaluation.keys().iter());
-            let result = evaluation.run_on(&mut overlay, &of, engine)?;
+            let result = evaluation.run_on(&mut overlay, &worker_node, engine)?;
             Ok((result, overlay.effects()))
         };
-        node.lanes.run(&node.metrics, run).await
+        node.lanes.run(&node.metrics, attempt).await
     }
 
     /// Returns the keys that the caller declared.
@@ -90,6 +98,8 @@ impl Evaluation {
         self.inputs.keys.iter().map(|name| Key::new(self.session.database, &name[..])).collect()
     }
 
+    /// Runs the script on the copies in `overlay`. An error that the script raises is a reply. An
+    /// [`Interruption`] means that the whole run must be dropped.
     pub(crate) fn run_on<L: StateReader>(
         &self,
         overlay: &mut Overlay<'_, L>,
@@ -100,6 +110,7 @@ impl Evaluation {
             Ok(script) => script,
             Err(error) => return Ok(ScriptResult { reply: error.into(), refused_writes: Vec::new() }),
         };
+
         let session = self.session.clone();
         let read_only = self.read_only || script.flags().no_writes;
         let mut commands = ScriptCommands {
@@ -107,34 +118,45 @@ impl Evaluation {
             node,
             session,
             read_only,
-            refused: None,
+            last_error: None,
             refused_writes: Vec::new(),
             stop: None,
         };
-        let ran = engine.run(&script, &self.inputs, &mut commands);
+        let result = engine.run(&script, &self.inputs, &mut commands);
+
+        // An interruption reaches the script as an error that it can catch, so it is checked before the
+        // result.
         if let Some(stop) = commands.stop {
             return Err(stop);
         }
-        let ScriptCommands { refused, refused_writes, .. } = commands;
-        let reply = match ran {
-            Ok(value) => reply(value),
+
+        let ScriptCommands { last_error, refused_writes, .. } = commands;
+        let reply = match result {
+            Ok(value) => to_reply(value),
             // Its earlier writes are kept, as in Redis.
             Err(error @ lua::Error::Raised(_)) => Error::Custom(error.to_string()).into(),
             Err(error) => return Err(error.into()),
         };
-        if let Some(refused) = refused.filter(|refused| !hands_on(&reply, refused)) {
-            node.metrics.count_error(&refused);
+
+        // An error that the script returns is counted with the reply, and must not count twice.
+        if let Some(last_error) = last_error
+            && !returns_error(&reply, &last_error)
+        {
+            node.metrics.count_error(&last_error);
         }
         Ok(ScriptResult { reply, refused_writes })
     }
 }
 
 impl Program {
+    /// Returns the script. One that is only named is taken from the loaded `scripts`, and cached on this
+    /// node.
     fn find(&self, scripts: &Scripts, node: &Node) -> Result<Arc<Script>, Error> {
         let sha = match self {
             Self::Known(script) => return Ok(script.clone()),
             Self::Named(sha) => sha,
         };
+
         let loaded = scripts.get(sha).ok_or(Error::NoScript)?;
         let source = Script::new(Bytes::copy_from_slice(loaded.source()));
         let script = script::Script::read(source.map_err(|error| Error::Custom(error.to_string()))?);
@@ -150,7 +172,7 @@ struct ScriptCommands<'w, 'r, L> {
     session: Session,
     read_only: bool,
     /// Last error of a command. If the script returns it, it is counted with the reply.
-    refused: Option<String>,
+    last_error: Option<String>,
     refused_writes: Vec<RefusedWrite>,
     /// Reason why the script must stop; later commands do nothing.
     stop: Option<Interruption>,
@@ -162,23 +184,29 @@ impl<L: StateReader> Commands for ScriptCommands<'_, '_, L> {
         if self.stop.is_some() {
             return ended();
         }
-        match self.understand(request).map(|part| (part.spec().name, self.run(part))) {
-            Ok((command, Ok(reply))) => {
-                self.refused_writes.extend(RefusedWrite::of_reply(command, &reply));
-                if let Reply::Error(error) = &reply {
-                    self.refuse(error.to_string());
-                }
-                value(reply, resp3)
+
+        let planned = match self.plan_command(request) {
+            Ok(planned) => planned,
+            Err(message) => {
+                self.note_error(message.to_owned());
+                return Value::Error(message.into());
             }
-            Ok((_, Err(stop))) => {
+        };
+
+        let command = planned.spec().name;
+        let reply = match self.run(planned) {
+            Ok(reply) => reply,
+            Err(stop) => {
                 self.stop = Some(stop);
-                ended()
+                return ended();
             }
-            Err(words) => {
-                self.refuse(words.to_owned());
-                Value::Error(words.into())
-            }
+        };
+
+        self.refused_writes.extend(RefusedWrite::of_reply(command, &reply));
+        if let Reply::Error(error) = &reply {
+            self.note_error(error.to_string());
         }
+        to_lua_value(reply, resp3)
     }
 
     fn is_allowed(&mut self, request: &[Bytes]) -> Option<bool> {
@@ -189,21 +217,25 @@ impl<L: StateReader> Commands for ScriptCommands<'_, '_, L> {
 }
 
 impl<L: StateReader> ScriptCommands<'_, '_, L> {
-    fn refuse(&mut self, words: String) {
-        if let Some(before) = self.refused.replace(words) {
-            self.node.metrics.count_error(&before);
+    /// Remembers the error of a command. The script went on after the previous one, so that is counted now.
+    fn note_error(&mut self, message: String) {
+        if let Some(previous) = self.last_error.replace(message) {
+            self.node.metrics.count_error(&previous);
         }
     }
 
     /// Plans a command. An error is a refusal that the script can catch.
-    fn understand(&mut self, mut request: Vec<Bytes>) -> Result<QueuedRequest, &'static str> {
-        let arguments = request.split_off(1);
+    fn plan_command(&mut self, mut request: Vec<Bytes>) -> Result<QueuedRequest, &'static str> {
         const NOT_ALLOWED: &str = "ERR This Redis command is not allowed from script";
+
+        let arguments = request.split_off(1);
         let Some(place) = command::COMMANDS.find(&request[0]) else {
             self.refused_writes.extend(RefusedWrite::of_unknown(&request[0]));
+            // A command that is missing here gets Redis's own error if Redis forbids it in scripts.
             let is_kept = is_kept_from_scripts(&request[0]);
             return Err(if is_kept { NOT_ALLOWED } else { "ERR Unknown Redis command called from script" });
         };
+
         let spec = &command::COMMANDS.0[place];
         if !spec.arity.fits(arguments.len() + 1) {
             return Err("ERR Wrong number of args calling Redis command from script");
@@ -219,17 +251,21 @@ impl<L: StateReader> ScriptCommands<'_, '_, L> {
                 "ERR a script cannot acquire a lease: its token is unknown until the write is committed",
             );
         }
+
         Ok(self.session.part(self.node, place, arguments))
     }
 
-    fn run(&mut self, part: QueuedRequest) -> Result<Reply, Interruption> {
-        if let Some(reply) = self.overlay.look_at(&part)? {
+    /// Executes a command on the copies.
+    fn run(&mut self, request: QueuedRequest) -> Result<Reply, Interruption> {
+        if let Some(reply) = self.overlay.look_at(&request)? {
             return Ok(reply);
         }
-        Ok(match part.plan {
+
+        Ok(match request.plan {
             Plan::Local(reply) => reply,
             Plan::Write { actions, reply } => {
-                reply(self.overlay.write(&actions)?.into_iter().map(Ok).collect())
+                let answers = self.overlay.write(&actions)?;
+                reply(answers.into_iter().map(Ok).collect())
             }
             Plan::Subscription { ask, .. } => ask(&mut self.node.hub.lock()),
             Plan::Counting(counting) => counting.here(&self.node.hub.lock()),
@@ -247,12 +283,15 @@ impl<L: StateReader> ScriptCommands<'_, '_, L> {
     }
 }
 
-fn hands_on(reply: &Reply, refused: &str) -> bool {
-    matches!(reply, Reply::Error(error) if error.to_string().starts_with(refused))
+/// Whether the reply is the error `message`. An error that was raised has the script's position after it.
+fn returns_error(reply: &Reply, message: &str) -> bool {
+    matches!(reply, Reply::Error(error) if error.to_string().starts_with(message))
 }
 
-fn value(reply: Reply, resp3: bool) -> Value {
-    let value = |reply| value(reply, resp3);
+/// Converts the reply of a command into the value that the script gets. `resp3` is the script's protocol
+/// version.
+fn to_lua_value(reply: Reply, resp3: bool) -> Value {
+    let value = |reply| to_lua_value(reply, resp3);
     let values = |replies: Vec<Reply>| replies.into_iter().map(value).collect();
     match reply {
         Reply::Simple(line) => Value::Status(line.into_owned().into()),
@@ -268,7 +307,9 @@ fn value(reply: Reply, resp3: bool) -> Value {
             Value::Array(values(replies))
         }
         Reply::Set(replies) => Value::Set(values(replies)),
-        Reply::Map(pairs) => Value::Map(pairs.into_iter().map(|(key, of)| (value(key), value(of))).collect()),
+        Reply::Map(pairs) => {
+            Value::Map(pairs.into_iter().map(|(key, item)| (value(key), value(item))).collect())
+        }
         Reply::Pairs(pairs) if resp3 => Value::Array(
             pairs.into_iter().map(|(first, second)| values(vec![first, second])).map(Value::Array).collect(),
         ),
@@ -278,9 +319,10 @@ fn value(reply: Reply, resp3: bool) -> Value {
     }
 }
 
-fn reply(value: Value) -> Reply {
+/// Converts the result of a script into its reply.
+fn to_reply(value: Value) -> Reply {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let replies = |values: Vec<Value>| values.into_iter().map(reply).collect();
+    let replies = |values: Vec<Value>| values.into_iter().map(to_reply).collect();
     match value {
         Value::Nil => Reply::Null,
         Value::Bool(truth) => Reply::Bool(truth),
@@ -288,12 +330,14 @@ fn reply(value: Value) -> Reply {
         Value::Double(number) => Reply::Double(number),
         Value::BigNumber(digits) => Reply::bulk(&digits),
         Value::Bulk(bytes) => Reply::bulk(&bytes),
-        Value::Verbatim { text: of, .. } => Reply::Verbatim(text(&of)),
+        Value::Verbatim { text: bytes, .. } => Reply::Verbatim(text(&bytes)),
         Value::Status(line) => Reply::Simple(text(&line).into()),
         Value::Error(line) => Error::Custom(text(&line)).into(),
         Value::Array(values) => Reply::Array(replies(values)),
         Value::Set(values) => Reply::Set(replies(values)),
-        Value::Map(pairs) => Reply::Map(pairs.into_iter().map(|(key, of)| (reply(key), reply(of))).collect()),
+        Value::Map(pairs) => {
+            Reply::Map(pairs.into_iter().map(|(key, item)| (to_reply(key), to_reply(item))).collect())
+        }
     }
 }
 
@@ -316,10 +360,13 @@ mod tests {
             "redis.call('set',KEYS[1],'never') local t = {} while true do t[#t+1] = string.rep('x', 100000) .. #t end",
             "redis.call('set',KEYS[1],'never') local function f() return f() + 1 end return f()",
         ] {
-            let said = bench.eval(script, &["k"], &[]);
-            assert!(said.starts_with("-ERR "), "{script}: {said}");
+            let reply = bench.eval(script, &["k"], &[]);
+            assert!(reply.starts_with("-ERR "), "{script}: {reply}");
+
+            // A stack overflow is an error that the script raises, and such a script keeps its earlier
+            // writes.
             let kept = bench.say("GET k") == r"$4\r\nkept\r\n";
-            assert!(kept || said.contains("stack overflow"), "{script}: {said}");
+            assert!(kept || reply.contains("stack overflow"), "{script}: {reply}");
             bench.say("SET k kept");
         }
         assert_eq!(bench.eval("return redis.call('get',KEYS[1]) .. '!'", &["k"], &[]), r"$5\r\nkept!\r\n");
@@ -330,11 +377,15 @@ mod tests {
         let script = "local n = redis.call('get',KEYS[1]) redis.call('set',KEYS[2],n) return n";
         let mut bench = Bench::new(Options::default());
         bench.say("SET k 1");
+
+        // Another client sets `k` between the script's read and its proposal.
         bench.model.interfere(2, set(b"k", b"2"));
         assert_eq!(bench.eval(script, &["k", "copy"], &[]), r"$1\r\n2\r\n");
         assert_eq!(bench.say("GET copy"), r"$1\r\n2\r\n");
         // One more conflict, because the key `copy` was absent and removals are recorded only from the first guard.
         assert_eq!(bench.node.metrics.script_conflicts.get(), 2);
+
+        // If that happens at every attempt, the script gives up without effect.
         bench.model.interfere(TRANSACTION_ATTEMPTS_MAX, set(b"k", b"3"));
         assert!(bench.eval(script, &["k", "copy"], &[]).starts_with("-TRYAGAIN"));
         assert_eq!(bench.say("GET copy"), r"$1\r\n2\r\n");

@@ -26,8 +26,9 @@ impl Loading {
         if let Self::Load(script) = &self
             && group.read().await?.look(|view| view.scripts.contains(&script.sha()))
         {
-            return Ok(named(script));
+            return Ok(sha_reply(script));
         }
+
         let result = group.propose(vec![self.action()]).await.pop().unwrap_or(Err(Failure::Unknown));
         if matches!((&self, &result), (Self::Flush, Ok(_))) {
             // Wait until this node has applied the flush. Scripts that it caches earlier would count as older than
@@ -53,7 +54,7 @@ impl Loading {
 
     fn reply(&self, result: Result<Answer, Failure>) -> Reply {
         match (self, result) {
-            (Self::Load(script), Ok(Answer::Changed(_))) => named(script),
+            (Self::Load(script), Ok(Answer::Changed(_))) => sha_reply(script),
             (Self::Flush, Ok(Answer::Count(_))) => Reply::OK,
             (_, Ok(Answer::Refused(Refusal::Full))) => Error::ScriptsFull.into(),
             (_, Ok(Answer::Refused(refusal))) => Error::refused("script", refusal).into(),
@@ -63,7 +64,7 @@ impl Loading {
     }
 }
 
-fn named(script: &Script) -> Reply {
+fn sha_reply(script: &Script) -> Reply {
     Reply::text(script.sha().to_string())
 }
 
@@ -75,6 +76,7 @@ mod tests {
     use crate::options::Options;
     use crate::testing::Bench;
 
+    /// SHA-1 of the script `return 1`.
     const SHA: &str = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
 
     /// Loads the script through another node.
@@ -101,10 +103,10 @@ mod tests {
     #[test]
     fn loading_again_needs_no_entry() {
         let mut bench = Bench::new(Options::default());
-        let named = format!(r"$40\r\n{SHA}\r\n");
-        assert_eq!(bench.say("SCRIPT LOAD \"return 1\""), named);
+        let expected = format!(r"$40\r\n{SHA}\r\n");
+        assert_eq!(bench.say("SCRIPT LOAD \"return 1\""), expected);
         assert_eq!(bench.model.proposals(), [1]);
-        assert_eq!(bench.say("SCRIPT LOAD \"return 1\""), named);
+        assert_eq!(bench.say("SCRIPT LOAD \"return 1\""), expected);
         assert_eq!(bench.model.proposals(), [1]);
     }
 

@@ -91,11 +91,15 @@ impl<'a, L: StateReader> Overlay<'a, L> {
     /// Returns the guards on everything that was read, and the writes.
     pub(crate) fn effects(self) -> Effects {
         let Self { copied, databases, actions, .. } = self;
-        let keys = copied.into_iter().filter(|(key, _)| !databases.contains_key(&key.database));
-        let keys = keys.map(|(key, as_of)| Guard::Key { key, as_of });
-        let all =
+
+        // The guard of a whole database covers its keys.
+        let key_guards = copied
+            .into_iter()
+            .filter(|(key, _)| !databases.contains_key(&key.database))
+            .map(|(key, as_of)| Guard::Key { key, as_of });
+        let database_guards =
             databases.iter().map(|(database, as_of)| Guard::Database { database: *database, as_of: *as_of });
-        Effects { guards: keys.chain(all).collect(), actions }
+        Effects { guards: key_guards.chain(database_guards).collect(), actions }
     }
 
     pub(crate) fn actions(&self) -> &[Action] {
@@ -103,25 +107,25 @@ impl<'a, L: StateReader> Overlay<'a, L> {
     }
 
     /// Executes a request that reads, on the copies. Returns `None` if the request does not read.
-    pub(crate) fn look_at(&mut self, part: &QueuedRequest) -> Result<Option<Reply>, Interruption> {
-        let reply = match &part.plan {
-            Plan::Read(on_view) => match part.spec().kind {
+    pub(crate) fn look_at(&mut self, request: &QueuedRequest) -> Result<Option<Reply>, Interruption> {
+        let reply = match &request.plan {
+            Plan::Read(on_view) => match request.spec().kind {
                 // These report on the node and on all keys, which are not copied, or on scripts, which are.
                 Kind::Server => {
                     self.reading.look(|view| on_view(Ok(&View { scripts: self.scripts(), ..*view })))
                 }
                 Kind::Listing | Kind::Script => {
-                    self.copy_all(part.database)?;
+                    self.copy_all(request.database)?;
                     on_view(Ok(&self.view()))
                 }
-                _ if self.tells_a_new_token(part) => Error::TokenNotKnown.into(),
+                _ if self.reads_uncommitted_token(request) => Error::TokenNotKnown.into(),
                 _ => {
-                    self.copy(part.keys.iter());
+                    self.copy(request.keys.iter());
                     on_view(Ok(&self.view()))
                 }
             },
             Plan::Walk(walk) => {
-                self.copy_all(part.database)?;
+                self.copy_all(request.database)?;
                 self.walk(walk.clone())?
             }
             Plan::BlockingPop(pop) => self.pop(pop)?,
@@ -147,11 +151,17 @@ impl<'a, L: StateReader> Overlay<'a, L> {
             Ok(None) => return Ok(pop.reply_without_wait()),
             Err(error) => return Ok(error.into()),
         };
+
         let answers = self.write(&[action])?;
-        let reply = answers.first().map_or(Ok(None), |answer| pop.reply(&key, answer));
-        Ok(reply.map(|reply| reply.unwrap_or_else(|| pop.reply_without_wait())).into())
+        let popped = answers.first().map_or(Ok(None), |answer| pop.reply(&key, answer));
+        Ok(match popped {
+            Ok(Some(reply)) => reply,
+            Ok(None) => pop.reply_without_wait(),
+            Err(error) => error.into(),
+        })
     }
 
+    /// Executes a read-modify-write on the copy of its key.
     fn edit(&mut self, edit: &Edit) -> Result<Reply, Interruption> {
         self.copy(std::iter::once(&edit.key));
         let Edited { write, reply } = match edit.of(self.view().value(&edit.key)) {
@@ -166,17 +176,23 @@ impl<'a, L: StateReader> Overlay<'a, L> {
     pub(crate) fn write(&mut self, actions: &[Action]) -> Result<Vec<Answer>, Interruption> {
         let mut answers = Vec::with_capacity(actions.len());
         for action in actions {
+            // The copies have no wall clock. An absolute expiry becomes a duration here, and is proposed as
+            // that, so the log applies what was computed.
             let mut action = action.clone();
             action.resolve_wall_clock(self.round.wall_zero.wall_ms(self.round.clock));
+
+            // The answer depends on the keys that the action changes, so they need copies and guards too. A
+            // flush changes whole databases.
             self.copy(action.changed_keys());
             self.written.extend(action.changed_keys().cloned());
             if let Action::Flush { database, .. } = &action {
-                for one in 0..domain::limits::DATABASES {
-                    if database.is_none_or(|database| database == one) {
-                        self.copy_all(one)?;
+                for number in 0..domain::limits::DATABASES {
+                    if database.is_none_or(|database| database == number) {
+                        self.copy_all(number)?;
                     }
                 }
             }
+
             answers.push(self.scratch.run(action.clone()));
             self.actions.push(action);
         }
@@ -194,10 +210,11 @@ impl<'a, L: StateReader> Overlay<'a, L> {
     }
 
     /// Whether the request would return the token of a key that was written here. The log will give it another token.
-    fn tells_a_new_token(&self, part: &QueuedRequest) -> bool {
-        part.spec().name.starts_with("lease.") && part.keys.iter().any(|key| self.written.contains(key))
+    fn reads_uncommitted_token(&self, request: &QueuedRequest) -> bool {
+        request.spec().name.starts_with("lease.") && request.keys.iter().any(|key| self.written.contains(key))
     }
 
+    /// Returns a view of the copies.
     fn view(&self) -> View<'_> {
         let Round { clock, wall_zero, leader, term, active } = self.round;
         let state = self.scratch.state();
@@ -209,11 +226,12 @@ impl<'a, L: StateReader> Overlay<'a, L> {
         self.scratch.state().scripts()
     }
 
+    /// Runs a walk over the copies to its end.
     fn walk(&self, mut walk: Walk) -> Result<Reply, Interruption> {
         loop {
             self.check_time()?;
-            let ahead = walk.ahead(&self.view());
-            walk = match walk.go(ahead) {
+            let step = walk.ahead(&self.view());
+            walk = match walk.go(step) {
                 Ok(walk) => walk,
                 Err(reply) => return Ok(reply),
             };
@@ -224,6 +242,8 @@ impl<'a, L: StateReader> Overlay<'a, L> {
         if (self.in_time)() { Ok(()) } else { Err(Interruption::Time) }
     }
 
+    /// Copies the keys that have no copy yet, all under one lock of the state. An existing copy is kept,
+    /// because it holds the writes of this run.
     pub(crate) fn copy<'k>(&mut self, keys: impl Iterator<Item = &'k Key>) {
         let is_new =
             |key: &&Key| !self.copied.contains_key(*key) && !self.databases.contains_key(&key.database);
@@ -231,7 +251,9 @@ impl<'a, L: StateReader> Overlay<'a, L> {
         if new.is_empty() {
             return;
         }
-        let (scratch, copied) = (&mut self.scratch, &mut self.copied);
+
+        let scratch = &mut self.scratch;
+        let copied = &mut self.copied;
         self.reading.look(|view| {
             for key in new {
                 scratch.copy(key, view.state);
@@ -246,11 +268,15 @@ impl<'a, L: StateReader> Overlay<'a, L> {
         if self.databases.contains_key(&database) {
             return Ok(());
         }
+
+        // One guard for the database replaces those of its keys, so it must be as old as the oldest of them.
         let copied = std::mem::take(&mut self.copied);
-        let (of_it, of_others): (BTreeMap<_, _>, _) =
+        let (copied_before, other_databases): (BTreeMap<_, _>, _) =
             copied.into_iter().partition(|(key, _)| key.database == database);
-        self.copied = of_others;
-        let mut as_of = of_it.values().min().copied();
+        self.copied = other_databases;
+        let mut as_of = copied_before.values().min().copied();
+
+        // The state is locked for one step at a time. A change between two steps makes the guard fail.
         let mut last: Option<Key> = None;
         loop {
             self.check_time()?;
@@ -263,11 +289,14 @@ impl<'a, L: StateReader> Overlay<'a, L> {
                     .take(WALK_STEP_KEYS)
                     .map(|(key, _)| key.clone())
                     .collect();
-                step.iter()
-                    .filter(|key| !of_it.contains_key(key))
-                    .for_each(|key| scratch.copy(key, view.state));
+                for key in &step {
+                    if !copied_before.contains_key(key) {
+                        scratch.copy(key, view.state);
+                    }
+                }
                 (view.state.serial(), step)
             });
+
             as_of.get_or_insert(serial);
             let is_last = step.len() < WALK_STEP_KEYS;
             last = step.into_iter().next_back();
@@ -275,6 +304,7 @@ impl<'a, L: StateReader> Overlay<'a, L> {
                 break;
             }
         }
+
         self.databases.insert(database, as_of.expect("the loop ran at least once"));
         Ok(())
     }

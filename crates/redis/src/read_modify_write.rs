@@ -48,9 +48,12 @@ impl Edit {
         change: impl Fn(Option<&[u8]>) -> Result<Edited<Vec<u8>>, Error> + Send + Sync + 'static,
     ) -> Self {
         let written = key.clone();
-        Self::new(command, key, move |present| {
-            let present = present.as_ref().map(|value| value.string().map_err(|_| Error::WrongKind));
-            let Edited { write, reply } = change(present.transpose()?.map(|string| &string[..]))?;
+        Self::new(command, key, move |current| {
+            let string = match &current {
+                Some(value) => Some(&value.string().map_err(|_| Error::WrongKind)?[..]),
+                None => None,
+            };
+            let Edited { write, reply } = change(string)?;
             let set = |value: Vec<u8>| Action::Set {
                 key: written.clone(),
                 value: Arc::from(value),
@@ -67,34 +70,41 @@ impl Edit {
     }
 
     async fn try_execute<G: Group>(self, group: &G, node: &Node) -> Result<Reply, Error> {
-        let mut turn = ConflictGuard::new(&node.turns);
+        let mut conflict_guard = ConflictGuard::new(&node.turns);
         for _ in 0..TRANSACTION_ATTEMPTS_MAX {
             let reading = group.read().await?;
-            let (present, as_of) = reading.look(|view| (view.value(&self.key), view.state.serial()));
-            let Edited { write, reply } = self.of(present)?;
+            let (current, as_of) = reading.look(|view| (view.value(&self.key), view.state.serial()));
+            let Edited { write, reply } = self.of(current)?;
+
             let guards = vec![Guard::Key { key: self.key.clone(), as_of }];
             let effects = Effects { guards: guards.clone(), actions: write.into_iter().collect() };
             if let Some(answers) = commit(group, &reading, effects, self.command).await? {
                 return self.told(&answers, reply);
             }
+
+            // The key has changed. Queue behind this node's other writers of it, instead of conflicting with
+            // them again.
             node.metrics.transaction_conflicts.add(1);
-            turn.wait(&guards, &node.sleep).await;
+            conflict_guard.wait(&guards, &node.sleep).await;
         }
         Err(Error::TransactionConflict)
     }
 
-    pub(crate) fn of(&self, present: Option<Value>) -> Result<Edited<Action>, Error> {
-        (self.change)(present)
+    /// Computes the write and the reply from the current value of the key.
+    pub(crate) fn of(&self, current: Option<Value>) -> Result<Edited<Action>, Error> {
+        (self.change)(current)
     }
 
     /// Returns the reply, or the error if the log refused the write.
     pub(crate) fn told(&self, answers: &[Answer], reply: Reply) -> Result<Reply, Error> {
-        let refusal = answers.iter().find_map(|answer| match answer {
-            // The length of strings was checked before, so this is a collection.
-            Answer::Refused(Refusal::TooLarge) => Some(Error::CollectionTooLarge),
-            Answer::Refused(refusal) => Some(Error::refused(self.command, *refusal)),
-            _ => None,
-        });
-        refusal.map_or(Ok(reply), Err)
+        for answer in answers {
+            match answer {
+                // The length of strings was checked before, so this is a collection.
+                Answer::Refused(Refusal::TooLarge) => return Err(Error::CollectionTooLarge),
+                Answer::Refused(refusal) => return Err(Error::refused(self.command, *refusal)),
+                _ => {}
+            }
+        }
+        Ok(reply)
     }
 }

@@ -47,6 +47,7 @@ pub(crate) struct Queue {
 }
 
 impl Queue {
+    /// Queues a request, and returns the reply `QUEUED`. Beyond a limit the whole transaction is refused.
     pub(crate) fn push(&mut self, place: usize, arguments: Arguments) -> Result<Plan, Error> {
         let arguments: Vec<Bytes> = arguments.into_iter().collect();
         self.bytes += arguments.iter().map(|argument| ARGUMENT_BYTES + argument.len()).sum::<usize>();
@@ -55,6 +56,7 @@ impl Queue {
             *self = Self { broken: true, ..Self::default() };
             return Err(Error::TransactionTooLong);
         }
+
         self.requests.push((place, arguments));
         Ok(Plan::Local(Reply::Simple("QUEUED".into())))
     }
@@ -73,6 +75,7 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
+    /// Watches keys from the serial `as_of` on. A key that is already watched keeps its earlier serial.
     pub(crate) fn add(&mut self, keys: &[Key], as_of: Serial) -> Result<(), Error> {
         for key in keys {
             self.keys.entry(key.clone()).or_insert(as_of);
@@ -93,6 +96,7 @@ pub(crate) struct Transaction {
     pub(crate) client: SocketAddr,
 }
 
+/// A planned request of a transaction or a script.
 pub(crate) struct QueuedRequest {
     /// Index of the command in the table.
     pub(crate) command: usize,
@@ -107,13 +111,15 @@ impl QueuedRequest {
         &COMMANDS.0[self.command]
     }
 
-    fn looks(&self) -> bool {
+    /// Whether the reply needs a read of the state.
+    fn reads(&self) -> bool {
         matches!(
             self.plan,
             Plan::Read(_) | Plan::Walk(_) | Plan::BlockingPop(_) | Plan::Edit(_) | Plan::Script(_)
         )
     }
 
+    /// Whether the request can write.
     fn writes(&self) -> bool {
         matches!(self.plan, Plan::Write { .. } | Plan::BlockingPop(_) | Plan::Edit(_) | Plan::Script(_))
     }
@@ -123,7 +129,7 @@ impl Transaction {
     pub(crate) async fn execute<G: Group>(self, group: &G, node: &Arc<Node>) -> Reply {
         let client = self.client;
         match self.try_execute(group, node).await {
-            Ok(Some((parts, done))) => reply(parts, done, node, client),
+            Ok(Some((parts, result))) => reply(parts, result, node, client),
             Ok(None) => Reply::NullArray,
             Err(error) => error.into(),
         }
@@ -141,19 +147,25 @@ impl Transaction {
             return Err(Error::WatchFailed);
         }
         let watched = watched.guards();
-        match (parts.iter().any(QueuedRequest::writes), parts.iter().any(QueuedRequest::looks)) {
-            (false, false) if watched.is_empty() => {
-                let done = TransactionResult::nothing(&parts);
-                Ok(Some((parts, done)))
-            }
-            (true, false) => Ok(write(&parts, group, watched).await?.map(|done| (parts, done))),
-            _ => {
-                let parts = Arc::new(parts);
-                let done = run_on_copies(&parts, group, node, &watched).await?;
-                let parts = Arc::into_inner(parts).expect("the worker has dropped its reference");
-                Ok(done.map(|done| (parts, done)))
-            }
+
+        let writes = parts.iter().any(QueuedRequest::writes);
+        let reads = parts.iter().any(QueuedRequest::reads);
+        if !writes && !reads && watched.is_empty() {
+            let result = TransactionResult::nothing(&parts);
+            return Ok(Some((parts, result)));
         }
+
+        // Without reads, the log's answers give every reply, so no copies are needed.
+        if writes && !reads {
+            let result = write(&parts, group, watched).await?;
+            return Ok(result.map(|result| (parts, result)));
+        }
+
+        // The requests are shared with the worker thread of each attempt.
+        let parts = Arc::new(parts);
+        let result = run_on_copies(&parts, group, node, &watched).await?;
+        let parts = Arc::into_inner(parts).expect("the worker has dropped its reference");
+        Ok(result.map(|result| (parts, result)))
     }
 }
 
@@ -163,17 +175,19 @@ async fn write<G: Group>(
     group: &G,
     watched: Vec<Guard>,
 ) -> Result<Option<TransactionResult>, Error> {
-    let actions = |part: &QueuedRequest| match &part.plan {
-        Plan::Write { actions, .. } => actions.clone(),
-        _ => Vec::new(),
-    };
-    let actions: Vec<Vec<Action>> = parts.iter().map(actions).collect();
-    let parts = actions
-        .iter()
-        .map(|actions| RequestResult { answers: actions.len(), ..RequestResult::default() })
-        .collect();
-    let effects = Effects { guards: watched, actions: actions.into_iter().flatten().collect() };
-    Ok(propose(group, effects, "exec").await?.map(|answers| TransactionResult { parts, answers }))
+    let mut actions = Vec::new();
+    let mut results = Vec::with_capacity(parts.len());
+    for part in parts {
+        let own_actions: &[Action] = match &part.plan {
+            Plan::Write { actions, .. } => actions.as_slice(),
+            _ => &[],
+        };
+        actions.extend_from_slice(own_actions);
+        results.push(RequestResult { answers: own_actions.len(), ..RequestResult::default() });
+    }
+
+    let answers = propose(group, Effects { guards: watched, actions }, "exec").await?;
+    Ok(answers.map(|answers| TransactionResult { parts: results, answers }))
 }
 
 /// Executes a transaction that reads. Returns `None` if a watched key has changed.
@@ -183,47 +197,57 @@ async fn run_on_copies<G: Group>(
     node: &Arc<Node>,
     watched: &[Guard],
 ) -> Result<Option<TransactionResult>, Error> {
-    let mut turn = ConflictGuard::new(&node.turns);
+    let mut conflict_guard = ConflictGuard::new(&node.turns);
     for _ in 0..TRANSACTION_ATTEMPTS_MAX {
         let reading = Arc::new(group.read().await?);
         if !guards_hold(group, &*reading, watched).await? {
             return Ok(None);
         }
-        let (here, of, looked) = (parts.clone(), node.clone(), reading.clone());
+
+        let worker_parts = parts.clone();
+        let worker_node = node.clone();
+        let worker_reading = reading.clone();
         let attempt = move |engine: &mut Engine, in_time: &dyn Fn() -> bool| {
-            try_here(&here, &*looked, &of, engine, in_time)
+            run_attempt(&worker_parts, &*worker_reading, &worker_node, engine, in_time)
         };
-        let (seen, mut effects) = node.lanes.run(&node.metrics, attempt).await?;
+        let (results, mut effects) = node.lanes.run(&node.metrics, attempt).await?;
+
+        // A watched key can still change before the commit. The next attempt then finds that, and returns.
         effects.guards.extend(watched.iter().cloned());
         let guards = effects.guards.clone();
         if let Some(answers) = commit(group, &*reading, effects, "exec").await? {
-            return Ok(Some(TransactionResult { parts: seen, answers }));
+            return Ok(Some(TransactionResult { parts: results, answers }));
         }
+
+        // Queue behind this node's other writers of these keys, instead of conflicting with them again.
         node.metrics.transaction_conflicts.add(1);
-        turn.wait(&guards, &node.sleep).await;
+        conflict_guard.wait(&guards, &node.sleep).await;
     }
     Err(Error::TransactionConflict)
 }
 
 /// Runs the transaction on copies of its keys. Each request sees the writes of those before it.
-fn try_here<L: StateReader>(
+fn run_attempt<L: StateReader>(
     parts: &[QueuedRequest],
     reading: &L,
     node: &Node,
     engine: &mut Engine,
     in_time: &dyn Fn() -> bool,
 ) -> Result<(Vec<RequestResult>, Effects), Interruption> {
+    // All keys that are known in advance are copied together, so that they show one state.
     let keys = parts.iter().flat_map(|part| match &part.plan {
         Plan::Script(evaluation) => evaluation.keys(),
         _ => part.keys.clone(),
     });
     let keys: Vec<Key> = keys.collect();
     let mut overlay = Overlay::new(reading, in_time, keys.iter());
-    let mut seen = Vec::with_capacity(parts.len());
+
+    let mut results = Vec::with_capacity(parts.len());
     for part in parts {
         overlay.check_time()?;
-        let before = overlay.actions().len();
-        let (reply, refused) = match &part.plan {
+        let actions_before = overlay.actions().len();
+        let (reply, refused_writes) = match &part.plan {
+            // The reply to a plain write is made later, from the log's answers.
             Plan::Write { actions, .. } => {
                 overlay.write(actions)?;
                 (None, Vec::new())
@@ -235,24 +259,23 @@ fn try_here<L: StateReader>(
             }
             _ => (overlay.look_at(part)?, Vec::new()),
         };
-        seen.push(RequestResult {
-            reply,
-            refused_writes: refused,
-            answers: overlay.actions().len() - before,
-        });
+        let answers = overlay.actions().len() - actions_before;
+        results.push(RequestResult { reply, refused_writes, answers });
     }
-    Ok((seen, overlay.effects()))
+    Ok((results, overlay.effects()))
 }
 
 /// Returns one reply for each request, in their order.
-fn reply(parts: Vec<QueuedRequest>, done: TransactionResult, node: &Node, client: SocketAddr) -> Reply {
-    let mut answers = done.answers.into_iter();
+fn reply(parts: Vec<QueuedRequest>, result: TransactionResult, node: &Node, client: SocketAddr) -> Reply {
+    let mut answers = result.answers.into_iter();
     let mut replies = Vec::with_capacity(parts.len());
-    for (part, seen) in parts.into_iter().zip(done.parts) {
-        let own: Vec<Answer> = answers.by_ref().take(seen.answers).collect();
-        let reply = match (part.plan, seen.reply) {
+    for (part, part_result) in parts.into_iter().zip(result.parts) {
+        // Every request takes its answers, also one that has its reply already, so that the next gets the
+        // right ones.
+        let own_answers: Vec<Answer> = answers.by_ref().take(part_result.answers).collect();
+        let reply = match (part.plan, part_result.reply) {
             (_, Some(reply)) | (Plan::Local(reply), None) => reply,
-            (Plan::Write { reply, .. }, None) => reply(own.into_iter().map(Ok).collect()),
+            (Plan::Write { reply, .. }, None) => reply(own_answers.into_iter().map(Ok).collect()),
             (Plan::Subscription { ask, .. }, None) => ask(&mut node.hub.lock()),
             (Plan::Counting(counting), None) => counting.here(&node.hub.lock()),
             (
@@ -269,8 +292,9 @@ fn reply(parts: Vec<QueuedRequest>, done: TransactionResult, node: &Node, client
                 unreachable!("requests that read have a reply, and a transaction is never queued")
             }
         };
+
         node.count(client, Some(part.command), &reply);
-        for refused in seen.refused_writes {
+        for refused in part_result.refused_writes {
             refused.record(node, client);
         }
         replies.push(reply);
@@ -311,10 +335,11 @@ pub(crate) async fn commit<G: Group>(
     if !effects.actions.is_empty() {
         return propose(group, effects, command).await;
     }
+
     // Keys copied at one serial are consistent. Keys copied at several serials must all be unchanged now.
-    let is_one_moment = effects.guards.windows(2).all(|two| two[0].as_of() == two[1].as_of());
-    let is_so = is_one_moment || guards_hold(group, reading, &effects.guards).await?;
-    Ok(is_so.then(Vec::new))
+    let has_one_serial = effects.guards.windows(2).all(|pair| pair[0].as_of() == pair[1].as_of());
+    let is_consistent = has_one_serial || guards_hold(group, reading, &effects.guards).await?;
+    Ok(is_consistent.then(Vec::new))
 }
 
 /// Whether the guards hold. For absent keys this is unknown until the state records removals, which the first guard
@@ -322,6 +347,8 @@ pub(crate) async fn commit<G: Group>(
 async fn guards_hold<G: Group>(group: &G, reading: &G::Reading, guards: &[Guard]) -> Result<bool, Error> {
     let (hold, is_traced) =
         reading.look(|view| (guards.iter().all(|guard| view.state.holds(guard)), view.state.is_traced()));
+
+    // This empty transaction starts the recording, so that a later attempt can succeed.
     if !hold && !is_traced {
         propose(group, Effects { guards: guards.to_vec(), actions: Vec::new() }, "watch").await?;
     }
@@ -338,6 +365,8 @@ async fn propose<G: Group>(
     if guards.len() > TRANSACTION_GUARDS_MAX || actions.len() > TRANSACTION_ACTIONS_MAX {
         return Err(Error::ScriptTooLong);
     }
+
+    // Before the feature level for long transactions, the log refuses more actions than this.
     let is_long = actions.len() > TRANSACTION_ACTIONS_MAX_BEFORE;
     match group.propose(vec![Action::Transaction { guards, actions }]).await.pop() {
         Some(Ok(Answer::All(answers))) => Ok(Some(answers)),
@@ -377,23 +406,24 @@ mod tests {
             bench.say(request);
         }
         bench.model.interfere(times, set(b"k", b"2"));
-        let said = bench.say("EXEC");
-        (said, bench.say("GET n"))
+        let exec_reply = bench.say("EXEC");
+        (exec_reply, bench.say("GET n"))
     }
 
     #[test]
     fn transaction_runs_again_after_conflict() {
-        let done = |k| format!(r"*3\r\n$1\r\n{k}\r\n:1\r\n$1\r\n1\r\n");
+        // `GET k` shows which attempt was committed, and `n` that `INCR` took effect only once.
+        let exec_reply = |k| format!(r"*3\r\n$1\r\n{k}\r\n:1\r\n$1\r\n1\r\n");
         let n = r"$1\r\n1\r\n".to_owned();
-        assert_eq!(exec_while(0, false), (done(1), n.clone()));
-        assert_eq!(exec_while(1, false), (done(2), n.clone()));
-        assert_eq!(exec_while(TRANSACTION_ATTEMPTS_MAX - 1, false), (done(2), n));
+        assert_eq!(exec_while(0, false), (exec_reply(1), n.clone()));
+        assert_eq!(exec_while(1, false), (exec_reply(2), n.clone()));
+        assert_eq!(exec_while(TRANSACTION_ATTEMPTS_MAX - 1, false), (exec_reply(2), n));
     }
 
     #[test]
     fn transaction_fails_after_too_many_conflicts() {
-        let (said, n) = exec_while(TRANSACTION_ATTEMPTS_MAX, false);
-        assert!(said.starts_with("-TRYAGAIN"), "{said}");
+        let (reply, n) = exec_while(TRANSACTION_ATTEMPTS_MAX, false);
+        assert!(reply.starts_with("-TRYAGAIN"), "{reply}");
         assert_eq!(n, r"$-1\r\n");
     }
 
@@ -410,43 +440,58 @@ mod tests {
 
     #[test]
     fn writes_depend_on_the_keys_read() {
-        let done = exec_after(set(b"b", b"x"), &["MSETNX a 1 b 2", "GET a"]);
-        assert_eq!(done, r"*2\r\n:0\r\n$-1\r\n");
-        let done = exec_after(set(b"a", b"7"), &["INCR a", "GET a"]);
-        assert_eq!(done, r"*2\r\n:8\r\n$1\r\n8\r\n");
-        let done = exec_after(set(b"other", b"7"), &["SET a 1", "DBSIZE"]);
-        assert_eq!(done, r"*2\r\n+OK\r\n:2\r\n");
+        let result = exec_after(set(b"b", b"x"), &["MSETNX a 1 b 2", "GET a"]);
+        assert_eq!(result, r"*2\r\n:0\r\n$-1\r\n");
+        let result = exec_after(set(b"a", b"7"), &["INCR a", "GET a"]);
+        assert_eq!(result, r"*2\r\n:8\r\n$1\r\n8\r\n");
+        let result = exec_after(set(b"other", b"7"), &["SET a 1", "DBSIZE"]);
+        assert_eq!(result, r"*2\r\n+OK\r\n:2\r\n");
     }
 
     /// The state records removals only from the first guard in the log.
     #[test]
     fn watch_on_absent_key_fails_once() {
         let mut bench = Bench::new(Options::default());
-        let said = [(); 2].map(|()| {
+        let replies = [(); 2].map(|()| {
             for request in ["WATCH k", "MULTI", "GET k", "SET k 1"] {
                 bench.say(request);
             }
             bench.say("EXEC")
         });
-        assert_eq!(said, [r"*-1\r\n", r"*2\r\n$-1\r\n+OK\r\n"]);
+        assert_eq!(replies, [r"*-1\r\n", r"*2\r\n$-1\r\n+OK\r\n"]);
     }
 
     #[test]
-    fn exec_limits_answers_and_replies() {
-        let mut bench = Bench::new(Options::default());
-        let long = "x".repeat(60_000);
-        bench.say(&format!("SET k {long}"));
+    fn exec_limits_answers_to_writes() {
+        let mut bench = bench_with_long_value();
         bench.say("MULTI");
         for _ in 0..3 {
             bench.say("GETEX k PERSIST");
         }
         assert!(bench.say("EXEC").starts_with("-ERR the results of the writes in the transaction or script"));
+    }
+
+    #[test]
+    fn exec_limits_replies_to_reads() {
+        let mut bench = bench_with_long_value();
         bench.say("MULTI");
         for _ in 0..200 {
             bench.say("GET k");
         }
-        let said = bench.say("EXEC");
-        assert!(said.starts_with("-ERR the replies of the transaction or script exceed"), "{}", &said[..100]);
+        let reply = bench.say("EXEC");
+        assert!(
+            reply.starts_with("-ERR the replies of the transaction or script exceed"),
+            "{}",
+            &reply[..100]
+        );
+    }
+
+    /// Returns a node whose key `k` has a value of 60,000 bytes.
+    fn bench_with_long_value() -> Bench {
+        let mut bench = Bench::new(Options::default());
+        let long = "x".repeat(60_000);
+        bench.say(&format!("SET k {long}"));
+        bench
     }
 
     /// The limit counts the popped elements, not the length of the lists.
@@ -487,6 +532,8 @@ mod tests {
         let all = names.join(" ");
         assert!(bench.say(&format!("MGET {all}")).starts_with(r"*1100\r\n$1\r\nv"));
         assert_eq!(bench.say(&format!("EXISTS {all}")), r":1100\r\n");
+
+        // A transaction with this many writes needs a higher feature level.
         assert!(expire_all(&mut bench).starts_with("-ERR more than 1024 writes"));
         let audit = Audit {
             wall_ms: 0,
@@ -497,6 +544,7 @@ mod tests {
         };
         bench.model.apply(Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: Box::new(audit) });
         assert_eq!(expire_all(&mut bench), format!(r"*1100\r\n{}", r":1\r\n".repeat(1100)));
+
         assert_eq!(bench.say(&format!("DEL {all}")), r":1100\r\n");
         assert_eq!(bench.say("DBSIZE"), r":0\r\n");
     }

@@ -27,18 +27,18 @@ struct WorkerPool {
     aside: Aside,
     clock: Clock,
     limits: Limits,
-    places: Semaphore,
+    permits: Semaphore,
     /// Idle engines, at most one for each script that can run at the same time.
     engines: Arc<Mutex<Vec<Engine>>>,
 }
 
 impl WorkerPools {
     pub(crate) fn new(aside: &Aside, clock: &Clock) -> Self {
-        let lane = |limits, places| WorkerPool {
+        let lane = |limits, permits| WorkerPool {
             aside: aside.clone(),
             clock: clock.clone(),
             limits,
-            places: Semaphore::new(places),
+            permits: Semaphore::new(permits),
             engines: Arc::default(),
         };
         Self {
@@ -59,6 +59,7 @@ impl WorkerPools {
             Err(Interruption::Error(error)) => return Err(error),
             Ok(done) => return Ok(done),
         }
+
         self.slow.run(work).await.map_err(|stop| match stop {
             Interruption::Time => Error::TookTooLong,
             Interruption::Error(error) => error,
@@ -73,19 +74,24 @@ impl WorkerPool {
         work: impl Fn(&mut Engine, &dyn Fn() -> bool) -> Result<T, Interruption> + Send + 'static,
     ) -> Result<T, Interruption> {
         let stopping = || Interruption::Error(Error::Overloaded("the node is stopping"));
-        let _place = self.places.acquire().await.map_err(|_| stopping())?;
+        let _permit = self.permits.acquire().await.map_err(|_| stopping())?;
+
         let (done, result) = oneshot::channel();
         let engines = self.engines.clone();
         let engine = engines.lock().pop();
         let mut engine = engine.unwrap_or_else(|| Engine::new(self.clock.clone(), self.limits));
-        let (clock, time) = (self.clock.clone(), self.limits.time);
+
+        let clock = self.clock.clone();
+        let time = self.limits.time;
         (self.aside)(Box::new(move || {
-            let end = clock() + time;
-            let worked = work(&mut engine, &|| clock() <= end);
+            // The clock can be the thread's CPU time, so it must be read on the worker thread.
+            let deadline = clock() + time;
+            let output = work(&mut engine, &|| clock() <= deadline);
+
             // The caller may need the only reference to what `work` holds.
             drop(work);
             engines.lock().push(engine);
-            let _ = done.send(worked);
+            let _ = done.send(output);
         }));
         result.await.unwrap_or_else(|_| Err(stopping()))
     }

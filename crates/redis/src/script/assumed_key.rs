@@ -20,6 +20,7 @@ pub(super) enum Case {
     /// `None` is any value other than the one that the script compares with.
     Holding {
         value: Option<Bytes>,
+        /// The key has an expiry.
         ending: bool,
     },
     /// The real key.
@@ -38,8 +39,10 @@ pub(super) struct SimulatedKey {
     pub(super) compared: Option<Bytes>,
     /// The script has read the value of an existing key, which Redis refuses if it is no string.
     pub(super) asked: bool,
+    /// Current content; `None` if the key is absent.
     held: Option<Held>,
     wrote: bool,
+    /// Content when the script started.
     before: Option<Held>,
 }
 
@@ -109,6 +112,7 @@ impl SimulatedKey {
         Self { key: None, compared: None, asked: false, before: held.clone(), held, wrote: false }
     }
 
+    /// Returns the difference between the key at the start of the script and now.
     pub(super) fn change(&self) -> Change {
         match (&self.before, &self.held) {
             _ if !self.wrote => Change::Same,
@@ -146,6 +150,7 @@ impl SimulatedKey {
         };
         let Some(name) = name.bytes() else { return unsupported("a command's name is not a text") };
         let name = String::from_utf8_lossy(&name).to_ascii_lowercase();
+
         match name.as_str() {
             "get" => {
                 // A value that the script itself has set is a string.
@@ -168,6 +173,7 @@ impl SimulatedKey {
             "setnx" => self.setnx(arguments),
             "setex" => self.setex(arguments, 1000, "setex"),
             "psetex" => self.setex(arguments, 1, "psetex"),
+            // The engine runs every other command that exists, or gives Redis's error for it.
             _ if command::COMMANDS.find(name.as_bytes()).is_some()
                 || command::is_kept_from_scripts(name.as_bytes()) =>
             {
@@ -199,14 +205,17 @@ impl SimulatedKey {
     }
 
     fn expire(&mut self, arguments: &[Value], unit_ms: i64, command: &'static str) -> Result<Value, Stop> {
-        let [key, length] = arguments else { return Err(wrong_count()) };
+        let [key, duration] = arguments else { return Err(wrong_count()) };
         self.name(key)?;
-        let end = match length {
+        let end = match duration {
+            // `PEXPIRE key (pttl + n)` extends the expiry by n, whatever time is left.
             Value::Remaining(Remaining { seconds: false, plus }) if unit_ms == 1 => {
                 End::LaterByMs(whole(*plus).ok_or_else(not_an_integer)?)
             }
-            length => End::InMs(milliseconds(length, unit_ms, command)?),
+            duration => End::InMs(milliseconds(duration, unit_ms, command)?),
         };
+
+        // As in Redis, the duration is checked even for an absent key, and one of 0 or less deletes the key.
         let Some(held) = &mut self.held else { return Ok(flag(false)) };
         self.wrote = true;
         held.end = end;
@@ -240,9 +249,9 @@ impl SimulatedKey {
     }
 
     fn setex(&mut self, arguments: &[Value], unit_ms: i64, command: &'static str) -> Result<Value, Stop> {
-        let [key, length, value] = arguments else { return Err(wrong_count()) };
+        let [key, duration, value] = arguments else { return Err(wrong_count()) };
         self.name(key)?;
-        let ms = milliseconds(length, unit_ms, command)?;
+        let ms = milliseconds(duration, unit_ms, command)?;
         if ms <= 0 {
             return Err(script_error(&Error::InvalidExpire(command).to_string()));
         }
@@ -250,23 +259,27 @@ impl SimulatedKey {
         Ok(Value::Status(Bytes::from_static(b"OK")))
     }
 
+    /// `SET key value [NX | XX] [EX seconds | PX milliseconds | KEEPTTL]`. A repeated or contradicting option
+    /// is left to the engine.
     fn set(&mut self, arguments: &[Value]) -> Result<Value, Stop> {
         let [key, value, options @ ..] = arguments else { return Err(wrong_count()) };
         self.name(key)?;
+
         let mut options = options.iter();
-        let (mut condition, mut end) = (None, None);
+        let mut must_exist = None;
+        let mut end = None;
         while let Some(option) = options.next() {
             let option = option.bytes().unwrap_or_default().to_ascii_lowercase();
             match option.as_slice() {
-                b"nx" if condition.is_none() => condition = Some(false),
-                b"xx" if condition.is_none() => condition = Some(true),
+                b"nx" if must_exist.is_none() => must_exist = Some(false),
+                b"xx" if must_exist.is_none() => must_exist = Some(true),
                 b"keepttl" if end.is_none() => {
                     end = Some(self.held.as_ref().map_or(End::Never, |held| held.end));
                 }
                 b"ex" | b"px" if end.is_none() => {
                     let unit_ms = if option == b"ex" { 1000 } else { 1 };
-                    let length = options.next().ok_or_else(|| script_error("ERR syntax error"))?;
-                    let ms = milliseconds(length, unit_ms, "set")?;
+                    let duration = options.next().ok_or_else(|| script_error("ERR syntax error"))?;
+                    let ms = milliseconds(duration, unit_ms, "set")?;
                     if ms <= 0 {
                         return Err(script_error(&Error::InvalidExpire("set").to_string()));
                     }
@@ -275,7 +288,9 @@ impl SimulatedKey {
                 _ => return unsupported("it uses an option of 'set' other than NX, XX, EX, PX and KEEPTTL"),
             }
         }
-        if condition.is_some_and(|present| present != self.held.is_some()) {
+
+        // A condition that does not hold gives a null reply, which a script sees as `false`.
+        if must_exist.is_some_and(|present| present != self.held.is_some()) {
             return Ok(Value::Bool(false));
         }
         self.write(value, end.unwrap_or(End::Never))?;
@@ -306,14 +321,15 @@ fn flag(flag: bool) -> Value {
     Value::Number(if flag { 1.0 } else { 0.0 })
 }
 
+/// Returns the result of `PTTL` or `TTL`: -2 for an absent key, and -1 for a key without expiry.
 fn remaining(held: Option<&Held>, in_seconds: bool) -> Result<Value, Stop> {
-    let told = |ms: i64| Value::Number(if in_seconds { seconds(ms) } else { ms } as f64);
+    let in_unit = |ms: i64| Value::Number(if in_seconds { seconds(ms) } else { ms } as f64);
     Ok(match held.map(|held| held.end) {
         None => Value::Number(-2.0),
         Some(End::Never) => Value::Number(-1.0),
         Some(End::Had) => Value::Remaining(Remaining { seconds: in_seconds, plus: 0.0 }),
-        Some(End::Left(ms)) => told(i64::try_from(ms).unwrap_or(i64::MAX)),
-        Some(End::InMs(ms)) => told(ms),
+        Some(End::Left(ms)) => in_unit(i64::try_from(ms).unwrap_or(i64::MAX)),
+        Some(End::InMs(ms)) => in_unit(ms),
         Some(End::LaterByMs(ms)) if !in_seconds => {
             Value::Remaining(Remaining { seconds: false, plus: ms as f64 })
         }
@@ -322,8 +338,8 @@ fn remaining(held: Option<&Held>, in_seconds: bool) -> Result<Value, Stop> {
 }
 
 /// Parses a duration and returns it in milliseconds. Beyond the limit the command is refused.
-fn milliseconds(length: &Value, unit_ms: i64, command: &'static str) -> Result<i64, Stop> {
-    let Some(text) = length.bytes() else {
+fn milliseconds(duration: &Value, unit_ms: i64, command: &'static str) -> Result<i64, Stop> {
+    let Some(text) = duration.bytes() else {
         return unsupported(
             "it computes a duration from the remaining time in another way than by adding to it",
         );
@@ -335,6 +351,7 @@ fn milliseconds(length: &Value, unit_ms: i64, command: &'static str) -> Result<i
 
 /// Returns an integer, or `None` for a fraction and for a number that a double cannot hold exactly.
 fn whole(number: f64) -> Option<i64> {
+    // 9e15 is just below 2^53.
     (number.fract() == 0.0 && number.abs() < 9e15).then_some(number as i64)
 }
 

@@ -57,23 +57,25 @@ fn evaluator_matches_engine_on_short_scripts() {
     let seed =
         std::env::var(SEED).map_or(0, |seed| seed.parse::<u64>().expect("the seed is a number") as u32);
     println!("{SEED}={seed}");
-    let (mut here, mut engine) = (Bench::new(Options::default()), Bench::new(Options::default()));
+    let (mut evaluator, mut engine) = (Bench::new(Options::default()), Bench::new(Options::default()));
     let mut differences = Vec::new();
     for number in 0..SCRIPTS {
         let seed = seed.wrapping_add(number);
-        let mut chance = Random::new(seed);
-        let source = short_script(&mut |end| chance.below(end));
-        let arguments = [(); 2].map(|()| ARGUMENTS[chance.below(ARGUMENTS.len())]);
-        let before = BEFORE[chance.below(BEFORE.len())];
-        for bench in [&mut here, &mut engine] {
+        let mut random = Random::new(seed);
+        let source = short_script(&mut |end| random.below(end));
+        let arguments = [(); 2].map(|()| ARGUMENTS[random.below(ARGUMENTS.len())]);
+        let before = BEFORE[random.below(BEFORE.len())];
+
+        for bench in [&mut evaluator, &mut engine] {
             bench.say("DEL k");
             bench.say(before);
         }
+
         let replies = [
-            here.eval(&source, &["k"], &arguments),
+            evaluator.eval(&source, &["k"], &arguments),
             run(&mut engine, &source, &arguments.map(|argument| Bytes::from_static(argument.as_bytes()))),
         ];
-        let keys = [&mut here, &mut engine]
+        let keys = [&mut evaluator, &mut engine]
             .map(|bench| ["GET k", "PTTL k", "TYPE k"].map(|line| bench.say(line)).concat());
         if replies[0] != replies[1] || keys[0] != keys[1] {
             differences.push(format!(
@@ -82,6 +84,7 @@ fn evaluator_matches_engine_on_short_scripts() {
             ));
         }
     }
+
     let shown = differences.len().min(SHOWN_MAX);
     assert!(
         differences.is_empty(),
@@ -89,6 +92,8 @@ fn evaluator_matches_engine_on_short_scripts() {
         differences.len(),
         differences[..shown].join("\n")
     );
-    let recognised = here.node.metrics.scripts_recognised.get();
+
+    // The comparison proves nothing if the engine ran nearly every script on both sides.
+    let recognised = evaluator.node.metrics.scripts_recognised.get();
     assert!(recognised > u64::from(SCRIPTS) / 4, "only {recognised} of {SCRIPTS} needed no engine");
 }

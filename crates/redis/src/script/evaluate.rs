@@ -12,10 +12,10 @@ use super::value::{Remaining, Value};
 use super::{Inputs, lexer};
 use crate::limits::SCRIPT_STEPS_MAX;
 
-/// Runs the script, which changes `assumed_key`, and returns its result.
+/// Runs the script, which changes `simulated_key`, and returns its result.
 pub(super) fn run(body: &Block, inputs: &Inputs, simulated_key: &mut SimulatedKey) -> Result<Value, Stop> {
-    let mut evaluation = Evaluator { inputs, simulated_key, locals: Vec::new(), steps: 0 };
-    match evaluation.block(body)? {
+    let mut evaluator = Evaluator { inputs, simulated_key, locals: Vec::new(), steps: 0 };
+    match evaluator.block(body)? {
         Flow::Return(value) => Ok(value),
         Flow::Next | Flow::Break => Ok(Value::Nil),
     }
@@ -29,6 +29,7 @@ struct Evaluator<'a> {
     steps: usize,
 }
 
+/// How execution continues after a statement.
 enum Flow {
     Next,
     Break,
@@ -71,6 +72,7 @@ impl<'a> Evaluator<'a> {
             Statement::Do(body) => return self.block(body),
             Statement::Break => return Ok(Flow::Break),
             Statement::Return(values) => {
+                // All values are evaluated, but Redis returns only the first.
                 return Ok(Flow::Return(self.values(values, 1)?.swap_remove(0)));
             }
             Statement::If(arms, otherwise) => {
@@ -83,38 +85,58 @@ impl<'a> Evaluator<'a> {
             }
             Statement::ForEach { names, list, body } => return self.for_each(names, list, body),
             Statement::ForNumber { name, from, to, step, body } => {
-                let from = self.number(from)?;
-                let to = self.number(to)?;
-                let step = step.as_ref().map_or(Ok(1.0), |step| self.number(step))?;
-                if step == 0.0 {
-                    return unsupported("it has a loop that never ends or never begins");
-                }
-                let ahead = |number: f64| if step > 0.0 { number <= to } else { number >= to };
-                let mut number = from;
-                while ahead(number) {
-                    self.step()?;
-                    if let Some(flow) = self.turn(vec![(name.as_str(), Value::Number(number))], body)? {
-                        return Ok(flow);
-                    }
-                    number += step;
-                }
+                return self.for_number(name, from, to, step.as_ref(), body);
             }
         }
         Ok(Flow::Next)
     }
 
+    /// Runs `for name = from, to, step do body end`. As in Lua, the three numbers are evaluated only once.
+    fn for_number(
+        &mut self,
+        name: &'a str,
+        from: &'a Expression,
+        to: &'a Expression,
+        step: Option<&'a Expression>,
+        body: &'a Block,
+    ) -> Result<Flow, Stop> {
+        let from = self.number(from)?;
+        let to = self.number(to)?;
+        let step = match step {
+            Some(step) => self.number(step)?,
+            None => 1.0,
+        };
+        if step == 0.0 {
+            return unsupported("it has a loop that never ends or never begins");
+        }
+
+        let is_in_range = |number: f64| if step > 0.0 { number <= to } else { number >= to };
+        let mut number = from;
+        while is_in_range(number) {
+            self.step()?;
+            if let Some(flow) = self.iterate(vec![(name, Value::Number(number))], body)? {
+                return Ok(flow);
+            }
+            number += step;
+        }
+        Ok(Flow::Next)
+    }
+
+    /// Runs `for index, item in ipairs(list) do body end`.
     fn for_each(&mut self, names: &'a [String], list: &'a Expression, body: &'a Block) -> Result<Flow, Stop> {
         let Value::List(items) = self.value(list)? else {
             return unsupported("it iterates over something other than a list");
         };
+
         // `ipairs` stops at a nil, but `pairs` goes on.
         if items.contains(&Value::Nil) {
             return unsupported("it iterates over a list with a nil in it");
         }
+
         for (index, item) in items.into_iter().enumerate() {
             self.step()?;
             let values = [Value::Number((index + 1) as f64), item];
-            if let Some(flow) = self.turn(names.iter().map(String::as_str).zip(values).collect(), body)? {
+            if let Some(flow) = self.iterate(names.iter().map(String::as_str).zip(values).collect(), body)? {
                 return Ok(flow);
             }
         }
@@ -122,7 +144,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Runs the body of a loop once. Returns `Some` if that ends the loop.
-    fn turn(&mut self, locals: Vec<(&'a str, Value)>, body: &'a Block) -> Result<Option<Flow>, Stop> {
+    fn iterate(&mut self, locals: Vec<(&'a str, Value)>, body: &'a Block) -> Result<Option<Flow>, Stop> {
         let outer = self.locals.len();
         self.locals.extend(locals);
         let flow = self.block(body)?;
@@ -136,11 +158,13 @@ impl<'a> Evaluator<'a> {
 
     /// Evaluates expressions, and adds nil up to `count` values.
     fn values(&mut self, expressions: &'a [Expression], count: usize) -> Result<Vec<Value>, Stop> {
-        let mut values = expressions.iter().map(|one| self.value(one)).collect::<Result<Vec<_>, _>>()?;
+        let mut values =
+            expressions.iter().map(|expression| self.value(expression)).collect::<Result<Vec<_>, _>>()?;
         values.resize(count.max(values.len()), Value::Nil);
         Ok(values)
     }
 
+    /// Counts one step against [`SCRIPT_STEPS_MAX`].
     fn step(&mut self) -> Result<(), Stop> {
         self.steps += 1;
         if self.steps > SCRIPT_STEPS_MAX { unsupported("it takes too many steps") } else { Ok(()) }
@@ -157,10 +181,10 @@ impl<'a> Evaluator<'a> {
             Expression::Number(number) => Value::Number(*number),
             Expression::Text(text) => Value::Text(text.clone()),
             Expression::Name(name) => self.name(name)?,
-            Expression::Index(of, index) => {
-                let of = self.value(of)?;
+            Expression::Index(target, index) => {
+                let target = self.value(target)?;
                 let index = self.value(index)?;
-                indexed(&of, &index)?
+                indexed(&target, &index)?
             }
             Expression::Call(function, arguments) => self.call(function, arguments)?,
             Expression::Not(inner) => Value::Bool(!self.value(inner)?.truth()),
@@ -179,6 +203,7 @@ impl<'a> Evaluator<'a> {
         })
     }
 
+    /// Returns the value of a variable: the innermost local one, or `KEYS` or `ARGV`.
     fn name(&mut self, name: &str) -> Result<Value, Stop> {
         if let Some((_, value)) = self.locals.iter().rev().find(|(local, _)| *local == name) {
             return Ok(value.clone());
@@ -193,32 +218,18 @@ impl<'a> Evaluator<'a> {
 
     /// Calls one of the known functions.
     fn call(&mut self, function: &'a Expression, arguments: &'a [Expression]) -> Result<Value, Stop> {
-        let name = match function {
-            Expression::Name(name) => name.as_str(),
-            Expression::Index(of, field) => match (&**of, &**field) {
-                (Expression::Name(module), Expression::Text(field)) if module == "redis" => {
-                    match &field[..] {
-                        b"call" => "redis.call",
-                        b"pcall" => "redis.pcall",
-                        b"error_reply" => "redis.error_reply",
-                        b"status_reply" => "redis.status_reply",
-                        b"replicate_commands" => "redis.replicate_commands",
-                        _ => "",
-                    }
-                }
-                _ => "",
-            },
-            _ => "",
-        };
+        let name = function_name(function);
         if self.locals.iter().any(|(local, _)| *local == name || *local == "redis") {
             return unsupported("it gives a local variable the name of a function");
         }
+
         let values = self.values(arguments, 0)?;
         let first = values.first().cloned().unwrap_or(Value::Nil);
         let of_text = |make: fn(&Bytes) -> Value| match &values[..] {
             [Value::Text(text)] => Ok(make(text)),
             _ => unsupported("it makes a reply of something other than a text"),
         };
+
         match name {
             // `pcall` catches the error for a key that is no string, and none of the simulated states covers that.
             "redis.pcall" if matches!(&first, Value::Text(name) if name.eq_ignore_ascii_case(b"get")) => {
@@ -247,10 +258,12 @@ impl<'a> Evaluator<'a> {
         }
     }
 
+    /// Evaluates a table: a list, `{ok = text}` or `{err = text}`.
     fn table(&mut self, items: &'a [Expression], fields: &'a [(String, Expression)]) -> Result<Value, Stop> {
         if fields.is_empty() {
             return Ok(Value::List(self.values(items, 0)?));
         }
+
         // For any other field, or a value that is no text, Redis's reply differs.
         let ([], [(name, value)]) = (items, fields) else {
             return unsupported("it makes a table with several fields");
@@ -269,12 +282,15 @@ impl<'a> Evaluator<'a> {
         right: &'a Expression,
     ) -> Result<Value, Stop> {
         let left = self.value(left)?;
+
+        // `and` and `or` return one of their operands, and evaluate the right one only if they need it.
         match operator {
             Operator::And if !left.truth() => return Ok(left),
             Operator::Or if left.truth() => return Ok(left),
             Operator::And | Operator::Or => return self.value(right),
             _ => {}
         }
+
         let right = self.value(right)?;
         Ok(match operator {
             Operator::Equal => Value::Bool(self.equal(&left, &right)?),
@@ -288,12 +304,14 @@ impl<'a> Evaluator<'a> {
         })
     }
 
+    /// Evaluates `==`. A comparison with the key's unknown value records the other text as the holder.
     fn equal(&mut self, left: &Value, right: &Value) -> Result<bool, Stop> {
         match (left, right) {
             (Value::Unknown, Value::Unknown) => Ok(true),
             (Value::Unknown, Value::Text(text)) | (Value::Text(text), Value::Unknown) => {
                 self.simulated_key.compare(text)
             }
+            // They certainly differ only if the remaining time is always greater than the number.
             (Value::Remaining(left), Value::Number(right))
             | (Value::Number(right), Value::Remaining(left)) => match left.compare(*right) {
                 (_, Some(false)) => Ok(false),
@@ -313,8 +331,29 @@ impl<'a> Evaluator<'a> {
     }
 }
 
-fn indexed(of: &Value, index: &Value) -> Result<Value, Stop> {
-    match (of, index) {
+/// Returns the name of a called function, such as `redis.call`. It is empty if no supported function can be
+/// meant.
+fn function_name(function: &Expression) -> &str {
+    match function {
+        Expression::Name(name) => name.as_str(),
+        Expression::Index(target, field) => match (&**target, &**field) {
+            (Expression::Name(module), Expression::Text(field)) if module == "redis" => match &field[..] {
+                b"call" => "redis.call",
+                b"pcall" => "redis.pcall",
+                b"error_reply" => "redis.error_reply",
+                b"status_reply" => "redis.status_reply",
+                b"replicate_commands" => "redis.replicate_commands",
+                _ => "",
+            },
+            _ => "",
+        },
+        _ => "",
+    }
+}
+
+/// Returns `target[index]`. As in Lua, lists begin at 1, and a missing element is nil.
+fn indexed(target: &Value, index: &Value) -> Result<Value, Stop> {
+    match (target, index) {
         (Value::List(items), Value::Number(index)) => {
             let place = (*index >= 1.0 && index.fract() == 0.0).then(|| *index as usize - 1);
             Ok(place.and_then(|place| items.get(place)).cloned().unwrap_or(Value::Nil))
@@ -322,7 +361,7 @@ fn indexed(of: &Value, index: &Value) -> Result<Value, Stop> {
         (Value::Status(text), Value::Text(field)) if field == "ok" => Ok(Value::Text(text.clone())),
         (Value::Error(text), Value::Text(field)) if field == "err" => Ok(Value::Text(text.clone())),
         (_, Value::Unknown | Value::Remaining(_)) => unsupported("it uses the value or its time as an index"),
-        (of, _) if of.is_table() => Ok(Value::Nil),
+        (target, _) if target.is_table() => Ok(Value::Nil),
         _ => unsupported("it indexes something other than a list"),
     }
 }
@@ -332,11 +371,13 @@ fn less(left: &Value, right: &Value) -> Result<bool, Stop> {
         (Value::Number(left), Value::Number(right)) => Ok(left < right),
         (Value::Text(left), Value::Text(right)) => Ok(left < right),
         (Value::Remaining(left), Value::Number(right)) => {
-            left.compare(*right).0.map_or_else(time_depends, Ok)
+            let (is_less, _) = left.compare(*right);
+            is_less.map_or_else(time_depends, Ok)
         }
         // `left < right` is the opposite of `right <= left`.
         (Value::Number(left), Value::Remaining(right)) => {
-            right.compare(*left).1.map_or_else(time_depends, |at_most| Ok(!at_most))
+            let (_, is_at_most) = right.compare(*left);
+            is_at_most.map_or_else(time_depends, |is_at_most| Ok(!is_at_most))
         }
         _ => incomparable(left, right),
     }
@@ -347,10 +388,13 @@ fn less_or_equal(left: &Value, right: &Value) -> Result<bool, Stop> {
         (Value::Number(left), Value::Number(right)) => Ok(left <= right),
         (Value::Text(left), Value::Text(right)) => Ok(left <= right),
         (Value::Remaining(left), Value::Number(right)) => {
-            left.compare(*right).1.map_or_else(time_depends, Ok)
+            let (_, is_at_most) = left.compare(*right);
+            is_at_most.map_or_else(time_depends, Ok)
         }
+        // `left <= right` is the opposite of `right < left`.
         (Value::Number(left), Value::Remaining(right)) => {
-            right.compare(*left).0.map_or_else(time_depends, |below| Ok(!below))
+            let (is_less, _) = right.compare(*left);
+            is_less.map_or_else(time_depends, |is_less| Ok(!is_less))
         }
         _ => incomparable(left, right),
     }
@@ -369,6 +413,7 @@ fn time_depends<T>() -> Result<T, Stop> {
 }
 
 fn arithmetic(operator: Operator, left: &Value, right: &Value) -> Result<Value, Stop> {
+    // The unknown remaining time stays symbolic, so that `pttl + n` can become an extension of the expiry.
     match (operator, left, right) {
         (Operator::Add, Value::Remaining(time), other) | (Operator::Add, other, Value::Remaining(time)) => {
             return shifted(*time, other.number());
@@ -378,6 +423,7 @@ fn arithmetic(operator: Operator, left: &Value, right: &Value) -> Result<Value, 
         }
         _ => {}
     }
+
     let (Some(left), Some(right)) = (left.number(), right.number()) else {
         return unsupported("it calculates with something other than a number");
     };
@@ -386,11 +432,13 @@ fn arithmetic(operator: Operator, left: &Value, right: &Value) -> Result<Value, 
         Operator::Subtract => left - right,
         Operator::Multiply => left * right,
         Operator::Divide => left / right,
+        // Lua's definition: unlike with Rust's `%`, the result has the sign of the divisor.
         Operator::Modulo => left - (left / right).floor() * right,
         _ => return unsupported("an operator that is not known"),
     }))
 }
 
+/// Adds a number to the unknown remaining time.
 fn shifted(time: Remaining, by: Option<f64>) -> Result<Value, Stop> {
     match by {
         Some(by) => Ok(Value::Remaining(Remaining { plus: time.plus + by, ..time })),

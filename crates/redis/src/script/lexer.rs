@@ -94,6 +94,7 @@ impl<'a> Lexer<'a> {
         number(text).map(Token::Number).ok_or_else(|| self.error("a malformed number"))
     }
 
+    /// Reads a string, from its opening `quote` on.
     fn quoted(&mut self, quote: u8) -> Result<Token, Unsupported> {
         self.rest = &self.rest[1..];
         let mut text = Vec::new();
@@ -116,7 +117,9 @@ impl<'a> Lexer<'a> {
         }
     }
 
+    /// Reads an escape sequence after its backslash, and returns the byte that it stands for.
     fn escape(&mut self) -> Result<u8, Unsupported> {
+        // `\ddd` is a byte in up to three decimal digits.
         if self.rest.first().is_some_and(u8::is_ascii_digit) {
             let length = self.rest.iter().take(3).take_while(|byte| byte.is_ascii_digit()).count();
             let (digits, after) = self.rest.split_at(length);
@@ -124,6 +127,7 @@ impl<'a> Lexer<'a> {
             let code = std::str::from_utf8(digits).ok().and_then(|digits| digits.parse().ok());
             return code.ok_or_else(|| self.error("an escape sequence that is too large"));
         }
+
         let Some((&byte, after)) = self.rest.split_first() else {
             return Err(self.error("an unfinished string"));
         };
@@ -158,19 +162,24 @@ impl<'a> Lexer<'a> {
         (inner.get(level) == Some(&b'[')).then_some(level)
     }
 
+    /// Reads a long string or comment, such as `[==[text]==]`, and returns its text. The closing bracket must
+    /// have as many `=` as the opening one.
     fn long(&mut self) -> Result<&'a [u8], Unsupported> {
         let level = self.long_level().unwrap_or(0);
         let text = &self.rest[level + 2..];
         let close: Vec<u8> = [&b"]"[..], &vec![b'='; level], &b"]"[..]].concat();
         let end = text.windows(close.len()).position(|window| window == close);
         let end = end.ok_or_else(|| self.error("an unfinished long string or comment"))?;
+
         let (inside, after) = text.split_at(end);
         self.line += inside.iter().filter(|byte| **byte == b'\n').count();
         self.rest = &after[close.len()..];
+
         // A line end directly after the opening bracket is not part of the text.
         Ok(inside.strip_prefix(b"\r\n").or_else(|| inside.strip_prefix(b"\n")).unwrap_or(inside))
     }
 
+    /// Consumes and returns the leading bytes that match, and counts their line ends.
     fn take_while(&mut self, wanted: impl Fn(u8) -> bool) -> &'a [u8] {
         let length = self.rest.iter().take_while(|byte| wanted(**byte)).count();
         let (taken, rest) = self.rest.split_at(length);
@@ -191,9 +200,12 @@ pub(super) fn number(text: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(text).ok()?.trim_matches(is_space);
     if let Some(digits) = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
         // Rust would also accept a sign here.
-        let digits = Some(digits).filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
+        if !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return None;
+        }
         return u32::from_str_radix(digits, 16).ok().map(f64::from);
     }
+
     // Rust would also accept "inf" and "nan".
     let plain = text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'.' | b'e' | b'E' | b'+' | b'-'));
     if plain { text.parse().ok() } else { None }

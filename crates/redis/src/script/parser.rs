@@ -80,7 +80,9 @@ pub(super) fn parse(source: &[u8]) -> Result<Block, Unsupported> {
 }
 
 struct Parser {
+    /// Tokens with their line numbers.
     tokens: Vec<(Token, usize)>,
+    /// Index of the next token.
     place: usize,
     depth: usize,
 }
@@ -106,10 +108,12 @@ fn operator(token: &Token) -> Option<(Operator, u8, u8)> {
     })
 }
 
+/// Binding power of `not`, `-` and `#`: above that of every supported binary operator.
 const UNARY_POWER: u8 = 13;
 
 // Statements.
 impl Parser {
+    /// Parses statements up to the keyword that ends the block, and leaves that keyword to the caller.
     fn block(&mut self) -> Result<Block, Unsupported> {
         self.deeper()?;
         let mut block = Vec::new();
@@ -117,6 +121,7 @@ impl Parser {
             while self.symbol(";") {}
             match self.peek() {
                 None | Some(Token::Word("end" | "else" | "elseif" | "until")) => break,
+                // In Lua, `return` must be the last statement of its block.
                 Some(Token::Word("return")) => {
                     block.push(self.return_()?);
                     break;
@@ -146,6 +151,8 @@ impl Parser {
         if self.word("break") {
             return Ok(Statement::Break);
         }
+
+        // Any other statement is a call or an assignment.
         let first = self.expression(UNARY_POWER)?;
         match first {
             Expression::Call(..) => Ok(Statement::Call(first)),
@@ -190,6 +197,7 @@ impl Parser {
         Ok(Statement::If(arms, otherwise))
     }
 
+    /// Parses a loop after its `for`: `name = from, to [, step]`, or `names in ipairs(list)`.
     fn for_(&mut self) -> Result<Statement, Unsupported> {
         let first = self.name()?;
         if self.symbol("=") {
@@ -200,6 +208,7 @@ impl Parser {
             let body = self.body()?;
             return Ok(Statement::ForNumber { name: first, from, to, step, body });
         }
+
         let mut names = vec![first];
         while self.symbol(",") {
             names.push(self.name()?);
@@ -225,6 +234,7 @@ impl Parser {
     }
 
     fn return_(&mut self) -> Result<Statement, Unsupported> {
+        // The caller has only peeked at `return`.
         self.place += 1;
         let ends = matches!(
             self.peek(),
@@ -246,11 +256,13 @@ impl Parser {
         Ok(expressions)
     }
 
-    fn expression(&mut self, least: u8) -> Result<Expression, Unsupported> {
+    /// Parses an expression by precedence climbing. It ends before the first operator that binds less tightly
+    /// than `min_power`.
+    fn expression(&mut self, min_power: u8) -> Result<Expression, Unsupported> {
         self.deeper()?;
         let mut left = self.unary()?;
         while let Some((operator, to_left, to_right)) = self.peek().and_then(operator)
-            && to_left >= least
+            && to_left >= min_power
         {
             self.place += 1;
             let right = self.expression(to_right)?;
@@ -270,6 +282,11 @@ impl Parser {
         if self.symbol("#") {
             return Ok(Expression::Length(Box::new(self.expression(UNARY_POWER)?)));
         }
+        self.suffixed()
+    }
+
+    /// Parses a primary expression with any number of `.field`, `[index]` and `(arguments)` after it.
+    fn suffixed(&mut self) -> Result<Expression, Unsupported> {
         let mut expression = self.primary()?;
         loop {
             expression = if self.symbol(".") {
@@ -319,9 +336,12 @@ impl Parser {
         Ok(expression)
     }
 
+    /// Parses a table after its `{`.
     fn table(&mut self) -> Result<Expression, Unsupported> {
-        let (mut items, mut fields) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        let mut fields = Vec::new();
         while !self.symbol("}") {
+            // Only the second token distinguishes the field `name = value` from the item `name`.
             let named = match (self.peek(), self.tokens.get(self.place + 1)) {
                 (Some(Token::Name(name)), Some((Token::Symbol("="), _))) => Some(name.clone()),
                 _ => None,
@@ -333,6 +353,7 @@ impl Parser {
                 }
                 None => items.push(self.expression(0)?),
             }
+
             if !self.symbol(",") && !self.symbol(";") {
                 self.expect("}")?;
                 break;
@@ -348,12 +369,14 @@ impl Parser {
         self.tokens.get(self.place).map(|(token, _)| token)
     }
 
+    /// Consumes the next token if it is this keyword.
     fn word(&mut self, word: &str) -> bool {
         let found = matches!(self.peek(), Some(Token::Word(next)) if *next == word);
         self.place += usize::from(found);
         found
     }
 
+    /// Consumes the next token if it is this symbol.
     fn symbol(&mut self, symbol: &str) -> bool {
         let found = matches!(self.peek(), Some(Token::Symbol(next)) if *next == symbol);
         self.place += usize::from(found);
@@ -375,6 +398,7 @@ impl Parser {
         Ok(name)
     }
 
+    /// Enters one level of nesting, which the caller must leave again. The limit bounds the recursion.
     fn deeper(&mut self) -> Result<(), Unsupported> {
         self.depth += 1;
         if self.depth > SCRIPT_DEPTH_MAX { Err(self.error("it is nested too deeply")) } else { Ok(()) }
@@ -389,6 +413,7 @@ impl Parser {
         }
     }
 
+    /// Returns an error with the line of the next token, or of the last one at the end of the script.
     fn error(&self, what: &str) -> Unsupported {
         let place = self.place.min(self.tokens.len().saturating_sub(1));
         let line = self.tokens.get(place).map_or(1, |(_, line)| *line);

@@ -149,8 +149,8 @@ fn extension_adds_to_remaining_time() {
     }
     assert_eq!(bench.say("PTTL ours_forever"), integer(-1));
     assert_eq!(bench.say("PTTL theirs"), integer(600));
-    let said = bench.eval(EXTEND_BY, &["ours"], &["me", "1000.5", "0"]);
-    assert!(said.starts_with("-ERR value is not an integer or out of range script: "), "{said}");
+    let reply = bench.eval(EXTEND_BY, &["ours"], &["me", "1000.5", "0"]);
+    assert!(reply.starts_with("-ERR value is not an integer or out of range script: "), "{reply}");
 }
 
 #[test]
@@ -388,9 +388,9 @@ proptest! {
         for key in ["ours", "ours_forever", "theirs", "theirs_forever", "free"] {
             let mut bench = bench();
             let walked = walk(&script, key);
-            let said = bench.eval(&script, &[key], &["me", "9000"]);
+            let reply = bench.eval(&script, &[key], &["me", "9000"]);
             let Ok((reply, after)) = walked else { continue };
-            prop_assert_eq!(&said, &reply, "{} on {}", script, key);
+            prop_assert_eq!(&reply, &reply, "{} on {}", script, key);
             let found = (bench.say(&format!("GET {key}")), bench.say(&format!("PTTL {key}")));
             prop_assert_eq!(&found, &after, "{} on {}", script, key);
         }
@@ -412,7 +412,7 @@ fn walk(script: &str, key: &str) -> Result<(String, (String, String)), super::as
     let read = meaning(script).unwrap();
     let mut simulated_key = SimulatedKey::new(case);
     let reply = super::evaluate::run(&read.body, &inputs, &mut simulated_key)?.reply().unwrap();
-    let said = |reply: &crate::Reply| {
+    let reply = |reply: &crate::Reply| {
         let mut out = bytes::BytesMut::new();
         crate::codec::encode::encode(reply, crate::Protocol::Resp2, &mut out);
         out.escape_ascii().to_string()
@@ -421,5 +421,5 @@ fn walk(script: &str, key: &str) -> Result<(String, (String, String)), super::as
         .call(&[super::value::Value::text("get"), super::value::Value::Text(inputs.keys[0].clone())])?;
     let pttl = simulated_key
         .call(&[super::value::Value::text("pttl"), super::value::Value::Text(inputs.keys[0].clone())])?;
-    Ok((said(&reply), (said(&get.reply().unwrap()), said(&pttl.reply().unwrap()))))
+    Ok((reply(&reply), (reply(&get.reply().unwrap()), reply(&pttl.reply().unwrap()))))
 }

@@ -73,15 +73,16 @@ impl Value {
 
     /// Returns the text that a command gets as its argument.
     pub(super) fn bytes(&self) -> Option<Bytes> {
-        self.in_words(lua::number_text)
+        self.to_text(lua::number_text)
     }
 
     /// Returns the text of `tostring` and `..`, which has fewer digits.
     pub(super) fn printed(&self) -> Option<Bytes> {
-        self.in_words(lua::printed_number)
+        self.to_text(lua::printed_number)
     }
 
-    fn in_words(&self, number_text: fn(f64) -> String) -> Option<Bytes> {
+    /// Returns a text as it is, and a number formatted by `number_text`.
+    fn to_text(&self, number_text: fn(f64) -> String) -> Option<Bytes> {
         match self {
             Self::Text(text) => Some(text.clone()),
             Self::Number(number) => Some(number_text(*number).into_bytes().into()),
@@ -97,6 +98,7 @@ impl Value {
             Self::Number(number) => Reply::Integer(lua::to_integer(*number)),
             Self::Text(text) => Reply::bulk(text),
             Self::List(items) => {
+                // Redis ends an array at its first nil.
                 let items = items.iter().take_while(|item| **item != Self::Nil);
                 Reply::Array(items.map(Self::reply).collect::<Option<_>>()?)
             }
