@@ -47,7 +47,7 @@ fn users(call: &mut Call<'_>) -> Result<Plan, Error> {
 fn list(call: &mut Call<'_>) -> Result<Plan, Error> {
     let access = call.node.options.gate.access();
     let line = |(name, user): (_, &User)| {
-        let Described { keys, channels, commands, .. } = Described::of(user);
+        let Described { keys, channels, commands, .. } = Described::from_user(user);
         Reply::text(format!("user {name} on {keys} {channels} {commands}"))
     };
     Ok(Plan::Local(Reply::Array(access.users.iter().map(line).collect())))
@@ -59,10 +59,10 @@ fn getuser(call: &mut Call<'_>) -> Result<Plan, Error> {
     let Some(user) = name.parse().ok().and_then(|name| access.users.get(&name)) else {
         return Ok(Plan::Local(Reply::Null));
     };
-    let Described { keys, channels, commands, accounts } = Described::of(user);
+    let Described { keys, channels, commands, accounts } = Described::from_user(user);
     Ok(Plan::Local(Reply::Map(vec![
         (Reply::text("flags"), Reply::Set(vec![Reply::text("on")])),
-        // Hashes of passwords are shown to nobody.
+        // Password hashes are never shown.
         (Reply::text("passwords"), Reply::Array(vec![])),
         (Reply::text("commands"), Reply::text(commands)),
         (Reply::text("keys"), Reply::text(keys)),
@@ -82,16 +82,19 @@ struct Described {
 }
 
 impl Described {
-    fn of(user: &User) -> Self {
+    fn from_user(user: &User) -> Self {
         let Rights { role, leases, accounts } = &user.rights;
-        let patterns = |sign: char| match user.rights.covers_all_leases() {
-            true => format!("{sign}*"),
-            false => leases
-                .iter()
-                .map(|prefix| format!("{sign}{}*", prefix.as_str()))
-                .collect::<Vec<_>>()
-                .join(" "),
+
+        // Redis marks a pattern of keys with `~`, and one of channels with `&`.
+        let patterns = |sign: char| {
+            if user.rights.covers_all_leases() {
+                return format!("{sign}*");
+            }
+            let patterns: Vec<_> =
+                leases.iter().map(|prefix| format!("{sign}{}*", prefix.as_str())).collect();
+            patterns.join(" ")
         };
+
         Self {
             keys: patterns('~'),
             channels: patterns('&'),

@@ -37,6 +37,7 @@ pub(crate) static SUBCOMMANDS: &[Subcommand] = &[
 
 /// `CLIENT UNBLOCK id [TIMEOUT|ERROR]`. Returns 1 if that client was in a blocking pop.
 fn unblock(call: &mut Call<'_>) -> Result<Plan, Error> {
+    // As in Redis, an invalid reason is reported before an invalid id.
     let id = call.arguments.take()?;
     let ending = if call.arguments.word("error") {
         Ending::Error
@@ -45,6 +46,7 @@ fn unblock(call: &mut Call<'_>) -> Result<Plan, Error> {
     } else {
         return Err(Error::UnblockReason);
     };
+
     let id = decode::integer(&id).ok_or(Error::NotAnInteger)?;
     let client = u64::try_from(id).ok().and_then(|id| call.node.clients.get(id));
     Ok(Plan::Local(Reply::flag(client.is_some_and(|client| client.blocked.end(ending)))))
@@ -92,9 +94,9 @@ fn info(call: &mut Call<'_>) -> Result<Plan, Error> {
 fn list(call: &mut Call<'_>) -> Result<Plan, Error> {
     let arguments = &mut call.arguments;
     let mut ids = None;
-    let mut of_type: fn(&Client) -> bool = |_| true;
+    let mut has_type: fn(&Client) -> bool = |_| true;
     if arguments.word("type") {
-        of_type = client_type(arguments)?;
+        has_type = client_type(arguments)?;
         arguments.finish()?;
     } else if arguments.word("id") {
         let mut wanted = Vec::new();
@@ -104,16 +106,15 @@ fn list(call: &mut Call<'_>) -> Result<Plan, Error> {
         ids = Some(wanted);
     }
     arguments.finish()?;
+
     let now_ms = call.node.now_ms();
-    let wanted = |client: &Client| of_type(client) && ids.as_ref().is_none_or(|ids| ids.contains(&client.id));
-    let lines: String = call
-        .node
-        .clients
-        .all()
-        .iter()
-        .filter(|client| wanted(client))
-        .map(|client| client.line(now_ms) + "\n")
-        .collect();
+    let mut lines = String::new();
+    for client in call.node.clients.all() {
+        if has_type(&client) && ids.as_ref().is_none_or(|ids| ids.contains(&client.id)) {
+            lines.push_str(&client.line(now_ms));
+            lines.push('\n');
+        }
+    }
     Ok(Plan::Local(Reply::Verbatim(lines)))
 }
 
@@ -131,54 +132,77 @@ fn client_type(arguments: &mut Arguments) -> Result<fn(&Client) -> bool, Error> 
 /// `CLIENT KILL address` or `CLIENT KILL [ID id] [TYPE type] [ADDR address] [LADDR address] [SKIPME yes|no]`. A
 /// killed client still gets the replies to the requests that it has sent.
 fn kill(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let arguments = &mut call.arguments;
-    let old_form = arguments.len() == 1;
-    let (mut id, mut address, mut local, mut skip_me) = (None, None, None, true);
-    let mut of_type: fn(&Client) -> bool = |_| true;
-    if old_form {
-        address = Some(arguments.text()?);
-        skip_me = false;
-    }
-    while !arguments.is_empty() {
-        if arguments.word("id") {
-            id = Some(client_id(&arguments.take()?)?);
-        } else if arguments.word("type") {
-            of_type = client_type(arguments)?;
-        } else if arguments.word("addr") {
-            address = Some(arguments.text()?);
-        } else if arguments.word("laddr") {
-            local = Some(arguments.text()?);
-        } else if arguments.word("skipme") {
-            skip_me = arguments.word("yes");
-            if !skip_me && !arguments.word("no") {
-                return Err(Error::Syntax);
-            }
-        } else {
-            return Err(Error::Syntax);
-        }
-    }
-    let own = call.session.client.id;
+    let is_old_form = call.arguments.len() == 1;
+    let filter = KillFilter::parse(&mut call.arguments, is_old_form)?;
+
+    let own_id = call.session.client.id;
     let mut killed = 0;
     for client in call.node.clients.all() {
-        let wanted = id.is_none_or(|id| id == client.id)
-            && of_type(&client)
-            && address.as_ref().is_none_or(|address| *address == client.address.to_string())
-            && local.as_ref().is_none_or(|local| *local == client.local.to_string())
-            && !(skip_me && client.id == own);
-        if !wanted {
+        if !filter.matches(&client, own_id) {
             continue;
         }
         killed += 1;
-        if client.id == own {
+        if client.id == own_id {
+            // The caller's connection closes right after this reply.
             call.session.closing = true;
         } else {
             client.killed.notify_one();
         }
     }
-    match (old_form, killed) {
+
+    match (is_old_form, killed) {
         (true, 0) => Err(Error::NoSuchClient),
         (true, _) => Ok(Plan::ok()),
         (false, killed) => Ok(Plan::Local(Reply::Integer(killed))),
+    }
+}
+
+/// Conditions of `CLIENT KILL`. A client must meet all of them.
+struct KillFilter {
+    id: Option<u64>,
+    has_type: fn(&Client) -> bool,
+    address: Option<String>,
+    local: Option<String>,
+    skip_me: bool,
+}
+
+impl KillFilter {
+    /// Takes all arguments. As in Redis, the old form can kill the caller, and the new one skips it by
+    /// default.
+    fn parse(arguments: &mut Arguments, is_old_form: bool) -> Result<Self, Error> {
+        let mut filter = Self { id: None, has_type: |_| true, address: None, local: None, skip_me: true };
+        if is_old_form {
+            filter.address = Some(arguments.text()?);
+            filter.skip_me = false;
+        }
+
+        while !arguments.is_empty() {
+            if arguments.word("id") {
+                filter.id = Some(client_id(&arguments.take()?)?);
+            } else if arguments.word("type") {
+                filter.has_type = client_type(arguments)?;
+            } else if arguments.word("addr") {
+                filter.address = Some(arguments.text()?);
+            } else if arguments.word("laddr") {
+                filter.local = Some(arguments.text()?);
+            } else if arguments.word("skipme") {
+                filter.skip_me = arguments.word("yes");
+                if !filter.skip_me && !arguments.word("no") {
+                    return Err(Error::Syntax);
+                }
+            } else {
+                return Err(Error::Syntax);
+            }
+        }
+        Ok(filter)
+    }
+
+    fn matches(&self, client: &Client, caller_id: u64) -> bool {
+        self.id.is_none_or(|id| id == client.id)
+            && (self.has_type)(client)
+            && self.address.as_ref().is_none_or(|address| *address == client.address.to_string())
+            && self.local.as_ref().is_none_or(|local| *local == client.local.to_string())
+            && !(self.skip_me && client.id == caller_id)
     }
 }
 
@@ -194,6 +218,7 @@ fn on_or_off(call: &mut Call<'_>) -> Result<Plan, Error> {
     if call.arguments.word("on") || call.arguments.word("off") { Ok(Plan::ok()) } else { Err(Error::Syntax) }
 }
 
+/// `CLIENT REPLY ON|OFF|SKIP`.
 fn reply(call: &mut Call<'_>) -> Result<Plan, Error> {
     let voice = &mut call.session.voice;
     if call.arguments.word("on") {
@@ -201,6 +226,7 @@ fn reply(call: &mut Call<'_>) -> Result<Plan, Error> {
     } else if call.arguments.word("off") {
         *voice = ReplyMode::Off;
     } else if call.arguments.word("skip") {
+        // As in Redis, `SKIP` must not turn replies on again after `OFF`.
         if *voice != ReplyMode::Off {
             *voice = ReplyMode::SkipThis;
         }

@@ -49,6 +49,7 @@ fn parameters(call: &Call<'_>) -> Vec<(&'static str, String)> {
     ]
 }
 
+/// `CONFIG GET pattern …`. As in Redis, the patterns ignore case.
 fn get(call: &mut Call<'_>) -> Result<Plan, Error> {
     let parameters = parameters(call);
     let mut patterns = Vec::new();
@@ -58,6 +59,7 @@ fn get(call: &mut Call<'_>) -> Result<Plan, Error> {
         }
         patterns.push(pattern.to_ascii_lowercase());
     }
+
     let wanted = |name: &str| patterns.iter().any(|pattern| glob::matches(pattern, name.as_bytes()));
     let found = parameters.into_iter().filter(|(name, _)| wanted(name));
     Ok(Plan::Local(Reply::Map(found.map(|(name, value)| (Reply::text(name), Reply::text(value))).collect())))
@@ -68,6 +70,7 @@ fn set(call: &mut Call<'_>) -> Result<Plan, Error> {
     if !call.arguments.len().is_multiple_of(2) {
         return Err(Error::Syntax);
     }
+
     let known: Vec<&str> = parameters(call).into_iter().map(|(name, _)| name).collect();
     let mut notify = None;
     while let Ok(name) = call.arguments.take() {
@@ -80,6 +83,8 @@ fn set(call: &mut Call<'_>) -> Result<Plan, Error> {
             Some(name) => return Err(Error::ImmutableConfig((*name).to_owned())),
         }
     }
+
+    // Nothing is set until every pair was checked.
     if let Some(notify) = notify {
         call.node.hub.lock().set_notify(notify);
     }

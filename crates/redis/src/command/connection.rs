@@ -21,6 +21,7 @@ pub(super) const VERSION: &str = "7.2.4";
 /// `HELLO [version [AUTH user password] [SETNAME name]]`. Sets the version and the name only if all options are valid. A
 /// successful `AUTH` stays in effect even if a later option is invalid.
 pub(crate) fn hello(call: &mut Call<'_>) -> Result<Plan, Error> {
+    // As in Redis, options need a version before them.
     let protocol = match call.arguments.peek() {
         None => None,
         Some(version) => Some(match decode::integer(version) {
@@ -33,10 +34,12 @@ pub(crate) fn hello(call: &mut Call<'_>) -> Result<Plan, Error> {
     if protocol.is_some() {
         call.arguments.take()?;
     }
+
     let mut name = None;
     while !call.arguments.is_empty() {
         if call.arguments.len() >= 3 && call.arguments.word("auth") {
-            let (user, password) = (call.arguments.take()?, call.arguments.take()?);
+            let user = call.arguments.take()?;
+            let password = call.arguments.take()?;
             if let Some(verification) = authenticate(call, Some(&user), &password)? {
                 return Ok(Plan::Login(verification));
             }
@@ -46,9 +49,12 @@ pub(crate) fn hello(call: &mut Call<'_>) -> Result<Plan, Error> {
             return Err(call.repeat_next(Error::HelloOption));
         }
     }
+
+    // This comes after the options, because `AUTH` among them can log the client in.
     if !call.session.is_logged_in(call.node) {
         return Err(Error::HelloAuthenticationRequired);
     }
+
     if let Some(name) = name {
         call.session.client.labels.lock().name = name;
     }
@@ -56,6 +62,7 @@ pub(crate) fn hello(call: &mut Call<'_>) -> Result<Plan, Error> {
     Ok(Plan::Local(greeting(call)))
 }
 
+/// Returns the reply to `HELLO`. As in Redis, that of a Sentinel has no role.
 fn greeting(call: &Call<'_>) -> Reply {
     let id = call.session.client.id;
     let purpose = &call.node.options.purpose;
@@ -92,23 +99,27 @@ fn authenticate(
     password: &[u8],
 ) -> Result<Option<Verification>, Error> {
     let node = call.node;
-    let (gate, own) = (&node.options.gate, &node.options.password);
+    let gate = &node.options.gate;
+    let node_password = &node.options.password;
     let is_default = user.is_none_or(|user| user == DEFAULT_USER.as_bytes());
     let name = user.map_or(DEFAULT_USER.into(), String::from_utf8_lossy);
+
     // A client may read the same file as the node, and keep its byte order mark.
-    let bare = text::file::without_mark(password);
-    let login = match own {
-        // The password in the node's file comes first, so that a node can always be reached with it.
-        Some(expected) if is_default && equal_in_constant_time(expected.as_bytes(), bare) => {
-            let login = DEFAULT_USER.parse().map(|user| Login { user, proof: Proof::NodePassword });
-            call.session.log_in(login.ok());
-            return Ok(None);
-        }
-        _ => gate.password_login(&name),
-    };
-    let address = Some(call.session.client.address.ip());
-    let Some(login) = login else {
-        return match own {
+    let unmarked = text::file::without_mark(password);
+    // The password in the config file comes first, so that a node can always be reached with it.
+    if let Some(expected) = node_password
+        && is_default
+        && equal_in_constant_time(expected.as_bytes(), unmarked)
+    {
+        let login = DEFAULT_USER.parse().map(|user| Login { user, proof: Proof::NodePassword });
+        call.session.log_in(login.ok());
+        return Ok(None);
+    }
+
+    // If neither the cluster nor the node has a password for this user, the replies are those of a Redis
+    // without `requirepass`: `AUTH password` is an error, and `AUTH default password` always succeeds.
+    let Some(login) = gate.password_login(&name) else {
+        return match node_password {
             None if user.is_none() => Err(Error::NoPasswordConfigured),
             None if is_default => {
                 call.session.log_in(None);
@@ -117,6 +128,9 @@ fn authenticate(
             _ => Err(wrong_password(call)),
         };
     };
+
+    // The session has a verdict when the request is planned for the second time.
+    let address = Some(call.session.client.address.ip());
     let verdict = match call.session.verdict.take() {
         Some(verdict) => verdict,
         None => match gate.check_password(&login, password, address) {
@@ -124,11 +138,13 @@ fn authenticate(
             PasswordCheck::Unknown(verification) => return Ok(Some(verification)),
             PasswordCheck::Paused(left_ms) => {
                 node.metrics.authentication_failures.add(1);
+                // Rounded up to seconds, so that a retry after that time is not too early.
                 return Err(Error::LoginPaused((left_ms + 999) / 1000));
             }
             PasswordCheck::Busy => return Err(Error::TooManyLogins),
         },
     };
+
     gate.note_login(&login.user, address, verdict);
     match verdict {
         Verdict::Right => {
@@ -164,9 +180,10 @@ pub(super) fn database(call: &mut Call<'_>) -> Result<u8, Error> {
 pub(crate) fn ping(call: &mut Call<'_>) -> Result<Plan, Error> {
     if call.session.is_listening() && call.arguments.len() <= 1 {
         // An array, so that a client can tell it from a message.
-        let told = call.arguments.take().unwrap_or_default();
-        return Ok(Plan::Local(Reply::Array(vec![Reply::text("pong"), Reply::bulk(&told)])));
+        let message = call.arguments.take().unwrap_or_default();
+        return Ok(Plan::Local(Reply::Array(vec![Reply::text("pong"), Reply::bulk(&message)])));
     }
+
     Ok(Plan::Local(match call.arguments.len() {
         0 => Reply::Simple("PONG".into()),
         1 => Reply::bulk(&call.arguments.take()?),
@@ -190,6 +207,8 @@ pub(super) fn reset(call: &mut Call<'_>) -> Result<Plan, Error> {
     if !has_subscriptions {
         return Ok(Plan::Local(reply));
     }
+
+    // The subscriptions end in the order of the requests, after those that the pipeline has begun before.
     let client = call.session.client.clone();
     Ok(Plan::Subscription {
         begins: false,

@@ -23,7 +23,7 @@ type Text = Arc<[u8]>;
 
 /// Number of elements to draw.
 #[derive(Clone, Copy)]
-enum Many {
+enum Amount {
     /// One element, as a single reply.
     One,
     /// This many different elements.
@@ -35,21 +35,25 @@ enum Many {
 /// `HRANDFIELD key [count [WITHVALUES]]`
 pub(super) fn hrandfield(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.key(call.session.database)?;
-    let (many, count) = many(call)?;
+    let (amount, count) = amount(call)?;
     let with_values = call.arguments.word("withvalues");
     call.arguments.finish()?;
+
+    // Redis refuses a count that would overflow when it is doubled for the values.
     if with_values && count.unsigned_abs() > i64::MAX.unsigned_abs() / 2 {
         return Err(Error::OutOfRange);
     }
+
     let seed = call.node.seed();
     Ok(Plan::read(move |view| {
         let hash = view.hash(&key)?;
         let fields: Vec<(&Text, &Text)> = hash.iter().collect();
-        let drawn = draw(&fields, many, seed, |(field, value)| field.len() + value.len())?;
+        let drawn = draw(&fields, amount, seed, |(field, value)| field.len() + value.len())?;
+
         let field = |(field, _): &(&Text, &Text)| Reply::Bulk(Text::clone(field));
-        let pair = |of: &(&Text, &Text)| (field(of), Reply::Bulk(Text::clone(of.1)));
-        Ok::<_, Error>(match many {
-            Many::One => drawn.first().map_or(Reply::Null, field),
+        let pair = |entry: &(&Text, &Text)| (field(entry), Reply::Bulk(Text::clone(entry.1)));
+        Ok::<_, Error>(match amount {
+            Amount::One => drawn.first().map_or(Reply::Null, field),
             _ if with_values && !drawn.is_empty() => Reply::Pairs(drawn.iter().map(pair).collect()),
             _ => Reply::Array(drawn.iter().map(field).collect()),
         })
@@ -59,15 +63,16 @@ pub(super) fn hrandfield(call: &mut Call<'_>) -> Result<Plan, Error> {
 /// `SRANDMEMBER key [count]`
 pub(super) fn srandmember(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.key(call.session.database)?;
-    one_at_most(call)?;
-    let (many, _) = many(call)?;
+    check_one_argument(call)?;
+    let (amount, _) = amount(call)?;
+
     let seed = call.node.seed();
     Ok(Plan::read(move |view| {
         let set = view.set(&key)?;
-        let drawn = draw(&in_order(&set), many, seed, |member| member.len())?;
+        let drawn = draw(&in_order(&set), amount, seed, |member| member.len())?;
         let mut replies = drawn.into_iter().cloned().map(Reply::Bulk);
-        Ok::<_, Error>(match many {
-            Many::One => replies.next().unwrap_or(Reply::Null),
+        Ok::<_, Error>(match amount {
+            Amount::One => replies.next().unwrap_or(Reply::Null),
             _ => Reply::Array(replies.collect()),
         })
     }))
@@ -76,15 +81,17 @@ pub(super) fn srandmember(call: &mut Call<'_>) -> Result<Plan, Error> {
 /// `SPOP key [count]`
 pub(super) fn spop(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
-    one_at_most(call)?;
-    let many = match call.arguments.take() {
-        Err(_) => Many::One,
+    check_one_argument(call)?;
+    let amount = match call.arguments.take() {
+        Err(_) => Amount::One,
         Ok(count) => {
             let count = decode::integer(&count).and_then(|count| usize::try_from(count).ok());
-            Many::Different(count.ok_or(Error::NotPositive)?)
+            Amount::Different(count.ok_or(Error::NotPositive)?)
         }
     };
-    let (seed, popped) = (call.node.seed(), key.clone());
+
+    let seed = call.node.seed();
+    let written_key = key.clone();
     Ok(Plan::Edit(Edit::new(call.name, key, move |present| {
         let set = match present {
             None => Arc::default(),
@@ -92,56 +99,61 @@ pub(super) fn spop(call: &mut Call<'_>) -> Result<Plan, Error> {
             Some(_) => return Err(Error::WrongKind),
         };
         let members: Vec<Text> =
-            draw(&in_order(&set), many, seed, |member| member.len())?.into_iter().cloned().collect();
+            draw(&in_order(&set), amount, seed, |member| member.len())?.into_iter().cloned().collect();
+
         let mut replies = members.iter().cloned().map(Reply::Bulk);
-        let reply = match many {
-            Many::One => replies.next().unwrap_or(Reply::Null),
+        let reply = match amount {
+            Amount::One => replies.next().unwrap_or(Reply::Null),
             _ => Reply::Set(replies.collect()),
         };
+
+        // The proposal names the drawn members, because every node must remove the same ones.
         let alteration = Alteration::Set(SetChange::Remove { members: members.clone() });
-        let remove = Action::Alter { key: popped.clone(), alteration };
+        let remove = Action::Alter { key: written_key.clone(), alteration };
         Ok(Edited { write: (!members.is_empty()).then_some(remove), reply })
     })))
 }
 
-/// Returns a syntax error for more than one argument. This comes before the check of the count.
-fn one_at_most(call: &Call<'_>) -> Result<(), Error> {
+/// Returns a syntax error for more than one argument. As in Redis, this comes before the check of the count.
+fn check_one_argument(call: &Call<'_>) -> Result<(), Error> {
     if call.arguments.len() > 1 { Err(Error::Syntax) } else { Ok(()) }
 }
 
-/// Takes the optional count. Returns what to draw, and the count itself.
-fn many(call: &mut Call<'_>) -> Result<(Many, i64), Error> {
+/// Takes the optional count. Returns what to draw, and the count itself. A negative count allows repetitions.
+fn amount(call: &mut Call<'_>) -> Result<(Amount, i64), Error> {
     if call.arguments.is_empty() {
-        return Ok((Many::One, 1));
+        return Ok((Amount::One, 1));
     }
     let count = call.arguments.integer()?;
     if count == i64::MIN {
         return Err(Error::CountRange);
     }
     let size = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
-    Ok((if count < 0 { Many::Any(size) } else { Many::Different(size) }, count))
+    Ok((if count < 0 { Amount::Any(size) } else { Amount::Different(size) }, count))
 }
 
 /// Draws elements. `bytes` returns the length of one, for the limit on the reply.
 fn draw<T: Copy>(
     elements: &[T],
-    many: Many,
+    amount: Amount,
     seed: u32,
     bytes: impl Fn(&T) -> usize,
 ) -> Result<Vec<T>, Error> {
-    let mut chance = Random::new(seed);
-    match many {
+    let mut random = Random::new(seed);
+    match amount {
         _ if elements.is_empty() => Ok(Vec::new()),
-        Many::One => Ok(vec![elements[chance.below(elements.len())]]),
-        Many::Different(many) => {
-            Ok(chance.some(many, elements.len()).into_iter().map(|place| elements[place]).collect())
+        Amount::One => Ok(vec![elements[random.below(elements.len())]]),
+        Amount::Different(count) => {
+            Ok(random.some(count, elements.len()).into_iter().map(|index| elements[index]).collect())
         }
-        Many::Any(many) => {
-            let (mut drawn, mut sum) = (Vec::new(), 0);
-            while drawn.len() < many {
-                let element = elements[chance.below(elements.len())];
-                sum += ELEMENT_BYTES + bytes(&element);
-                if sum > DRAWN_BYTES_MAX {
+        // With repetitions the size of the collection does not bound the reply, so it needs a limit.
+        Amount::Any(count) => {
+            let mut drawn = Vec::new();
+            let mut drawn_bytes = 0;
+            while drawn.len() < count {
+                let element = elements[random.below(elements.len())];
+                drawn_bytes += ELEMENT_BYTES + bytes(&element);
+                if drawn_bytes > DRAWN_BYTES_MAX {
                     return Err(Error::TooMuchDrawn);
                 }
                 drawn.push(element);
@@ -194,18 +206,23 @@ fn scan(call: &mut Call<'_>, elements: fn(&Value) -> Option<Vec<Scanned>>) -> Re
     let key = call.arguments.key(call.session.database)?;
     cursor(&call.arguments.take()?)?;
     let matching = options(call);
+
     Ok(Plan::read(move |view| {
         let scanned = match view.value(&key) {
             None => Vec::new(),
             Some(value) => {
                 let elements = elements(&value).ok_or(Error::WrongKind)?;
-                // Redis checks the key before the options.
+                // Redis checks the key before the options, so their error is reported only now.
                 let matching = matching.as_ref().map_err(Error::clone)?;
-                let wanted = |(name, _): &Scanned| matching.as_ref().is_none_or(|p| glob::matches(p, name));
+                let wanted = |(name, _): &Scanned| {
+                    matching.as_ref().is_none_or(|pattern| glob::matches(pattern, name))
+                };
                 elements.into_iter().filter(wanted).collect()
             }
         };
-        let all = scanned.into_iter().flat_map(|(name, of)| [Some(name), of]).flatten();
+
+        // Names and values alternate in one array. The cursor 0 ends the scan.
+        let all = scanned.into_iter().flat_map(|(name, value)| [Some(name), value]).flatten();
         Ok::<_, Error>(Reply::Array(vec![Reply::text("0"), Reply::Array(all.map(Reply::Bulk).collect())]))
     }))
 }
@@ -260,6 +277,8 @@ mod tests {
     fn repeated_draws_are_limited() {
         let mut bench = Bench::new(Options::default());
         bench.say("SADD s a");
+
+        // 31,775 elements of 1 + 32 bytes are the most that fit the limit of 1 MiB.
         assert!(bench.say("SRANDMEMBER s -31775").starts_with(r"*31775\r\n"));
         let refused = r"-ERR the drawn elements exceed the limit of 1048576 bytes; use a smaller count\r\n";
         assert_eq!(bench.say("SRANDMEMBER s -9223372036854775807"), refused);

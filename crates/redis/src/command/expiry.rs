@@ -4,7 +4,7 @@
 //!
 //! The leader converts a wall-clock instant into a duration, and computes it back for replies with its own wall clock. So
 //! `EXPIRETIME` returns the instant that was set, but for the time between two readings of that clock, unless the leader
-//! has changed or its clock was set or drifted meanwhile.
+//! has changed or its clock was set or drifted since.
 
 use bytes::Bytes;
 use domain::limits::TTL_MS_MAX;
@@ -25,6 +25,7 @@ pub(super) enum Unit {
 /// number.
 pub(super) struct End {
     unit: Unit,
+    /// The number is an instant since 1970, not a duration.
     absolute: bool,
     number: Bytes,
 }
@@ -78,27 +79,29 @@ fn milliseconds(call: &Call<'_>, unit: Unit, number: &[u8]) -> Result<i64, Error
 }
 
 pub(super) fn expire(call: &mut Call<'_>) -> Result<Plan, Error> {
-    change(call, Unit::Seconds, false)
+    set_expiry(call, Unit::Seconds, false)
 }
 
 pub(super) fn pexpire(call: &mut Call<'_>) -> Result<Plan, Error> {
-    change(call, Unit::Milliseconds, false)
+    set_expiry(call, Unit::Milliseconds, false)
 }
 
 pub(super) fn expireat(call: &mut Call<'_>) -> Result<Plan, Error> {
-    change(call, Unit::Seconds, true)
+    set_expiry(call, Unit::Seconds, true)
 }
 
 pub(super) fn pexpireat(call: &mut Call<'_>) -> Result<Plan, Error> {
-    change(call, Unit::Milliseconds, true)
+    set_expiry(call, Unit::Milliseconds, true)
 }
 
 /// Sets the expiry of a key. A duration of 0 or less deletes the key immediately, as in Redis.
-fn change(call: &mut Call<'_>, unit: Unit, absolute: bool) -> Result<Plan, Error> {
+fn set_expiry(call: &mut Call<'_>, unit: Unit, absolute: bool) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
+    // As in Redis, an invalid option is reported before an invalid number.
     let number = call.arguments.take()?;
     let condition = condition(call)?;
     let ms = milliseconds(call, unit, &number)?;
+
     if !absolute && ms > TTL_MS_MAX {
         return Err(Error::InvalidExpire(call.name));
     }
@@ -106,6 +109,8 @@ fn change(call: &mut Call<'_>, unit: Unit, absolute: bool) -> Result<Plan, Error
     Ok(Plan::write(call.name, Action::Expire { key, expiry, condition, holder: None }, changed))
 }
 
+/// Takes the options `NX`, `XX`, `GT` and `LT`. As in Redis, they can be repeated, and `XX` can be combined
+/// with `GT` or `LT`.
 fn condition(call: &mut Call<'_>) -> Result<ExpireCondition, Error> {
     let [mut nx, mut xx, mut gt, mut lt] = [false; 4];
     while !call.arguments.is_empty() {
@@ -122,12 +127,14 @@ fn condition(call: &mut Call<'_>) -> Result<ExpireCondition, Error> {
             return Err(call.repeat_next(Error::UnsupportedOption));
         }
     }
+
     if nx && (xx || gt || lt) {
         return Err(Error::ExpireNxWithOthers);
     }
     if gt && lt {
         return Err(Error::ExpireGtWithLt);
     }
+
     Ok(match (nx, xx, gt, lt) {
         (true, ..) => ExpireCondition::HasNoEnd,
         (_, true, true, _) => ExpireCondition::HasEndAndLater,
@@ -154,27 +161,27 @@ fn changed(answer: &Answer) -> Option<Reply> {
 }
 
 pub(super) fn ttl(call: &mut Call<'_>) -> Result<Plan, Error> {
-    tell(call, left_ms, seconds)
+    read_expiry(call, remaining_ms, seconds)
 }
 
 pub(super) fn pttl(call: &mut Call<'_>) -> Result<Plan, Error> {
-    tell(call, left_ms, |ms| ms)
+    read_expiry(call, remaining_ms, |ms| ms)
 }
 
 pub(super) fn expiretime(call: &mut Call<'_>) -> Result<Plan, Error> {
-    tell(call, |view, key| view.end_ms(key), seconds)
+    read_expiry(call, |view, key| view.end_ms(key), seconds)
 }
 
 pub(super) fn pexpiretime(call: &mut Call<'_>) -> Result<Plan, Error> {
-    tell(call, |view, key| view.end_ms(key), |ms| ms)
+    read_expiry(call, |view, key| view.end_ms(key), |ms| ms)
 }
 
-fn left_ms(view: &View<'_>, key: &Key) -> Option<Option<i64>> {
-    view.remaining_ms(key).map(|left| left.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX)))
+fn remaining_ms(view: &View<'_>, key: &Key) -> Option<Option<i64>> {
+    view.remaining_ms(key).map(|remaining| remaining.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX)))
 }
 
 /// Returns -2 for an absent key, -1 for a key without expiry, and otherwise the milliseconds converted by `unit`.
-fn tell(
+fn read_expiry(
     call: &mut Call<'_>,
     ms: fn(&View<'_>, &Key) -> Option<Option<i64>>,
     unit: fn(i64) -> i64,

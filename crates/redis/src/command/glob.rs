@@ -8,32 +8,35 @@
 
 /// Whether the pattern matches the whole `text`.
 pub(crate) fn matches(pattern: &[u8], text: &[u8]) -> bool {
-    let (mut pattern, mut text) = (pattern, text);
-    let mut retry: Option<(&[u8], &[u8])> = None;
+    let mut pattern = pattern;
+    let mut text = text;
+    // The pattern after the last `*`, and the text that this `*` has not consumed.
+    let mut last_star: Option<(&[u8], &[u8])> = None;
     loop {
+        // A `*` first matches nothing.
         if let Some((b'*', after)) = pattern.split_first() {
             pattern = after;
-            retry = Some((after, text));
+            last_star = Some((after, text));
             continue;
         }
-        let step = match text.split_first() {
-            None if pattern.is_empty() => return true,
-            None => return false,
-            Some((&byte, rest)) => one(pattern, byte).map(|after| (after, rest)),
-        };
-        (pattern, text) = match (step, retry) {
-            (Some(step), _) => step,
-            (None, Some((after_star, [_, rest @ ..]))) => {
-                retry = Some((after_star, rest));
-                (after_star, rest)
-            }
-            (None, _) => return false,
-        };
+
+        let Some((&byte, rest)) = text.split_first() else { return pattern.is_empty() };
+        if let Some(after) = match_element(pattern, byte) {
+            pattern = after;
+            text = rest;
+            continue;
+        }
+
+        // After a mismatch the last `*` consumes one more byte, and the match starts again behind it.
+        let Some((after_star, [_, unconsumed @ ..])) = last_star else { return false };
+        last_star = Some((after_star, unconsumed));
+        pattern = after_star;
+        text = unconsumed;
     }
 }
 
 /// Returns the rest of the pattern if its first element matches `byte`. That element must not be `*`.
-fn one(pattern: &[u8], byte: u8) -> Option<&[u8]> {
+fn match_element(pattern: &[u8], byte: u8) -> Option<&[u8]> {
     match pattern {
         [b'?', after @ ..] => Some(after),
         [b'[', class @ ..] => {
@@ -52,6 +55,7 @@ fn in_class(class: &[u8], byte: u8) -> (bool, &[u8]) {
         [b'^', rest @ ..] => (true, rest),
         rest => (false, rest),
     };
+
     let mut found = false;
     loop {
         class = match class {
@@ -61,6 +65,7 @@ fn in_class(class: &[u8], byte: u8) -> (bool, &[u8]) {
                 found |= *literal == byte;
                 after
             }
+            // As in Redis, the ends of a range can be in either order.
             [low, b'-', high, after @ ..] => {
                 found |= (*low.min(high)..=*low.max(high)).contains(&byte);
                 after
@@ -78,8 +83,8 @@ mod tests {
     use super::matches;
 
     #[test]
-    fn patterns() {
-        let yes = [
+    fn glob_matches_as_in_redis() {
+        let matching = [
             ("*", ""),
             ("*", "abc"),
             ("a*c", "abbbc"),
@@ -95,7 +100,7 @@ mod tests {
             ("lock:*", "lock:x"),
             ("a[b", "ab"),
         ];
-        let no = [
+        let not_matching = [
             ("", "a"),
             ("a", ""),
             ("a*c", "abb"),
@@ -106,10 +111,10 @@ mod tests {
             ("?", ""),
             ("A", "a"),
         ];
-        for (pattern, text) in yes {
+        for (pattern, text) in matching {
             assert!(matches(pattern.as_bytes(), text.as_bytes()), "{pattern} should match {text}");
         }
-        for (pattern, text) in no {
+        for (pattern, text) in not_matching {
             assert!(!matches(pattern.as_bytes(), text.as_bytes()), "{pattern} should not match {text}");
         }
     }

@@ -27,6 +27,7 @@ fn set(call: &mut Call<'_>, reply: fn(&Answer) -> Option<Reply>) -> Result<Plan,
     if !call.arguments.len().is_multiple_of(2) {
         return Err(Error::Arity(call.name.to_owned()));
     }
+
     let mut fields = Vec::new();
     while !call.arguments.is_empty() {
         fields.push((call.arguments.value()?, call.arguments.value()?));
@@ -64,41 +65,46 @@ pub(super) fn hincrbyfloat(call: &mut Call<'_>) -> Result<Plan, Error> {
     if !by.is_finite() {
         return Err(Error::InfiniteIncrement);
     }
-    let written = key.clone();
-    Ok(Plan::Edit(Edit::new(call.name, key, move |present| {
-        let hash = match present {
+
+    // The log has no action for this arithmetic, so the node computes the sum and proposes it as the new
+    // value.
+    let written_key = key.clone();
+    Ok(Plan::Edit(Edit::new(call.name, key, move |current| {
+        let hash = match current {
             None => Arc::default(),
             Some(Value::Hash(hash)) => hash,
             Some(_) => return Err(Error::WrongKind),
         };
+
         let read = |text: &Arc<[u8]>| LongDouble::read(text).ok_or(Error::HashValueNotAFloat);
-        let present = hash.get(&field).map_or(Ok(LongDouble::ZERO), read)?;
-        let sum: Arc<[u8]> = present.plus(by).ok_or(Error::FloatOverflow)?.text().into_bytes().into();
+        let current = hash.get(&field).map_or(Ok(LongDouble::ZERO), read)?;
+        let sum: Arc<[u8]> = current.plus(by).ok_or(Error::FloatOverflow)?.text().into_bytes().into();
+
         let change = HashChange::Set { fields: vec![(field.clone(), sum.clone())], if_absent: false };
         let alteration = Alteration::Hash(change);
         Ok(Edited {
-            write: Some(Action::Alter { key: written.clone(), alteration }),
+            write: Some(Action::Alter { key: written_key.clone(), alteration }),
             reply: Reply::Bulk(sum),
         })
     })))
 }
 
 pub(super) fn hget(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_field(call, |value| Reply::value(value.cloned()))
+    read_field(call, |value| Reply::value(value.cloned()))
 }
 
 pub(super) fn hexists(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_field(call, |value| Reply::flag(value.is_some()))
+    read_field(call, |value| Reply::flag(value.is_some()))
 }
 
 pub(super) fn hstrlen(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_field(call, |value| Reply::count(value.map_or(0, |value| value.len() as u64)))
+    read_field(call, |value| Reply::count(value.map_or(0, |value| value.len() as u64)))
 }
 
-fn of_field(call: &mut Call<'_>, tell: fn(Option<&Arc<[u8]>>) -> Reply) -> Result<Plan, Error> {
+fn read_field(call: &mut Call<'_>, reply: fn(Option<&Arc<[u8]>>) -> Reply) -> Result<Plan, Error> {
     let key = call.arguments.key(call.session.database)?;
     let field = call.arguments.take()?;
-    Ok(Plan::read(move |view| view.hash(&key).map(|hash| tell(hash.get(&field)))))
+    Ok(Plan::read(move |view| view.hash(&key).map(|hash| reply(hash.get(&field)))))
 }
 
 pub(super) fn hmget(call: &mut Call<'_>) -> Result<Plan, Error> {
@@ -110,11 +116,11 @@ pub(super) fn hmget(call: &mut Call<'_>) -> Result<Plan, Error> {
 }
 
 pub(super) fn hlen(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_all(call, |hash| Reply::count(hash.len() as u64))
+    read_hash(call, |hash| Reply::count(hash.len() as u64))
 }
 
 pub(super) fn hgetall(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_all(call, |hash| {
+    read_hash(call, |hash| {
         let pairs =
             hash.iter().map(|(field, value)| (Reply::Bulk(field.clone()), Reply::Bulk(value.clone())));
         Reply::Map(pairs.collect())
@@ -122,14 +128,17 @@ pub(super) fn hgetall(call: &mut Call<'_>) -> Result<Plan, Error> {
 }
 
 pub(super) fn hkeys(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_all(call, |hash| Reply::Array(hash.iter().map(|(field, _)| Reply::Bulk(field.clone())).collect()))
+    read_hash(call, |hash| Reply::Array(hash.iter().map(|(field, _)| Reply::Bulk(field.clone())).collect()))
 }
 
 pub(super) fn hvals(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_all(call, |hash| Reply::Array(hash.iter().map(|(_, value)| Reply::Bulk(value.clone())).collect()))
+    read_hash(call, |hash| Reply::Array(hash.iter().map(|(_, value)| Reply::Bulk(value.clone())).collect()))
 }
 
-fn of_all(call: &mut Call<'_>, tell: impl Fn(&Hash) -> Reply + Send + Sync + 'static) -> Result<Plan, Error> {
+fn read_hash(
+    call: &mut Call<'_>,
+    reply: impl Fn(&Hash) -> Reply + Send + Sync + 'static,
+) -> Result<Plan, Error> {
     let key = call.arguments.key(call.session.database)?;
-    Ok(Plan::read(move |view| view.hash(&key).map(|hash| tell(&hash))))
+    Ok(Plan::read(move |view| view.hash(&key).map(|hash| reply(&hash))))
 }

@@ -46,15 +46,17 @@ pub(crate) fn info(call: &mut Call<'_>) -> Result<Plan, Error> {
     let is_sentinel = call.node.options.purpose != Purpose::Keys;
     let sections = select(if is_sentinel { &SENTINEL_SECTIONS } else { &SECTIONS }, &wanted);
 
-    let known = Known::new(call, &sections);
+    let facts = LocalFacts::new(call, &sections);
     if is_sentinel {
         // A Sentinel replies with plain text in both protocol versions.
-        return Ok(Plan::Local(Reply::text(known.text(&sections, None))));
+        return Ok(Plan::Local(Reply::text(facts.text(&sections, None))));
     }
-    if known.group_status.leader.is_none() {
-        return Ok(Plan::Local(known.tell(&sections, None)));
+
+    // Without a leader a quorum round would only wait, so the reply comes at once, with `loading:1`.
+    if facts.group_status.leader.is_none() {
+        return Ok(Plan::Local(facts.reply(&sections, None)));
     }
-    Ok(Plan::Read(Box::new(move |view| known.tell(&sections, view.ok()))))
+    Ok(Plan::Read(Box::new(move |view| facts.reply(&sections, view.ok()))))
 }
 
 /// Returns the sections that a request names, in their usual order.
@@ -74,7 +76,7 @@ fn select(sections: &[&'static str], wanted: &[String]) -> Vec<&'static str> {
 }
 
 /// Facts that this node knows without a quorum round.
-struct Known {
+struct LocalFacts {
     group_status: GroupStatus,
     mode: &'static str,
     /// The reported master; only on a Sentinel.
@@ -95,7 +97,7 @@ struct Known {
     subscribed: [usize; Family::ALL.len()],
 }
 
-impl Known {
+impl LocalFacts {
     fn new(call: &Call<'_>, sections: &[&str]) -> Self {
         let node = call.node;
         let now_ms = node.now_ms();
@@ -118,16 +120,18 @@ impl Known {
         }
     }
 
-    fn tell(&self, sections: &[&str], view: Option<&View<'_>>) -> Reply {
+    fn reply(&self, sections: &[&str], view: Option<&View<'_>>) -> Reply {
         Reply::Verbatim(self.text(sections, view))
     }
 
     fn text(&self, sections: &[&str], view: Option<&View<'_>>) -> String {
-        let told: Vec<String> = sections.iter().filter_map(|section| self.section(section, view)).collect();
-        told.join("\r\n")
+        let texts: Vec<String> = sections.iter().filter_map(|section| self.section(section, view)).collect();
+        texts.join("\r\n")
     }
 
+    /// Returns the text of a section, or `None` if it has no data. `view` is `None` without a quorum.
     fn section(&self, section: &str, view: Option<&View<'_>>) -> Option<String> {
+        // Counts and sizes of all keys are shown only to a client that may see all keys.
         let keys = view.filter(|_| self.has_all_keys);
         Some(match section {
             "server" => self.server(),
@@ -309,7 +313,9 @@ fn keyspace(view: Option<&View<'_>>) -> String {
     let mut text = lines("Keyspace", &[]);
     let Some(view) = view else { return text };
     for (database, counts) in view.state.counts().iter().filter(|(_, counts)| counts.keys > 0) {
-        let (keys, expires, average_ms) = (counts.keys, counts.ending, counts.average_ttl_ms(view.clock));
+        let keys = counts.keys;
+        let expires = counts.ending;
+        let average_ms = counts.average_ttl_ms(view.clock);
         let _ = write!(text, "db{database}:keys={keys},expires={expires},avg_ttl={average_ms}\r\n");
     }
     text
@@ -330,6 +336,7 @@ fn sentinel(monitored: Option<&Monitored>) -> String {
     lines("Sentinel", &fields)
 }
 
+/// Formats a section: its heading, and one `name:value` a line.
 fn lines(title: &str, fields: &[(&str, String)]) -> String {
     let mut text = format!("# {title}\r\n");
     for (name, value) in fields {

@@ -43,17 +43,18 @@ fn list(call: &mut Call<'_>) -> Result<Plan, Error> {
 fn info(call: &mut Call<'_>) -> Result<Plan, Error> {
     let table = call.node.commands;
     if call.arguments.is_empty() {
-        return Ok(Plan::Local(Reply::Array(table.0.iter().map(described).collect())));
+        return Ok(Plan::Local(Reply::Array(table.0.iter().map(describe).collect())));
     }
-    let mut told = Vec::new();
+
+    let mut descriptions = Vec::new();
     while let Ok(name) = call.arguments.take() {
-        told.push(table.find(&name).map_or(Reply::Null, |place| described(&table.0[place])));
+        descriptions.push(table.find(&name).map_or(Reply::Null, |place| describe(&table.0[place])));
     }
-    Ok(Plan::Local(Reply::Array(told)))
+    Ok(Plan::Local(Reply::Array(descriptions)))
 }
 
 /// Returns the ten fields of Redis 7. Tips, key specifications and subcommands are empty.
-fn described(spec: &Spec) -> Reply {
+fn describe(spec: &Spec) -> Reply {
     let flags: &[&'static str] = match spec.kind {
         Kind::Read | Kind::Listing => &["readonly", "fast"],
         Kind::Write => &["write", "denyoom", "fast"],
@@ -66,6 +67,7 @@ fn described(spec: &Spec) -> Reply {
         Kind::Server => "@connection",
         Kind::Script => "@scripting",
     };
+
     let words =
         |words: &[&'static str]| Reply::Set(words.iter().map(|word| Reply::Simple((*word).into())).collect());
     let Keys { first, last, step } = spec.keys;
@@ -83,10 +85,12 @@ fn described(spec: &Spec) -> Reply {
     ])
 }
 
+/// `COMMAND GETKEYS command argument …`. Returns the keys among the arguments.
 fn getkeys(call: &mut Call<'_>) -> Result<Plan, Error> {
     let name = call.arguments.take()?;
     let table = call.node.commands;
     let spec = table.find(&name).map(|place| &table.0[place]).ok_or(Error::InvalidCommand)?;
+
     let mut arguments = Vec::new();
     while let Ok(argument) = call.arguments.take() {
         arguments.push(argument);
@@ -94,15 +98,19 @@ fn getkeys(call: &mut Call<'_>) -> Result<Plan, Error> {
     if !spec.arity.fits(arguments.len() + 1) {
         return Err(Error::InvalidKeyArguments);
     }
+
+    // A script has no fixed positions: its arguments are `script numkeys key …`. The arity ensures the first
+    // two.
     if spec.kind == Kind::Script {
         let count = decode::integer(&arguments[1]).and_then(|n| usize::try_from(n).ok());
         let keys = count.and_then(|count| arguments.get(2..2 + count)).ok_or(Error::InvalidKeyArguments)?;
-        return if keys.is_empty() { Err(Error::NoKeyArguments) } else { Ok(told(keys.iter())) };
+        return if keys.is_empty() { Err(Error::NoKeyArguments) } else { Ok(keys_reply(keys.iter())) };
     }
+
     let mut keys = spec.keys.among(&arguments).peekable();
-    if keys.peek().is_none() { Err(Error::NoKeyArguments) } else { Ok(told(keys)) }
+    if keys.peek().is_none() { Err(Error::NoKeyArguments) } else { Ok(keys_reply(keys)) }
 }
 
-fn told<'a>(keys: impl Iterator<Item = &'a bytes::Bytes>) -> Plan {
+fn keys_reply<'a>(keys: impl Iterator<Item = &'a bytes::Bytes>) -> Plan {
     Plan::Local(Reply::Array(keys.map(|key| Reply::bulk(key)).collect()))
 }

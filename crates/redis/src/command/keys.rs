@@ -16,11 +16,14 @@ use crate::plan::Plan;
 use crate::{Error, Failure, Reply};
 
 pub(super) fn del(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let (command, database) = (call.name, call.session.database);
-    let keys = call.arguments.own_keys_up_to(KEYS_PER_REQUEST_MAX, database)?;
-    // These actions are proposed together and share one log entry.
+    let command = call.name;
+    let keys = call.arguments.own_keys_up_to(KEYS_PER_REQUEST_MAX, call.session.database)?;
+
+    // A request can name more keys than one action. The actions are proposed together and share one log
+    // entry.
     let remove = |keys: &[Key]| Action::Remove { keys: keys.to_vec(), holder: None };
     let actions = keys.chunks(KEYS_PER_COMMAND_MAX).map(remove).collect();
+
     let reply = move |results: Vec<Result<Answer, Failure>>| {
         let mut removed = 0;
         for result in results {
@@ -42,17 +45,21 @@ pub(super) fn delex(call: &mut Call<'_>) -> Result<Plan, Error> {
     if call.arguments.is_empty() {
         return Ok(Plan::write(call.name, Action::Remove { keys: vec![key], holder: None }, count));
     }
+
     let arguments = &mut call.arguments;
-    let equal = arguments.word("ifeq");
-    if !equal && !arguments.word("ifne") {
+    let if_equal = arguments.word("ifeq");
+    if !if_equal && !arguments.word("ifne") {
         return Err(Error::Syntax);
     }
     let value = arguments.value()?;
     arguments.finish()?;
-    if equal {
+
+    if if_equal {
         return Ok(Plan::write(call.name, Action::Remove { keys: vec![key], holder: Some(value) }, count));
     }
-    // A write that has already expired removes the key, and its answer says whether there was one.
+
+    // No action removes a key on `IFNE`. A write that has already expired does, and its answer says whether
+    // there was one.
     let action = Action::Set {
         key,
         value: Arc::from([]),
@@ -106,13 +113,15 @@ pub fn kind(name: &[u8]) -> Option<Kind> {
 }
 
 pub(super) fn rename(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let (from, to) = (own_key(call)?, own_key(call)?);
+    let from = own_key(call)?;
+    let to = own_key(call)?;
     let action = Action::Copy { from, to, if_absent: false, moves: true };
     Ok(Plan::write(call.name, action, |answer| matches!(answer, Answer::Changed(_)).then_some(Reply::OK)))
 }
 
 pub(super) fn renamenx(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let (from, to) = (own_key(call)?, own_key(call)?);
+    let from = own_key(call)?;
+    let to = own_key(call)?;
     Ok(Plan::write(call.name, Action::Copy { from, to, if_absent: true, moves: true }, changed))
 }
 
@@ -130,6 +139,8 @@ pub(super) fn copy(call: &mut Call<'_>) -> Result<Plan, Error> {
             return Err(Error::Syntax);
         }
     }
+
+    // This comes after the options, because the same name in another database is another key.
     if from == to {
         return Err(Error::SameObject);
     }
@@ -157,7 +168,7 @@ pub(super) static SUBCOMMANDS_OF_OBJECT: &[Subcommand] = &[
 
 /// Returns the encoding that Redis would use. The real encoding is not visible to clients.
 fn encoding(call: &mut Call<'_>) -> Result<Plan, Error> {
-    told(call, |value| {
+    describe_value(call, |value| {
         Reply::text(match value {
             Value::String(value) => string_encoding(value),
             Value::Hash(hash) => hash_encoding(hash),
@@ -170,6 +181,7 @@ fn encoding(call: &mut Call<'_>) -> Result<Plan, Error> {
 }
 
 fn string_encoding(value: &[u8]) -> &'static str {
+    // 20 is the length of the least 64-bit integer.
     let is_integer = value.len() <= 20 && decode::integer(value).is_some();
     match value.len() {
         _ if is_integer => "int",
@@ -195,6 +207,7 @@ pub(super) fn is_packed_integers(set: &Set) -> bool {
     set.len() <= PACKED_INTEGERS_MAX && set.iter().all(|(member, ())| decode::integer(member).is_some())
 }
 
+/// Redis's default of `set-max-intset-entries`.
 const PACKED_INTEGERS_MAX: usize = 512;
 
 /// Largest collection, and longest element, that Redis stores in one block of memory.
@@ -206,20 +219,21 @@ const EMBEDDED_BYTES_MAX: usize = 44;
 
 /// Refuses `OBJECT FREQ`: unused keys are never evicted here, so accesses are not counted.
 fn freq(call: &mut Call<'_>) -> Result<Plan, Error> {
-    told(call, |_| Error::NoFrequencies.into())
+    describe_value(call, |_| Error::NoFrequencies.into())
 }
 
 fn idletime(call: &mut Call<'_>) -> Result<Plan, Error> {
-    told(call, |_| Reply::Integer(0))
+    describe_value(call, |_| Reply::Integer(0))
 }
 
 fn refcount(call: &mut Call<'_>) -> Result<Plan, Error> {
-    told(call, |_| Reply::Integer(1))
+    describe_value(call, |_| Reply::Integer(1))
 }
 
-fn told(call: &mut Call<'_>, of: fn(&Value) -> Reply) -> Result<Plan, Error> {
+/// Returns the reply of an `OBJECT` subcommand, or null for an absent key.
+fn describe_value(call: &mut Call<'_>, describe: fn(&Value) -> Reply) -> Result<Plan, Error> {
     let key = call.arguments.key(call.session.database)?;
-    Ok(Plan::read(move |view| view.value(&key).map_or(Reply::Null, |value| of(&value))))
+    Ok(Plan::read(move |view| view.value(&key).map_or(Reply::Null, |value| describe(&value))))
 }
 
 pub(super) fn flushall(call: &mut Call<'_>) -> Result<Plan, Error> {
@@ -231,19 +245,26 @@ pub(super) fn flushdb(call: &mut Call<'_>) -> Result<Plan, Error> {
     flush(call, Some(database))
 }
 
+/// Removes all keys of one database, or of all for `None`, and records that in the audit history.
 fn flush(call: &mut Call<'_>, database: Option<u8>) -> Result<Plan, Error> {
+    // Both modes are accepted, and do the same.
     let _ = call.arguments.word("async") || call.arguments.word("sync");
     call.arguments.finish()?;
+
     if !call.node.options.allow_flush {
         return Err(Error::FlushIsOff(call.name));
     }
     call.session.permit_all_keys(call.node, call.name, Permission::Operate)?;
+
+    let subject = match database {
+        Some(database) => format!("database {database}"),
+        None => "all databases".to_owned(),
+    };
     let audit = Box::new(Audit {
         wall_ms: call.node.now_ms(),
         actor: call.session.actor(),
         action: call.name.to_owned(),
-        subject: database
-            .map_or_else(|| "all databases".to_owned(), |database| format!("database {database}")),
+        subject,
         reason: String::new(),
     });
     let action = Action::Flush { database, audit };

@@ -14,7 +14,7 @@ use crate::{Error, Reply};
 pub(super) fn acquire(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     let holder = call.arguments.value()?;
-    let ttl_ms = length(call)?;
+    let ttl_ms = take_ttl_ms(call)?;
     Ok(Plan::write(call.name, Action::Acquire { key, holder, ttl_ms, take_over: false }, granted))
 }
 
@@ -22,7 +22,7 @@ pub(super) fn acquire(call: &mut Call<'_>) -> Result<Plan, Error> {
 pub(super) fn renew(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     let holder = call.arguments.value()?;
-    let ttl_ms = Some(length(call)?);
+    let ttl_ms = Some(take_ttl_ms(call)?);
     Ok(Plan::write(call.name, Action::Renew { key, holder, token: None, ttl_ms }, granted))
 }
 
@@ -82,7 +82,8 @@ pub(super) fn leader(call: &mut Call<'_>) -> Result<Plan, Error> {
     })))
 }
 
-fn length(call: &mut Call<'_>) -> Result<u64, Error> {
+/// Takes `PX ms`, which must be the last arguments.
+fn take_ttl_ms(call: &mut Call<'_>) -> Result<u64, Error> {
     if !call.arguments.word("px") {
         return Err(Error::Syntax);
     }
@@ -91,6 +92,7 @@ fn length(call: &mut Call<'_>) -> Result<u64, Error> {
     u64::try_from(ms).map_err(|_| Error::InvalidExpire(call.name))
 }
 
+/// Returns the reply of `LEASE.ACQUIRE` and `LEASE.RENEW`.
 fn granted(answer: &Answer) -> Option<Reply> {
     let Answer::Lease { granted, lease } = answer else { return None };
     let token = |lease: &Lease| Reply::count(lease.token.as_u64());
@@ -99,10 +101,12 @@ fn granted(answer: &Answer) -> Option<Reply> {
         (_, Some(lease)) => {
             vec![Reply::Integer(0), token(lease), pttl(lease), Reply::Bulk(lease.holder.clone())]
         }
+        // Nobody holds the lease. -2 is the reply of `PTTL` for an absent key.
         (_, None) => vec![Reply::Integer(0), Reply::Null, Reply::Integer(-2), Reply::Null],
     }))
 }
 
+/// Returns the remaining milliseconds, or -1 without an expiry, as `PTTL` does.
 fn pttl(lease: &Lease) -> Reply {
     lease.remaining_ms.map_or(Reply::Integer(-1), Reply::count)
 }

@@ -37,11 +37,13 @@ pub(super) fn brpoplpush(call: &mut Call<'_>) -> Result<Plan, Error> {
 }
 
 impl Ends {
+    /// Takes the two keys and the two sides.
     fn with_sides(call: &mut Call<'_>) -> Result<Self, Error> {
         let keys = Self::right_to_left(call)?;
         Ok(Self { from_side: side(call)?, to_side: side(call)?, ..keys })
     }
 
+    /// Takes the two keys of a move with the fixed sides of `RPOPLPUSH`.
     fn right_to_left(call: &mut Call<'_>) -> Result<Self, Error> {
         let from = call.arguments.own_key(call.session.database)?;
         let to = call.arguments.own_key(call.session.database)?;
@@ -57,6 +59,7 @@ impl Ends {
         })
     }
 
+    /// Takes the timeout, and returns a move that waits until the source has an element.
     fn move_when_filled(self, call: &mut Call<'_>) -> Result<Plan, Error> {
         Ok(Plan::BlockingPop(BlockingPop {
             command: call.name,

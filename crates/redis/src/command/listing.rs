@@ -3,7 +3,6 @@
 //! The keys are read in small steps. `KEYS` returns an error if its reply would exceed [`LISTING_BYTES_MAX`]; the client must
 //! then use `SCAN`.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain::Kind;
@@ -16,12 +15,17 @@ use crate::random::Random;
 use crate::{Error, Reply};
 
 pub(super) fn dbsize(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let (database, sight) = (call.session.database, call.session.sight(call.node));
+    let database = call.session.database;
+    let sight = call.session.sight(call.node);
+
+    // The state's own count includes keys that this client may not see.
     if !sight.has_all_leases() {
         return Ok(Plan::Walk(Walk::new(database, sight, Counting(0))));
     }
-    let count = move |counts: &BTreeMap<_, domain::KeyCounts>| counts.get(&database).map_or(0, |c| c.keys);
-    Ok(Plan::read(move |view| Reply::count(count(view.state.counts()) as u64)))
+    Ok(Plan::read(move |view| {
+        let keys = view.state.counts().get(&database).map_or(0, |counts| counts.keys);
+        Reply::count(keys as u64)
+    }))
 }
 
 /// Counts the keys that a client may see.
@@ -45,11 +49,13 @@ impl Visitor for Counting {
 
 /// `KEYS pattern`. Unlike in Redis, the reply is no snapshot, see [`Walk`].
 pub(super) fn keys(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let (database, sight) = (call.session.database, call.session.sight(call.node));
+    let database = call.session.database;
+    let sight = call.session.sight(call.node);
     let visitor = Matching { pattern: pattern(call)?, found: Vec::new(), bytes: 0 };
     Ok(Plan::Walk(Walk::new(database, sight, visitor)))
 }
 
+/// Collects the names that match a pattern, until they exceed [`LISTING_BYTES_MAX`].
 #[derive(Clone)]
 struct Matching {
     pattern: Vec<u8>,
@@ -79,37 +85,43 @@ impl Visitor for Matching {
 /// no more. In a larger database keys are not equally likely, as in Redis.
 pub(super) fn randomkey(call: &mut Call<'_>) -> Result<Plan, Error> {
     let database = call.session.database;
-    let chance = Random::new(call.node.seed());
+    let random = Random::new(call.node.seed());
     let sight = call.session.sight(call.node);
+
+    // The keys after a random position might all be hidden from this client, so it draws among all that it
+    // sees.
     if !sight.has_all_leases() {
-        return Ok(Plan::Walk(Walk::new(database, sight, Drawing { chance, met: 0, drawn: None })));
+        return Ok(Plan::Walk(Walk::new(database, sight, Drawing { random, visited: 0, drawn: None })));
     }
+
     Ok(Plan::read(move |view| {
-        let mut chance = chance.clone();
+        let mut random = random.clone();
         let keys = view.state.counts().get(&database).map_or(0, |counts| counts.keys);
         if keys == 0 {
             return Reply::Null;
         }
-        let position = chance.below(domain::SCAN_POSITION_MAX as usize) as u64;
-        let number = chance.below(keys.min(RANDOM_KEYS_MAX));
+
+        let position = random.below(domain::SCAN_POSITION_MAX as usize) as u64;
+        let number = random.below(keys.min(RANDOM_KEYS_MAX));
         // After the last position comes the first.
         let around = view.state.scan(database, position, None).chain(view.state.scan(database, 0, None));
         Reply::value(around.map(|(key, _)| key.name.clone()).nth(number))
     }))
 }
 
-/// Draws one of the keys that a client may see: each one replaces the last with a probability of one in the number met.
+/// Draws one of the keys that a client may see, by reservoir sampling: the n-th key replaces the drawn one
+/// with a probability of 1/n.
 #[derive(Clone)]
 struct Drawing {
-    chance: Random,
-    met: usize,
+    random: Random,
+    visited: usize,
     drawn: Option<Arc<[u8]>>,
 }
 
 impl Visitor for Drawing {
     fn meet(&mut self, name: Arc<[u8]>, _: Kind) -> bool {
-        self.met += 1;
-        if self.chance.below(self.met) == 0 {
+        self.visited += 1;
+        if self.random.below(self.visited) == 0 {
             self.drawn = Some(name);
         }
         true
@@ -132,51 +144,59 @@ impl Visitor for Drawing {
 pub(super) fn scan(call: &mut Call<'_>) -> Result<Plan, Error> {
     let database = call.session.database;
     let cursor = cursor(&call.arguments.take()?)?;
+
     let mut matching = None;
+    // Redis's default.
     let mut count = 10;
-    let mut kinds = None;
+    let mut wanted_kind = None;
     while !call.arguments.is_empty() {
         if call.arguments.word("match") {
             matching = Some(pattern(call)?);
         } else if call.arguments.word("count") {
-            count =
-                usize::try_from(call.arguments.integer()?).ok().filter(|n| *n > 0).ok_or(Error::Syntax)?;
+            count = match usize::try_from(call.arguments.integer()?) {
+                Ok(count) if count > 0 => count,
+                _ => return Err(Error::Syntax),
+            };
         } else if call.arguments.word("type") {
-            kinds = Some(kind(&call.arguments.take()?));
+            wanted_kind = Some(kind(&call.arguments.take()?));
         } else {
             return Err(Error::Syntax);
         }
     }
+
     let count = count.clamp(SCAN_COUNT_MIN, SCAN_COUNT_MAX);
-    let step = Step { cursor, count, matching, kinds, looked_at: 0, found: Vec::new(), more: false };
-    Ok(Plan::Walk(Walk::scan(database, cursor, call.session.sight(call.node), step)))
+    let page = ScanPage { cursor, count, matching, wanted_kind, examined: 0, found: Vec::new(), more: false };
+    Ok(Plan::Walk(Walk::scan(database, cursor, call.session.sight(call.node), page)))
 }
 
 /// Visits the next `count` keys after the cursor, and all further ones with the position of the last.
 #[derive(Clone)]
-struct Step {
+struct ScanPage {
     /// Position of the last visited key.
     cursor: u64,
     count: usize,
     matching: Option<Vec<u8>>,
     /// Kind to return; `Some(None)` is a kind that does not exist here.
-    kinds: Option<Option<Kind>>,
-    looked_at: usize,
+    wanted_kind: Option<Option<Kind>>,
+    examined: usize,
     found: Vec<Reply>,
     /// There are more keys after these.
     more: bool,
 }
 
-impl Visitor for Step {
+impl Visitor for ScanPage {
     fn meet(&mut self, name: Arc<[u8]>, kind: Kind) -> bool {
+        // Several keys can have one position, and the next call begins after it. So a page never ends between
+        // them.
         let position = domain::scan_position(&name);
-        if self.looked_at >= self.count && position != self.cursor {
+        if self.examined >= self.count && position != self.cursor {
             self.more = true;
             return false;
         }
+
         self.cursor = position;
-        self.looked_at += 1;
-        if self.kinds.is_none_or(|wanted| wanted == Some(kind))
+        self.examined += 1;
+        if self.wanted_kind.is_none_or(|wanted| wanted == Some(kind))
             && self.matching.as_ref().is_none_or(|pattern| glob::matches(pattern, &name))
         {
             self.found.push(Reply::Bulk(name));
@@ -184,12 +204,13 @@ impl Visitor for Step {
         true
     }
 
-    /// One more than it examines, to know whether there are more.
+    /// Returns one more than it still examines, to know whether there are more.
     fn wants(&self) -> usize {
-        self.count.saturating_sub(self.looked_at) + 1
+        self.count.saturating_sub(self.examined) + 1
     }
 
     fn reply(self: Box<Self>) -> Reply {
+        // The cursor 0 ends the scan.
         let next = if self.more { self.cursor } else { 0 };
         Reply::Array(vec![Reply::text(next.to_string()), Reply::Array(self.found)])
     }
@@ -210,6 +231,7 @@ pub(super) fn cursor(text: &[u8]) -> Result<u64, Error> {
     cursor.map_err(|_| Error::InvalidCursor)
 }
 
+/// Takes a glob pattern. Its length is limited, because a match costs up to key × pattern.
 pub(super) fn pattern(call: &mut Call<'_>) -> Result<Vec<u8>, Error> {
     let pattern = call.arguments.take()?;
     if pattern.len() > PATTERN_BYTES_MAX { Err(Error::PatternTooLong) } else { Ok(pattern.to_vec()) }
@@ -230,13 +252,13 @@ mod tests {
     fn walk(bench: &mut Bench, line: &str, mut between: impl FnMut(&mut Bench)) -> (Vec<usize>, Reply) {
         let planned = bench.plan(inline::split(line.as_bytes()).unwrap());
         let Plan::Walk(mut walk) = planned.plan else { panic!("{line} is no walk") };
-        let mut looks = Vec::new();
+        let mut step_sizes = Vec::new();
         loop {
             let ahead = bench.model.look(|view| walk.ahead(view));
-            looks.push(ahead.names.len());
+            step_sizes.push(ahead.names.len());
             walk = match walk.go(ahead) {
                 Ok(walk) => walk,
-                Err(reply) => return (looks, reply),
+                Err(reply) => return (step_sizes, reply),
             };
             between(bench);
         }
@@ -257,11 +279,16 @@ mod tests {
         for n in 0..100 {
             bench.say(&format!("SET {n:01000} v"));
         }
+
+        // With names of 1,000 bytes, the limit on bytes ends a step.
         let long = WALK_STEP_BYTES / 1000 + 1;
         assert_eq!(walk(&mut bench, "KEYS *", |_| {}).0, [long, 100 - long]);
+
+        // With short names, the limit on keys does.
         bench.say("SELECT 0");
-        let (looks, reply) = walk(&mut bench, "KEYS *9", |_| {});
-        assert_eq!((looks, names(&reply)), (vec![WALK_STEP_KEYS, WALK_STEP_KEYS, 452], 250));
+        let (step_sizes, reply) = walk(&mut bench, "KEYS *9", |_| {});
+        assert_eq!((step_sizes, names(&reply)), (vec![WALK_STEP_KEYS, WALK_STEP_KEYS, 452], 250));
+
         bench.say("SELECT 2");
         assert_eq!(walk(&mut bench, "KEYS *", |_| {}), (vec![0], Reply::Array(vec![])));
     }
@@ -273,16 +300,16 @@ mod tests {
             bench.say(&format!("SET {n:04}stays v"));
             bench.say(&format!("SET {n:04}goes v"));
         }
-        let mut turn = 0;
-        let (looks, reply) = walk(&mut bench, "KEYS *stays", |bench| {
+        let mut round = 0;
+        let (step_sizes, reply) = walk(&mut bench, "KEYS *stays", |bench| {
             for n in 0..500 {
-                bench.say(&format!("DEL {:04}goes", 500 * turn + n));
-                bench.say(&format!("SET {:04}comes v", 5 * n + turn));
+                bench.say(&format!("DEL {:04}goes", 500 * round + n));
+                bench.say(&format!("SET {:04}comes v", 5 * n + round));
             }
-            turn += 1;
+            round += 1;
         });
         // Keys are created during the walk, so it takes more than the 5 steps for the first 5000 keys, but it ends.
-        assert!((5..10).contains(&looks.len()), "{looks:?}");
+        assert!((5..10).contains(&step_sizes.len()), "{step_sizes:?}");
         assert_eq!(names(&reply), 2500);
     }
 
@@ -292,9 +319,9 @@ mod tests {
         for n in 0..9000 {
             bench.say(&format!("SET {n:01000} v"));
         }
-        let (looks, reply) = walk(&mut bench, "KEYS *", |_| {});
+        let (step_sizes, reply) = walk(&mut bench, "KEYS *", |_| {});
         assert!(matches!(reply, Reply::Error(_)), "{reply:?}");
-        assert!(looks.iter().sum::<usize>() < LISTING_BYTES_MAX / 1000 + WALK_STEP_KEYS);
+        assert!(step_sizes.iter().sum::<usize>() < LISTING_BYTES_MAX / 1000 + WALK_STEP_KEYS);
     }
 
     #[test]
@@ -307,7 +334,7 @@ mod tests {
         // The walk reads one key more, to know whether there are more.
         let least = SCAN_COUNT_MIN + 1;
         let middle = (1_u64 << 52).to_string();
-        for (request, looked_at) in [
+        for (request, examined) in [
             ("SCAN 0", least),
             (&format!("SCAN {middle}"), least),
             ("SCAN 0 COUNT 1", least),
@@ -317,9 +344,9 @@ mod tests {
             ("SCAN 0 COUNT 1000000", 5001),
             ("SCAN 18446744073709551615", 0),
         ] {
-            let (looks, _) = walk(&mut bench, request, |_| {});
-            assert_eq!(looks.iter().sum::<usize>(), looked_at, "{request}");
-            assert!(looks.iter().all(|look| *look <= WALK_STEP_KEYS), "{request}: {looks:?}");
+            let (step_sizes, _) = walk(&mut bench, request, |_| {});
+            assert_eq!(step_sizes.iter().sum::<usize>(), examined, "{request}");
+            assert!(step_sizes.iter().all(|size| *size <= WALK_STEP_KEYS), "{request}: {step_sizes:?}");
         }
     }
 
@@ -339,8 +366,8 @@ mod tests {
 
     /// Returns the cursor and the keys of one call of `SCAN`.
     fn step(bench: &mut Bench, cursor: &str) -> (String, Vec<String>) {
-        let said = bench.say(&format!("SCAN {cursor} COUNT 300"));
-        let mut parts: Vec<&str> = said.split(r"\r\n").collect();
+        let reply = bench.say(&format!("SCAN {cursor} COUNT 300"));
+        let mut parts: Vec<&str> = reply.split(r"\r\n").collect();
         parts.retain(|part| !part.is_empty() && !part.starts_with(['*', '$']));
         (parts[0].to_owned(), parts[1..].iter().map(|part| (*part).to_owned()).collect())
     }
@@ -354,19 +381,19 @@ mod tests {
         }
         let mut seen: BTreeMap<String, usize> = BTreeMap::new();
         let mut cursor = "0".to_owned();
-        for turn in 0.. {
+        for round in 0.. {
             let (next, keys) = step(&mut bench, &cursor);
             for key in keys {
                 *seen.entry(key).or_default() += 1;
             }
             if next == "0" {
-                assert!(turn >= 3, "in several steps");
+                assert!(round >= 3, "in several steps");
                 break;
             }
             for n in 0..100 {
-                bench.say(&format!("DEL goes{}", turn * 100 + n));
-                bench.say(&format!("SET stays{n} changed{turn}"));
-                bench.say(&format!("SET comes{turn}_{n} v"));
+                bench.say(&format!("DEL goes{}", round * 100 + n));
+                bench.say(&format!("SET stays{n} changed{round}"));
+                bench.say(&format!("SET comes{round}_{n} v"));
             }
             cursor = next;
         }

@@ -55,11 +55,15 @@ fn pop(call: &mut Call<'_>, side: Side) -> Result<Plan, Error> {
             _ => None,
         }));
     }
+
+    // The table of commands has no upper bound for the arguments. As in Redis, too many are an error of
+    // arity.
     if call.arguments.len() > 1 {
         return Err(Error::Arity(call.name.to_owned()));
     }
-    let many = decode::integer(&call.arguments.take()?).and_then(|count| u64::try_from(count).ok());
-    let change = ListChange::Pop { side, count: many.ok_or(Error::NotPositive)? };
+    let requested = decode::integer(&call.arguments.take()?).and_then(|count| u64::try_from(count).ok());
+
+    let change = ListChange::Pop { side, count: requested.ok_or(Error::NotPositive)? };
     Ok(Plan::alter(call.name, key, Alteration::List(change), |answer| match answer {
         Answer::Values(None) => Some(Reply::NullArray),
         Answer::Values(Some(popped)) => Some(Reply::Array(popped.iter().cloned().map(Reply::Bulk).collect())),
@@ -93,6 +97,7 @@ pub(super) fn timeout(call: &mut Call<'_>) -> Result<Option<Duration>, Error> {
     let seconds = call.arguments.take_last()?;
     let seconds = str::from_utf8(&seconds).ok().and_then(|text| text.parse::<f64>().ok());
     let seconds = seconds.filter(|seconds| !seconds.is_nan()).ok_or(Error::TimeoutNotAFloat)?;
+
     if seconds < 0.0 {
         return Err(Error::TimeoutNegative);
     }
@@ -102,8 +107,8 @@ pub(super) fn timeout(call: &mut Call<'_>) -> Result<Option<Duration>, Error> {
 
 pub(super) fn lrem(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
-    let many = call.arguments.integer()?;
-    let change = ListChange::Remove { element: call.arguments.value()?, count: many };
+    let requested = call.arguments.integer()?;
+    let change = ListChange::Remove { element: call.arguments.value()?, count: requested };
     Ok(Plan::alter(call.name, key, Alteration::List(change), count))
 }
 
@@ -116,7 +121,7 @@ pub(super) fn lset(call: &mut Call<'_>) -> Result<Plan, Error> {
             let change = ListChange::Set { index, element };
             Ok(Plan::alter(call.name, key, Alteration::List(change), done))
         }
-        // Redis checks the key before the number.
+        // Redis checks the key before the number, so the state decides which error the client gets.
         Err(error) => Ok(Plan::read(move |view| match view.list(&key)?.elements() {
             [] => Err::<Reply, _>(Error::NoSuchKey),
             _ => Err(error.clone()),
@@ -144,7 +149,8 @@ pub(super) fn lindex(call: &mut Call<'_>) -> Result<Plan, Error> {
     let index = call.arguments.integer();
     Ok(Plan::read(move |view| {
         let list = view.list(&key)?;
-        // Redis checks the key before the number.
+
+        // Redis checks the key before the number: an absent key gives null even for an invalid index.
         if list.elements().is_empty() {
             return Ok(Reply::Null);
         }
@@ -155,7 +161,8 @@ pub(super) fn lindex(call: &mut Call<'_>) -> Result<Plan, Error> {
 
 pub(super) fn lrange(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.key(call.session.database)?;
-    let (start, stop) = (call.arguments.integer()?, call.arguments.integer()?);
+    let start = call.arguments.integer()?;
+    let stop = call.arguments.integer()?;
     Ok(Plan::read(move |view| {
         let list = view.list(&key)?;
         let range = span(list.elements().len(), start, stop);

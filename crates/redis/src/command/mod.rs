@@ -67,6 +67,7 @@ pub(crate) struct Spec {
     pub(crate) keys: Keys,
     /// Permission that a client needs. With subcommands, each of them has its own.
     pub(crate) needs: Permission,
+    /// Allowed before the client has logged in.
     pub(crate) open_to_strangers: bool,
     /// Executed immediately even between `MULTI` and `EXEC`, instead of being queued.
     pub(crate) is_never_queued: bool,
@@ -85,7 +86,10 @@ pub(crate) struct Spec {
 impl Spec {
     /// Returns the subcommand that the first argument selects, or `None` if the command has no subcommands.
     pub(crate) fn subcommand(&self, arguments: &Arguments) -> Result<Option<&'static Subcommand>, Error> {
-        let (Some(name), false) = (arguments.peek(), self.subcommands.is_empty()) else { return Ok(None) };
+        if self.subcommands.is_empty() {
+            return Ok(None);
+        }
+        let Some(name) = arguments.peek() else { return Ok(None) };
         let Some(found) = self.subcommand_named(name) else {
             let container = self.name.to_ascii_uppercase();
             return Err(Error::UnknownSubcommand { container, name: echo(name) });
@@ -95,11 +99,9 @@ impl Spec {
         }
         Ok(Some(found))
     }
-}
 
-impl Spec {
     pub(crate) fn subcommand_named(&self, name: &[u8]) -> Option<&'static Subcommand> {
-        self.subcommands.iter().find(|one| name.eq_ignore_ascii_case(one.name.as_bytes()))
+        self.subcommands.iter().find(|subcommand| name.eq_ignore_ascii_case(subcommand.name.as_bytes()))
     }
 }
 
@@ -139,11 +141,17 @@ impl Keys {
     /// Returns the keys among the arguments, which do not include the command name.
     pub(crate) fn among(self, arguments: &[Bytes]) -> impl Iterator<Item = &Bytes> {
         let Self { first, last, step } = self;
-        let first = usize::try_from(first).ok().and_then(|first| first.checked_sub(1));
-        let from_end = (last + 1).unsigned_abs() as usize;
-        let end =
-            usize::try_from(last).unwrap_or(arguments.len().saturating_sub(from_end)).min(arguments.len());
-        let keys = first.and_then(|first| arguments.get(first..end)).unwrap_or_default();
+
+        // Positions count the command name as 0. So a `first` of 0 means no keys, and a positive `last` is
+        // the exclusive end among the arguments.
+        let start = usize::try_from(first).ok().and_then(|first| first.checked_sub(1));
+        let end = match usize::try_from(last) {
+            Ok(last) => last.min(arguments.len()),
+            // -1 is the last argument, -2 the one before it.
+            Err(_) => arguments.len().saturating_sub((last + 1).unsigned_abs() as usize),
+        };
+
+        let keys = start.and_then(|start| arguments.get(start..end)).unwrap_or_default();
         keys.iter().step_by(usize::try_from(step).unwrap_or_default().max(1))
     }
 }
@@ -161,9 +169,8 @@ impl Call<'_> {
     /// Takes the name of the subcommand and calls its handler.
     fn subcommand(&mut self) -> Result<Plan, Error> {
         let table = self.node.commands;
-        let spec = table.find(self.name.as_bytes()).map(|place| &table.0[place]);
-        let found =
-            spec.and_then(|spec| spec.subcommand(&self.arguments).transpose()).ok_or(Error::Syntax)??;
+        let place = table.find(self.name.as_bytes()).ok_or(Error::Syntax)?;
+        let found = table.0[place].subcommand(&self.arguments)?.ok_or(Error::Syntax)?;
         self.arguments.take()?;
         (found.handler)(self)
     }

@@ -40,13 +40,17 @@ pub(super) fn sunsubscribe(call: &mut Call<'_>) -> Result<Plan, Error> {
     end(call, Family::Shards)
 }
 
+/// Subscribes to the channels or patterns among the arguments.
 fn begin(call: &mut Call<'_>, family: Family) -> Result<Plan, Error> {
     let names = names(call)?;
     // Patterns match channels of other users too: their messages are filtered.
     if family != Family::Patterns {
         permit(call, &names)?;
     }
-    let acknowledged = call.session.subscriptions_mut().add(family, &names)?;
+
+    // The session changes now, because it decides how the next requests are planned. The registry, which
+    // delivers messages, changes when the plan is executed.
+    let acknowledgements = call.session.subscriptions_mut().add(family, &names)?;
     call.session.tell_subscriptions();
     let client = call.session.client.clone();
     Ok(Plan::Subscription {
@@ -55,14 +59,15 @@ fn begin(call: &mut Call<'_>, family: Family) -> Result<Plan, Error> {
         client: client.clone(),
         ask: Box::new(move |registry| {
             registry.add(&client, family, names);
-            acknowledged
+            acknowledgements
         }),
     })
 }
 
+/// Unsubscribes from the names among the arguments, or from all of the family if there are none.
 fn end(call: &mut Call<'_>, family: Family) -> Result<Plan, Error> {
     let names = names(call)?;
-    let (names, acknowledged) = call.session.subscriptions_mut().remove(family, &names);
+    let (names, acknowledgements) = call.session.subscriptions_mut().remove(family, &names);
     call.session.tell_subscriptions();
     let client = call.session.client.clone();
     Ok(Plan::Subscription {
@@ -70,7 +75,7 @@ fn end(call: &mut Call<'_>, family: Family) -> Result<Plan, Error> {
         client: client.clone(),
         ask: Box::new(move |registry| {
             registry.remove(client.id, family, names);
-            acknowledged
+            acknowledgements
         }),
     })
 }
@@ -97,6 +102,7 @@ pub(super) fn spublish(call: &mut Call<'_>) -> Result<Plan, Error> {
     send(call, true)
 }
 
+/// Publishes a message through the log. The reply counts only the receivers on this node.
 fn send(call: &mut Call<'_>, sharded: bool) -> Result<Plan, Error> {
     let channel = channel(call)?;
     let message = call.arguments.take()?;
@@ -104,6 +110,7 @@ fn send(call: &mut Call<'_>, sharded: bool) -> Result<Plan, Error> {
     if message.len() > MESSAGE_BYTES_MAX {
         return Err(Error::MessageTooLong);
     }
+
     let hub = call.node.hub.clone();
     let published = Published { channel: channel.clone(), message: message[..].into(), sharded };
     let family = Family::of(&published);
@@ -118,7 +125,7 @@ pub(super) static SUBCOMMANDS: &[Subcommand] = &[
         name: "channels",
         arity: Arity(-2),
         needs: Permission::Read,
-        handler: |call| listed(call, Family::Channels, "CHANNELS"),
+        handler: |call| list_channels(call, Family::Channels, "CHANNELS"),
     },
     Subcommand { name: "help", arity: Arity(2), needs: Permission::Connect, handler: help },
     Subcommand { name: "numpat", arity: Arity(2), needs: Permission::Read, handler: numpat },
@@ -126,23 +133,25 @@ pub(super) static SUBCOMMANDS: &[Subcommand] = &[
         name: "numsub",
         arity: Arity(-2),
         needs: Permission::Read,
-        handler: |call| counted(call, Family::Channels),
+        handler: |call| count_subscribers(call, Family::Channels),
     },
     Subcommand {
         name: "shardchannels",
         arity: Arity(-2),
         needs: Permission::Read,
-        handler: |call| listed(call, Family::Shards, "SHARDCHANNELS"),
+        handler: |call| list_channels(call, Family::Shards, "SHARDCHANNELS"),
     },
     Subcommand {
         name: "shardnumsub",
         arity: Arity(-2),
         needs: Permission::Read,
-        handler: |call| counted(call, Family::Shards),
+        handler: |call| count_subscribers(call, Family::Shards),
     },
 ];
 
-fn listed(call: &mut Call<'_>, family: Family, name: &'static str) -> Result<Plan, Error> {
+/// Returns the channels that have subscribers on this node, and that the client may see. `name` is the
+/// subcommand, for the error.
+fn list_channels(call: &mut Call<'_>, family: Family, name: &'static str) -> Result<Plan, Error> {
     let pattern = if call.arguments.is_empty() { None } else { Some(call.arguments.take()?) };
     if !call.arguments.is_empty() {
         return Err(Error::PubSubArguments(name));
@@ -150,6 +159,7 @@ fn listed(call: &mut Call<'_>, family: Family, name: &'static str) -> Result<Pla
     if pattern.as_ref().is_some_and(|pattern| pattern.len() > PATTERN_BYTES_MAX) {
         return Err(Error::PatternTooLong);
     }
+
     let sight = call.session.sight(call.node);
     Ok(ask(call, move |registry| {
         let wanted = |name: &&Name| {
@@ -160,7 +170,7 @@ fn listed(call: &mut Call<'_>, family: Family, name: &'static str) -> Result<Pla
     }))
 }
 
-fn counted(call: &mut Call<'_>, family: Family) -> Result<Plan, Error> {
+fn count_subscribers(call: &mut Call<'_>, family: Family) -> Result<Plan, Error> {
     let names = names(call)?;
     permit(call, &names)?;
     Ok(Plan::Counting(Counting { family, names }))

@@ -12,7 +12,7 @@ use crate::long_double::hexadecimal::Hexadecimal;
 /// Parses a score. As in Redis, a number beyond the range of a double is no score, and neither is one with spaces
 /// around it.
 pub(super) fn score(text: &[u8]) -> Result<Score, Error> {
-    let number = number(text).filter(|number| !lost(text, *number));
+    let number = number(text).filter(|number| !is_out_of_range(text, *number));
     number.and_then(Score::new).ok_or(Error::NotAFloat)
 }
 
@@ -21,8 +21,12 @@ pub(super) fn range(min: &[u8], max: &[u8]) -> Result<ScoreRange, Error> {
     Ok(ScoreRange { min: bound(min)?, max: bound(max)? })
 }
 
+/// Parses one end of a range of scores.
 fn bound(text: &[u8]) -> Result<ScoreBound, Error> {
-    let (excluded, text) = text.strip_prefix(b"(").map_or((false, text), |rest| (true, rest));
+    let (excluded, text) = match text.strip_prefix(b"(") {
+        Some(rest) => (true, rest),
+        None => (false, text),
+    };
     // Here Redis accepts what C does: spaces before a number, and an empty text as zero.
     let text = text.trim_ascii_start();
     let number = if text.is_empty() { Some(0.0) } else { number(text) };
@@ -45,6 +49,7 @@ enum NameBound {
     BehindAll,
 }
 
+/// Parses a range of members: `[name`, `(name` without itself, `-`, `+`.
 pub(super) fn names(min: &[u8], max: &[u8]) -> Result<NameRange, Error> {
     let bound = |text: &[u8]| match text {
         b"-" => Ok(NameBound::BeforeAll),
@@ -60,23 +65,26 @@ pub(super) fn names(min: &[u8], max: &[u8]) -> Result<NameRange, Error> {
 impl NameRange {
     /// Returns the positions of the members in this range.
     pub(super) fn within(&self, members: &[Scored]) -> Range<usize> {
-        let is_above = |member: &[u8]| match &self.min {
+        let reaches_min = |member: &[u8]| match &self.min {
             NameBound::BeforeAll => true,
             NameBound::At { name, excluded: false } => member >= &name[..],
             NameBound::At { name, excluded: true } => member > &name[..],
             NameBound::BehindAll => false,
         };
-        let is_below = |member: &[u8]| match &self.max {
+        let is_within_max = |member: &[u8]| match &self.max {
             NameBound::BeforeAll => false,
             NameBound::At { name, excluded: false } => member <= &name[..],
             NameBound::At { name, excluded: true } => member < &name[..],
             NameBound::BehindAll => true,
         };
-        let start = members.iter().take_while(|(_, member)| !is_above(member)).count();
-        start..start + members[start..].iter().take_while(|(_, member)| is_below(member)).count()
+
+        let start = members.iter().take_while(|(_, member)| !reaches_min(member)).count();
+        let length = members[start..].iter().take_while(|(_, member)| is_within_max(member)).count();
+        start..start + length
     }
 }
 
+/// Parses a decimal or hexadecimal number. Redis uses C's `strtod`, which accepts both.
 fn number(text: &[u8]) -> Option<f64> {
     let (sign, unsigned) = match text {
         [b'-', rest @ ..] => (-1.0, rest),
@@ -90,15 +98,17 @@ fn number(text: &[u8]) -> Option<f64> {
 }
 
 /// Whether parsing has turned a finite number into infinity, or a number other than 0 into 0.
-fn lost(text: &[u8], number: f64) -> bool {
+fn is_out_of_range(text: &[u8], number: f64) -> bool {
     let is_hexadecimal = text.iter().any(|byte| matches!(byte, b'x' | b'X'));
     let exponent: &[u8] = if is_hexadecimal { b"pP" } else { b"eE" };
     let mantissa = text.split(|byte| exponent.contains(byte)).next().unwrap_or_default();
-    let is_digit = |byte: &u8| match byte {
+
+    // The texts `inf` and `0e999` have no such digit, so they mean what was parsed.
+    let is_nonzero_digit = |byte: &u8| match byte {
         b'1'..=b'9' => true,
         byte => is_hexadecimal && byte.is_ascii_hexdigit() && *byte != b'0',
     };
-    mantissa.iter().any(is_digit) && (number.is_infinite() || number == 0.0)
+    mantissa.iter().any(is_nonzero_digit) && (number.is_infinite() || number == 0.0)
 }
 
 #[cfg(test)]

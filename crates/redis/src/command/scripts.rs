@@ -39,29 +39,35 @@ fn evaluate(call: &mut Call<'_>, read_only: bool) -> Result<Plan, Error> {
 
 fn evaluate_sha(call: &mut Call<'_>, read_only: bool) -> Result<Plan, Error> {
     let sha = call.arguments.take()?;
+    // Redis checks the length before the number of keys, and the digits only after it.
     if sha.len() != SHA_DIGITS {
         return Err(Error::NoScript);
     }
     let inputs = inputs(call)?;
     let sha = Sha1::parse(&sha).ok_or(Error::NoScript)?;
+
+    // The cache is unlocked again before the script is planned.
     let known = call.node.scripts().get(&sha);
     match known {
         Some(script) => run(call, script, inputs, read_only),
+        // It may have been loaded through another node, which only a quorum round can show.
         None => Ok(evaluation(call, Program::Named(sha), inputs, read_only)),
     }
 }
 
 const SHA_DIGITS: usize = 40;
 
+/// Plans a script as one action if it is equivalent to one, and otherwise for the engine.
 fn run(call: &Call<'_>, script: Script, inputs: Inputs, read_only: bool) -> Result<Plan, Error> {
     let Script { source, meaning } = script;
-    let site = CallContext {
+    let context = CallContext {
         command: call.name,
         database: call.session.database,
         read_only: read_only || source.flags().no_writes,
     };
+
     let metrics = &call.node.metrics;
-    let plan = meaning.map(|meaning| script::plan(&meaning, inputs.clone(), site));
+    let plan = meaning.map(|meaning| script::plan(&meaning, inputs.clone(), context));
     match plan {
         // The engine checks the rights to each command, and gives the script the errors.
         Some(Ok(plan)) if is_permitted(call, &plan) => {
@@ -71,23 +77,28 @@ fn run(call: &Call<'_>, script: Script, inputs: Inputs, read_only: bool) -> Resu
         Some(Err(Error::UnsupportedScript { reason })) => {
             tracing::debug!(sha = source.sha(), reason, "the script is not equivalent to a single action");
         }
+        // For any other error the engine gives the exact reply.
         _ => {}
     }
     Ok(evaluation(call, Program::Known(source), inputs, read_only))
 }
 
-/// Whether the client has the rights to what a recognised script does. Of a script that only reads, the key is unknown here.
+/// Whether the client has the permissions for a recognised script. If there are users, a script that only
+/// reads is left to the engine, because its plan does not show the key.
 fn is_permitted(call: &Call<'_>, plan: &Plan) -> bool {
-    let (session, node) = (&call.session, call.node);
+    let session = &call.session;
+    let node = call.node;
     if !node.options.gate.has_users() {
         return true;
     }
+
     let Plan::Write { actions, .. } = plan else { return false };
     let mut keys = actions.iter().flat_map(Action::changed_keys);
     session.permit_effect(node, call.name, Permission::Trade).is_ok()
         && keys.all(|key| session.permit_key(node, call.name, &key.name).is_ok())
 }
 
+/// Returns the plan that runs a script in the engine.
 fn evaluation(call: &Call<'_>, program: Program, inputs: Inputs, read_only: bool) -> Plan {
     call.node.metrics.scripts_unrecognised.add(1);
     let Inputs { keys, arguments } = inputs;
@@ -98,14 +109,15 @@ fn evaluation(call: &Call<'_>, program: Program, inputs: Inputs, read_only: bool
 
 /// Compiles a script and caches it, as Redis does with every script that it gets.
 fn load(call: &Call<'_>, source: bytes::Bytes) -> Result<Script, Error> {
-    let wrong = |error: lua::Error| Error::Custom(error.to_string());
-    let source = lua::Script::new(source).map_err(wrong)?;
+    let to_error = |error: lua::Error| Error::Custom(error.to_string());
+    let source = lua::Script::new(source).map_err(to_error)?;
     let sha = Sha1::parse(source.sha().as_bytes());
     let known = sha.and_then(|sha| call.node.scripts().get(&sha));
     if let Some(script) = known {
         return Ok(script);
     }
-    call.node.compiler.lock().check(&source).map_err(wrong)?;
+
+    call.node.compiler.lock().check(&source).map_err(to_error)?;
     let script = Script::read(source);
     call.node.scripts().put(script.clone());
     Ok(script)
@@ -118,6 +130,7 @@ fn inputs(call: &mut Call<'_>) -> Result<Inputs, Error> {
     if count > call.arguments.len() {
         return Err(Error::TooFewScriptKeys);
     }
+
     let mut inputs = Inputs::default();
     for _ in 0..count {
         let key = call.arguments.take()?;
@@ -174,28 +187,33 @@ fn script_load(call: &mut Call<'_>) -> Result<Plan, Error> {
     Ok(Plan::Loading(Loading::Load(domain::Script::new(&script.source.source()[..]))))
 }
 
+/// `SCRIPT EXISTS sha …`. A script exists if this node has cached it, or if it is loaded in the cluster.
 fn exists(call: &mut Call<'_>) -> Result<Plan, Error> {
     let scripts = call.node.scripts();
-    let mut asked = Vec::new();
+    let mut requested = Vec::new();
     while let Ok(sha) = call.arguments.take() {
         let sha = Sha1::parse(&sha);
-        asked.push((sha, sha.is_some_and(|sha| scripts.get(&sha).is_some())));
+        requested.push((sha, sha.is_some_and(|sha| scripts.get(&sha).is_some())));
     }
     let as_of = scripts.flushed();
     drop(scripts);
+
     Ok(Plan::read(move |view| {
         // If the serials differ, the cache is older than a flush that this node had not applied yet.
-        let is_so = view.scripts.flushed() == as_of;
-        let found = asked.iter().map(|(sha, here)| {
-            Reply::flag(*here && is_so || sha.is_some_and(|sha| view.scripts.contains(&sha)))
+        let is_cache_current = view.scripts.flushed() == as_of;
+        let found = requested.iter().map(|(sha, is_cached)| {
+            let is_loaded = || sha.is_some_and(|sha| view.scripts.contains(&sha));
+            Reply::flag((*is_cached && is_cache_current) || is_loaded())
         });
         Reply::Array(found.collect())
     }))
 }
 
 fn flush(call: &mut Call<'_>) -> Result<Plan, Error> {
+    // Both modes are accepted, and do the same.
     let _ = call.arguments.word("async") || call.arguments.word("sync");
     call.arguments.finish().map_err(|_| Error::ScriptFlushOption)?;
+
     // The cache is cleared now, because later requests of the pipeline are planned before the flush is executed.
     call.node.scripts().clear();
     Ok(Plan::Loading(Loading::Flush))

@@ -16,6 +16,7 @@ pub(super) fn time(_: &mut Call<'_>) -> Result<Plan, Error> {
     let part = |number: i64| Reply::text(number.to_string());
     Ok(Plan::read(move |view| {
         let now_ms = view.wall_zero.wall_ms(view.clock);
+        // Seconds and microseconds.
         Reply::Array(vec![part(now_ms.div_euclid(1000)), part(now_ms.rem_euclid(1000) * 1000)])
     }))
 }
@@ -23,8 +24,10 @@ pub(super) fn time(_: &mut Call<'_>) -> Result<Plan, Error> {
 /// Returns how many other nodes have this client's writes. That is a majority without this node, because a write is
 /// answered only then. Without a quorum it returns 0.
 pub(super) fn wait(call: &mut Call<'_>) -> Result<Plan, Error> {
+    // The number of replicas and the timeout are only validated: there is nothing to wait for.
     call.arguments.integer()?;
     call.arguments.integer()?;
+
     let others = call.node.group_status().voters as u64 / 2;
     Ok(Plan::Read(Box::new(move |view| Reply::count(view.map_or(0, |_| others)))))
 }

@@ -26,6 +26,8 @@ pub(super) fn zincrby(call: &mut Call<'_>) -> Result<Plan, Error> {
 /// `[NX | XX] [GT | LT] [CH] [INCR] score member …`.
 fn add(call: &mut Call<'_>, mut increments: bool) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
+
+    // As in Redis, `ZINCRBY` is `ZADD` with `INCR`, and takes the same options.
     let [mut nx, mut xx, mut gt, mut lt, mut counts_changed] = [false; 5];
     loop {
         let flag = if call.arguments.word("nx") {
@@ -45,6 +47,8 @@ fn add(call: &mut Call<'_>, mut increments: bool) -> Result<Plan, Error> {
         };
         *flag = true;
     }
+
+    // The checks have Redis's order, which decides the error of a request with several mistakes.
     if call.arguments.is_empty() || !call.arguments.len().is_multiple_of(2) {
         return Err(Error::Syntax);
     }
@@ -52,16 +56,18 @@ fn add(call: &mut Call<'_>, mut increments: bool) -> Result<Plan, Error> {
     if increments && call.arguments.len() > 2 {
         return Err(Error::OneIncrementOnly);
     }
+
     let mut members = Vec::new();
     while !call.arguments.is_empty() {
-        members.push((scores::score(&call.arguments.take()?)?, call.arguments.value()?));
+        let score = scores::score(&call.arguments.take()?)?;
+        members.push((score, call.arguments.value()?));
     }
-    let change = match members.pop() {
-        Some((by, member)) if increments => SortedSetChange::Increment { member, by, condition },
-        last => {
-            members.extend(last);
-            SortedSetChange::Add { members, condition, counts_changed }
-        }
+
+    // An increment has exactly one pair.
+    let change = if increments && let Some((by, member)) = members.pop() {
+        SortedSetChange::Increment { member, by, condition }
+    } else {
+        SortedSetChange::Add { members, condition, counts_changed }
     };
     Ok(Plan::alter(call.name, key, Alteration::SortedSet(change), |answer| match answer {
         Answer::Score(score) => Some(double(*score)),
@@ -69,6 +75,7 @@ fn add(call: &mut Call<'_>, mut increments: bool) -> Result<Plan, Error> {
     }))
 }
 
+/// Returns the condition of these options of `ZADD`, or Redis's error if they contradict each other.
 fn condition(nx: bool, xx: bool, gt: bool, lt: bool) -> Result<ScoreCondition, Error> {
     match (nx, xx, gt, lt) {
         (true, true, ..) => Err(Error::ZaddNxWithXx),
@@ -97,7 +104,8 @@ pub(super) fn zremrangebyscore(call: &mut Call<'_>) -> Result<Plan, Error> {
 
 pub(super) fn zremrangebyrank(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
-    let (start, stop) = (call.arguments.integer()?, call.arguments.integer()?);
+    let start = call.arguments.integer()?;
+    let stop = call.arguments.integer()?;
     let change = SortedSetChange::RemoveByRank { start, stop };
     Ok(Plan::alter(call.name, key, Alteration::SortedSet(change), count))
 }
@@ -114,11 +122,13 @@ pub(super) fn zpopmax(call: &mut Call<'_>) -> Result<Plan, Error> {
 fn pop(call: &mut Call<'_>, greatest: bool) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     let is_one = call.arguments.is_empty();
-    let many = if is_one { Some(1) } else { decode::integer(&call.arguments.take()?) };
+    let requested = if is_one { Some(1) } else { decode::integer(&call.arguments.take()?) };
     call.arguments.finish()?;
-    let count = many.and_then(|count| u64::try_from(count).ok()).ok_or(Error::NotPositive)?;
+    let count = requested.and_then(|count| u64::try_from(count).ok()).ok_or(Error::NotPositive)?;
+
     let change = SortedSetChange::Pop { greatest, count };
     Ok(Plan::alter(call.name, key, Alteration::SortedSet(change), move |answer| match answer {
+        // As in Redis, the reply without a count is a flat array even in RESP3.
         Answer::Scored(popped) if is_one => {
             Some(Reply::Array(popped.iter().flat_map(|scored| <[Reply; 2]>::from(pair(scored))).collect()))
         }
@@ -128,7 +138,7 @@ fn pop(call: &mut Call<'_>, greatest: bool) -> Result<Plan, Error> {
 }
 
 pub(super) fn zcard(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_all(call, |set| Reply::count(set.ranked().len() as u64))
+    read_set(call, |set| Reply::count(set.ranked().len() as u64))
 }
 
 pub(super) fn zcount(call: &mut Call<'_>) -> Result<Plan, Error> {
@@ -138,27 +148,27 @@ pub(super) fn zcount(call: &mut Call<'_>) -> Result<Plan, Error> {
     Ok(Plan::read(move |view| view.sorted_set(&key).map(|set| count(&set))))
 }
 
-fn of_all(call: &mut Call<'_>, tell: fn(&SortedSet) -> Reply) -> Result<Plan, Error> {
+fn read_set(call: &mut Call<'_>, reply: fn(&SortedSet) -> Reply) -> Result<Plan, Error> {
     let key = call.arguments.key(call.session.database)?;
-    Ok(Plan::read(move |view| view.sorted_set(&key).map(|set| tell(&set))))
+    Ok(Plan::read(move |view| view.sorted_set(&key).map(|set| reply(&set))))
 }
 
 pub(super) fn zscore(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_member(call, |set, member| double(set.score(member)))
+    read_member(call, |set, member| double(set.score(member)))
 }
 
 pub(super) fn zrank(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_member(call, |set, member| place(set.rank(member)))
+    read_member(call, |set, member| rank_reply(set.rank(member)))
 }
 
 pub(super) fn zrevrank(call: &mut Call<'_>) -> Result<Plan, Error> {
-    of_member(call, |set, member| place(set.rank(member).map(|rank| set.ranked().len() - 1 - rank)))
+    read_member(call, |set, member| rank_reply(set.rank(member).map(|rank| set.ranked().len() - 1 - rank)))
 }
 
-fn of_member(call: &mut Call<'_>, tell: fn(&SortedSet, &[u8]) -> Reply) -> Result<Plan, Error> {
+fn read_member(call: &mut Call<'_>, reply: fn(&SortedSet, &[u8]) -> Reply) -> Result<Plan, Error> {
     let key = call.arguments.key(call.session.database)?;
     let member = call.arguments.take()?;
-    Ok(Plan::read(move |view| view.sorted_set(&key).map(|set| tell(&set, &member))))
+    Ok(Plan::read(move |view| view.sorted_set(&key).map(|set| reply(&set, &member))))
 }
 
 pub(super) fn zmscore(call: &mut Call<'_>) -> Result<Plan, Error> {
@@ -167,6 +177,9 @@ pub(super) fn zmscore(call: &mut Call<'_>) -> Result<Plan, Error> {
     let scores = move |set: &SortedSet| members.iter().map(|member| double(set.score(member))).collect();
     Ok(Plan::read(move |view| view.sorted_set(&key).map(|set| Reply::Array(scores(&set)))))
 }
+
+/// Count of a range without `LIMIT`. Any negative count returns all members.
+const NO_LIMIT: i64 = -1;
 
 /// Criterion of a range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -178,33 +191,43 @@ enum By {
 }
 
 pub(super) fn zrange(call: &mut Call<'_>) -> Result<Plan, Error> {
-    list(call, None, None)
+    read_range(call, None, None)
 }
 
 pub(super) fn zrevrange(call: &mut Call<'_>) -> Result<Plan, Error> {
-    list(call, Some(By::Rank), Some(true))
+    read_range(call, Some(By::Rank), Some(true))
 }
 
 pub(super) fn zrangebyscore(call: &mut Call<'_>) -> Result<Plan, Error> {
-    list(call, Some(By::Score), Some(false))
+    read_range(call, Some(By::Score), Some(false))
 }
 
 pub(super) fn zrevrangebyscore(call: &mut Call<'_>) -> Result<Plan, Error> {
-    list(call, Some(By::Score), Some(true))
+    read_range(call, Some(By::Score), Some(true))
 }
 
 /// `key first last [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`. An option that the command's name
 /// implies is a syntax error.
-fn list(call: &mut Call<'_>, named_by: Option<By>, named_reverse: Option<bool>) -> Result<Plan, Error> {
+fn read_range(
+    call: &mut Call<'_>,
+    implied_by: Option<By>,
+    implied_reverse: Option<bool>,
+) -> Result<Plan, Error> {
     let key = call.arguments.key(call.session.database)?;
-    let (first, last) = (call.arguments.take()?, call.arguments.take()?);
-    let (mut by, mut reverse) = (named_by, named_reverse);
-    let (mut offset, mut limit, mut with_scores) = (0, -1, false);
+    let first = call.arguments.take()?;
+    let last = call.arguments.take()?;
+
+    let mut by = implied_by;
+    let mut reverse = implied_reverse;
+    let mut offset = 0;
+    let mut limit = NO_LIMIT;
+    let mut with_scores = false;
     while !call.arguments.is_empty() {
         if call.arguments.word("withscores") {
             with_scores = true;
         } else if call.arguments.len() > 2 && call.arguments.word("limit") {
-            (offset, limit) = (call.arguments.integer()?, call.arguments.integer()?);
+            offset = call.arguments.integer()?;
+            limit = call.arguments.integer()?;
         } else if reverse.is_none() && call.arguments.word("rev") {
             reverse = Some(true);
         } else if by.is_none() && call.arguments.word("byscore") {
@@ -215,31 +238,37 @@ fn list(call: &mut Call<'_>, named_by: Option<By>, named_reverse: Option<bool>) 
             return Err(Error::Syntax);
         }
     }
-    let (by, reverse) = (by.unwrap_or(By::Rank), reverse.unwrap_or_default());
-    if by == By::Rank && limit != -1 {
+    let by = by.unwrap_or(By::Rank);
+    let reverse = reverse.unwrap_or_default();
+
+    // Redis detects `LIMIT` only by its count, so it accepts `LIMIT n -1` with ranks, and ignores the offset.
+    if by == By::Rank && limit != NO_LIMIT {
         return Err(Error::LimitByRank);
     }
     if by == By::Name && with_scores {
         return Err(Error::ScoresByName);
     }
+
     let places = places(by, reverse, &first, &last)?;
     Ok(Plan::read(move |view| {
         let set = view.sorted_set(&key)?;
         let members = &set.ranked()[places(&set)];
+
         let (skip, take) = match (by, usize::try_from(offset)) {
             (By::Rank, _) => (0, usize::MAX),
             (By::Score | By::Name, Ok(skip)) => (skip, usize::try_from(limit).unwrap_or(usize::MAX)),
             // A negative offset returns nothing, as in Redis.
             (By::Score | By::Name, Err(_)) => (0, 0),
         };
-        let told: Vec<&Scored> = match reverse {
-            true => members.iter().rev().skip(skip).take(take).collect(),
-            false => members.iter().skip(skip).take(take).collect(),
+        let selected: Vec<&Scored> = if reverse {
+            members.iter().rev().skip(skip).take(take).collect()
+        } else {
+            members.iter().skip(skip).take(take).collect()
         };
         Ok(if with_scores {
-            Reply::Pairs(told.into_iter().map(pair).collect())
+            Reply::Pairs(selected.into_iter().map(pair).collect())
         } else {
-            Reply::Array(told.into_iter().map(|(_, member)| Reply::Bulk(member.clone())).collect())
+            Reply::Array(selected.into_iter().map(|(_, member)| Reply::Bulk(member.clone())).collect())
         })
     }))
 }
@@ -262,6 +291,7 @@ fn places(by: By, reverse: bool, first: &[u8], last: &[u8]) -> Result<Places, Er
     }
 }
 
+/// Like [`places`], for ranks. In reverse they count from the member with the greatest score.
 fn ranks(reverse: bool, first: &[u8], last: &[u8]) -> Result<Places, Error> {
     let start = decode::integer(first).ok_or(Error::NotAnInteger)?;
     let stop = decode::integer(last).ok_or(Error::NotAnInteger)?;
@@ -276,7 +306,7 @@ fn double(score: Option<Score>) -> Reply {
     score.map_or(Reply::Null, |score| Reply::Double(score.get()))
 }
 
-fn place(rank: Option<usize>) -> Reply {
+fn rank_reply(rank: Option<usize>) -> Reply {
     rank.map_or(Reply::Null, |rank| Reply::count(rank as u64))
 }
 

@@ -18,14 +18,17 @@ pub(super) fn set(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     let value = call.arguments.value()?;
     let SetOptions { condition, end, previous } = set_options(call)?;
+
     let condition = condition.unwrap_or(SetCondition::Always);
     let expiry = match end {
         Some(EndOption::Keep) => Expiry::Keep,
         Some(EndOption::At(end)) => end.expiry(call)?,
         None => Expiry::Never,
     };
+
     let action = Action::Set { key, value, condition, expiry, previous };
     Ok(Plan::write(call.name, action, |answer| match answer {
+        // With `GET` the reply is the previous value, whether or not the condition held.
         Answer::Set { previous: Some(previous), .. } => Some(Reply::value(previous.clone())),
         Answer::Set { written: true, .. } => Some(Reply::OK),
         Answer::Set { written: false, .. } => Some(Reply::Null),
@@ -37,12 +40,26 @@ pub(super) fn set(call: &mut Call<'_>) -> Result<Plan, Error> {
 struct SetOptions {
     condition: Option<SetCondition>,
     end: Option<EndOption>,
+    /// `GET`: reply with the previous value.
     previous: bool,
 }
 
+/// Expiry option of `SET`.
 enum EndOption {
+    /// `KEEPTTL`.
     Keep,
     At(End),
+}
+
+impl EndOption {
+    /// Whether both were given by the same word, whatever their numbers.
+    fn is_same_option(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Keep, Self::Keep) => true,
+            (Self::At(end), Self::At(other)) => end.is_of_the_kind_of(other),
+            _ => false,
+        }
+    }
 }
 
 /// Takes the options of `SET` in any order. As in Redis, an option can be repeated, and then the last one counts.
@@ -51,23 +68,19 @@ fn set_options(call: &mut Call<'_>) -> Result<SetOptions, Error> {
     let mut options = SetOptions::default();
     while !call.arguments.is_empty() {
         if let Some(condition) = set_condition(call)? {
-            let before = options.condition.replace(condition);
-            if before.is_some_and(|before| Some(before) != options.condition) {
+            if options.condition.as_ref().is_some_and(|earlier| *earlier != condition) {
                 return Err(Error::Syntax);
             }
+            options.condition = Some(condition);
         } else if call.arguments.word("get") {
             options.previous = true;
         } else {
-            let end = match call.arguments.word("keepttl") {
-                true => EndOption::Keep,
-                false => EndOption::At(expiry::option(call)?.ok_or(Error::Syntax)?),
+            let end = if call.arguments.word("keepttl") {
+                EndOption::Keep
+            } else {
+                EndOption::At(expiry::option(call)?.ok_or(Error::Syntax)?)
             };
-            let contradicts = match (&options.end, &end) {
-                (None, _) | (Some(EndOption::Keep), EndOption::Keep) => false,
-                (Some(EndOption::At(before)), EndOption::At(end)) => !before.is_of_the_kind_of(end),
-                _ => true,
-            };
-            if contradicts {
+            if options.end.as_ref().is_some_and(|earlier| !earlier.is_same_option(&end)) {
                 return Err(Error::Syntax);
             }
             options.end = Some(end);
@@ -76,6 +89,7 @@ fn set_options(call: &mut Call<'_>) -> Result<SetOptions, Error> {
     Ok(options)
 }
 
+/// Takes a condition of `SET`. Returns `None` if none follows.
 fn set_condition(call: &mut Call<'_>) -> Result<Option<SetCondition>, Error> {
     let arguments = &mut call.arguments;
     Ok(if arguments.word("nx") {
@@ -110,6 +124,7 @@ pub(super) fn psetex(call: &mut Call<'_>) -> Result<Plan, Error> {
     set_for(call, Unit::Milliseconds)
 }
 
+/// `SETEX key seconds value`, or `PSETEX` with milliseconds.
 fn set_for(call: &mut Call<'_>, unit: Unit) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     let expiry = Expiry::InMs(expiry::positive(call, unit)?);
@@ -144,8 +159,7 @@ pub(super) fn mget(call: &mut Call<'_>) -> Result<Plan, Error> {
     let keys = call.arguments.keys(call.session.database)?;
     Ok(Plan::read(move |view| {
         // A key that is no string counts as absent in `MGET`.
-        let values = keys.iter().map(|key| view.string(key).unwrap_or_default());
-        let values: Vec<_> = values.collect();
+        let values: Vec<_> = keys.iter().map(|key| view.string(key).unwrap_or_default()).collect();
         let bytes: usize = values.iter().flatten().map(|value| value.len()).sum();
         if bytes > VALUES_BYTES_MAX {
             return Err(Error::ValuesTooLong);
@@ -159,7 +173,9 @@ pub(super) fn getdel(call: &mut Call<'_>) -> Result<Plan, Error> {
     Ok(Plan::write(call.name, Action::Take { key }, value))
 }
 
+/// `GETEX key [EX … | PX … | EXAT … | PXAT … | PERSIST]`.
 pub(super) fn getex(call: &mut Call<'_>) -> Result<Plan, Error> {
+    // Without an option this is `GET`, which needs no log entry and can read a virtual key.
     let key = call.arguments.key(call.session.database)?;
     if call.arguments.is_empty() {
         return Ok(Plan::read(move |view| view.string(&key).map(Reply::value)));
@@ -167,13 +183,17 @@ pub(super) fn getex(call: &mut Call<'_>) -> Result<Plan, Error> {
     if key.name.starts_with(crate::plan::VIRTUAL_PREFIX) {
         return Err(Error::VirtualKey);
     }
+
     // `PERSIST` can be repeated, as in Redis.
-    let never = std::iter::from_fn(|| call.arguments.word("persist").then_some(())).count() > 0;
-    let end = if never { None } else { Some(expiry::option(call)?.ok_or(Error::Syntax)?) };
+    let mut persists = false;
+    while call.arguments.word("persist") {
+        persists = true;
+    }
+    let end = if persists { None } else { Some(expiry::option(call)?.ok_or(Error::Syntax)?) };
     call.arguments.finish()?;
     match end.map_or(Ok(Expiry::Never), |end| end.expiry(call)) {
         Ok(expiry) => Ok(Plan::write(call.name, Action::Touch { key, expiry }, value)),
-        // Redis checks the key before the number.
+        // Redis checks the key before the number: an absent key gives null even for an invalid one.
         Err(error) => Ok(Plan::read(move |view| match view.string(&key)? {
             Some(_) => Err(error.clone()),
             None => Ok(Reply::Null),
@@ -204,6 +224,7 @@ pub(super) fn msetnx(call: &mut Call<'_>) -> Result<Plan, Error> {
 /// A key and its new value.
 type Pair = (Key, Arc<[u8]>);
 
+/// Takes the keys and values of `MSET`.
 fn pairs(call: &mut Call<'_>) -> Result<Vec<Pair>, Error> {
     let count = call.arguments.len();
     if !count.is_multiple_of(2) {
@@ -212,6 +233,7 @@ fn pairs(call: &mut Call<'_>) -> Result<Vec<Pair>, Error> {
     if count / 2 > KEYS_PER_COMMAND_MAX {
         return Err(Error::TooManyKeys(KEYS_PER_COMMAND_MAX));
     }
+
     let database = call.session.database;
     (0..count / 2).map(|_| Ok((call.arguments.own_key(database)?, call.arguments.value()?))).collect()
 }
@@ -232,6 +254,7 @@ pub(super) fn decrby(call: &mut Call<'_>) -> Result<Plan, Error> {
     add(call, |call| call.arguments.integer()?.checked_neg().ok_or(Error::DecrementOverflow))
 }
 
+/// Adds to a counter. `by` takes the increment, after the key was taken.
 fn add(call: &mut Call<'_>, by: fn(&mut Call<'_>) -> Result<i64, Error>) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     let by = by(call)?;

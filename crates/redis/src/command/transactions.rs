@@ -22,13 +22,17 @@ pub(super) fn discard(call: &mut Call<'_>) -> Result<Plan, Error> {
 }
 
 pub(super) fn exec(call: &mut Call<'_>) -> Result<Plan, Error> {
+    // As in Redis, `EXEC` ends the transaction and its watches even if it fails.
     let queue = call.session.queue.take().ok_or(Error::WithoutMulti("EXEC"))?;
     let watched = call.session.unwatch();
     if queue.broken {
         return Err(Error::ExecAborted);
     }
-    let parts = queue.requests.into_iter();
-    let parts = parts.map(|(place, arguments)| call.session.part(call.node, place, arguments)).collect();
+
+    let mut parts = Vec::with_capacity(queue.requests.len());
+    for (place, arguments) in queue.requests {
+        parts.push(call.session.part(call.node, place, arguments));
+    }
     Ok(Plan::Transaction(Transaction { watched, parts, client: call.session.client.address }))
 }
 
@@ -37,6 +41,8 @@ pub(super) fn watch(call: &mut Call<'_>) -> Result<Plan, Error> {
     if call.session.queue.is_some() {
         return Err(Error::WatchInsideMulti);
     }
+
+    // Each failure is recorded: in a pipeline `EXEC` follows anyway, and must not run without its guards.
     let watched = call.session.watched.clone();
     let keys =
         call.arguments.own_keys(call.session.database).inspect_err(|_| watched.lock().failed = true)?;

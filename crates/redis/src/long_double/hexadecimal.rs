@@ -14,6 +14,7 @@ pub(crate) struct Hexadecimal {
 }
 
 impl Hexadecimal {
+    /// Whether the text begins like a hexadecimal number. It can still be invalid.
     pub(crate) fn is_meant(text: &[u8]) -> bool {
         matches!(text, [b'0', b'x' | b'X', ..])
     }
@@ -22,14 +23,18 @@ impl Hexadecimal {
     pub(crate) fn read(text: &[u8]) -> Option<Self> {
         let text = text.strip_prefix(b"0x").or_else(|| text.strip_prefix(b"0X"))?;
         let mut parts = text.splitn(2, |byte| matches!(byte, b'p' | b'P'));
-        let (mantissa, exponent) = (parts.next()?, parts.next());
+        let mantissa = parts.next()?;
+        let exponent = parts.next();
         let mut parts = mantissa.splitn(2, |byte| *byte == b'.');
-        let (whole, behind) = (parts.next()?, parts.next().unwrap_or_default());
-        let digits = [whole, behind].concat();
+        let whole = parts.next()?;
+        let fractional = parts.next().unwrap_or_default();
+        let digits = [whole, fractional].concat();
         if digits.is_empty() || !digits.iter().all(u8::is_ascii_hexdigit) {
             return None;
         }
-        let place = exponent.map_or(Some(0), power)? - 4 * behind.len() as i64;
+
+        // Each digit after the point is four bits.
+        let place = exponent.map_or(Some(0), power)? - 4 * fractional.len() as i64;
         Some(Self { digits: BigUint::parse_bytes(&digits, 16)?, place })
     }
 
@@ -39,11 +44,12 @@ impl Hexadecimal {
 
     /// Returns the nearest double; a tie rounds to even.
     pub(crate) fn double(&self) -> f64 {
-        let drop = self.digits.bits().saturating_sub(64);
+        let dropped = self.digits.bits().saturating_sub(64);
         // The lowest bit stands for all that were dropped, so that only the conversion rounds.
-        let is_cut = self.digits.trailing_zeros().is_some_and(|zeros| zeros < drop);
-        let top = u64::try_from(&self.digits >> drop).expect("64 bits are left") | u64::from(is_cut);
-        let place = (self.place + drop as i64).clamp(-EXPONENT_MAX, EXPONENT_MAX) as i32;
+        let is_inexact = self.digits.trailing_zeros().is_some_and(|zeros| zeros < dropped);
+        let top = u64::try_from(&self.digits >> dropped).expect("64 bits are left") | u64::from(is_inexact);
+
+        let place = (self.place + dropped as i64).clamp(-EXPONENT_MAX, EXPONENT_MAX) as i32;
         // In two steps, because one power alone could be out of range.
         top as f64 * 2_f64.powi(place / 2) * 2_f64.powi(place - place / 2)
     }
@@ -59,7 +65,8 @@ pub(crate) fn power(text: &[u8]) -> Option<i64> {
     if digits.is_empty() || !digits.iter().all(u8::is_ascii_digit) {
         return None;
     }
-    let far = i64::from(i32::MAX);
-    let power = digits.iter().fold(0, |power: i64, digit| (10 * power + i64::from(digit - b'0')).min(far));
+
+    let cap = i64::from(i32::MAX);
+    let power = digits.iter().fold(0, |power: i64, digit| (10 * power + i64::from(digit - b'0')).min(cap));
     Some(if is_negative { -power } else { power })
 }
