@@ -248,6 +248,8 @@ impl Metrics {
         let code = line.split(' ').next().unwrap_or_default();
         // Scripts make up codes, which can contain characters with a meaning in `INFO`.
         let code = code.replace(['#', ':', '\r', '\n'], "_").chars().take(ERROR_CODE_CHARS_MAX).collect();
+
+        // At the limit, known codes are still counted, and new ones only in the total.
         let mut errors = self.errors.lock();
         if errors.len() < ERROR_CODES_MAX || errors.contains_key(&code) {
             *errors.entry(code).or_default() += 1;

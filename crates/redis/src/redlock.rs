@@ -33,8 +33,8 @@ pub(crate) struct Redlock(Mutex<Sightings>);
 #[derive(Default)]
 struct Sightings {
     /// Monotonic times of the last check and of the last warning.
-    looked: Option<Duration>,
-    hinted: Option<Duration>,
+    checked_at: Option<Duration>,
+    warned_at: Option<Duration>,
     /// Time and value of the latest such locks, as many as a warning needs.
     sightings: VecDeque<(Duration, Arc<[u8]>)>,
 }
@@ -50,15 +50,17 @@ pub(crate) struct Attempts(Vec<(usize, Attempt)>);
 
 impl Attempts {
     pub(crate) fn among(actions: &[Action]) -> Self {
-        let attempt = |(place, action): (usize, &Action)| match action {
-            Action::Set {
+        let mut attempts = Vec::new();
+        for (place, action) in actions.iter().enumerate() {
+            if let Action::Set {
                 key, value, condition: SetCondition::IfAbsent, expiry: Expiry::InMs(_), ..
-            } if value.len() >= REDLOCK_VALUE_BYTES_MIN => {
-                Some((place, Attempt { key: key.clone(), value: value.clone() }))
+            } = action
+                && value.len() >= REDLOCK_VALUE_BYTES_MIN
+            {
+                attempts.push((place, Attempt { key: key.clone(), value: value.clone() }));
             }
-            _ => None,
-        };
-        Self(actions.iter().enumerate().filter_map(attempt).collect())
+        }
+        Self(attempts)
     }
 
     /// Checks one refused lock in the background, unless another was checked within [`REDLOCK_LOOK_INTERVAL`].
@@ -66,18 +68,20 @@ impl Attempts {
         let is_refused =
             |place: usize| matches!(results.get(place), Some(Ok(Answer::Set { written: false, .. })));
         let Some((_, attempt)) = self.0.into_iter().find(|(place, _)| is_refused(*place)) else { return };
-        if node.redlock.may_look((node.monotonic)()) {
+        if node.redlock.may_check((node.monotonic)()) {
             (node.spawn)(Box::pin(attempt.look(group.clone(), node.clone())));
         }
     }
 }
 
 impl Attempt {
+    /// Reads the lock, and records a sighting if it was refused because of its own value.
     async fn look<G: Group>(self, group: G, node: Arc<Node>) {
         let Ok(reading) = group.read().await else { return };
         if !reading.look(|view| self.was_just_granted(view)) {
             return;
         }
+
         node.metrics.redlock_sightings.add(1);
         if node.redlock.note((node.monotonic)(), self.value) {
             tracing::warn!(
@@ -87,53 +91,61 @@ impl Attempt {
         }
     }
 
+    /// Whether the key holds the requested value, was set within [`REDLOCK_AGE_MAX`], and was never renewed.
     fn was_just_granted(&self, view: &View<'_>) -> bool {
-        view.state.get(&self.key).is_some_and(|entry| {
-            let age = entry
-                .ttl_ms
-                .zip(entry.remaining_ms(view.clock))
-                .map(|(whole, left)| whole.saturating_sub(left));
-            let is_young = age.is_some_and(|age| Duration::from_millis(age) <= REDLOCK_AGE_MAX);
-            let is_as_granted = entry.token.serial() == entry.revision;
-            is_young && is_as_granted && matches!(&entry.value, Value::String(value) if *value == self.value)
-        })
+        let Some(entry) = view.state.get(&self.key) else { return false };
+        let Some((ttl_ms, remaining_ms)) = entry.ttl_ms.zip(entry.remaining_ms(view.clock)) else {
+            return false;
+        };
+        let age = Duration::from_millis(ttl_ms.saturating_sub(remaining_ms));
+
+        // A renewal changes the revision, but not the token.
+        let is_unchanged = entry.token.serial() == entry.revision;
+        let has_value = matches!(&entry.value, Value::String(value) if *value == self.value);
+        age <= REDLOCK_AGE_MAX && is_unchanged && has_value
     }
 }
 
 impl Redlock {
-    fn may_look(&self, now: Duration) -> bool {
-        let mut seen = self.0.lock();
-        let may = is_over(seen.looked, REDLOCK_LOOK_INTERVAL, now);
-        if may {
-            seen.looked = Some(now);
+    /// Whether a check may start now. If so, records that it has.
+    fn may_check(&self, now: Duration) -> bool {
+        let mut state = self.0.lock();
+        let is_allowed = has_elapsed(state.checked_at, REDLOCK_LOOK_INTERVAL, now);
+        if is_allowed {
+            state.checked_at = Some(now);
         }
-        may
+        is_allowed
     }
 
     /// Records a lock that was refused because of itself. Returns whether a warning is due.
     fn note(&self, now: Duration, value: Arc<[u8]>) -> bool {
-        let seen = &mut *self.0.lock();
-        seen.sightings.retain(|(at, _)| now.saturating_sub(*at) < REDLOCK_WINDOW);
-        let last = seen.sightings.back().map(|(at, _)| *at);
-        let is_known = seen.sightings.iter().any(|(_, before)| *before == value);
-        if is_known || !is_over(last, REDLOCK_SPACING, now) {
+        let state = &mut *self.0.lock();
+        state.sightings.retain(|(at, _)| now.saturating_sub(*at) < REDLOCK_WINDOW);
+
+        // A client that retries after a lost reply repeats its value, and a lost node causes many such
+        // retries at once. Neither may count more than once.
+        let last = state.sightings.back().map(|(at, _)| *at);
+        let is_known = state.sightings.iter().any(|(_, before)| *before == value);
+        if is_known || !has_elapsed(last, REDLOCK_SPACING, now) {
             return false;
         }
-        seen.sightings.push_back((now, value));
-        if seen.sightings.len() > REDLOCK_SIGHTINGS_MIN {
-            seen.sightings.pop_front();
+
+        state.sightings.push_back((now, value));
+        if state.sightings.len() > REDLOCK_SIGHTINGS_MIN {
+            state.sightings.pop_front();
         }
-        let says =
-            seen.sightings.len() >= REDLOCK_SIGHTINGS_MIN && is_over(seen.hinted, REDLOCK_HINT_INTERVAL, now);
-        if says {
-            seen.hinted = Some(now);
+
+        let is_due = state.sightings.len() >= REDLOCK_SIGHTINGS_MIN
+            && has_elapsed(state.warned_at, REDLOCK_HINT_INTERVAL, now);
+        if is_due {
+            state.warned_at = Some(now);
         }
-        says
+        is_due
     }
 }
 
 /// Whether `interval` has passed since `last`.
-fn is_over(last: Option<Duration>, interval: Duration, now: Duration) -> bool {
+fn has_elapsed(last: Option<Duration>, interval: Duration, now: Duration) -> bool {
     last.is_none_or(|last| now.saturating_sub(last) >= interval)
 }
 
@@ -161,11 +173,11 @@ mod tests {
             assert!(!redlock.note(now, value(number)), "the last warning is too recent");
         }
         now += REDLOCK_HINT_INTERVAL;
-        let says = (2000..2000 + REDLOCK_SIGHTINGS_MIN).map(|number| {
+        let is_due = (2000..2000 + REDLOCK_SIGHTINGS_MIN).map(|number| {
             now += REDLOCK_SPACING;
             redlock.note(now, value(number))
         });
-        assert_eq!(says.filter(|says| *says).count(), 1, "old sightings do not count");
+        assert_eq!(is_due.filter(|is_due| *is_due).count(), 1, "old sightings do not count");
     }
 
     #[test]
@@ -178,8 +190,8 @@ mod tests {
     #[test]
     fn checks_are_rate_limited() {
         let redlock = Redlock::default();
-        assert!(redlock.may_look(Duration::ZERO));
-        assert!(!redlock.may_look(REDLOCK_LOOK_INTERVAL / 2));
-        assert!(redlock.may_look(REDLOCK_LOOK_INTERVAL));
+        assert!(redlock.may_check(Duration::ZERO));
+        assert!(!redlock.may_check(REDLOCK_LOOK_INTERVAL / 2));
+        assert!(redlock.may_check(REDLOCK_LOOK_INTERVAL));
     }
 }

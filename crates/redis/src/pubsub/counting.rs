@@ -36,6 +36,7 @@ impl Counting {
     }
 }
 
+/// Returns the number of subscribers of each name on this node.
 pub(crate) fn counts(registry: &Registry, family: Family, names: &[Name]) -> Vec<u64> {
     names.iter().map(|name| registry.subscribers(family, name) as u64).collect()
 }

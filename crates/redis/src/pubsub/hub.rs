@@ -31,7 +31,9 @@ pub(crate) type Listen = Box<dyn Fn(Interest) -> u64 + Send + Sync>;
 pub(crate) struct Hub(Mutex<Registry>);
 
 pub(crate) struct Registry {
+    /// For each family, the subscriptions by name and client id.
     names: [BTreeMap<Name, BTreeMap<u64, Subscription>>; Family::ALL.len()],
+    /// The same subscriptions by client id, so that a disconnect needs no search.
     clients: BTreeMap<u64, BTreeSet<(Family, Name)>>,
     notify: Notify,
     /// Events that the group records now.
@@ -53,18 +55,19 @@ impl Hub {
         Self(Mutex::new(Registry { names, clients, notify, interest, listen, metrics, gate }))
     }
 
-    /// Locks the registry. Nothing is delivered meanwhile.
+    /// Locks the registry. Nothing is delivered until the guard is dropped.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Registry> {
         self.0.lock()
     }
 
     /// Delivers messages and key events.
-    pub(crate) fn hand_out(&self, heard: EventBatch) {
+    pub(crate) fn hand_out(&self, batch: EventBatch) {
         let mut registry = self.lock();
-        let EventBatch { lost, entries } = heard;
+        let EventBatch { lost, entries } = batch;
         if lost {
-            registry.lose();
+            registry.disconnect_all();
         }
+
         for (index, events) in entries {
             for event in events {
                 match event {
@@ -82,7 +85,9 @@ impl Hub {
 
 // Changes.
 impl Registry {
+    /// Subscribes a client to these names. A subscription that exists already is left as it is.
     pub(crate) fn add(&mut self, client: &Arc<Client>, family: Family, names: Vec<Name>) {
+        // `since` is a placeholder at first: the group returns it for an interest that includes these names.
         let mut new = Vec::new();
         for name in names {
             if self.clients.entry(client.id).or_default().insert((family, name.clone())) {
@@ -92,59 +97,64 @@ impl Registry {
             }
         }
         self.metrics.subscriptions.add(new.len() as u64);
-        self.interest = self.wanted();
+
+        // The group is called even if the interest is unchanged, because its current index is needed.
+        self.interest = self.wanted_interest();
         let since = (self.listen)(self.interest);
         for name in new {
-            let subscriptions = self.names[family as usize].get_mut(&name);
-            subscriptions
-                .and_then(|all| all.get_mut(&client.id))
-                .expect("the subscription was just inserted")
-                .since = since;
+            let subscription = self.names[family as usize]
+                .get_mut(&name)
+                .and_then(|subscriptions| subscriptions.get_mut(&client.id))
+                .expect("the subscription was just inserted");
+            subscription.since = since;
         }
     }
 
     pub(crate) fn remove(&mut self, client: u64, family: Family, names: Vec<Name>) {
-        let Some(own) = self.clients.get_mut(&client) else { return };
+        let Some(own_names) = self.clients.get_mut(&client) else { return };
         for name in names {
-            if let Some((_, name)) = own.take(&(family, name)) {
-                forget(&mut self.names[family as usize], &name, client);
+            if let Some((_, name)) = own_names.take(&(family, name)) {
+                remove_subscriber(&mut self.names[family as usize], &name, client);
                 self.metrics.subscriptions.fetch_sub(1, Relaxed);
             }
         }
-        if own.is_empty() {
+
+        if own_names.is_empty() {
             self.clients.remove(&client);
         }
-        self.adjust();
+        self.update_interest();
     }
 
     /// Removes all subscriptions of a client.
     pub(crate) fn leave(&mut self, client: u64) {
-        let Some(own) = self.clients.remove(&client) else { return };
-        self.metrics.subscriptions.fetch_sub(own.len() as u64, Relaxed);
-        for (family, name) in own {
-            forget(&mut self.names[family as usize], &name, client);
+        let Some(own_names) = self.clients.remove(&client) else { return };
+        self.metrics.subscriptions.fetch_sub(own_names.len() as u64, Relaxed);
+        for (family, name) in own_names {
+            remove_subscriber(&mut self.names[family as usize], &name, client);
         }
-        self.adjust();
+        self.update_interest();
     }
 
     pub(crate) fn set_notify(&mut self, notify: Notify) {
         self.notify = notify;
-        self.adjust();
+        self.update_interest();
     }
 
     /// Updates the events that the group records, if they changed. Thousands of clients can leave at once, so the
     /// group is not called without need.
-    fn adjust(&mut self) {
-        let wanted = self.wanted();
-        if std::mem::replace(&mut self.interest, wanted) != wanted {
+    fn update_interest(&mut self) {
+        let wanted = self.wanted_interest();
+        if wanted != self.interest {
+            self.interest = wanted;
             (self.listen)(wanted);
         }
     }
 
     /// Returns the events that a subscriber on this node can receive.
-    fn wanted(&self) -> Interest {
-        let is_any = |family| self.subscribed_to(family).next().is_some();
-        let keys = if is_any(Family::Channels) || is_any(Family::Patterns) {
+    fn wanted_interest(&self) -> Interest {
+        // Key events are never published on shard channels.
+        let has_subscribers = |family| self.subscribed_to(family).next().is_some();
+        let keys = if has_subscribers(Family::Channels) || has_subscribers(Family::Patterns) {
             self.notify.interest().keys
         } else {
             Interest::default().keys
@@ -153,18 +163,21 @@ impl Registry {
     }
 
     /// Disconnects all subscribers, so that they subscribe again and read the state that they may have missed.
-    fn lose(&mut self) {
+    fn disconnect_all(&mut self) {
         let subscriptions = self.names.iter().flat_map(BTreeMap::values).flat_map(BTreeMap::values);
         let clients: BTreeMap<u64, &Arc<Client>> =
             subscriptions.map(|subscription| (subscription.client.id, &subscription.client)).collect();
         if clients.is_empty() {
             return;
         }
+
         tracing::warn!(
             clients = clients.len(),
             "messages were lost on this node: all its subscribers are disconnected"
         );
-        clients.values().for_each(|client| client.mailbox.close(DisconnectReason::Gap));
+        for client in clients.values() {
+            client.mailbox.close(DisconnectReason::Gap);
+        }
         self.metrics.subscribers_lost.add(clients.len() as u64);
     }
 }
@@ -198,12 +211,16 @@ impl Registry {
         }
     }
 
+    /// Delivers a message of the log entry `index` to the subscribers of its channel and of each matching
+    /// pattern.
     fn deliver(&self, index: u64, published: &Published) {
         let channel = &published.channel;
         let family = Family::of(published);
         if let Some(subscriptions) = self.names[family as usize].get(channel) {
             self.send(index, subscriptions, None, published);
         }
+
+        // As in Redis, patterns do not match shard channels.
         if family == Family::Channels {
             for (pattern, subscriptions) in &self.names[Family::Patterns as usize] {
                 if glob::matches(pattern, channel) {
@@ -213,6 +230,8 @@ impl Registry {
         }
     }
 
+    /// Puts a message into the mailbox of each subscriber that subscribed before the entry `index`, and that
+    /// may see it.
     fn send(
         &self,
         index: u64,
@@ -220,8 +239,8 @@ impl Registry {
         pattern: Option<&Name>,
         published: &Published,
     ) {
-        for Subscription { client, .. } in subscriptions.values().filter(|one| one.since < index) {
-            if !may_hear(&self.gate, client, published) {
+        for Subscription { client, since } in subscriptions.values() {
+            if index <= *since || !may_hear(&self.gate, client, published) {
                 continue;
             }
             let delivery = Delivery { pattern: pattern.cloned(), published: published.clone() };
@@ -235,7 +254,8 @@ impl Registry {
     }
 }
 
-fn forget(names: &mut BTreeMap<Name, BTreeMap<u64, Subscription>>, name: &Name, client: u64) {
+/// Removes a client's subscription, and the name with its last subscriber.
+fn remove_subscriber(names: &mut BTreeMap<Name, BTreeMap<u64, Subscription>>, name: &Name, client: u64) {
     if let Some(subscriptions) = names.get_mut(name) {
         subscriptions.remove(&client);
         if subscriptions.is_empty() {

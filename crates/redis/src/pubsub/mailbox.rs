@@ -18,13 +18,13 @@ use crate::reply::Reply;
 
 #[derive(Debug, Default)]
 pub(crate) struct Mailbox {
-    inside: Mutex<Inside>,
+    state: Mutex<MailboxState>,
     arrived: Notify,
     closed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Inside {
+struct MailboxState {
     deliveries: VecDeque<Delivery>,
     bytes: usize,
     closed: Option<DisconnectReason>,
@@ -49,9 +49,9 @@ pub(crate) struct Delivery {
 
 impl Delivery {
     fn bytes(&self) -> usize {
-        const EACH: usize = 64;
+        const OVERHEAD_BYTES: usize = 64;
         let pattern = self.pattern.as_ref().map_or(0, |pattern| pattern.len());
-        EACH + pattern + self.published.channel.len() + self.published.message.len()
+        OVERHEAD_BYTES + pattern + self.published.channel.len() + self.published.message.len()
     }
 
     fn into_reply(self) -> Reply {
@@ -67,14 +67,17 @@ impl Delivery {
 impl Mailbox {
     /// Queues a message. Returns false if this exceeded the limit, so that the client will be disconnected.
     pub(crate) fn put(&self, delivery: Delivery) -> bool {
-        let mut inside = self.inside.lock();
-        if inside.closed.is_some() {
+        let mut state = self.state.lock();
+        if state.closed.is_some() {
+            // The client is being disconnected already, and must not be counted as slow again.
             return true;
         }
-        inside.bytes += delivery.bytes();
-        inside.deliveries.push_back(delivery);
-        let fits = inside.bytes <= SUBSCRIBER_BYTES_MAX;
-        drop(inside);
+
+        state.bytes += delivery.bytes();
+        state.deliveries.push_back(delivery);
+        let fits = state.bytes <= SUBSCRIBER_BYTES_MAX;
+        drop(state);
+
         if fits {
             self.arrived.notify_one();
         } else {
@@ -83,30 +86,32 @@ impl Mailbox {
         fits
     }
 
-    /// Drops all pending messages and accepts no more.
-    pub(crate) fn close(&self, why: DisconnectReason) {
-        let mut inside = self.inside.lock();
-        let closed = inside.closed.or(Some(why));
-        *inside = Inside { closed, ..Inside::default() };
-        drop(inside);
+    /// Drops all pending messages and accepts no more. The first reason is kept.
+    pub(crate) fn close(&self, reason: DisconnectReason) {
+        let mut state = self.state.lock();
+        let closed = state.closed.or(Some(reason));
+        *state = MailboxState { closed, ..MailboxState::default() };
+        drop(state);
         self.closed.notify_one();
     }
 
     /// Encodes all pending messages into `output`. Returns whether there were any.
     pub(crate) fn empty_into(&self, output: &mut BytesMut, protocol: Protocol) -> bool {
-        let mut inside = self.inside.lock();
-        inside.bytes = 0;
-        let deliveries = std::mem::take(&mut inside.deliveries);
-        drop(inside);
-        let is_any = !deliveries.is_empty();
+        let mut state = self.state.lock();
+        state.bytes = 0;
+        let deliveries = std::mem::take(&mut state.deliveries);
+        drop(state);
+
+        let had_messages = !deliveries.is_empty();
         for delivery in deliveries {
             encode(&delivery.into_reply(), protocol, output);
         }
-        is_any
+        had_messages
     }
 
+    /// Returns why the mailbox was closed, or `None` while it is open.
     pub(crate) fn lost(&self) -> Option<DisconnectReason> {
-        self.inside.lock().closed
+        self.state.lock().closed
     }
 
     /// Waits until a message has arrived since the last call.

@@ -56,8 +56,12 @@ impl Notify {
         if !letters.chars().all(known) {
             return None;
         }
+
         let is_set =
             |letter: char| letters.contains(letter) || (letters.contains('A') && ALL.contains(letter));
+
+        // Redis reports the letters in a fixed order. If it reports `A`, it reports no other class, not even
+        // `n`, which `A` does not include.
         let is_all = ALL.chars().all(is_set);
         let mut text = String::new();
         if is_all {
@@ -66,8 +70,13 @@ impl Notify {
             text.extend(CLASSES.iter().map(|(letter, _)| *letter).filter(|letter| is_set(*letter)));
         }
         text.extend([KEYSPACE, KEYEVENT, MISS].into_iter().filter(|letter| is_set(*letter)));
+
         let mut classes = Classes::NONE;
-        CLASSES.iter().filter(|(letter, _)| is_set(*letter)).for_each(|(_, class)| classes |= *class);
+        for (letter, class) in CLASSES {
+            if is_set(letter) {
+                classes |= class;
+            }
+        }
         Some(Self { text, keyspace: is_set(KEYSPACE), keyevent: is_set(KEYEVENT), classes })
     }
 
@@ -83,18 +92,19 @@ impl Notify {
 
     /// Returns the messages for an event, in Redis's order.
     pub(crate) fn messages(&self, key: &Key, what: KeyEvent) -> impl Iterator<Item = Published> {
-        let is_told = self.classes.holds(what.class());
-        let channel = |kind: &str, of: &[u8]| {
+        let is_enabled = self.classes.holds(what.class());
+        let channel = |kind: &str, name: &[u8]| {
             let mut channel = format!("__{kind}@{}__:", key.database).into_bytes();
-            channel.extend_from_slice(of);
+            channel.extend_from_slice(name);
             channel.into()
         };
-        let keyspace = (is_told && self.keyspace).then(|| Published {
+
+        let keyspace = (is_enabled && self.keyspace).then(|| Published {
             channel: channel("keyspace", &key.name),
             message: what.word().as_bytes().into(),
             sharded: false,
         });
-        let keyevent = (is_told && self.keyevent).then(|| Published {
+        let keyevent = (is_enabled && self.keyevent).then(|| Published {
             channel: channel("keyevent", what.word().as_bytes()),
             message: key.name.clone(),
             sharded: false,
@@ -110,7 +120,7 @@ mod tests {
     /// The texts are those that redis-server 7.0.15 returns.
     #[test]
     fn letters_are_returned_in_redis_order() {
-        let told = [
+        let cases = [
             ("", ""),
             ("KEA", "AKE"),
             ("KE$g", "g$KE"),
@@ -120,7 +130,7 @@ mod tests {
             ("nxe", "xen"),
             ("xEx", "xE"),
         ];
-        for (letters, text) in told {
+        for (letters, text) in cases {
             assert_eq!(Notify::parse(letters).unwrap().text(), text, "{letters}");
         }
         assert_eq!(Notify::parse("foo"), None);
@@ -140,18 +150,18 @@ mod tests {
 
     #[test]
     fn event_becomes_at_most_two_messages() {
-        let told = |letters, what| {
+        let published = |letters, what| {
             let notify = Notify::parse(letters).unwrap();
             let key = Key::new(3, *b"k");
             let messages = notify.messages(&key, what);
-            let words = |Published { channel, message, .. }: Published| {
+            let format_message = |Published { channel, message, .. }: Published| {
                 format!("{} {}", channel.escape_ascii(), message.escape_ascii())
             };
-            messages.map(words).collect::<Vec<_>>()
+            messages.map(format_message).collect::<Vec<_>>()
         };
-        assert_eq!(told("KEA", KeyEvent::Set), ["__keyspace@3__:k set", "__keyevent@3__:set k"]);
-        assert_eq!(told("Ex", KeyEvent::Expired), ["__keyevent@3__:expired k"]);
-        assert!(told("Ex", KeyEvent::Set).is_empty());
-        assert!(told("KEA", KeyEvent::New).is_empty());
+        assert_eq!(published("KEA", KeyEvent::Set), ["__keyspace@3__:k set", "__keyevent@3__:set k"]);
+        assert_eq!(published("Ex", KeyEvent::Expired), ["__keyevent@3__:expired k"]);
+        assert!(published("Ex", KeyEvent::Set).is_empty());
+        assert!(published("KEA", KeyEvent::New).is_empty());
     }
 }

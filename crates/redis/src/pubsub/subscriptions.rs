@@ -29,29 +29,37 @@ impl Subscriptions {
         if self.0.iter().map(BTreeSet::len).sum::<usize>() + new.len() > SUBSCRIPTIONS_MAX {
             return Err(Error::TooManySubscriptions);
         }
-        let acknowledge = |name: &Name| {
+
+        // Each acknowledgement has the number of subscriptions after its own name was added.
+        let mut replies = Vec::with_capacity(names.len());
+        for name in names {
             self.0[family as usize].insert(name.clone());
-            self.acknowledged(family.subscribe(), family, Some(name))
-        };
-        Ok(Reply::Several(names.iter().map(acknowledge).collect()))
+            replies.push(self.acknowledgement(family.subscribe(), family, Some(name)));
+        }
+        Ok(Reply::Several(replies))
     }
 
     /// Removes these names, or all if `names` is empty. Returns one acknowledgement for each, and at least one.
     pub(crate) fn remove(&mut self, family: Family, names: &[Name]) -> (Vec<Name>, Reply) {
-        let names =
+        let names: Vec<Name> =
             if names.is_empty() { self.0[family as usize].iter().cloned().collect() } else { names.to_vec() };
-        let acknowledge = |name: &Name| {
+
+        let mut replies = Vec::with_capacity(names.len());
+        for name in &names {
             self.0[family as usize].remove(name);
-            self.acknowledged(family.unsubscribe(), family, Some(name))
-        };
-        let mut acknowledged: Vec<Reply> = names.iter().map(acknowledge).collect();
-        if acknowledged.is_empty() {
-            acknowledged.push(self.acknowledged(family.unsubscribe(), family, None));
+            replies.push(self.acknowledgement(family.unsubscribe(), family, Some(name)));
         }
-        (names, Reply::Several(acknowledged))
+
+        // As in Redis, a client without subscriptions gets one acknowledgement with a null name.
+        if replies.is_empty() {
+            replies.push(self.acknowledgement(family.unsubscribe(), family, None));
+        }
+        (names, Reply::Several(replies))
     }
 
-    fn acknowledged(&self, word: &'static str, family: Family, name: Option<&Name>) -> Reply {
+    /// Returns `[word, name, number of subscriptions]`. As in Redis, channels and patterns are counted
+    /// together, and shard channels apart.
+    fn acknowledgement(&self, word: &'static str, family: Family, name: Option<&Name>) -> Reply {
         let count = match family {
             Family::Shards => self.len(family),
             Family::Channels | Family::Patterns => self.len(Family::Channels) + self.len(Family::Patterns),

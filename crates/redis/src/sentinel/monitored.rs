@@ -34,8 +34,9 @@ impl Monitored {
         let Purpose::Sentinel { master } = &node.options.purpose else { return None };
         let group_status = node.group_status();
         let cluster_id = group_status.cluster_id?;
-        let has_hope = node.vigil.is_recent((node.monotonic)());
-        let down = !has_hope || (leader(&group_status).is_none() && !group_status.serves);
+
+        let has_quorum = node.vigil.is_recent((node.monotonic)());
+        let down = !has_quorum || (leader(&group_status).is_none() && !group_status.serves);
         Some(Self { name: master.clone(), cluster_id, group_status, port: node.options.port, down })
     }
 
@@ -56,6 +57,7 @@ impl Monitored {
         self.group_status.leader.unwrap_or(self.group_status.node)
     }
 
+    /// Returns the run id of this node.
     pub(crate) fn me(&self) -> String {
         self.id(self.group_status.node)
     }
@@ -63,6 +65,7 @@ impl Monitored {
     /// Returns the run id of a node: forty hexadecimal digits, as in Redis. It is the same on every Sentinel and for
     /// the life of the node.
     pub(crate) fn id(&self, node: NodeId) -> String {
+        // 24 digits of the cluster's id, and 16 of the node's.
         let cluster = u128::from_be_bytes(self.cluster_id) >> 32;
         format!("{cluster:024x}{:016x}", node.0)
     }
@@ -76,28 +79,38 @@ impl Monitored {
         self.group_status.voters / 2 + 1
     }
 
+    /// Returns the number of Sentinels, including this one: each member has one.
     pub(crate) fn sentinels(&self) -> usize {
         self.group_status.addresses.len()
     }
 
-    /// Returns the other Sentinels. The log has no Sentinel address for a member that joined before Sentinels
-    /// existed; then this is the member's Redis host with the port of this Sentinel.
+    /// Returns the other Sentinels whose address is known.
     pub(crate) fn others(&self) -> Vec<(NodeId, Address)> {
-        let own = self.group_status.node;
-        let at = |(id, at): &(NodeId, Addresses)| {
-            let beside = || {
-                let host = Address::of(&at.redis)?.host;
-                Some(Address { host, port: self.port.to_string() })
-            };
-            Some((*id, Address::of(&at.sentinel).or_else(beside)?))
-        };
-        self.group_status.addresses.iter().filter(|(id, _)| *id != own).filter_map(at).collect()
+        let mut others = Vec::new();
+        for (id, addresses) in &self.group_status.addresses {
+            if *id != self.group_status.node
+                && let Some(address) = self.sentinel_address(addresses)
+            {
+                others.push((*id, address));
+            }
+        }
+        others
+    }
+
+    /// Returns the address of a member's Sentinel. The log has none for a member that joined before Sentinels
+    /// existed; then this is the member's Redis host with the port of this Sentinel.
+    fn sentinel_address(&self, addresses: &Addresses) -> Option<Address> {
+        if let Some(address) = Address::of(&addresses.sentinel) {
+            return Some(address);
+        }
+        let host = Address::of(&addresses.redis)?.host;
+        Some(Address { host, port: self.port.to_string() })
     }
 
     /// Returns the line for `INFO`.
     pub(crate) fn line(&self) -> String {
         let status = if self.down { "odown" } else { "ok" };
-        let address = self.last_address().map_or_else(|| ":0".into(), |at| at.to_string());
+        let address = self.last_address().map_or_else(|| ":0".into(), |address| address.to_string());
         let Self { name, .. } = self;
         format!("name={name},status={status},address={address},slaves=0,sentinels={}", self.sentinels())
     }
@@ -135,7 +148,7 @@ mod tests {
 
     #[test]
     fn address_splits_host_and_port() {
-        let of = |text| Address::of(text).map(|at| (at.host, at.port));
+        let of = |text| Address::of(text).map(|address| (address.host, address.port));
         assert_eq!(of("10.0.0.1:6379"), Some(("10.0.0.1".into(), "6379".into())));
         assert_eq!(of("[::1]:6379"), Some(("::1".into(), "6379".into())));
         assert_eq!(of("tenure1.desk.example:6379"), Some(("tenure1.desk.example".into(), "6379".into())));

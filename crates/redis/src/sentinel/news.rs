@@ -32,13 +32,16 @@ impl LeaderChanges {
     pub(crate) async fn next(&mut self, group: &impl Group) -> Published {
         loop {
             if self.changes.next().await.is_none() {
+                // The stream has ended, so no change will ever come.
                 std::future::pending::<()>().await;
             }
+
             // Without a new leader there is no address to publish yet.
             let group_status = group.group_status();
-            let Some(now) = group_status.leader else { continue };
-            if let Some(last) = self.last.replace(now).filter(|last| *last != now)
-                && let Some(message) = self.message(&group_status, last, now)
+            let Some(leader) = group_status.leader else { continue };
+            if let Some(previous) = self.last.replace(leader)
+                && previous != leader
+                && let Some(message) = self.message(&group_status, previous, leader)
             {
                 return Published {
                     channel: SWITCH.into(),
@@ -49,8 +52,11 @@ impl LeaderChanges {
         }
     }
 
-    fn message(&self, group_status: &GroupStatus, last: NodeId, now: NodeId) -> Option<String> {
-        let (last, now) = (address(group_status, last)?, address(group_status, now)?);
-        Some(format!("{} {} {} {} {}", self.master, last.host, last.port, now.host, now.port))
+    /// Returns Redis's text for a switch: the master's name, then host and port of the old and the new
+    /// leader.
+    fn message(&self, group_status: &GroupStatus, old: NodeId, new: NodeId) -> Option<String> {
+        let old = address(group_status, old)?;
+        let new = address(group_status, new)?;
+        Some(format!("{} {} {} {} {}", self.master, old.host, old.port, new.host, new.port))
     }
 }

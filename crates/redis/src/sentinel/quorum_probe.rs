@@ -38,6 +38,9 @@ pub(crate) async fn keep(group: &impl Group, node: &Node) {
         let began = (node.monotonic)();
         prove(group, node).await;
         let took = (node.monotonic)().saturating_sub(began);
+
+        // A change of the leader ends the pause. A stream that has ended is always ready and must not, or
+        // this loop would spin.
         let pause = (node.sleep)(PROOF_INTERVAL.saturating_sub(took));
         if let Either::Right((None, pause)) = future::select(pause, changes.next()).await {
             pause.await;
@@ -45,6 +48,7 @@ pub(crate) async fn keep(group: &impl Group, node: &Node) {
     }
 }
 
+/// Makes one probe. It records when the round began, because the majority is confirmed only for that time.
 pub(crate) async fn prove(group: &impl Group, node: &Node) {
     let began = (node.monotonic)();
     if group.read().await.is_ok() {
@@ -59,9 +63,9 @@ mod tests {
     #[test]
     fn probe_expires_after_leader_wait() {
         let second = Duration::from_secs(1);
-        let vigil = QuorumProbe::new(second);
-        assert!(vigil.is_recent(second), "a new node counts as probed");
-        assert!(vigil.is_recent(second + LEADER_WAIT - Duration::from_millis(1)));
-        assert!(!vigil.is_recent(second + LEADER_WAIT));
+        let probe = QuorumProbe::new(second);
+        assert!(probe.is_recent(second), "a new node counts as probed");
+        assert!(probe.is_recent(second + LEADER_WAIT - Duration::from_millis(1)));
+        assert!(!probe.is_recent(second + LEADER_WAIT));
     }
 }

@@ -38,7 +38,12 @@ pub(super) static SUBCOMMANDS: &[Subcommand] = &[
     Subcommand { name: "masters", arity: Arity(2), needs: Permission::Connect, handler: masters },
     Subcommand { name: "monitor", arity: Arity(6), needs: Permission::Connect, handler: monitor },
     Subcommand { name: "myid", arity: Arity(2), needs: Permission::Connect, handler: myid },
-    Subcommand { name: "pending-scripts", arity: Arity(2), needs: Permission::Connect, handler: |_| none() },
+    Subcommand {
+        name: "pending-scripts",
+        arity: Arity(2),
+        needs: Permission::Connect,
+        handler: |_| empty_array(),
+    },
     Subcommand { name: "remove", arity: Arity(3), needs: Permission::Connect, handler: set },
     Subcommand { name: "replicas", arity: Arity(3), needs: Permission::Connect, handler: replicas },
     Subcommand { name: "reset", arity: Arity(3), needs: Permission::Connect, handler: reset },
@@ -47,12 +52,12 @@ pub(super) static SUBCOMMANDS: &[Subcommand] = &[
     Subcommand { name: "slaves", arity: Arity(3), needs: Permission::Connect, handler: replicas },
 ];
 
-fn none() -> Result<Plan, Error> {
+fn empty_array() -> Result<Plan, Error> {
     Ok(Plan::Local(Reply::Array(vec![])))
 }
 
 /// Takes the name of a master, and returns it if this Sentinel has it.
-fn named(call: &mut Call<'_>) -> Result<Monitored, Error> {
+fn take_master(call: &mut Call<'_>) -> Result<Monitored, Error> {
     let name = call.arguments.take()?;
     let monitored = Monitored::of(call.node).filter(|monitored| *monitored.name.as_bytes() == *name);
     monitored.ok_or(Error::NoSuchMaster)
@@ -64,7 +69,7 @@ pub(super) fn role(call: &mut Call<'_>) -> Result<Plan, Error> {
 }
 
 fn get_master_addr_by_name(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let address = named(call).ok().and_then(|monitored| monitored.address());
+    let address = take_master(call).ok().and_then(|monitored| monitored.address());
     Ok(Plan::Local(match address {
         Some(Address { host, port }) => Reply::Array(vec![Reply::text(host), Reply::text(port)]),
         None => Reply::NullArray,
@@ -72,24 +77,24 @@ fn get_master_addr_by_name(call: &mut Call<'_>) -> Result<Plan, Error> {
 }
 
 fn masters(call: &mut Call<'_>) -> Result<Plan, Error> {
-    Ok(Plan::Local(Reply::Array(Monitored::of(call.node).iter().map(described).collect())))
+    Ok(Plan::Local(Reply::Array(Monitored::of(call.node).iter().map(describe_master).collect())))
 }
 
 fn master(call: &mut Call<'_>) -> Result<Plan, Error> {
-    Ok(Plan::Local(described(&named(call)?)))
+    Ok(Plan::Local(describe_master(&take_master(call)?)))
 }
 
 /// Returns an empty list: there are no replicas, see [`super`].
 fn replicas(call: &mut Call<'_>) -> Result<Plan, Error> {
-    named(call)?;
-    none()
+    take_master(call)?;
+    empty_array()
 }
 
 fn sentinels(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let monitored = named(call)?;
-    let described = |(node, at)| {
+    let monitored = take_master(call)?;
+    let describe = |(node, address)| {
         let id = monitored.id(node);
-        let mut fields = instance(&id, &at, &id, "sentinel");
+        let mut fields = instance(&id, &address, &id, "sentinel");
         fields.extend([
             field("last-hello-message", 0),
             field("voted-leader", monitored.id(monitored.node())),
@@ -97,14 +102,15 @@ fn sentinels(call: &mut Call<'_>) -> Result<Plan, Error> {
         ]);
         Reply::Map(fields)
     };
-    Ok(Plan::Local(Reply::Array(monitored.others().into_iter().map(described).collect())))
+    Ok(Plan::Local(Reply::Array(monitored.others().into_iter().map(describe).collect())))
 }
 
-fn described(monitored: &Monitored) -> Reply {
+/// Returns the fields of `SENTINEL MASTER`.
+fn describe_master(monitored: &Monitored) -> Reply {
     let unknown = || Address { host: String::new(), port: "0".into() };
-    let at = monitored.last_address().unwrap_or_else(unknown);
+    let address = monitored.last_address().unwrap_or_else(unknown);
     let flags = if monitored.down { "s_down,o_down,master" } else { "master" };
-    let mut fields = instance(&monitored.name, &at, &monitored.id(monitored.node()), flags);
+    let mut fields = instance(&monitored.name, &address, &monitored.id(monitored.node()), flags);
     fields.extend([
         field("info-refresh", 0),
         field("role-reported", "master"),
@@ -120,11 +126,11 @@ fn described(monitored: &Monitored) -> Reply {
 }
 
 /// Returns the fields that masters and Sentinels have in common.
-fn instance(name: &str, at: &Address, id: &str, flags: &'static str) -> Vec<(Reply, Reply)> {
+fn instance(name: &str, address: &Address, id: &str, flags: &'static str) -> Vec<(Reply, Reply)> {
     vec![
         field("name", name),
-        field("ip", &at.host),
-        field("port", &at.port),
+        field("ip", &address.host),
+        field("port", &address.port),
         field("runid", id),
         field("flags", flags),
         field("link-pending-commands", 0),
@@ -144,7 +150,7 @@ fn field(name: &'static str, value: impl ToString) -> (Reply, Reply) {
 /// Checks with a quorum round. Redis reports how many Sentinels answered; here that is the size of a majority, which
 /// certainly did.
 fn ckquorum(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let usable = named(call)?.quorum();
+    let usable = take_master(call)?.quorum();
     Ok(Plan::Read(Box::new(move |view| match view {
         Ok(_) => Reply::Simple(
             format!("OK {usable} usable Sentinels. Quorum and failover authorization can be reached").into(),
@@ -161,9 +167,13 @@ fn myid(call: &mut Call<'_>) -> Result<Plan, Error> {
 fn is_master_down_by_addr(call: &mut Call<'_>) -> Result<Plan, Error> {
     let host = call.arguments.text()?;
     let port = call.arguments.integer()?.to_string();
+    // The epoch is only validated.
     call.arguments.integer()?;
+
     let monitored = Monitored::of(call.node).filter(|monitored| monitored.down);
     let down = monitored.is_some_and(|monitored| monitored.last_address() == Some(Address { host, port }));
+
+    // The leader `*` and the epoch 0 mean "no vote".
     Ok(Plan::Local(Reply::Array(vec![Reply::flag(down), Reply::text("*"), Reply::Integer(0)])))
 }
 
@@ -176,17 +186,18 @@ fn reset(call: &mut Call<'_>) -> Result<Plan, Error> {
 
 /// Always refuses: `tenure leader transfer` moves leadership, and nothing that a client holds depends on the leader.
 fn failover(call: &mut Call<'_>) -> Result<Plan, Error> {
-    named(call)?;
+    take_master(call)?;
     Err(Error::NoGoodSlave)
 }
 
+/// Refuses `SENTINEL SET` and `SENTINEL REMOVE`. An unknown master gets Redis's error for that.
 fn set(call: &mut Call<'_>) -> Result<Plan, Error> {
-    named(call)?;
+    take_master(call)?;
     Err(Error::SentinelIsFixed)
 }
 
 fn monitor(call: &mut Call<'_>) -> Result<Plan, Error> {
-    Err(if named(call).is_ok() { Error::DuplicateMaster } else { Error::SentinelIsFixed })
+    Err(if take_master(call).is_ok() { Error::DuplicateMaster } else { Error::SentinelIsFixed })
 }
 
 /// `SENTINEL CONFIG GET pattern`.
@@ -197,6 +208,7 @@ fn config(call: &mut Call<'_>) -> Result<Plan, Error> {
     if !call.arguments.word("get") || call.arguments.len() != 1 {
         return Err(Error::SentinelConfig);
     }
+
     let pattern = call.arguments.take()?.to_ascii_lowercase();
     let port = call.node.options.port.to_string();
     let options = [
