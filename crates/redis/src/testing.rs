@@ -36,7 +36,7 @@ use crate::session::{Planned, Session};
 pub(crate) const WALL_MS: i64 = 1_790_000_000_000;
 
 /// How far the wall clock of the serving node is ahead of the leader's.
-const FAST_MS: i64 = 2_345;
+const CLOCK_AHEAD_MS: i64 = 2_345;
 
 thread_local! {
     /// Number of times that the test on this thread has read [`PROCESS`].
@@ -51,6 +51,7 @@ const PROCESS: ProcessUsage = ProcessUsage {
     system_cpu: Duration::from_millis(250),
 };
 
+/// The group's state, and the leader that this node knows.
 #[derive(Clone)]
 pub(crate) struct Model(Arc<Mutex<Inner>>, watch::Sender<Option<NodeId>>);
 
@@ -118,6 +119,7 @@ impl Model {
         self.apply(Action::Tick);
     }
 
+    /// Applies an action as a log entry of its own, even while the group fails.
     pub(crate) fn apply(&self, mut action: Action) -> Answer {
         let inner = &mut *self.0.lock();
         inner.index += 1;
@@ -125,6 +127,7 @@ impl Model {
         let stamp = Some(Stamp { term: 3, time: LogTime::from_ms(inner.now_ms) });
         let at = Position { index: inner.index, offset: 0, term: 3, stamp };
         let answer = inner.state.apply(at, Command::harmless(action)).answer;
+
         let events = inner.state.take_events();
         inner.applied.send_replace(inner.index);
         if !events.is_empty() {
@@ -145,6 +148,7 @@ impl Model {
         std::mem::take(&mut self.0.lock().heard)
     }
 
+    /// Proposes without yielding: applies the interference, then fails or applies the actions.
     pub(crate) fn propose_now(&self, actions: Vec<Action>) -> Vec<Result<Answer, Failure>> {
         self.0.lock().proposals.push(actions.len());
         let interference = self.0.lock().interference.take();
@@ -152,6 +156,9 @@ impl Model {
             self.apply(action.clone());
             self.interfere(times - 1, action);
         }
+
+        // Like the real group, these two failures refuse a whole proposal, but only if one of its actions is
+        // a cause.
         let failure = self.0.lock().failure;
         match failure {
             Some(Failure::DiskLow) if actions.iter().all(Action::frees_space) => {}
@@ -299,7 +306,9 @@ impl Bench {
         let wall = model.clone();
         let monotonic = model.clone();
         let environment = Environment {
-            wall_ms: Arc::new(move || WALL_MS + FAST_MS + i64::try_from(wall.0.lock().now_ms).unwrap()),
+            wall_ms: Arc::new(move || {
+                WALL_MS + CLOCK_AHEAD_MS + i64::try_from(wall.0.lock().now_ms).unwrap()
+            }),
             spawn: Arc::new(drop),
             aside: Arc::new(|work| work()),
             clock,
@@ -312,12 +321,12 @@ impl Bench {
         };
         let listening = model.clone();
         let flushing = model.clone();
-        let seams = GroupQueries {
+        let queries = GroupQueries {
             group_status: Box::new(move || group_status.group_status()),
             listen: Box::new(move |interest| listening.listen(interest)),
             scripts_flushed: Box::new(move || flushing.scripts_flushed()),
         };
-        let node = Arc::new(Node::new(options, &environment, seams));
+        let node = Arc::new(Node::new(options, &environment, queries));
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 50_000));
         let local = SocketAddr::from((Ipv4Addr::LOCALHOST, 6379));
         let entered = node.clients.enter(address, local, node.now_ms());
@@ -332,11 +341,13 @@ impl Bench {
     /// Returns the reply to a request, as the bytes that a client would get.
     pub(crate) fn call(&mut self, request: Vec<Bytes>) -> String {
         let mut planned = self.plan(request);
+        // As in a connection, a request with a password is planned again after its verification.
         if let Plan::Login(verification) = planned.plan {
             self.session.verdict = Some(finish(verification.finish()));
             let again = self.session.unverified.take().expect("the request is planned again");
             planned = self.plan(again);
         }
+
         let Planned { plan, command, protocol, silent, .. } = planned;
         let reply = self.reply(plan);
         self.node.count(self.session.client.address, command, &reply);
@@ -354,6 +365,7 @@ impl Bench {
         readable(&out)
     }
 
+    /// Executes a plan alone, without a batch.
     fn reply(&mut self, plan: Plan) -> Reply {
         match plan {
             Plan::Local(reply) => reply,

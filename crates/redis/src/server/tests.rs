@@ -32,7 +32,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 struct Host {
     model: Model,
     server: Server<Model>,
-    door: mpsc::UnboundedSender<Counted>,
+    listener: mpsc::UnboundedSender<Counted>,
     writes: Arc<AtomicUsize>,
 }
 
@@ -57,23 +57,24 @@ impl Host {
         };
         let connections_max = options.connections_max;
         let server = Server::new(model.clone(), environment, options);
-        let (door, mut arrivals) = mpsc::unbounded_channel::<Counted>();
+        let (listener, mut arrivals) = mpsc::unbounded_channel::<Counted>();
         let serving = server.clone();
         tokio::spawn(async move {
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
             let incoming = stream::poll_fn(move |context| arrivals.poll_recv(context));
             let incoming = incoming.enumerate().map(move |(number, stream)| {
+                // The listener's limit: every later connection is refused.
                 let requested = (number < connections_max).then(Requested::default);
                 Ok(Accepted { stream, peer: address, local: address, identity: None, requested })
             });
             serving.serve(incoming).await;
         });
-        Self { model, server, door, writes: Arc::default() }
+        Self { model, server, listener, writes: Arc::default() }
     }
 
     fn connect(&self) -> DuplexStream {
         let (ours, theirs) = duplex(16 * 1024);
-        self.door.send(Counted { stream: theirs, writes: self.writes.clone() }).unwrap();
+        self.listener.send(Counted { stream: theirs, writes: self.writes.clone() }).unwrap();
         ours
     }
 }
@@ -100,6 +101,8 @@ async fn pipeline_needs_few_calls_one_write() {
         .unwrap();
     let error = "-ERR unknown command 'FOO', with args beginning with: \r\n";
     expect(&mut client, &format!("+OK\r\n+PONG\r\n:2\r\n+OK\r\n$1\r\n2\r\n$1\r\n2\r\n{error}:2\r\n")).await;
+
+    // Three batches: the first three writes, both reads, and `DEL`.
     assert_eq!(host.model.proposals(), [3, 1]);
     assert_eq!(host.model.rounds(), 1);
     assert_eq!(host.writes.load(Ordering::SeqCst), 1, "the replies left together");
@@ -170,11 +173,14 @@ async fn backpressure_stops_reading() {
     let host = Host::new(Options::default());
     let mut client = host.connect();
     let ping = format!("PING {}\r\n", "x".repeat(1000));
+
+    // A write that does not finish shows that the server has stopped reading.
     let mut sent = 0;
     while timeout(Duration::from_millis(300), client.write_all(ping.as_bytes())).await.is_ok() {
         sent += 1;
         assert!(sent < 20_000, "everything was read");
     }
+
     let soft = limits::UNREAD_BYTES_SOFT / 1000;
     assert!(sent >= soft && sent < 6 * soft, "{sent}");
     // It continues as soon as the client reads.
@@ -231,11 +237,17 @@ async fn protocol_error_disconnects_client() {
     client.write_all(b"SET a 1\r\n*1\r\n+PING\r\nGET a\r\n").await.unwrap();
     expect(&mut client, "+OK\r\n-ERR Protocol error: expected '$', got '+'\r\n").await;
     expect_end(&mut client).await;
+    assert_eq!(host.server.metrics().protocol_errors.load(Ordering::SeqCst), 1);
+}
+
+#[tokio::test]
+async fn http_request_disconnects_without_reply() {
+    let host = Host::new(Options::default());
     let mut browser = host.connect();
     browser.write_all(b"PING\r\nPOST / HTTP/1.1\r\nHost: x\r\n\r\nFLUSHALL\r\n").await.unwrap();
     expect(&mut browser, "+PONG\r\n").await;
     expect_end(&mut browser).await;
-    assert_eq!(host.server.metrics().protocol_errors.load(Ordering::SeqCst), 1);
+    assert_eq!(host.server.metrics().protocol_errors.load(Ordering::SeqCst), 0);
 }
 
 #[tokio::test]
@@ -246,6 +258,8 @@ async fn unauthenticated_client_has_lower_limits() {
     expect(&mut client, "-NOAUTH Authentication required.\r\n").await;
     expect(&mut client, "-ERR Protocol error: unauthenticated multibulk length\r\n").await;
     expect_end(&mut client).await;
+
+    // The higher limits apply right after `AUTH`, even in the same pipeline.
     let mut client = host.connect();
     let many = "*11\r\n$3\r\nDEL\r\n".to_owned() + &"$1\r\na\r\n".repeat(10);
     client.write_all(format!("AUTH secret\r\n{many}").as_bytes()).await.unwrap();
@@ -297,7 +311,7 @@ async fn drain_answers_requests_and_closes_connections() {
         timeout(WAIT_TIMEOUT, host.server.drain()).await.expect("drained");
     };
     tokio::join!(reads, drained);
-    timeout(WAIT_TIMEOUT, host.door.closed()).await.expect("the server accepts no more connections");
+    timeout(WAIT_TIMEOUT, host.listener.closed()).await.expect("the server accepts no more connections");
 }
 
 /// The connection loop may notice the bytes or the drain first; it chooses at random.

@@ -12,16 +12,16 @@ async fn ask(client: &mut DuplexStream, request: &str, expected: &str) {
 }
 
 /// Repeats `CLIENT UNBLOCK` until it finds the first connection waiting.
-async fn unblock(by: &mut DuplexStream, words: &str) {
+async fn unblock(operator: &mut DuplexStream, words: &str) {
     let unblocked = async {
         loop {
-            by.write_all(format!("CLIENT UNBLOCK 1{words}\r\n").as_bytes()).await.unwrap();
-            let mut said = [0; 4];
-            by.read_exact(&mut said).await.unwrap();
-            if said == *b":1\r\n" {
+            operator.write_all(format!("CLIENT UNBLOCK 1{words}\r\n").as_bytes()).await.unwrap();
+            let mut reply = [0; 4];
+            operator.read_exact(&mut reply).await.unwrap();
+            if reply == *b":1\r\n" {
                 return;
             }
-            assert_eq!(said, *b":0\r\n");
+            assert_eq!(reply, *b":0\r\n");
         }
     };
     timeout(WAIT_TIMEOUT, unblocked).await.expect("it waits");
@@ -58,12 +58,17 @@ async fn wait_ends_by_timeout_unblock_drain() {
     let host = Host::new(Options::default());
     let (mut waiting, mut other) = (host.connect(), host.connect());
     ask(&mut waiting, "BLPOP q 0.001\r\n", "*-1\r\n").await;
+
+    // All waits use one connection, so each also shows that the end of the one before does not affect it.
     waiting.write_all(b"BLPOP q 0\r\n").await.unwrap();
     unblock(&mut other, "").await;
     expect(&mut waiting, "*-1\r\n").await;
+
     waiting.write_all(b"BRPOP q 0\r\n").await.unwrap();
     unblock(&mut other, " ERROR").await;
     expect(&mut waiting, "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n").await;
+
+    // The reply to `PING` shows that the server has read the pop before the drain begins.
     ask(&mut waiting, "PING\r\nBLPOP q 0\r\n", "+PONG\r\n").await;
     timeout(WAIT_TIMEOUT, host.server.drain()).await.expect("the drain ends");
     expect(&mut waiting, "*-1\r\n").await;
@@ -76,6 +81,8 @@ async fn disconnected_client_pops_nothing() {
     let (mut waiting, mut other) = (host.connect(), host.connect());
     ask(&mut waiting, "PING\r\nBLPOP q 0\r\n", "+PONG\r\n").await;
     drop(waiting);
+
+    // The push must come after the server has noticed the disconnect.
     let gone = async {
         while host.server.node.clients.len() > 1 {
             tokio::task::yield_now().await;

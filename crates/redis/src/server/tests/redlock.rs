@@ -28,13 +28,14 @@ async fn is_seen(granted: &str, asked: &str, is_renewed: bool) -> bool {
     expect(&mut client, "$-1\r\n").await;
     // A value that does not look random causes no quorum round.
     if asked.len() == RANDOM.len() {
-        let looked = async {
+        // The check runs in the background. Wait for its quorum round, then let it finish.
+        let checked = async {
             while host.model.rounds() == 0 {
                 tokio::task::yield_now().await;
             }
             tokio::task::yield_now().await;
         };
-        timeout(WAIT_TIMEOUT, looked).await.expect("a look");
+        timeout(WAIT_TIMEOUT, checked).await.expect("a look");
     }
     host.server.metrics().redlock_sightings.load(Ordering::SeqCst) == 1
 }

@@ -16,7 +16,7 @@ use crate::options::{Options, Purpose};
 #[tokio::test]
 async fn messages_arrive_once_between_replies() {
     let host = Host::new(Options::default());
-    let (mut listener, mut speaker) = (host.connect(), host.connect());
+    let (mut listener, mut publisher) = (host.connect(), host.connect());
     listener.write_all(b"SUBSCRIBE c\r\nGET k\r\nPING\r\nPSUBSCRIBE c*\r\nUNSUBSCRIBE c\r\n").await.unwrap();
     let only = "-ERR Can't execute 'get': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in \
                 this context\r\n";
@@ -25,7 +25,7 @@ async fn messages_arrive_once_between_replies() {
                 *3\r\n$11\r\nunsubscribe\r\n$1\r\nc\r\n:1\r\n";
     expect(&mut listener, &format!("{begun}{only}{then}")).await;
     for number in 0..100 {
-        speaker
+        publisher
             .write_all(format!("PUBLISH c {number:02}\r\nPUBLISH d {number:02}\r\n").as_bytes())
             .await
             .unwrap();
@@ -33,7 +33,7 @@ async fn messages_arrive_once_between_replies() {
     for number in 0..100 {
         let message = format!("*4\r\n$8\r\npmessage\r\n$2\r\nc*\r\n$1\r\nc\r\n$2\r\n{number:02}\r\n");
         expect(&mut listener, &message).await;
-        expect(&mut speaker, ":1\r\n:0\r\n").await;
+        expect(&mut publisher, ":1\r\n:0\r\n").await;
     }
     assert_eq!(host.server.metrics().messages_delivered.load(Ordering::SeqCst), 100);
 }
@@ -47,18 +47,20 @@ async fn unsubscribed_client_gets_only_replies() {
         let mut client = host.connect();
         let requests = b"SUBSCRIBE +switch-master\r\nUNSUBSCRIBE\r\nSENTINEL CKQUORUM mymaster\r\n";
         client.write_all(requests).await.unwrap();
+
+        // The leader changes at a different point of the pipeline in each round.
         for _ in 0..moment {
             tokio::task::yield_now().await;
         }
         host.model.lead(Some(NodeId(3)));
-        let mut said = Vec::new();
+        let mut received = Vec::new();
         let last = b"can be reached\r\n";
-        while !said.ends_with(last) {
-            timeout(WAIT_TIMEOUT, client.read_buf(&mut said)).await.expect("in time").unwrap();
+        while !received.ends_with(last) {
+            timeout(WAIT_TIMEOUT, client.read_buf(&mut received)).await.expect("in time").unwrap();
         }
-        let said = String::from_utf8(said).unwrap();
+        let received = String::from_utf8(received).unwrap();
         let in_order = "$11\r\nunsubscribe\r\n$14\r\n+switch-master\r\n:0\r\n+OK 2 usable Sentinels";
-        assert!(said.contains(in_order), "{said:?}");
+        assert!(received.contains(in_order), "{received:?}");
     }
 }
 
@@ -73,6 +75,8 @@ async fn subscription_starts_at_acknowledgement() {
         other.write_all(b"SUBSCRIBE elsewhere\r\n").await.unwrap();
         expect(&mut other, "*3\r\n$9\r\nsubscribe\r\n$9\r\nelsewhere\r\n:1\r\n").await;
         host.model.apply(published(b"c", b"before"));
+
+        // In half of the rounds the server gets no turn to deliver that message before the subscription.
         if round % 2 == 0 {
             tokio::task::yield_now().await;
         }
@@ -86,20 +90,22 @@ async fn subscription_starts_at_acknowledgement() {
 #[tokio::test]
 async fn slow_subscriber_alone_is_disconnected() {
     let host = Host::new(Options::default());
-    let (mut deaf, mut listener) = (host.connect(), host.connect());
-    for client in [&mut deaf, &mut listener] {
+    let (mut slow, mut listener) = (host.connect(), host.connect());
+    for client in [&mut slow, &mut listener] {
         client.write_all(b"SUBSCRIBE c\r\n").await.unwrap();
         expect(client, "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n").await;
     }
     let long = vec![b'x'; domain::limits::MESSAGE_BYTES_MAX];
     let each = format!("*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n${}\r\n{}\r\n", long.len(), "x".repeat(long.len()));
+
+    // Enough to overflow both the connection's output and the mailbox.
     let count = (limits::SUBSCRIBER_BYTES_MAX + limits::UNREAD_BYTES_SOFT) / long.len() + 4;
     for _ in 0..count {
         host.model.apply(published(b"c", &long));
         expect(&mut listener, &each).await;
     }
     let mut rest = Vec::new();
-    let _ = timeout(WAIT_TIMEOUT, deaf.read_to_end(&mut rest)).await.expect("disconnected");
+    let _ = timeout(WAIT_TIMEOUT, slow.read_to_end(&mut rest)).await.expect("disconnected");
     assert!(rest.len() < count * each.len(), "it received everything");
     let metrics = host.server.metrics();
     assert_eq!(metrics.subscribers_slow.load(Ordering::SeqCst), 1);
@@ -114,9 +120,9 @@ async fn lost_messages_disconnect_subscribers() {
     listener.write_all(b"HELLO 3\r\nSSUBSCRIBE s\r\n").await.unwrap();
     other.write_all(b"PING\r\n").await.unwrap();
     expect(&mut other, "+PONG\r\n").await;
-    let mut said = Vec::new();
-    while !said.ends_with(b">3\r\n$10\r\nssubscribe\r\n$1\r\ns\r\n:1\r\n") {
-        assert!(timeout(WAIT_TIMEOUT, listener.read_buf(&mut said)).await.expect("in time").unwrap() > 0);
+    let mut received = Vec::new();
+    while !received.ends_with(b">3\r\n$10\r\nssubscribe\r\n$1\r\ns\r\n:1\r\n") {
+        assert!(timeout(WAIT_TIMEOUT, listener.read_buf(&mut received)).await.expect("in time").unwrap() > 0);
     }
     host.model.lose();
     expect_end(&mut listener).await;
@@ -156,9 +162,9 @@ async fn subscriptions_are_limited_per_connection() {
         .unwrap();
     let error = format!("-{}\r\n", Error::TooManySubscriptions);
     let last = format!("{error}>3\r\n$9\r\nsubscribe\r\n$4\r\n0000\r\n:{}\r\n", limits::SUBSCRIPTIONS_MAX);
-    let mut said = Vec::new();
-    while !said.ends_with(last.as_bytes()) {
-        assert!(timeout(WAIT_TIMEOUT, client.read_buf(&mut said)).await.expect("in time").unwrap() > 0);
+    let mut received = Vec::new();
+    while !received.ends_with(last.as_bytes()) {
+        assert!(timeout(WAIT_TIMEOUT, client.read_buf(&mut received)).await.expect("in time").unwrap() > 0);
     }
     drop(client);
     timeout(WAIT_TIMEOUT, async {
