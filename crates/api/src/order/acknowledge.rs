@@ -1,4 +1,6 @@
-//! An operator's word that no bot knows an unclaimed order, after which its strategy can enter again.
+//! An operator's acknowledgement of an unclaimed order: one that its bot did not save before it ended.
+//!
+//! Afterwards the strategy can place entries again.
 
 use domain::orders::OrderId;
 use domain::{Action, Answer, Audit, BotAction, Serial};

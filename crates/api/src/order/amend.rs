@@ -42,7 +42,7 @@ impl Orders {
         let quantity = faults.optional("quantity", quantity.as_ref());
         let price = faults.optional("price", price.as_ref());
         let authority = request::authority(&lease, token, &mut faults);
-        let wait = wait(wait_ms, &mut faults);
+        let wait = parse_wait(wait_ms, &mut faults);
         faults.into_result(Reason::InvalidOrder)?;
         let (name, (lease, token)) = name.zip(authority).expect("the request has no errors");
 
@@ -73,7 +73,7 @@ impl Orders {
         let _ = timeout(wait, self.until_decided(row.id, serial)).await;
 
         let key = row.strategy_key();
-        let order = self.show(&outcome, |view| order(view, row.id, key.as_ref())).await?;
+        let order = self.read_after_write(&outcome, |view| order(view, row.id, key.as_ref())).await?;
         let amendment = order.amendment.clone().filter(|last| last.serial == serial.0);
         Ok(v1::AmendResponse {
             header: Some(header(&self.replica, &outcome)),
@@ -82,6 +82,7 @@ impl Orders {
         })
     }
 
+    /// Waits until this node knows the outcome of the amendment with this serial.
     async fn until_decided(&self, id: OrderId, serial: Serial) {
         let mut watch = self.replica.watch();
         while !is_decided(&self.replica.local(), id, serial) {
@@ -90,7 +91,8 @@ impl Orders {
     }
 }
 
-fn wait(wait_ms: Option<u32>, faults: &mut RequestErrors) -> Duration {
+/// Parses the time for which the call waits for the exchange's answer.
+fn parse_wait(wait_ms: Option<u32>, faults: &mut RequestErrors) -> Duration {
     let wait = wait_ms.map_or(AMEND_WAIT_DEFAULT, |ms| Duration::from_millis(ms.into()));
     if wait > AMEND_WAIT_MAX {
         faults.add_error("wait_ms", format!("must be at most {}", AMEND_WAIT_MAX.as_millis()));
@@ -101,8 +103,11 @@ fn wait(wait_ms: Option<u32>, faults: &mut RequestErrors) -> Duration {
 /// Whether a state has the amendment with this serial, and no longer waits for its outcome.
 fn is_decided(state: &State, id: OrderId, serial: Serial) -> bool {
     let last = state.orders().get(id).and_then(|order| order.amendment.as_deref());
-    let ours = last.filter(|last| last.authorization.serial == serial);
-    state.serial() >= serial && ours.is_none_or(|ours| ours.outcome > Some(AmendOutcome::Unknown))
+    let awaited = last.filter(|last| last.authorization.serial == serial);
+
+    // Outcomes are ordered by their evidence: only "applied" and "not applied" are greater than "unknown". An
+    // amendment that is gone from a state which has applied it was followed by another, or archived.
+    state.serial() >= serial && awaited.is_none_or(|awaited| awaited.outcome > Some(AmendOutcome::Unknown))
 }
 
 /// Returns an amendment that the order no longer has: a repeated call can come after the next one.

@@ -1,4 +1,4 @@
-//! Cancels an order: for a bot under its lease, or by force on the word of an operator.
+//! Cancels an order: for a bot under its lease, or by force for an operator.
 
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Signing};
 use domain::orders::order::{Order, Sender};
@@ -76,19 +76,21 @@ impl Orders {
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         let (id, signing) = match &**answer {
             OrderAnswer::Canceling { order, signing, .. } => (*order, Some(signing)),
+            // The order was not authorised yet, so no cancel goes to the exchange.
             OrderAnswer::Withdrawn { order } => (*order, None),
             OrderAnswer::Refused { reasons } => {
                 let refused = from_reasons(reasons, None, outcome.repeated);
                 let Authority::Lease { lease, token } = by else { return Err(refused) };
 
                 let refused = self.with_database(refused, reasons, &lease, token).await;
-                return Err(with_hints(&refused, kept_stop_hint(&row, sender, reasons).as_slice()));
+                let hint = kept_stop_hint(&row, sender, reasons);
+                return Err(with_hints(&refused, hint.as_slice()));
             }
             _ => return Err(reused_request_id()),
         };
 
         let key = row.strategy_key();
-        let order = self.show(&outcome, |view| order(view, id, key.as_ref())).await?;
+        let order = self.read_after_write(&outcome, |view| order(view, id, key.as_ref())).await?;
         let (timestamp_ms, window_ms) =
             signing.map(|Signing { wall_ms, window_ms, .. }| (*wall_ms, *window_ms)).unzip();
         let header = Some(header(&self.replica, &outcome));
@@ -99,6 +101,8 @@ impl Orders {
 /// Explains why a control on new orders has refused the cancel of a stop.
 fn kept_stop_hint(order: &Order, sender: Sender, reasons: &[OrderReason]) -> Option<String> {
     let is_of_stop = order.is_stop_loss() || order.is_target() || order.list().is_some();
+
+    // A bot cancels its stop before it places the next. These reasons would refuse that next order.
     let is_obstacle = |reason: &OrderReason| match reason {
         OrderReason::NotPermitted(field) => *field != Field::Order,
         _ => reason.is_temporary() || reason.spares_exits() || reason.retry_ms().is_some(),

@@ -19,13 +19,16 @@ impl Orders {
         faults.into_result(Reason::InvalidOrder)?;
         let intent = submit.expect("the request has no errors").intent;
         self.check_support(&request.order).await?;
-        let (lease, token) = (intent.lease.clone(), intent.token);
 
+        let lease = intent.lease.clone();
+        let token = intent.token;
+        // A check is the same call for both kinds of account, so the account decides the sender.
         let check = |View { state, present, wall_zero }: View<'_>| {
             let sender = sender_of(state, &intent.account);
             state.reasons_against(intent, sender, present, wall_zero.wall_ms(present.now))
         };
         let (header, reasons) = self.read(check).await?;
+
         if !reasons.is_empty() {
             let refused = from_reasons(&reasons, None, false);
             return Err(self.with_database(refused, &reasons, &lease, token).await);

@@ -18,30 +18,37 @@ impl Orders {
         name: &OrderRef,
     ) -> Result<(v1::ReplyHeader, Option<v1::Order>), Status> {
         let reading = self.replica.read().await.map_err(from_read)?;
-        let (header, (here, cut, entombed)) = self.look(&reading, |view| {
-            let here = find(view.state, name).map(|found| view.order(&found.row));
-            let entombed = match name {
+
+        // One lock covers the memory and the extent of the history, so an order that moves there is not
+        // missed.
+        let (header, (in_memory, extent, tombstone_id)) = self.read_at(&reading, |view| {
+            let in_memory = find(view.state, name).map(|found| view.order(&found.row));
+            let tombstone_id = match name {
                 OrderRef::Key(key) => view.state.orders().tombstone(key).map(|tombstone| tombstone.order),
                 OrderRef::Id(_) | OrderRef::Client(_) => None,
             };
-            let cut = here.is_none().then(|| HistoryExtent::of(view.state));
-            (here, cut, entombed)
+            let extent = in_memory.is_none().then(|| HistoryExtent::of(view.state));
+            (in_memory, extent, tombstone_id)
         });
-        let Some(cut) = cut else { return Ok((header, here)) };
+        let Some(extent) = extent else { return Ok((header, in_memory)) };
+
         let archive = self.replica.archive();
-        let past = match (name, entombed) {
-            (_, Some(id)) => archive.find(&cut, id).await,
-            (OrderRef::Id(id), None) => archive.find(&cut, *id).await,
-            (OrderRef::Client(client), None) => archive.find(&cut, client.order).await,
-            (OrderRef::Key(key), None) => archive.by_key(&cut, key).await,
+        let archived = match (name, tombstone_id) {
+            (_, Some(id)) => archive.find(&extent, id).await,
+            (OrderRef::Id(id), None) => archive.find(&extent, *id).await,
+            (OrderRef::Client(client), None) => archive.find(&extent, client.order).await,
+            (OrderRef::Key(key), None) => archive.by_key(&extent, key).await,
         };
-        let past = past.map_err(|error| from_archive(&error))?;
-        let (_, shown) = self.look(&reading, |view| {
-            let meant = |row: &Row| match name {
+        let archived = archived.map_err(|error| from_archive(&error))?;
+
+        // The search used only the order id within a client order id. Its other part must match too, or the
+        // id of another cluster would find an order of this one.
+        let (_, shown) = self.read_at(&reading, |view| {
+            let has_name = |row: &Row| match name {
                 OrderRef::Client(client) => view.state.client_order_id(row) == Some(*client),
                 OrderRef::Id(_) | OrderRef::Key(_) => true,
             };
-            past.filter(meant).map(|row| view.of_history(&row))
+            archived.filter(has_name).map(|row| view.of_history(&row))
         });
         Ok((header, shown))
     }

@@ -57,6 +57,7 @@ pub use view::fill as fill_to_wire;
 pub struct Orders {
     replica: Replica,
     wall_ms: WallClock,
+    /// Limits the pages of lists and watches that are built at the same time.
     listings: Arc<Semaphore>,
 }
 
@@ -78,6 +79,7 @@ impl Orders {
         Self { replica, wall_ms, listings: Arc::new(Semaphore::new(LISTINGS_MAX)) }
     }
 
+    /// Records one new order. `sender` is the process that will send it to the venue: the cluster or the bot.
     async fn submit_as(
         &self,
         sender: Sender,
@@ -92,6 +94,8 @@ impl Orders {
 
         let intent = submit.intent.clone();
         let outcome = self.execute(write_id, action(OrderAction::Submit(submit))).await?;
+
+        // Under a used `request_id` the log can repeat the answer to another kind of request.
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         self.accepted(&outcome, answer, &intent).await?;
 
@@ -99,7 +103,7 @@ impl Orders {
             Some(order) => v1::OrderResult { order: Some(order), ..v1::OrderResult::default() },
             None => {
                 let key = intent.strategy_key();
-                self.show(&outcome, |view| result(view, answer, Some(&key))).await?
+                self.read_after_write(&outcome, |view| result(view, answer, Some(&key))).await?
             }
         };
         Ok(Submitted { header: header(&self.replica, &outcome), result })
@@ -137,35 +141,48 @@ impl Orders {
         let OrderAnswer::Authorized { order, signing } = answer else { return None };
         let grant = Grant { order: *order, made: outcome.made, sender, signing: *signing };
         let state = self.replica.local();
-        let is_known = state.trading().configuration.account(&intent.account).is_some();
+        let knows_account = state.trading().configuration.account(&intent.account).is_some();
 
-        // Only the state has the quantity of an order by amount.
-        (is_known && !outcome.repeated && !intent.is_by_amount())
-            .then(|| granted(&state, grant, intent.clone()))
+        // The order of a repeated outcome may have changed since. Only the state has the quantity of an order
+        // by amount.
+        if !knows_account || outcome.repeated || intent.is_by_amount() {
+            return None;
+        }
+        Some(granted(&state, grant, intent.clone()))
     }
 
     /// Reads the state after a write. Makes a quorum round only if this node lags behind or the write was repeated.
-    async fn show<T>(&self, outcome: &Outcome, show: impl FnOnce(View<'_>) -> T) -> Result<T, Status> {
+    async fn read_after_write<T>(
+        &self,
+        outcome: &Outcome,
+        show: impl FnOnce(View<'_>) -> T,
+    ) -> Result<T, Status> {
         if !outcome.repeated && has_applied(&self.replica, outcome.made.serial).await {
             let state = self.replica.local();
-            let wall_zero = WallClockOffset::new((self.wall_ms)().saturating_mul(1_000_000), state.now());
+            let wall_ns = (self.wall_ms)().saturating_mul(1_000_000);
+            let wall_zero = WallClockOffset::new(wall_ns, state.now());
             let present = TermAndTime { term: outcome.made.term, now: state.now() };
             return Ok(show(View { state: &state, present, wall_zero }));
         }
+
+        // The write has run. The usual error of a read, such as `NO_QUORUM`, would claim that it has not.
         let reading = self.replica.read().await.map_err(|error| {
             let message = format!("the request was executed, but its result cannot be read: {error}");
             Reason::OutcomeUnknown.status(message)
         })?;
-        Ok(self.look(&reading, show).1)
+        let (_header, shown) = self.read_at(&reading, show);
+        Ok(shown)
     }
 
     /// Reads the state after a quorum round.
     async fn read<T>(&self, show: impl FnOnce(View<'_>) -> T) -> Result<(v1::ReplyHeader, T), Status> {
         let reading = self.replica.read().await.map_err(from_read)?;
-        Ok(self.look(&reading, show))
+        Ok(self.read_at(&reading, show))
     }
 
-    fn look<T>(&self, reading: &Reading, show: impl FnOnce(View<'_>) -> T) -> (v1::ReplyHeader, T) {
+    /// Reads the state under a quorum round that the caller has already made. The state is locked during
+    /// `show`.
+    fn read_at<T>(&self, reading: &Reading, show: impl FnOnce(View<'_>) -> T) -> (v1::ReplyHeader, T) {
         let Reading { term, wall_zero, .. } = *reading;
         read_state(&self.replica, reading, |state, now| {
             show(View { state, present: TermAndTime { term, now }, wall_zero })
@@ -174,11 +191,13 @@ impl Orders {
 
     /// Finds an order in the local state, or after a quorum round, because another node may just have recorded it.
     async fn find(&self, name: &OrderRef) -> Result<Option<Found>, Status> {
-        let here = find(&self.replica.local(), name);
-        match here {
-            Some(found) => Ok(Some(found)),
-            None => Ok(self.read(|view| find(view.state, name)).await?.1),
+        let local = find(&self.replica.local(), name);
+        if local.is_some() {
+            return Ok(local);
         }
+
+        let (_header, found) = self.read(|view| find(view.state, name)).await?;
+        Ok(found)
     }
 
     async fn find_or_refuse(&self, name: &OrderRef) -> Result<Found, Status> {
@@ -191,40 +210,54 @@ impl Orders {
         &self,
         reports: &[v1::OrderReport],
     ) -> Result<(Vec<Action>, Vec<Option<usize>>), Status> {
+        let parsed = parse_form_of_reports(reports)?;
+
+        // The remaining checks need the order that each report is about.
+        let mut actions = Vec::new();
+        let mut counts = Vec::new();
         let mut faults = RequestErrors::default();
-        let mut told = Vec::new();
-        for (at, report) in reports.iter().enumerate() {
-            faults.set_prefix(format_args!("reports[{at}]"));
-            told.extend(ParsedReport::new(report, &mut faults));
-        }
-        faults.into_result(Reason::Invalid)?;
-        let facts: usize = told.iter().map(ParsedReport::len).sum();
-        if facts > REPORTED_FACTS_MAX {
-            let message =
-                format!("reports: {facts} facts exceed the limit of {REPORTED_FACTS_MAX} per request");
-            return Err(Reason::Invalid.status(message));
-        }
-        let (mut actions, mut counts, mut faults) = (Vec::new(), Vec::new(), RequestErrors::default());
-        for (at, told) in told.into_iter().enumerate() {
-            faults.set_prefix(format_args!("reports[{at}]"));
-            let Some(found) = self.find(&told.name).await? else {
+        for (index, report) in parsed.into_iter().enumerate() {
+            faults.set_prefix(format_args!("reports[{index}]"));
+            let Some(found) = self.find(&report.name).await? else {
                 counts.push(None);
                 continue;
             };
-            let reports = told.reports(&found.row, &mut faults);
-            reports.iter().flat_map(|report| report.faults()).for_each(|reason| faults.add(reason));
-            counts.push(Some(reports.len()));
-            actions.extend(reports.into_iter().map(|report| action(OrderAction::Report(report))));
+
+            let facts = report.reports(&found.row, &mut faults);
+            for fault in facts.iter().flat_map(|fact| fact.faults()) {
+                faults.add(fault);
+            }
+            counts.push(Some(facts.len()));
+            actions.extend(facts.into_iter().map(|fact| action(OrderAction::Report(fact))));
         }
         faults.into_result(Reason::Invalid)?;
         Ok((actions, counts))
     }
 }
 
+/// Parses reports without their orders. Refuses the call if one is malformed, or if they have too many facts.
+fn parse_form_of_reports(reports: &[v1::OrderReport]) -> Result<Vec<ParsedReport>, Status> {
+    let mut faults = RequestErrors::default();
+    let mut parsed = Vec::new();
+    for (index, report) in reports.iter().enumerate() {
+        faults.set_prefix(format_args!("reports[{index}]"));
+        parsed.extend(ParsedReport::new(report, &mut faults));
+    }
+    faults.into_result(Reason::Invalid)?;
+
+    let facts: usize = parsed.iter().map(ParsedReport::len).sum();
+    if facts > REPORTED_FACTS_MAX {
+        let message = format!("reports: {facts} facts exceed the limit of {REPORTED_FACTS_MAX} per request");
+        return Err(Reason::Invalid.status(message));
+    }
+    Ok(parsed)
+}
+
 fn action(action: OrderAction) -> Action {
     Action::Order(Box::new(action))
 }
 
+/// Finds an order in memory. It does not search the history.
 fn find(state: &State, name: &OrderRef) -> Option<Found> {
     let row = match name {
         OrderRef::Id(id) => state.orders().get(*id),
@@ -247,6 +280,8 @@ fn order(view: View<'_>, id: OrderId, key: Option<&StrategyKey>) -> v1::Order {
     if let Some(order) = view.state.orders().get(id) {
         return view.reply(order);
     }
+
+    // Tombstones are stored by key. Without the tombstone of this very order, only its id is known.
     let tombstone = key.and_then(|key| Some((key, view.state.orders().tombstone(key)?)));
     match tombstone.filter(|(_, tombstone)| tombstone.order == id) {
         Some((key, tombstone)) => archived(key, tombstone),
@@ -254,7 +289,7 @@ fn order(view: View<'_>, id: OrderId, key: Option<&StrategyKey>) -> v1::Order {
     }
 }
 
-/// Returns the result for one order of a batch.
+/// Converts an answer to a result: the order unless it was refused, and the reasons for a refusal or a hold.
 fn result(view: View<'_>, answer: &OrderAnswer, key: Option<&StrategyKey>) -> v1::OrderResult {
     let (id, reasons) = match answer {
         OrderAnswer::Authorized { order, .. }
@@ -268,27 +303,29 @@ fn result(view: View<'_>, answer: &OrderAnswer, key: Option<&StrategyKey>) -> v1
         OrderAnswer::Denied { reasons, .. } | OrderAnswer::Refused { reasons } => (None, &reasons[..]),
     };
     let order = id.map(|id| order(view, id, key));
+
     // A repeated answer may list reasons for a hold that has ended since.
-    let waits = order.as_ref().is_none_or(|order| order.status() == v1::OrderStatus::Intent);
+    let is_refused_or_held = order.as_ref().is_none_or(|order| order.status() == v1::OrderStatus::Intent);
     v1::OrderResult {
         order,
         existing: matches!(answer, OrderAnswer::Existing { .. }),
-        denials: if waits { denials(reasons) } else { Vec::new() },
+        denials: if is_refused_or_held { denials(reasons) } else { Vec::new() },
     }
 }
 
 /// Returns the answers of a transaction, which must all be about orders.
 fn answers(outcome: &Outcome, count: usize) -> Result<Vec<&OrderAnswer>, Status> {
     let Answer::All(answers) = &outcome.answer else { return Err(reused_request_id()) };
-    let of_order = |answer: &'_ Answer| matches!(answer, Answer::Order(_));
-    if answers.len() != count || !answers.iter().all(of_order) {
+    if answers.len() != count {
         return Err(reused_request_id());
     }
-    let orders = answers.iter().filter_map(|answer| match answer {
-        Answer::Order(answer) => Some(&**answer),
-        _ => None,
-    });
-    Ok(orders.collect())
+
+    let mut order_answers = Vec::new();
+    for answer in answers.iter() {
+        let Answer::Order(answer) = answer else { return Err(reused_request_id()) };
+        order_answers.push(&**answer);
+    }
+    Ok(order_answers)
 }
 
 fn check_count(what: &str, count: usize) -> Result<(), Status> {
@@ -356,23 +393,28 @@ impl OrderService for Orders {
         let write_id = WriteId::of(Method::OrderSubmitBatch, &request);
         let v1::SubmitBatchRequest { orders, request_id: _ } = request.into_inner();
         check_count("orders", orders.len())?;
+
+        // One malformed order refuses the whole batch, before anything is proposed.
         let mut faults = RequestErrors::default();
         let mut submits = Vec::new();
-        for (at, order) in orders.iter().enumerate() {
-            faults.set_prefix(format_args!("orders[{at}]"));
+        for (index, order) in orders.iter().enumerate() {
+            faults.set_prefix(format_args!("orders[{index}]"));
             submits.extend(request::submit(Some(order), Sender::Cluster, &mut faults));
         }
         faults.into_result(Reason::InvalidOrder)?;
         self.check_support(&orders).await?;
+
         let keys: Vec<_> = submits.iter().map(|submit| submit.intent.strategy_key()).collect();
         let actions = submits.into_iter().map(|submit| action(OrderAction::Submit(submit))).collect();
         let batch = Action::Transaction { guards: Vec::new(), actions };
         let outcome = self.execute(&write_id, batch).await?;
+
+        // Each order has its own answer. The refusal of one is a result, not an error of the call.
         let answers = answers(&outcome, keys.len())?;
         let results = |view: View<'_>| {
             answers.iter().zip(&keys).map(|(answer, key)| result(view, answer, Some(key))).collect()
         };
-        let results = self.show(&outcome, results).await?;
+        let results = self.read_after_write(&outcome, results).await?;
         let header = Some(header(&self.replica, &outcome));
         Ok(Response::new(v1::SubmitBatchResponse { header, results }))
     }
@@ -437,6 +479,7 @@ impl OrderService for Orders {
         };
         faults.into_result(Reason::Invalid)?;
         let name = name.expect("the request has no errors");
+
         let (header, order) = self.get_any(&name).await?;
         let order = Some(order.ok_or_else(unknown_order)?);
         Ok(Response::new(v1::GetOrderResponse { header: Some(header), order }))
@@ -465,27 +508,32 @@ impl OrderService for Orders {
         let write_id = WriteId::of(Method::OrderReport, &request);
         let v1::ReportRequest { reports, request_id: _ } = request.into_inner();
         check_count("reports", reports.len())?;
-        let (actions, counts) = self.parse_reports(&reports).await?;
+
+        // Each valid report has a fact, so there is no action only if all orders are unknown.
+        let (actions, fact_counts) = self.parse_reports(&reports).await?;
         if actions.is_empty() {
             return Err(unknown_order());
         }
-        let count = actions.len();
+
+        let action_count = actions.len();
         let transaction = Action::Transaction { guards: Vec::new(), actions };
         let outcome = self.execute(&write_id, transaction).await?;
-        let answers = answers(&outcome, count)?;
+        let answers = answers(&outcome, action_count)?;
+
+        // The log answers each fact, and the client gets one result for each report: a refusal if there is
+        // any. A report on an unknown order was not proposed, so it has no answer.
         let unknown = OrderAnswer::Refused { reasons: vec![OrderReason::Unknown(Field::Order)] };
         let results = |view: View<'_>| {
             let mut answers = answers.iter();
             let mut results = Vec::new();
-            for count in counts {
-                // All facts of a report concern one order, so one answer stands for all of them: a refusal if there is any.
-                let own = answers.by_ref().take(count.unwrap_or(0));
-                let answer = own.max_by_key(|answer| matches!(answer, OrderAnswer::Refused { .. }));
+            for fact_count in fact_counts {
+                let of_report = answers.by_ref().take(fact_count.unwrap_or(0));
+                let answer = of_report.max_by_key(|answer| matches!(answer, OrderAnswer::Refused { .. }));
                 results.push(result(view, answer.map_or(&unknown, |answer| *answer), None));
             }
             results
         };
-        let results = self.show(&outcome, results).await?;
+        let results = self.read_after_write(&outcome, results).await?;
         let header = Some(header(&self.replica, &outcome));
         Ok(Response::new(v1::ReportResponse { header, results }))
     }

@@ -40,14 +40,18 @@ impl Orders {
 
         let outcome = self.execute(write_id, action(OrderAction::SubmitOco(oco))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
+
+        // The answer names only the stop leg. The id of the target leg follows from it.
         let accepted = self.accepted(&outcome, answer, &stop).await;
-        let list = Oco { stop: accepted.map_err(|refused| name_target(refused, &stop, &target))? };
+        let stop_id = accepted.map_err(|refused| name_target(refused, &stop, &target))?;
+        let list = Oco { stop: stop_id };
 
         let show = |view: View<'_>| {
             let target = order(view, list.target(), Some(&target.strategy_key()));
             (result(view, answer, Some(&stop.strategy_key())), target)
         };
-        let (v1::OrderResult { order: stop, existing, denials }, target) = self.show(&outcome, show).await?;
+        let (v1::OrderResult { order: stop, existing, denials }, target) =
+            self.read_after_write(&outcome, show).await?;
 
         let header = Some(header(&self.replica, &outcome));
         Ok(v1::OcoResponse { header, stop, target: Some(target), existing, waits_for: denials })
@@ -80,6 +84,7 @@ fn check_prices(stop: &Intent, target: &Intent) -> Result<(), Status> {
 
 /// Puts `target.` before each malformed field of the target leg. The log names a field without its leg.
 fn name_target(refused: Status, stop: &Intent, target: &Intent) -> Status {
+    // A fault that both legs have keeps its name.
     let of_stop = stop.faults();
     let of_target = target.faults().into_iter().filter(|fault| !of_stop.contains(fault));
     let of_target: Vec<String> = of_target.map(|fault| fault.to_string()).collect();
@@ -116,6 +121,7 @@ fn parse(request: &v1::OcoRequest, sender: Sender, faults: &mut RequestErrors) -
     faults.set_prefix("target");
     let target = target.as_ref().and_then(|target| parse_target(target, faults));
 
+    // A list without a name takes the key of its stop leg.
     let stop = stop?;
     Some(SubmitOco { name: name.unwrap_or_else(|| stop.intent.key.clone()), stop, target: target? })
 }

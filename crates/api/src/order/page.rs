@@ -25,11 +25,16 @@ use crate::order::enums;
 use crate::order::view::View;
 use crate::refusal::{Reason, from_archive, from_read};
 
+/// An id below that of every order. A page that is complete from here is the last one.
+const END_OF_LIST: OrderId = OrderId(Serial(0));
+
 /// A list request: filter, position and page size.
 #[derive(Debug)]
 pub(super) struct Listing {
     selection: Selection,
+    /// Whether only unresolved and orphaned orders are listed.
     unresolved: bool,
+    /// Only orders with a lower id are listed.
     before: OrderId,
     limit: usize,
 }
@@ -56,6 +61,7 @@ struct PageStep {
     orders: Vec<v1::Order>,
     /// All matching orders with this id or a higher one are included.
     complete_from: OrderId,
+    /// `None` if no order in the history can match.
     history: Option<HistoryExtent>,
     present: TermAndTime,
 }
@@ -73,8 +79,10 @@ impl Selection {
     }
 
     pub(super) fn meets(&self, order: &Order, present: TermAndTime) -> bool {
-        let is_unwanted = self.filter.strategy.is_some() && !self.include_owned && order.intent().is_none();
-        !is_unwanted && self.filter.meets(order, present)
+        // An external order has no intent.
+        let is_unwanted_external =
+            self.filter.strategy.is_some() && !self.include_owned && order.intent().is_none();
+        !is_unwanted_external && self.filter.meets(order, present)
     }
 }
 
@@ -83,7 +91,7 @@ impl TryFrom<&v1::ListOrdersRequest> for Listing {
 
     fn try_from(request: &v1::ListOrdersRequest) -> Result<Self, Status> {
         let mut faults = RequestErrors::default();
-        let statuses: Option<_> = request.statuses.iter().map(|number| known(*number)).collect();
+        let statuses: Option<_> = request.statuses.iter().map(|number| parse_status(*number)).collect();
         if statuses.is_none() {
             faults.add_error("statuses", "one of them is not a status");
         }
@@ -96,6 +104,8 @@ impl TryFrom<&v1::ListOrdersRequest> for Listing {
             to_ms: request.to_ms,
         };
         faults.into_result(Reason::Invalid)?;
+
+        // Protobuf sends an unset number as 0.
         let before = if request.before == 0 { u64::MAX } else { request.before };
         let limit = match request.limit as usize {
             0 => ORDER_ROWS_DEFAULT,
@@ -106,34 +116,39 @@ impl TryFrom<&v1::ListOrdersRequest> for Listing {
     }
 }
 
-fn known(status: i32) -> Option<domain::orders::Status> {
+fn parse_status(status: i32) -> Option<domain::orders::Status> {
     enums::status(v1::OrderStatus::try_from(status).ok()?)
 }
 
 impl Listing {
     /// Returns the matching orders in memory, newest first, as far as the limits of one step allow.
-    fn look(&self, view: View<'_>, before: OrderId, room: usize) -> PageStep {
-        let (mut orders, mut bytes, mut decided_from) = (Vec::new(), 0, before);
+    fn step_in_memory(&self, view: View<'_>, before: OrderId, room: usize) -> PageStep {
         // A settled order is never unresolved, so it can be skipped without reading it.
-        let wanted =
+        let may_match =
             |stage: Stage| self.selection.filter.may_match(stage) && !(self.unresolved && stage.is_settled);
-        let mut rows = view.state.orders().before(before, wanted).enumerate();
-        let decided_from = loop {
-            let Some((looks, order)) = rows.next() else { break OrderId(Serial(0)) };
-            if looks == ORDERS_LOOKED_AT_MAX || orders.len() == room || bytes > LIST_BYTES_MAX {
-                break decided_from;
+        let mut rows = view.state.orders().before(before, may_match).enumerate();
+
+        let mut orders = Vec::new();
+        let mut bytes = 0;
+        let mut last_read = before;
+        let complete_from = loop {
+            let Some((rows_read, order)) = rows.next() else { break END_OF_LIST };
+            if rows_read == ORDERS_LOOKED_AT_MAX || orders.len() == room || bytes > LIST_BYTES_MAX {
+                break last_read;
             }
-            decided_from = order.id;
+
+            last_read = order.id;
             if self.meets(order, view) {
                 let shown = view.order(order);
                 bytes += bytes_of(&shown);
                 orders.push(shown);
             }
         };
+
         // Unresolved orders are always in memory.
         let may_be_history = self.selection.filter.may_be_history() && !self.unresolved;
         let history = may_be_history.then(|| HistoryExtent::of(view.state));
-        PageStep { orders, complete_from: decided_from, history, present: view.present }
+        PageStep { orders, complete_from, history, present: view.present }
     }
 
     fn meets(&self, order: &Order, view: View<'_>) -> bool {
@@ -144,19 +159,25 @@ impl Listing {
 
 impl Page {
     /// Adds orders with lower ids than those before. Returns the id from which on the page is complete.
-    fn add(&mut self, mut orders: Vec<v1::Order>, decided_from: OrderId, limit: usize) -> OrderId {
+    fn add(&mut self, mut orders: Vec<v1::Order>, complete_from: OrderId, limit: usize) -> OrderId {
+        // Below `complete_from` either the memory or the history was not read. The next step reads both
+        // there.
         orders.sort_unstable_by_key(|order| Reverse(order.order_id));
-        let mut orders = orders.into_iter().take_while(|order| order.order_id >= decided_from.0.0).peekable();
+        let mut orders =
+            orders.into_iter().take_while(|order| order.order_id >= complete_from.0.0).peekable();
+
         while let Some(order) = orders.next() {
             self.bytes += bytes_of(&order);
             let id = OrderId(Serial(order.order_id));
             self.orders.push(order);
+
+            // Orders that do not fit must be on the next page, so it begins right below this one.
             self.is_full = self.orders.len() >= limit || self.bytes > LIST_BYTES_MAX;
             if self.is_full && orders.peek().is_some() {
                 return id;
             }
         }
-        decided_from
+        complete_from
     }
 }
 
@@ -167,14 +188,19 @@ impl Orders {
         listing: Listing,
     ) -> Result<(v1::ReplyHeader, Vec<v1::Order>, u64), Status> {
         let reading = self.replica.read().await.map_err(from_read)?;
-        let (mut page, mut before) = (Page::default(), listing.before);
+
+        // A step locks the state only briefly, and can find few matches or none. So a page takes several
+        // steps.
+        let mut page = Page::default();
+        let mut before = listing.before;
         let mut steps = 0;
         loop {
             let room = listing.limit - page.orders.len();
-            let (header, orders, decided_from) = self.list_step(&reading, &listing, before, room).await?;
-            before = page.add(orders, decided_from, listing.limit);
+            let (header, orders, complete_from) = self.list_step(&reading, &listing, before, room).await?;
+            before = page.add(orders, complete_from, listing.limit);
+
             steps += 1;
-            if page.is_full || steps == LIST_STEPS_MAX || before == OrderId(Serial(0)) {
+            if page.is_full || steps == LIST_STEPS_MAX || before == END_OF_LIST {
                 return Ok((header, page.orders, before.0.0));
             }
         }
@@ -188,24 +214,34 @@ impl Orders {
         before: OrderId,
         room: usize,
     ) -> Result<(v1::ReplyHeader, Vec<v1::Order>, OrderId), Status> {
-        let (header, look) = {
+        // One lock covers the memory and the extent of the history, so an order that moves there is listed
+        // once.
+        let (header, step) = {
             let _turn = self.listings.acquire().await.expect("the semaphore is never closed");
-            self.look(reading, |view| listing.look(view, before, room))
+            self.read_at(reading, |view| listing.step_in_memory(view, before, room))
         };
-        let PageStep { mut orders, complete_from: decided_from, history, present } = look;
-        let Some(cut) = history else { return Ok((header, orders, decided_from)) };
+        let PageStep { mut orders, complete_from, history, present } = step;
+        let Some(extent) = history else { return Ok((header, orders, complete_from)) };
+
+        // The history is searched in the same range of ids as the memory.
         let query =
-            Query { filter: listing.selection.filter.clone(), before, from: decided_from, limit: room };
-        let past = self.replica.archive().list(&cut, query).await.map_err(|error| from_archive(&error))?;
-        if !past.orders.is_empty() {
+            Query { filter: listing.selection.filter.clone(), before, from: complete_from, limit: room };
+        let archived =
+            self.replica.archive().list(&extent, query).await.map_err(|error| from_archive(&error))?;
+
+        if !archived.orders.is_empty() {
             let _turn = self.listings.acquire().await.expect("the semaphore is never closed");
             let wall_zero: WallClockOffset = reading.wall_zero;
             let state = reading.state();
             let view = View { state: &state, present, wall_zero };
-            let selected = past.orders.iter().filter(|order| listing.selection.meets(order, present));
+
+            // The query had only the filter, not `include_owned`.
+            let selected = archived.orders.iter().filter(|order| listing.selection.meets(order, present));
             orders.extend(selected.map(|order| view.of_history(order)));
         }
-        Ok((header, orders, decided_from.max(past.decided_from)))
+
+        // The result is complete only where both searches are.
+        Ok((header, orders, complete_from.max(archived.decided_from)))
     }
 }
 
@@ -216,16 +252,19 @@ pub(super) fn changes(
     after: Serial,
     selection: &Selection,
 ) -> (Vec<v1::Order>, Option<Serial>) {
-    let (mut orders, mut bytes, mut last) = (Vec::new(), 0, after);
-    for (looks, order) in view.state.orders().changed_after(after).enumerate() {
-        let is_enough =
-            looks >= ORDERS_LOOKED_AT_MAX || orders.len() >= ORDER_ROWS_MAX || bytes > LIST_BYTES_MAX;
-        // Orders that changed together have the same sequence number. Keep them on one page, because a watch cannot resume
-        // between them.
-        if is_enough && order.revision != last {
-            return (orders, Some(last));
+    let mut orders = Vec::new();
+    let mut bytes = 0;
+    let mut last_revision = after;
+    for (rows_read, order) in view.state.orders().changed_after(after).enumerate() {
+        // Orders that changed together have the same sequence number. Keep them on one page, because a watch
+        // cannot resume between them.
+        let is_full =
+            rows_read >= ORDERS_LOOKED_AT_MAX || orders.len() >= ORDER_ROWS_MAX || bytes > LIST_BYTES_MAX;
+        if is_full && order.revision != last_revision {
+            return (orders, Some(last_revision));
         }
-        last = order.revision;
+
+        last_revision = order.revision;
         if selection.meets(order, view.present) {
             let shown = view.order(order);
             bytes += bytes_of(&shown);
@@ -235,6 +274,8 @@ pub(super) fn changes(
     (orders, None)
 }
 
+/// Estimates the encoded size of an order. Its lease name is added, because it can be much longer than the
+/// others.
 fn bytes_of(order: &v1::Order) -> usize {
     ORDER_ROW_BYTES * (1 + order.fills.len()) + order.lease.len()
 }

@@ -39,17 +39,19 @@ impl Orders {
         }
 
         // Only a node that has applied the refusal can explain it, and a fenced bot must not wait for that.
-        if !reasons.iter().any(|reason| reason.spares_exits() || *reason == Reason::NoReferencePrice) {
+        let has_explanation = |reason: &Reason| reason.spares_exits() || *reason == Reason::NoReferencePrice;
+        if !reasons.iter().any(has_explanation) {
             return refused;
         }
+
         let explain = |view: View<'_>| {
             let advice =
                 view.state.advice(intent, replaced, reasons).into_iter().map(|advice| advice.to_string());
             let is_by_quantity = replaced.is_none() && !intent.is_by_amount();
-            let quantity = is_by_quantity.then(|| passing_quantity(view, intent, reasons)).flatten();
+            let quantity = if is_by_quantity { passing_quantity(view, intent, reasons) } else { None };
             quantity.into_iter().chain(advice).collect::<Vec<_>>()
         };
-        let hints = self.show(outcome, explain).await.unwrap_or_default();
+        let hints = self.read_after_write(outcome, explain).await.unwrap_or_default();
         with_hints(&refused, &hints)
     }
 
@@ -76,7 +78,9 @@ impl Orders {
     /// Adds the time until an open circuit breaker may let orders through.
     async fn with_breaker_pause(&self, refused: Status, outcome: &Outcome, intent: &Intent) -> Status {
         let pause_ms = self
-            .show(outcome, |view| view.state.trading().breaker_pause_ms(&intent.account, view.present.now))
+            .read_after_write(outcome, |view| {
+                view.state.trading().breaker_pause_ms(&intent.account, view.present.now)
+            })
             .await;
         match pause_ms {
             Ok(Some(pause_ms)) => with_retry_time(&refused, Duration::from_millis(pause_ms)),
@@ -89,6 +93,8 @@ impl Orders {
 /// Returns a hint at the greatest quantity that would pass, if every reason is about the position.
 fn passing_quantity(view: View<'_>, intent: &Intent, reasons: &[Reason]) -> Option<String> {
     let trading = view.state.trading();
+
+    // The greatest quantity with which this order would count as an exit.
     let reducible = match trading.difference_stop(&intent.account, view.state.level()) {
         Some((Mode::CancelOnly, _)) => Total::ZERO,
         // On futures the flags of an order make it reducing, never its quantity.
@@ -96,6 +102,7 @@ fn passing_quantity(view: View<'_>, intent: &Intent, reasons: &[Reason]) -> Opti
         _ => view.state.desk().reducible(intent),
     };
 
+    // The quantity must pass every reason, and be a multiple of the symbol's step.
     let bounds: Option<Vec<Total>> =
         reasons.iter().map(|reason| passing(reason, intent, reducible)).collect();
     let most = bounds?.into_iter().min()?.max(Total::ZERO);
@@ -115,6 +122,7 @@ fn passing_quantity(view: View<'_>, intent: &Intent, reasons: &[Reason]) -> Opti
 fn passing(reason: &Reason, intent: &Intent, reducible: Total) -> Option<Total> {
     match reason {
         Reason::Limit { limit: Limit::Position, allowed, found, .. } => {
+            // The order must shrink by as much as the position would exceed its limit.
             Some(Total::from(intent.quantity).minus((*found).into()).plus((*allowed).into()))
         }
         Reason::LongOnly { sellable, .. } => Some((*sellable).into()),

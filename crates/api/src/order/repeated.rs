@@ -18,9 +18,12 @@ impl Orders {
             return propose(&self.replica, id, action).await;
         }
 
+        // Below that level a repeated outcome can be that of any request which has used the id.
         let outcome = propose(&self.replica, id, action.clone()).await?;
         if outcome.repeated
-            && self.show(&outcome, |view| is_of_other_order(view.state, &action, &outcome.answer)).await?
+            && self
+                .read_after_write(&outcome, |view| is_of_other_order(view.state, &action, &outcome.answer))
+                .await?
         {
             return Err(reused_request_id());
         }
@@ -52,10 +55,11 @@ fn names_other_order(state: &State, action: &OrderAction, answer: &OrderAnswer) 
             | OrderAnswer::Existing { order }
             | OrderAnswer::Replacing { order, .. },
         ) => {
-            let first = state.orders().get(*order).and_then(|order| order.intent());
-            first
-                .zip(action.submit())
-                .is_some_and(|(first, submit)| first.payload() != submit.intent.payload())
+            let recorded = state.orders().get(*order).and_then(|order| order.intent());
+            match (recorded, action.submit()) {
+                (Some(recorded), Some(requested)) => recorded.payload() != requested.intent.payload(),
+                _ => false,
+            }
         }
         _ => false,
     }

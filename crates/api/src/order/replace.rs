@@ -34,13 +34,18 @@ impl Orders {
         faults.into_result(Reason::InvalidOrder)?;
         let (name, mut submit) = name.zip(submit).expect("the request has no errors");
         self.check_support(&new).await?;
+
+        // The account of the old order decides whether the cluster or the bot sends the new one.
         let Found { row, sender } = self.find_or_refuse(&name).await?;
         submit.sender = sender;
-        let (key, intent) = (submit.intent.strategy_key(), submit.intent.clone());
+
+        let new_key = submit.intent.strategy_key();
+        let intent = submit.intent.clone();
         let replace = Replace { cancel: row.id, submit };
         let outcome = self.execute(write_id, action(OrderAction::Replace(replace))).await?;
+
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
-        let (canceled, id) = match &**answer {
+        let (old_id, new_id) = match &**answer {
             OrderAnswer::Replacing { canceled, order, .. } => (*canceled, *order),
             // `Authorized`: the old order was held and is withdrawn.
             OrderAnswer::Existing { order } | OrderAnswer::Authorized { order, .. } => (row.id, *order),
@@ -49,9 +54,11 @@ impl Orders {
             }
             _ => return Err(reused_request_id()),
         };
+
         let old_key = row.strategy_key();
-        let show = |view: View<'_>| (order(view, canceled, old_key.as_ref()), order(view, id, Some(&key)));
-        let (canceled, order) = self.show(&outcome, show).await?;
+        let show =
+            |view: View<'_>| (order(view, old_id, old_key.as_ref()), order(view, new_id, Some(&new_key)));
+        let (canceled, order) = self.read_after_write(&outcome, show).await?;
         Ok(v1::ReplaceResponse {
             header: Some(header(&self.replica, &outcome)),
             canceled: Some(canceled),

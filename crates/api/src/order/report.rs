@@ -23,7 +23,7 @@ pub(super) struct ParsedReport {
     venue_ms: Option<i64>,
     venue_order_id: Option<VenueOrderId>,
     position_side: Option<PositionSide>,
-    /// Whether it states something that only a stop on futures has.
+    /// Whether the report has a field that only a stop on futures can have.
     is_of_stop: bool,
     facts: Vec<Fact>,
     cancel: Option<CancelOutcome>,
@@ -37,20 +37,25 @@ impl ParsedReport {
             Some(v1::order_report::Which::ClientOrderId(text)) => OrderRef::client(text, faults),
             None => OrderRef::missing(faults),
         };
+
         let venue_order_id = faults.optional("venue_order_id", report.venue_order_id.as_ref());
         let venue_stop_id = stop_id(report, faults);
         let is_of_stop = venue_stop_id.is_some() || report.trigger_failed;
         let position_side = (report.position_side != 0).then(|| position_side(report.position_side, faults));
+
+        // The accessors of these fields would take an unknown number for an unset field.
         faults.known::<v1::OrderStatus>("ended", report.ended);
         faults.known::<v1::UnknownCause>("unknown", report.unknown);
         faults.known::<v1::CancelOutcome>("cancel", report.cancel);
         let facts = facts(report, venue_order_id.as_ref(), faults);
         let cancel = cancel(report);
+
         // A malformed fill or final status has its own error.
         let names_a_fact = !report.fills.is_empty() || report.ended() != v1::OrderStatus::Unspecified;
         if facts.is_empty() && cancel.is_none() && !names_a_fact {
             faults.add_error("acknowledged", "missing; a report must contain at least one fact");
         }
+
         let venue_ms = (report.time_ms != 0).then_some(report.time_ms);
         Some(Self {
             name: name?,
@@ -98,7 +103,7 @@ impl ParsedReport {
     }
 }
 
-/// Parses the id of a stop. A statement is about either the stop or the order that it has triggered.
+/// Parses the id of a stop. A report is about either the stop or the order that it has triggered.
 fn stop_id(report: &v1::OrderReport, faults: &mut RequestErrors) -> Option<VenueOrderId> {
     let text = report.venue_stop_id.as_ref()?;
     if report.venue_order_id.is_some() {
@@ -115,18 +120,24 @@ fn stop_id(report: &v1::OrderReport, faults: &mut RequestErrors) -> Option<Venue
     id
 }
 
-fn facts(report: &v1::OrderReport, of: Option<&VenueOrderId>, faults: &mut RequestErrors) -> Vec<Fact> {
-    let trades: Option<Vec<_>> = report.fills.iter().map(|fill| trade(fill, of, faults)).collect();
+/// Returns the facts of a report, except for the outcome of a cancel.
+fn facts(
+    report: &v1::OrderReport,
+    venue_order_id: Option<&VenueOrderId>,
+    faults: &mut RequestErrors,
+) -> Vec<Fact> {
+    let trades: Option<Vec<_>> =
+        report.fills.iter().map(|fill| trade(fill, venue_order_id, faults)).collect();
     let trades = trades.filter(|trades| !trades.is_empty());
     let cumulative = faults.optional("cumulative_quantity", report.cumulative_quantity.as_ref());
-    let stands = reported_status(report, cumulative, faults);
+    let status = reported_status(report, cumulative, faults);
     let unknown = unknown_cause(report.unknown()).map(Fact::Unknown);
 
     let facts = [
         report.acknowledged.then_some(Fact::Acknowledged),
         report.trigger_failed.then(|| Fact::TriggerFailed(Text::new(&report.reason))),
         trades.map(Fact::Trades),
-        stands,
+        status,
         unknown,
         report.not_sent.then_some(Fact::NotSent),
     ];
@@ -150,10 +161,13 @@ fn reported_status(
             return None;
         }
     };
+
     match cumulative {
         Some(cumulative) => Some(Fact::Status { status, cumulative }),
+        // A report with neither `ended` nor a quantity has no status.
         None if status == VenueStatus::Open => None,
         None => {
+            // A malformed quantity already has its error.
             if report.cumulative_quantity.is_none() {
                 faults.add_error(
                     "cumulative_quantity",
@@ -189,13 +203,19 @@ fn unknown_cause(cause: v1::UnknownCause) -> Option<UnknownCause> {
     }
 }
 
-fn trade(fill: &v1::Fill, of: Option<&VenueOrderId>, faults: &mut RequestErrors) -> Option<(FillKey, Fill)> {
+/// Parses a fill. Without a venue order id of its own it has that of its report.
+fn trade(
+    fill: &v1::Fill,
+    id_in_report: Option<&VenueOrderId>,
+    faults: &mut RequestErrors,
+) -> Option<(FillKey, Fill)> {
     let trade = faults.parse("fills.trade_id", &fill.trade_id);
-    let named = faults.filter("fills.venue_order_id", &fill.venue_order_id);
-    let venue_order_id = named.or_else(|| of.cloned());
+    let id_in_fill = faults.filter("fills.venue_order_id", &fill.venue_order_id);
+    let venue_order_id = id_in_fill.or_else(|| id_in_report.cloned());
     if venue_order_id.is_none() {
         faults.add_error("fills.venue_order_id", "missing; set it here or in the report");
     }
+
     let quantity = faults.parse("fills.quantity", &fill.quantity);
     let price = faults.parse("fills.price", &fill.price);
     let amount = faults.optional("fills.commission", fill.commission.as_ref());
@@ -205,19 +225,18 @@ fn trade(fill: &v1::Fill, of: Option<&VenueOrderId>, faults: &mut RequestErrors)
         faults.add_error("fills.commission", "must be set together with commission_asset");
     }
     let commission = amount.zip(asset).map(|(amount, asset)| Commission { amount, asset });
+
+    // `?` comes only after all fields are parsed, so that the client gets the error of each.
     let key = FillKey { trade: trade?, venue_order_id: venue_order_id? };
-    let (maker, venue_ms, is_bust) = (fill.maker, fill.time_ms, fill.bust);
-    Some((
-        key,
-        Fill {
-            quantity: quantity?,
-            price: price?,
-            quote_quantity: None,
-            is_bust,
-            commission,
-            maker,
-            venue_ms,
-            realized_profit,
-        },
-    ))
+    let parsed = Fill {
+        quantity: quantity?,
+        price: price?,
+        quote_quantity: None,
+        is_bust: fill.bust,
+        commission,
+        maker: fill.maker,
+        venue_ms: fill.time_ms,
+        realized_profit,
+    };
+    Some((key, parsed))
 }

@@ -46,12 +46,17 @@ pub(super) fn submit(
     Some(Submit { intent, sender, hold_ms, wall_ms: None, state })
 }
 
+/// Parses the terms of an order. It parses every field before it gives up, so that the client gets all
+/// errors.
 fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
+    // The accessors of these fields would take an unknown number for an unset field.
     faults.known::<v1::TimeInForce>("time_in_force", order.time_in_force);
     faults.known::<v1::SelfTradePrevention>("self_trade_prevention", order.self_trade_prevention);
     faults.known::<v1::WorkingType>("working_type", order.working_type);
     let side = side(order.side(), faults);
     let order_type = order_type("type", order.r#type(), faults);
+
+    // Every field is named, so that a new one does not compile until it is parsed.
     let v1::NewOrder {
         key,
         account,
@@ -87,6 +92,8 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
     let algorithm = faults.parse("algorithm", algorithm);
     let trader = faults.parse("trader", trader);
     let symbol = faults.parse("symbol", symbol);
+
+    // An order by amount, and one that closes the whole position, can leave the quantity out.
     let needs_no_quantity = quote_quantity.is_some() || *close_position;
     let quantity = if needs_no_quantity && quantity.is_empty() {
         Some(Decimal::ZERO)
@@ -95,6 +102,7 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
     };
     let price = faults.optional("price", price.as_ref());
     let stop_price = faults.optional("stop_price", stop_price.as_ref());
+
     let options = Options {
         trailing_delta_bps: *trailing_delta_bps,
         self_trade_prevention: self_trade_prevention(order.self_trade_prevention()),
@@ -108,6 +116,7 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         made_reducing: false,
     };
     let (lease, token) = authority(lease, *token, faults).unzip();
+
     Some(Intent {
         key: key?,
         account: account?,
@@ -166,10 +175,12 @@ impl OrderRef {
     }
 
     pub(super) fn key(strategy: &str, key: &str, faults: &mut RequestErrors) -> Option<Self> {
-        let (strategy, key) = (faults.parse("strategy", strategy), faults.parse("key", key));
+        let strategy = faults.parse("strategy", strategy);
+        let key = faults.parse("key", key);
         Some(Self::Key((strategy?, key?)))
     }
 
+    /// Adds the error for a request that names no order. Always returns `None`.
     pub(super) fn missing(faults: &mut RequestErrors) -> Option<Self> {
         faults.add_error("order_id", "missing; set order_id or client_order_id");
         None

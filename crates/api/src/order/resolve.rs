@@ -1,4 +1,4 @@
-//! Resolves an order on the word of an operator.
+//! Resolves an order by an operator's decision.
 //!
 //! The node refuses a request without a reason, an order whose state is known, and a gateway order that can still appear at the
 //! exchange. Below the feature level of resolutions it can only report that the exchange does not have the order.
@@ -32,8 +32,10 @@ impl Orders {
         if text.trim().is_empty() {
             return Err(Reason::Invalid.status("reason: missing; say what the exchange shows of the order"));
         }
+
         let Found { row, .. } = self.find_or_refuse(&OrderRef::id(order_id)).await?;
-        let (id, key) = (row.id, row.strategy_key());
+        let id = row.id;
+        let key = row.strategy_key();
         let audit = Box::new(Audit {
             wall_ms: (self.wall_ms)(),
             actor,
@@ -41,10 +43,13 @@ impl Orders {
             subject: id.to_string(),
             reason: text,
         });
+
+        // The order may have come from the local state, which can lag. The decision needs the newest one.
         let current =
             |view: View<'_>| (view.state.orders().get(id).cloned(), view.present, view.state.level());
         let (_, (current, present, level)) = self.read(current).await?;
         let row = current.unwrap_or(row);
+
         let outcome = if level >= level::RESOLUTIONS {
             self.propose_resolution(&row, present, audit, write_id).await?
         } else {
@@ -53,7 +58,8 @@ impl Orders {
             propose(&self.replica, &WriteId::default(), Action::Audit(audit)).await?;
             propose(&self.replica, write_id, action(OrderAction::Report(report))).await?
         };
-        let order = self.show(&outcome, |view| order(view, id, key.as_ref())).await?;
+
+        let order = self.read_after_write(&outcome, |view| order(view, id, key.as_ref())).await?;
         Ok(v1::ResolveResponse { header: Some(header(&self.replica, &outcome)), order: Some(order) })
     }
 
@@ -68,6 +74,9 @@ impl Orders {
         let resolve = action(OrderAction::Resolve { order: order.id, audit });
         let outcome = propose(&self.replica, write_id, resolve).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
+
+        // After a refusal, the order as it was read shows the obstacle. If it shows none, it has changed
+        // since.
         match (&**answer, order.verdict(present)) {
             (OrderAnswer::Reported { order: id }, _) if *id == order.id => Ok(outcome),
             (OrderAnswer::Refused { .. }, Err(obstacle)) => Err(refusal(order.id, obstacle)),
@@ -81,13 +90,16 @@ impl Orders {
     }
 }
 
-/// Returns the report that the exchange does not have the order: no longer, or never had it.
+/// Returns the report that the exchange no longer has the order, or never had it. Below the feature level of
+/// resolutions it takes their place.
 fn closing_report(order: &Order, present: TermAndTime) -> Result<Report, Status> {
     let Order { id, venue, .. } = order;
     let canceled = Fact::Status { status: VenueStatus::Canceled, cumulative: venue.fills.traded() };
     let lacks_only_final_quantity =
         venue.ends.canceled && venue.final_quantity.is_none() && venue.missing().is_zero();
-    let fact = match order.verdict(present).map_err(|obstacle| refusal(*id, obstacle))? {
+
+    let verdict = order.verdict(present).map_err(|obstacle| refusal(*id, obstacle))?;
+    let fact = match verdict {
         Verdict::Absent => Fact::Absent,
         Verdict::Gone => canceled,
         Verdict::KeepsStatus if lacks_only_final_quantity => canceled,

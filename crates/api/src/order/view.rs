@@ -77,11 +77,16 @@ impl View<'_> {
         self.with_fills(order, if fills <= REPLY_FILLS_MAX { fills } else { 0 })
     }
 
-    /// Converts an order. Every field is named, so that a new one does not compile until clients can see it.
+    /// Converts an order with at most `fills_max` of its fills.
+    ///
+    /// Every field is named, so that a new one does not compile until clients can see it.
     fn with_fills(self, order: &Order, fills_max: usize) -> v1::Order {
         let evidence = order.evidence();
         let requested = order.intent().map_or_else(|| described_by_venue(&evidence), requested_by_bot);
-        let listed = Some(&evidence.fills).filter(|fills| fills.len() <= fills_max);
+
+        // The average price and the fees are shown only together with all fills.
+        let all_fills = Some(&evidence.fills).filter(|fills| fills.len() <= fills_max);
+
         let v1::NewOrder {
             key,
             strategy,
@@ -115,6 +120,8 @@ impl View<'_> {
         let is_quantity_known =
             quote_quantity.is_some() && !order.is_open() && evidence.filled().is_positive();
         let quantity = if is_quantity_known { evidence.filled().to_string() } else { quantity };
+
+        // After an amendment the request no longer has the order's quantity and price.
         let (quantity, price) = match order.size().filter(|_| order.amendment.is_some()) {
             Some(size) => (size.quantity.to_string(), Some(size.price.to_string())),
             None => (quantity, price),
@@ -156,8 +163,10 @@ impl View<'_> {
             timestamp_ms: order.authorization.map(|authorization| authorization.wall_ms),
             window_ms: order.authorization.map(|authorization| authorization.window_ms),
             submitted_at_ms: order.submitted_ms(),
-            average_price: listed.and_then(Fills::average_price).map(|price| Total::from(price).to_string()),
-            fees: listed.map(fees).unwrap_or_default(),
+            average_price: all_fills
+                .and_then(Fills::average_price)
+                .map(|price| Total::from(price).to_string()),
+            fees: all_fills.map(fees).unwrap_or_default(),
             trailing_delta_bps,
             self_trade_prevention,
             venue_strategy_id,
@@ -189,22 +198,24 @@ impl View<'_> {
         shown
     }
 
+    /// Returns the flags of the order's status, then those that depend on the message or on the rest of the
+    /// state.
     fn flags(self, order: &Order, evidence: &Evidence, fills_max: usize) -> Vec<String> {
-        let said = |by: &Evidence| (status::status(order, by, self.present), by.filled());
-        let unconfirmed = (said(evidence) != said(&order.venue)).then_some(UNCONFIRMED);
-        let omitted =
-            (evidence.fills.len() > fills_max || evidence.fills.overflow.is_some()).then_some(FILLS_OMITTED);
-        let (orphaned, restored) =
-            (self.state.is_orphaned(order).then_some(ORPHANED), order.restored_id().map(|_| RESTORED));
+        // `evidence` has all reports. `order.venue` has only those of the venue and of trusted bots.
+        let status_and_filled =
+            |source: &Evidence| (status::status(order, source, self.present), source.filled());
+        let is_unconfirmed = status_and_filled(evidence) != status_and_filled(&order.venue);
+
+        let omits_fills = evidence.fills.len() > fills_max || evidence.fills.overflow.is_some();
         let is_protective = self.state.level() >= level::RISK_RULES
             && self.state.is_gateway_order(order)
             && self.state.is_protective_stop(order);
 
         let further = [
-            unconfirmed,
-            omitted,
-            orphaned,
-            restored,
+            is_unconfirmed.then_some(UNCONFIRMED),
+            omits_fills.then_some(FILLS_OMITTED),
+            self.state.is_orphaned(order).then_some(ORPHANED),
+            order.restored_id().map(|_| RESTORED),
             is_protective.then_some(PROTECTIVE_STOP),
             order.is_closing.then_some(CLOSING),
             order.intent().is_some_and(|intent| intent.options.made_reducing).then_some(MADE_REDUCING),
@@ -223,9 +234,9 @@ impl View<'_> {
 fn updated_ms(order: &Order) -> Option<i64> {
     order.updated_ms.or_else(|| match (&order.authorization, &order.denial) {
         (Some(authorization), _) => {
-            let zero =
-                WallClockOffset::new(authorization.wall_ms.saturating_mul(1_000_000), authorization.at);
-            Some(zero.wall_ms(order.updated_at))
+            let authorized_ns = authorization.wall_ms.saturating_mul(1_000_000);
+            let wall_zero = WallClockOffset::new(authorized_ns, authorization.at);
+            Some(wall_zero.wall_ms(order.updated_at))
         }
         (None, Some(Denial::Refused(_))) => order.recorded_ms,
         _ => None,
@@ -237,10 +248,14 @@ fn updated_ms(order: &Order) -> Option<i64> {
 pub(super) fn granted(state: &State, grant: Grant, intent: Intent) -> v1::Order {
     let Grant { order: id, made: Made { serial, term, .. }, sender, signing } = grant;
     let Signing { client_order_id, wall_ms, window_ms } = signing;
+
+    // The order is built again as the log has recorded it. Any log time will do, as long as all parts use the
+    // same.
     let now = LogTime::ZERO;
     let mut order = Order::recorded(id, intent, now);
     let authorization = Authorization { serial, term, at: now, sender, wall_ms, window_ms };
     order.authorize(authorization).expect("a new order can be authorised");
+
     let wall_zero = WallClockOffset::new(wall_ms.saturating_mul(1_000_000), now);
     let view = View { state, present: TermAndTime { term, now }, wall_zero };
     let client_order_id = client_order_id.map(|id| id.to_string()).unwrap_or_default();
@@ -357,13 +372,14 @@ pub(super) fn denials(reasons: &[Reason]) -> Vec<v1::Denial> {
     reasons.iter().map(denial).collect()
 }
 
-/// Returns the sum of the fees in each asset. A bust returns its fee.
+/// Returns the sum of the fees in each asset. A bust, which undoes a trade, refunds its fee.
 fn fees(fills: &Fills) -> HashMap<String, String> {
     let mut sums: BTreeMap<&Asset, Total> = BTreeMap::new();
     for (_, fill) in fills.iter() {
         if let Some(Commission { amount, asset }) = &fill.commission {
+            let fee = if fill.is_bust { amount.negated() } else { *amount };
             let sum = sums.entry(asset).or_default();
-            *sum = sum.plus(if fill.is_bust { amount.negated() } else { *amount }.into());
+            *sum = sum.plus(fee.into());
         }
     }
     sums.into_iter().map(|(asset, sum)| (asset.to_string(), sum.to_string())).collect()

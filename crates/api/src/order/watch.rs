@@ -47,6 +47,8 @@ impl Orders {
     ) -> Result<ReceiverStream<Message>, Status> {
         let selection = Selection::of_watch(request)?;
         let reading = self.replica.read().await.map_err(from_read)?;
+
+        // 0 asks only for the changes from now on.
         let newest = reading.state().serial();
         let after = match request.after_serial {
             0 => newest,
@@ -57,26 +59,29 @@ impl Orders {
             }
             serial => Serial(serial),
         };
+
         let (tx, rx) = mpsc::channel(WATCH_BUFFER);
         let progress = Progress::new(request.progress);
         let round_due_at = Instant::now() + ORDER_WATCH_ROUND_INTERVAL;
         let mut watcher = Watcher { orders: self.clone(), selection, after, progress, round_due_at, tx };
         tokio::spawn(async move {
             // The task always ends with `Err`, and the stream ends with it.
-            let Err(StreamClosed) = watcher.tell_all(reading).await;
+            let Err(StreamClosed) = watcher.run(reading).await;
         });
         Ok(ReceiverStream::new(rx))
     }
 }
 
 impl Watcher {
-    async fn tell_all(&mut self, mut reading: Reading) -> Result<std::convert::Infallible, StreamClosed> {
+    /// Sends the backlog, and then each further change, until the stream ends.
+    async fn run(&mut self, mut reading: Reading) -> Result<std::convert::Infallible, StreamClosed> {
         let mut watch = self.orders.replica.watch();
         loop {
-            // A long backlog can have many pages without a match.
+            // A long backlog can have many pages without a match, so progress is also sent between pages.
             loop {
                 self.send_progress_if_due(&reading).await?;
-                if !self.send_page(&reading).await? {
+                let has_more = self.send_page(&reading).await?;
+                if !has_more {
                     break;
                 }
             }
@@ -130,11 +135,11 @@ impl Watcher {
     fn has_changes(&mut self) -> bool {
         let state = self.orders.replica.local();
         let in_memory = state.orders().changed_after(self.after).next().is_some();
-        let has_news = in_memory || HistoryExtent::may_have_changed(&state, self.after);
-        if !has_news {
+        let has_changes = in_memory || HistoryExtent::may_have_changed(&state, self.after);
+        if !has_changes {
             self.after = self.after.max(state.serial());
         }
-        has_news
+        has_changes
     }
 
     /// Sends the point to resume from, without an order.
@@ -153,19 +158,25 @@ impl Watcher {
 
     /// Sends one page of changes. Returns whether there may be more.
     async fn send_page(&mut self, reading: &Reading) -> Result<bool, StreamClosed> {
-        let (header, orders, more_after) = match self.look(reading).await {
-            Ok(seen) => seen,
+        let (header, orders, more_after) = match self.read_page(reading).await {
+            Ok(page) => page,
             Err(error) => return self.end(from_archive(&error)).await,
         };
         let pause = pause_after(&orders);
+
         let mut orders = orders.into_iter().peekable();
         while let Some(order) = orders.next() {
-            let is_last = orders.peek().is_none_or(|next| next.serial != order.serial);
-            let resume_after = if is_last { order.serial } else { order.serial - 1 };
-            let (header, order) = (Some(header.clone()), Some(order));
-            let told = v1::WatchOrdersResponse { header, order, resume_after };
-            self.tx.send(Ok(told)).await.map_err(|_| StreamClosed)?;
+            // Orders that changed together share a sequence number. A client that resumed after it too early
+            // would miss the rest of them.
+            let is_last_of_serial = orders.peek().is_none_or(|next| next.serial != order.serial);
+            let resume_after = if is_last_of_serial { order.serial } else { order.serial - 1 };
+
+            let message =
+                v1::WatchOrdersResponse { header: Some(header.clone()), order: Some(order), resume_after };
+            self.tx.send(Ok(message)).await.map_err(|_| StreamClosed)?;
         }
+
+        // The last page covers everything up to the state that it was read from.
         self.after = more_after.unwrap_or(Serial(header.serial));
         if !pause.is_zero() {
             sleep(pause).await;
@@ -173,31 +184,37 @@ impl Watcher {
         Ok(more_after.is_some())
     }
 
-    /// Returns the changes from a consistent view of memory and history.
-    async fn look(
+    /// Returns one page of changes from a consistent view of memory and history, and the sequence number
+    /// after which the next page begins, if there is one.
+    async fn read_page(
         &self,
         reading: &Reading,
     ) -> Result<(v1::ReplyHeader, Vec<v1::Order>, Option<Serial>), ArchiveError> {
-        let (header, (mut orders, more_after, cut)) = {
+        let (header, (mut orders, more_after, extent)) = {
             let _turn = self.orders.listings.acquire().await.expect("the semaphore is never closed");
-            self.orders.look(reading, |view| {
+            self.orders.read_at(reading, |view| {
                 let (orders, more_after) = changes(view, self.after, &self.selection);
-                let cut = HistoryExtent::may_have_changed(view.state, self.after)
+                let extent = HistoryExtent::may_have_changed(view.state, self.after)
                     .then(|| HistoryExtent::of(view.state));
-                (orders, more_after, cut)
+                (orders, more_after, extent)
             })
         };
-        let Some(cut) = cut else { return Ok((header, orders, more_after)) };
-        let mut past = self.orders.replica.archive().changed_after(&cut, self.after).await?;
-        past.retain(|row| more_after.is_none_or(|last| row.revision <= last));
-        self.orders.look(reading, |view| {
-            let asked = past.iter().filter(|row| self.selection.meets(row, view.present));
-            orders.extend(asked.map(|row| view.of_history(row)));
+        let Some(extent) = extent else { return Ok((header, orders, more_after)) };
+
+        // A changed order may have moved to the history since. Changes beyond this page belong to a later
+        // one.
+        let mut archived = self.orders.replica.archive().changed_after(&extent, self.after).await?;
+        archived.retain(|row| more_after.is_none_or(|last| row.revision <= last));
+        self.orders.read_at(reading, |view| {
+            let selected = archived.iter().filter(|row| self.selection.meets(row, view.present));
+            orders.extend(selected.map(|row| view.of_history(row)));
         });
+
         orders.sort_by_key(|order| (order.serial, order.order_id));
         Ok((header, orders, more_after))
     }
 
+    /// Sends an error as the last message of the stream.
     async fn end<T>(&self, why: Status) -> Result<T, StreamClosed> {
         let _ = self.tx.send(Err(why)).await;
         Err(StreamClosed)
