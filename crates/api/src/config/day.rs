@@ -21,10 +21,10 @@ impl Config {
         let reason = require_reason(reason)?;
 
         let wall_ms = (self.wall_ms)();
-        let (header, (logged, ahead)) =
+        let (header, (logged_day, ahead)) =
             self.read(|state| (state.trading().counters.day, state.day_ahead(wall_ms))).await?;
         let Some(RiskProblem::DayAhead { day, today }) = ahead else {
-            return Ok(v1::SetDayResponse { header: Some(header), day: date(logged), changed: false });
+            return Ok(v1::SetDayResponse { header: Some(header), day: date(logged_day), changed: false });
         };
 
         let audit = self.audit("desk set-day", format!("{} → {}", date(day), date(today)), reason);

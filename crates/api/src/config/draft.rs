@@ -24,14 +24,14 @@ use crate::order::enums::{order_type, order_type_to_wire};
 pub(super) fn from_wire(configuration: &v1::Configuration, faults: &mut RequestErrors) -> Draft {
     let v1::Configuration { venues, accounts, strategies, day_offset_minutes } = configuration;
     let mut draft = Draft { day_offset_minutes: *day_offset_minutes, ..Draft::default() };
-    for it in venues {
-        draft.venues.extend(venue(it, faults));
+    for record in venues {
+        draft.venues.extend(venue(record, faults));
     }
-    for it in accounts {
-        draft.accounts.extend(account(it, faults));
+    for record in accounts {
+        draft.accounts.extend(account(record, faults));
     }
-    for it in strategies {
-        draft.strategies.extend(strategy(it, faults));
+    for record in strategies {
+        draft.strategies.extend(strategy(record, faults));
     }
     draft
 }
@@ -39,7 +39,8 @@ pub(super) fn from_wire(configuration: &v1::Configuration, faults: &mut RequestE
 /// Returns a warning for each setting that is replaced by its safe value. Desk files of version 0.1.0 can have them.
 pub(super) fn warnings(configuration: &v1::Configuration) -> Vec<String> {
     let mut warnings = Vec::new();
-    for account in configuration.accounts.iter().filter(|it| it.mode() == v1::AccountMode::Gateway) {
+    for account in configuration.accounts.iter().filter(|account| account.mode() == v1::AccountMode::Gateway)
+    {
         let mut warn = |text| warnings.push(format!("accounts.{}.{text}; remove the setting", account.id));
         if account.trust_bot_reports {
             warn(
@@ -56,12 +57,14 @@ pub(super) fn warnings(configuration: &v1::Configuration) -> Vec<String> {
 fn venue(venue: &v1::Venue, faults: &mut RequestErrors) -> Option<Venue> {
     let at = format!("venues.{}", venue.id);
     faults.set_prefix(&at);
-    let (id, kind) = (faults.parse("id", &venue.id), faults.parse("kind", &venue.kind));
+    let id = faults.parse("id", &venue.id);
+    let kind = faults.parse("kind", &venue.kind);
+
     let mut symbols = BTreeMap::new();
-    for it in &venue.symbols {
-        faults.set_prefix(format_args!("{at}.symbols.{}", it.symbol));
-        let symbol = faults.parse("symbol", &it.symbol);
-        if let Some((symbol, instrument)) = symbol.zip(instrument(it, faults))
+    for rules in &venue.symbols {
+        faults.set_prefix(format_args!("{at}.symbols.{}", rules.symbol));
+        let symbol = faults.parse("symbol", &rules.symbol);
+        if let Some((symbol, instrument)) = symbol.zip(instrument(rules, faults))
             && symbols.insert(symbol, instrument).is_some()
         {
             faults.add_error("symbol", "is listed twice");
@@ -70,19 +73,23 @@ fn venue(venue: &v1::Venue, faults: &mut RequestErrors) -> Option<Venue> {
     Some(Venue { id: id?, kind: kind?, symbols })
 }
 
-fn instrument(it: &v1::Instrument, faults: &mut RequestErrors) -> Option<Instrument> {
-    let (base, quote) = (faults.parse("base", &it.base), faults.parse("quote", &it.quote));
-    let (tick, step) = (faults.parse("tick", &it.tick), faults.parse("step", &it.step));
-    let quantity_min = faults.parse("quantity_min", &it.quantity_min);
-    let quantity_max = faults.parse("quantity_max", &it.quantity_max);
-    let notional_min = faults.parse("notional_min", &it.notional_min);
-    let reference_price = faults.optional("reference_price", it.reference_price.as_ref());
-    let contract_size = faults.optional("contract_size", it.contract_size.as_ref());
-    let order_types: Vec<_> = it
+fn instrument(rules: &v1::Instrument, faults: &mut RequestErrors) -> Option<Instrument> {
+    let base = faults.parse("base", &rules.base);
+    let quote = faults.parse("quote", &rules.quote);
+    let tick = faults.parse("tick", &rules.tick);
+    let step = faults.parse("step", &rules.step);
+    let quantity_min = faults.parse("quantity_min", &rules.quantity_min);
+    let quantity_max = faults.parse("quantity_max", &rules.quantity_max);
+    let notional_min = faults.parse("notional_min", &rules.notional_min);
+    let reference_price = faults.optional("reference_price", rules.reference_price.as_ref());
+    let contract_size = faults.optional("contract_size", rules.contract_size.as_ref());
+    let order_types: Vec<_> = rules
         .order_types
         .iter()
         .map(|number| order_type("order_types", v1::OrderType::try_from(*number).unwrap_or_default(), faults))
         .collect();
+
+    // `?` comes only after all fields are parsed, so that the client gets the error of each.
     Some(Instrument {
         base: base?,
         quote: quote?,
@@ -91,7 +98,7 @@ fn instrument(it: &v1::Instrument, faults: &mut RequestErrors) -> Option<Instrum
         quantity_min: quantity_min?,
         quantity_max: quantity_max?,
         notional_min: notional_min?,
-        order_types: each_once("order_types", order_types, |it| it.as_str(), faults)?,
+        order_types: each_once("order_types", order_types, |kind| kind.as_str(), faults)?,
         reference_price,
         contract_size: contract_size.unwrap_or(Decimal::ONE),
         // The configuration derives the market from the accounts of the venue.
@@ -102,7 +109,8 @@ fn instrument(it: &v1::Instrument, faults: &mut RequestErrors) -> Option<Instrum
 fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account> {
     let at = format!("accounts.{}", account.id);
     faults.set_prefix(&at);
-    let (id, venue) = (faults.parse("id", &account.id), faults.parse("venue", &account.venue));
+    let id = faults.parse("id", &account.id);
+    let venue = faults.parse("venue", &account.venue);
     let mode = match v1::AccountMode::try_from(account.mode) {
         Ok(v1::AccountMode::Gateway) => Some(AccountMode::Gateway),
         Ok(v1::AccountMode::Direct) => Some(AccountMode::Direct),
@@ -113,12 +121,16 @@ fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account>
     };
     let lease = account.lease.as_deref().map(|name| lease(name, faults));
     let limits_of_all = limits(account.limits.as_ref(), faults);
+
+    // These two change the prefix of errors, so it is set again afterwards.
     let symbol_limits = symbol_limits(&at, &account.symbol_limits, faults);
     let futures = account.futures.as_ref().and_then(|settings| futures::from_wire(&at, settings, faults));
     faults.set_prefix(&at);
     faults.known::<v1::OnDifference>("on_difference", account.on_difference);
+
+    // A gateway account never trusts bots, and is always reconciled. `warnings` names the settings that it
+    // ignores.
     let mode = mode?;
-    // `warnings` names the settings that a gateway account ignores.
     let is_gateway = mode == AccountMode::Gateway;
     Some(Account {
         id: id?,
@@ -145,10 +157,12 @@ fn strategy(strategy: &v1::Strategy, faults: &mut RequestErrors) -> Option<Strat
     let at = format!("strategies.{}", strategy.id);
     faults.set_prefix(&at);
     let id = faults.parse("id", &strategy.id);
-    let accounts: Vec<_> = strategy.accounts.iter().map(|it| faults.parse("accounts", it)).collect();
-    let symbols: Vec<_> = strategy.symbols.iter().map(|it| faults.parse("symbols", it)).collect();
-    let accounts = each_once("accounts", accounts, |it| it, faults);
-    let symbols = each_once("symbols", symbols, |it| it, faults);
+
+    let accounts: Vec<_> = strategy.accounts.iter().map(|name| faults.parse("accounts", name)).collect();
+    let symbols: Vec<_> = strategy.symbols.iter().map(|name| faults.parse("symbols", name)).collect();
+    let accounts = each_once("accounts", accounts, |account| account, faults);
+    let symbols = each_once("symbols", symbols, |symbol| symbol, faults);
+
     let lease = lease(&strategy.lease, faults);
     let limits_of_all = limits(strategy.limits.as_ref(), faults);
     let symbol_limits = symbol_limits(&at, &strategy.symbol_limits, faults);
@@ -175,22 +189,25 @@ fn lease(name: &str, faults: &mut RequestErrors) -> Option<LeaseName> {
     lease
 }
 
-/// Returns the items as a set. Duplicates are an error, because one of them was probably meant to be another item.
+/// Returns the items as a set, or `None` if one of them could not be parsed.
+///
+/// Duplicates are an error, because one of them was probably meant to be another item.
 fn each_once<T: Ord + Clone, D: Display + ?Sized>(
     field: &str,
     all: Vec<Option<T>>,
-    in_words: impl Fn(&T) -> &D,
+    name_of: impl Fn(&T) -> &D,
     faults: &mut RequestErrors,
 ) -> Option<BTreeSet<T>> {
-    let mut each = BTreeSet::new();
-    for it in all.iter().flatten() {
-        if !each.insert(it.clone()) {
-            faults.add_error(field, format_args!("{} is listed twice", in_words(it)));
+    let mut items = BTreeSet::new();
+    for item in all.iter().flatten() {
+        if !items.insert(item.clone()) {
+            faults.add_error(field, format_args!("{} is listed twice", name_of(item)));
         }
     }
-    (!all.contains(&None)).then_some(each)
+    (!all.contains(&None)).then_some(items)
 }
 
+/// Parses the limits of single symbols. `at` is the path of their account or strategy in the desk file.
 fn symbol_limits(
     at: &str,
     by_symbol: &[v1::SymbolLimits],
@@ -210,20 +227,20 @@ fn symbol_limits(
 }
 
 fn limits(limits: Option<&v1::Limits>, faults: &mut RequestErrors) -> Limits {
-    let Some(it) = limits else { return Limits::default() };
+    let Some(limits) = limits else { return Limits::default() };
     let rate = |rate: v1::MessageRate| MessageRate { count: rate.count, per_ms: rate.per_ms };
     Limits {
-        price_collar_bps: it.price_collar_bps,
-        quantity_max: faults.optional("quantity_max", it.quantity_max.as_ref()),
-        notional_max: faults.optional("notional_max", it.notional_max.as_ref()),
-        position_max: faults.optional("position_max", it.position_max.as_ref()),
-        open_orders_max: it.open_orders_max,
-        message_rate: it.message_rate.map(rate),
-        daily_notional_max: faults.optional("daily_notional_max", it.daily_notional_max.as_ref()),
-        daily_loss_max: faults.optional("daily_loss_max", it.daily_loss_max.as_ref()),
-        limit_exits: it.limit_exits,
-        long_only: it.long_only,
-        duplicate_window_ms: it.duplicate_window_ms,
+        price_collar_bps: limits.price_collar_bps,
+        quantity_max: faults.optional("quantity_max", limits.quantity_max.as_ref()),
+        notional_max: faults.optional("notional_max", limits.notional_max.as_ref()),
+        position_max: faults.optional("position_max", limits.position_max.as_ref()),
+        open_orders_max: limits.open_orders_max,
+        message_rate: limits.message_rate.map(rate),
+        daily_notional_max: faults.optional("daily_notional_max", limits.daily_notional_max.as_ref()),
+        daily_loss_max: faults.optional("daily_loss_max", limits.daily_loss_max.as_ref()),
+        limit_exits: limits.limit_exits,
+        long_only: limits.long_only,
+        duplicate_window_ms: limits.duplicate_window_ms,
     }
 }
 
@@ -237,23 +254,23 @@ pub(super) fn to_wire(draft: &Draft) -> v1::Configuration {
 }
 
 fn venue_to_wire(venue: &Venue) -> v1::Venue {
-    let symbols = venue.symbols.iter().map(|(symbol, it)| instrument_to_wire(symbol, it));
+    let symbols = venue.symbols.iter().map(|(symbol, instrument)| instrument_to_wire(symbol, instrument));
     v1::Venue { id: venue.id.to_string(), kind: venue.kind.to_string(), symbols: symbols.collect() }
 }
 
-pub fn instrument_to_wire(symbol: &Symbol, it: &Instrument) -> v1::Instrument {
+pub fn instrument_to_wire(symbol: &Symbol, instrument: &Instrument) -> v1::Instrument {
     v1::Instrument {
         symbol: symbol.to_string(),
-        base: it.base.to_string(),
-        quote: it.quote.to_string(),
-        tick: it.tick.to_string(),
-        step: it.step.to_string(),
-        quantity_min: it.quantity_min.to_string(),
-        quantity_max: it.quantity_max.to_string(),
-        notional_min: it.notional_min.to_string(),
-        order_types: it.order_types.iter().map(|it| order_type_to_wire(*it).into()).collect(),
-        reference_price: text(it.reference_price),
-        contract_size: Some(it.contract_size.to_string()),
+        base: instrument.base.to_string(),
+        quote: instrument.quote.to_string(),
+        tick: instrument.tick.to_string(),
+        step: instrument.step.to_string(),
+        quantity_min: instrument.quantity_min.to_string(),
+        quantity_max: instrument.quantity_max.to_string(),
+        notional_min: instrument.notional_min.to_string(),
+        order_types: instrument.order_types.iter().map(|kind| order_type_to_wire(*kind).into()).collect(),
+        reference_price: text(instrument.reference_price),
+        contract_size: Some(instrument.contract_size.to_string()),
     }
 }
 

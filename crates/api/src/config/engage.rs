@@ -22,18 +22,22 @@ impl Config {
         id: WriteId,
         set: TradingAction,
     ) -> Result<(v1::ReplyHeader, bool), Status> {
-        // The first attempt can run although its answer is lost, and only an id shows that to the later ones.
+        // The first attempt can run although its answer is lost. Only an id keeps a later attempt from
+        // running again.
         let id = id.or(self.replica.own_request());
         let seen = self.replica.local().serial();
 
-        // All trading stops at once, whatever the log does. A part of it cannot be stopped without the log.
+        // Without the log this node can only stop all its trading. For scope all it does so at once. For a
+        // narrower scope it does so only if the log is slow to take the switch. Trading resumes when the stop
+        // is dropped.
         let is_all = matches!(
             &set,
             TradingAction::SetKillSwitch { subject: Subject::All, .. }
                 | TradingAction::KillAndCancel { subject: Subject::All, .. }
         );
-        let at_once = is_all.then(|| self.replica.stop_trading());
-        let (switched, late) = self.replica.stop_trading_unless_done(self.switch(&id, set.clone())).await;
+        let immediate_stop = is_all.then(|| self.replica.stop_trading());
+        let (switched, late_stop) =
+            self.replica.stop_trading_unless_done(self.switch(&id, set.clone())).await;
 
         // A node without a cluster trades nothing, and must not keep a switch for whichever cluster it joins later.
         let is_pending = switched.as_ref().is_err_and(|status| reason_of(status).is_some_and(is_unlogged));
@@ -41,6 +45,7 @@ impl Config {
             return switched;
         }
 
+        // There is no quorum: keep the switch for later, but never a flatten.
         let request = id.parse()?.filter(|_| !planted::is_active(planted::Bug::LateSwitchUnderNewId));
         let (logged_as, kept, left_out) = match set {
             // The client's id stays free for the flatten itself, at the next node.
@@ -53,7 +58,8 @@ impl Config {
         let can_delay = self.replica.local().level() >= level::PROTECTION;
         let kept = if can_delay { delayed(kept, seen, request) } else { kept };
 
-        let stop = at_once.or(late).unwrap_or_else(|| self.replica.stop_trading());
+        // Trading stays stopped at this node until the log has the switch.
+        let stop = immediate_stop.or(late_stop).unwrap_or_else(|| self.replica.stop_trading());
         self.replica.log_later(logged_as, Action::Trading(Box::new(kept)), stop);
         Err(Reason::OutcomeUnknown.status(format!(
             "no quorum: node {} alone sends and authorises no more orders; the log gets the kill switch when a majority answers, \
@@ -71,7 +77,8 @@ impl Config {
     }
 }
 
-/// Returns the form in which a kill switch waits for a quorum.
+/// Returns the form in which a kill switch waits for a quorum. `seen` is the last serial that this node had
+/// applied when it got the request, so that the log can recognise a later release.
 fn delayed(set: TradingAction, seen: Serial, request: Option<ClientRequest>) -> TradingAction {
     let (subject, cancel, keep_stops, audit) = match set {
         TradingAction::KillAndCancel { subject, keep_stops, audit, .. } => (subject, true, keep_stops, audit),

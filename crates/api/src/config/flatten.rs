@@ -52,6 +52,7 @@ pub(super) fn plan(
         return Err(Reason::UnknownName.status(format!("the desk has no {subject}")));
     }
 
+    // An order can depend on those before it, because the account's position limits all sales together.
     let mut plan = v1::PlanFlattenResponse::default();
     let stops = state.protective_stops_in(subject);
     let mut planned = BTreeMap::new();
@@ -74,8 +75,9 @@ pub(super) fn plan(
     Ok(plan)
 }
 
-/// Returns the part of a position that a market order would close, and the cause of any rest. `stops` are the protective stops of the
-/// scope, and `planned` the orders for earlier positions.
+/// Returns the part of a position that a market order would close, and the cause of any residual position.
+///
+/// `stops` are the protective stops of the scope, and `planned` the orders for earlier positions.
 fn closable(
     state: &State,
     subject: &Subject,
@@ -98,9 +100,13 @@ fn closable(
     };
     let is_dust = |quantity: Total| state.is_dust(key, quantity.absolute());
 
+    // On Spot a flatten only sells: at most what the position has free, and what the account's position
+    // allows.
     let own = state.forecast_sale(key, stops.iter().copied()).min(held);
-    let sellable =
-        state.sale_limit(subject, key, planned).map_or(own, |limit| limit.min(own)).max(Total::ZERO);
+    let account_limit = state.sale_limit(subject, key, planned);
+    let sellable = account_limit.map_or(own, |limit| limit.min(own)).max(Total::ZERO);
+
+    // The exchange takes only multiples of the step, and nothing below its minimum.
     let rounded = Total::from(sellable.decimal().rounded_down_to(instrument.step));
     let closed = if is_dust(rounded) { Total::ZERO } else { rounded };
 
@@ -144,6 +150,7 @@ pub(super) fn overshoots(state: &State, subject: &Subject) -> Vec<String> {
     state.positions_to_flatten(subject).iter().filter_map(|key| overshoot(state, key, closed(key))).collect()
 }
 
+/// Returns a warning if closing this much of a position takes the sum of all holders further from zero.
 fn overshoot(state: &State, key: &PositionKey, closed: Total) -> Option<String> {
     let PositionKey { account, symbol, .. } = key;
     let holders = PositionKey::rows_in(&state.trading().counters.positions, account, symbol);
@@ -158,6 +165,7 @@ fn overshoot(state: &State, key: &PositionKey, closed: Total) -> Option<String> 
     })
 }
 
+/// Returns the order that closes a position, which is negative if it is short.
 fn closing_order(key: &PositionKey, position: Total) -> v1::PlannedClose {
     let (side, quantity) =
         if position < Total::ZERO { (Side::Buy, position.negated()) } else { (Side::Sell, position) };
@@ -171,16 +179,18 @@ fn closing_order(key: &PositionKey, position: Total) -> v1::PlannedClose {
     }
 }
 
+/// Converts the progress of a flatten, with the residual positions and those that only a bot can close.
 pub(super) fn progress(state: &State, subject: &Subject, flatten: &Flatten) -> v1::Flatten {
     let rests = flatten
         .rests
         .iter()
         .flat_map(|(account, rests)| rests.iter().map(move |rest| rest_to_wire(account, rest)));
+
     let positions = state.positions_to_flatten(subject);
     let direct = positions.iter().filter(|key| is_direct(state, &key.account));
     let direct = direct.map(|key| left(key, state.trading().held(key), DIRECT));
 
-    // No leader reports the rests of an account that has left the desk.
+    // No leader reports the residual positions of an account that has left the desk.
     let removed = positions.iter().filter(|key| {
         state.trading().configuration.account(&key.account).is_none()
             && !flatten.rests.contains_key(&key.account)
@@ -199,6 +209,7 @@ fn is_direct(state: &State, account: &AccountId) -> bool {
     state.trading().configuration.account(account).is_some_and(|account| account.mode == AccountMode::Direct)
 }
 
+/// Converts a quantity that a flatten leaves open.
 fn left(key: &PositionKey, quantity: Total, cause: &str) -> v1::LeftPosition {
     v1::LeftPosition {
         account: key.account.to_string(),

@@ -49,6 +49,7 @@ pub(super) fn from_wire(
     }
     let margin = MarginSettings { leverage: settings.leverage?, margin_type: margin_type? };
 
+    // A symbol takes the account's value for each setting that it leaves out.
     let mut symbols = BTreeMap::new();
     for exception in &settings.symbols {
         faults.set_prefix(format_args!("{at}.symbols.{}", exception.symbol));
@@ -128,6 +129,8 @@ pub(super) fn warnings(configuration: &Configuration) -> Vec<String> {
     configuration.accounts().filter_map(|account| warning(configuration, account)).collect()
 }
 
+/// Warns of a futures account with a countdown, and of a gateway account at a futures venue without futures
+/// settings.
 fn warning(configuration: &Configuration, account: &Account) -> Option<String> {
     let id = &account.id;
     if let Some(settings) = &account.futures {

@@ -21,17 +21,22 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         canceled_stops,
         ref flatten,
     } = *state.trading().switches.mass_cancels.get(subject)?;
+
     let is_early = stage == Stage::Drained && planted::is_active(planted::Bug::DrainedIsCanceled);
     let stage = if is_early { Stage::Canceled } else { stage };
 
+    // An order counts as open only if it is known to rest at the exchange. Otherwise its outcome is unknown.
     let orders = state.orders();
-    let is_known = |id| orders.get(id).is_some_and(|it| orders.is_resting(it) && !it.flags().forgotten);
+    let is_known =
+        |id| orders.get(id).is_some_and(|order| orders.is_resting(order) && !order.flags().forgotten);
     let (resting, unknown): (Vec<_>, Vec<_>) = open.values().flatten().copied().partition(|id| is_known(*id));
 
     // A stop that may never have arrived protects nothing for certain.
     let confirmed_stops = kept_stops.iter().filter(|id| is_known(**id)).count();
     let unknown_stops = kept_stops.len() - confirmed_stops;
 
+    // The cluster sends no cancels for direct accounts. The first of their orders are listed, and all are
+    // counted.
     let mut direct = state.direct_orders_in(subject).map(|order| order.id.0.0);
     let not_canceled_orders: Vec<u64> = direct.by_ref().take(NOT_CANCELED_LISTED_MAX).collect();
     Some(v1::MassCancel {

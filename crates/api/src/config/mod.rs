@@ -45,6 +45,7 @@ impl Config {
         Self { replica, wall_ms }
     }
 
+    /// Reads the state after a quorum round.
     async fn read<T>(&self, show: impl FnOnce(&State) -> T) -> Result<(v1::ReplyHeader, T), Status> {
         let reading = self.replica.read().await.map_err(from_read)?;
         Ok(read_state(&self.replica, &reading, |state, _| show(state)))
@@ -81,7 +82,7 @@ impl Config {
     }
 }
 
-/// Whether a command is not in the log, or perhaps not, because there is no quorum.
+/// Whether the reason means that a command has not entered the log, or may not have, for lack of a quorum.
 pub(crate) fn is_unlogged(reason: Reason) -> bool {
     matches!(reason, Reason::NoQuorum | Reason::OutcomeUnknown)
 }
@@ -104,7 +105,7 @@ fn require_reason(reason: Option<v1::Reason>) -> Result<Option<v1::Reason>, Stat
 }
 
 /// Cuts an overlong reason, so that a change that stops trading is never refused for it.
-fn cut(reason: Option<v1::Reason>) -> Option<v1::Reason> {
+fn truncate_reason(reason: Option<v1::Reason>) -> Option<v1::Reason> {
     let cut = |text: String| text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();
     reason.map(|v1::Reason { actor, text }| v1::Reason { actor: cut(actor), text: cut(text) })
 }
@@ -120,6 +121,7 @@ impl ConfigService for Config {
         let v1::ApplyRequest { configuration, dry_run, reason, request_id: _, expected } =
             request.into_inner();
         let configuration = configuration.ok_or_else(|| Reason::Invalid.status("configuration: missing"))?;
+
         let mut faults = RequestErrors::default();
         let expected = faults.optional("expected", expected.as_ref());
         let draft = draft::from_wire(&configuration, &mut faults);
@@ -131,21 +133,22 @@ impl ConfigService for Config {
         let compare = |state: &State| {
             (state.trading().configuration.clone(), risk::warnings(state, &new), state.level())
         };
-        let (header, (now, risks, level)) = self.read(compare).await?;
+        let (header, (current, risks, level)) = self.read(compare).await?;
         futures::require_level(&new, level)?;
 
-        let changes = now.diff(&new).iter().map(ToString::to_string).collect();
-        let (revision, warnings) = (
-            new.revision().to_string(),
-            [draft::warnings(&configuration), futures::warnings(&new), risks].concat(),
-        );
+        let changes = current.diff(&new).iter().map(ToString::to_string).collect();
+        let revision = new.revision().to_string();
+        let warnings = [draft::warnings(&configuration), futures::warnings(&new), risks].concat();
         let response = v1::ApplyResponse { header: None, changes, revision, warnings };
+
+        // A dry run proposes nothing, so the expected revision is compared here instead of in the log.
         if dry_run {
             return match expected {
-                Some(expected) if expected != now.revision() => Err(stale(expected)),
+                Some(expected) if expected != current.revision() => Err(stale(expected)),
                 _ => Ok(Response::new(v1::ApplyResponse { header: Some(header), ..response })),
             };
         }
+
         let audit = self.audit("config apply", String::new(), reason);
         let configure = TradingAction::Configure { draft, expected, tag: self.tag()?, audit };
         match propose_trading(&self.replica, &id, configure).await? {
@@ -158,6 +161,7 @@ impl ConfigService for Config {
                 let changes = if header.repeated { Vec::new() } else { response.changes };
                 Ok(Response::new(v1::ApplyResponse { header: Some(header), changes, ..response }))
             }
+            // Without an expected revision this can only be the answer to another request.
             (_, TradingAnswer::Stale) => Err(expected.map_or_else(reused_request_id, stale)),
             (_, TradingAnswer::Misconfigured { problems }) => Err(misconfigured(&problems)),
             _ => Err(reused_request_id()),
@@ -165,9 +169,9 @@ impl ConfigService for Config {
     }
 
     async fn show(&self, _: Request<v1::ShowRequest>) -> Result<Response<v1::ShowResponse>, Status> {
-        let (header, now) = self.read(|state| state.trading().configuration.clone()).await?;
-        let configuration = Some(draft::to_wire(&now.draft()));
-        let revision = now.revision().to_string();
+        let (header, current) = self.read(|state| state.trading().configuration.clone()).await?;
+        let configuration = Some(draft::to_wire(&current.draft()));
+        let revision = current.revision().to_string();
         Ok(Response::new(v1::ShowResponse { header: Some(header), configuration, revision }))
     }
 
@@ -186,6 +190,8 @@ impl ConfigService for Config {
             flatten,
         } = request.into_inner();
         let subject = switch::subject(subject)?;
+
+        // To keep stops and to flatten are both kinds of mass cancel.
         let cancel = cancel || keep_stops || flatten;
         if cancel && !engaged {
             let field = if flatten { "flatten" } else { "cancel" };
@@ -193,22 +199,29 @@ impl ConfigService for Config {
                 Reason::Invalid.status(format!("{field}: must not be true when the kill switch is released"))
             );
         }
+
+        // The local state serves for these checks, because a kill switch must not wait for a quorum.
         let mut overshoots = String::new();
         if flatten {
             flatten::check(&self.replica.local(), &subject, keep_stops)?;
             overshoots = flatten::overshoots(&self.replica.local(), &subject).join("; ");
         }
 
-        let reason = if engaged { cut(reason) } else { require_reason(reason)? };
+        let reason = if engaged { truncate_reason(reason) } else { require_reason(reason)? };
         let action = if engaged { "kill-switch engage" } else { "kill-switch release" };
         let audit = self.audit(action, subject.to_string(), reason);
-        // An unfinished upgrade must not keep trading from being stopped.
-        let needed = if keep_stops { level::RISK_RULES } else { level::MASS_CANCELS };
-        let cancels = cancel && self.replica.local().level() >= needed;
-        let set = match cancels {
-            true => TradingAction::KillAndCancel { subject: subject.clone(), keep_stops, flatten, audit },
-            false => TradingAction::SetKillSwitch { subject: subject.clone(), engaged, audit },
+
+        // An unfinished upgrade must not keep trading from being stopped. Below the level of its mass cancel,
+        // the switch is engaged without one.
+        let level_needed = if keep_stops { level::RISK_RULES } else { level::MASS_CANCELS };
+        let cancels = cancel && self.replica.local().level() >= level_needed;
+        let set = if cancels {
+            TradingAction::KillAndCancel { subject: subject.clone(), keep_stops, flatten, audit }
+        } else {
+            TradingAction::SetKillSwitch { subject: subject.clone(), engaged, audit }
         };
+
+        // Engaging runs in a task of its own, so that it finishes even if the client stops waiting.
         let (header, changed) = if engaged {
             let service = self.clone();
             let engaging = self.replica.finish(async move { service.engage(id, set).await });
@@ -216,6 +229,7 @@ impl ConfigService for Config {
         } else {
             self.switch(&id, set).await?
         };
+
         let warning = if engaged && self.is_taken_back(&header, &subject).await {
             "this request_id has run before, and the kill switch was released since; to engage it again, use a new one".into()
         } else if flatten {
@@ -228,7 +242,7 @@ impl ConfigService for Config {
 
         // A node that lags behind could show an earlier mass cancel of the scope as finished.
         let is_applied = cancels && has_applied(&self.replica, Serial(header.serial)).await;
-        let progress = is_applied.then(|| mass_cancel::progress(&self.replica.local(), &subject)).flatten();
+        let progress = if is_applied { mass_cancel::progress(&self.replica.local(), &subject) } else { None };
         let mass_cancel = cancels.then(|| progress.unwrap_or_else(|| mass_cancel::begun(flatten)));
         Ok(Response::new(v1::SetKillSwitchResponse { header: Some(header), changed, warning, mass_cancel }))
     }
@@ -252,12 +266,17 @@ impl ConfigService for Config {
     ) -> Result<Response<v1::SetModeResponse>, Status> {
         let id = WriteId::of(Method::ConfigSetMode, &request);
         let v1::SetModeRequest { subject, mode, reason, request_id: _ } = request.into_inner();
-        let (subject, mode) = (switch::subject(subject)?, switch::mode(mode)?);
+        let subject = switch::subject(subject)?;
+        let mode = switch::mode(mode)?;
+
+        // A mode in between can allow more or less than the present one. The state decides whether it needs a
+        // reason.
         let reason = match mode {
             Mode::Normal => require_reason(reason)?,
-            Mode::Halted => cut(reason),
+            Mode::Halted => truncate_reason(reason),
             Mode::ReduceOnly | Mode::CancelOnly => reason,
         };
+
         let before = self.replica.local().trading().switches.mode(&subject);
         let audit = self.audit("mode set", format!("{subject} {before} → {mode}"), reason);
         let set = TradingAction::SetMode { subject, mode, audit };
@@ -275,16 +294,26 @@ impl ConfigService for Config {
         let venue = faults.parse("venue", &venue);
         faults.into_result(Reason::Invalid)?;
         let venue: domain::VenueId = venue.expect("the request has no errors");
-        let reason = if forced_open { cut(reason) } else { require_reason(reason)? };
+
+        let reason = if forced_open { truncate_reason(reason) } else { require_reason(reason)? };
         let action = if forced_open { "breaker trip" } else { "breaker reset" };
         let audit = self.audit(action, venue.to_string(), reason);
-        let was_unreachable =
-            self.replica.local().trading().breakers.get(&venue).is_some_and(|it| it.is_unreachable());
+
+        // This is read before the reset: the breaker of an unreachable exchange opens again right after it.
+        let was_unreachable = self
+            .replica
+            .local()
+            .trading()
+            .breakers
+            .get(&venue)
+            .is_some_and(|breaker| breaker.is_unreachable());
         let set = TradingAction::SetBreaker { venue: venue.clone(), forced_open, audit };
         let (header, changed) = self.switch(&id, set).await?;
-        let state = match forced_open {
-            true => v1::BreakerState::ForcedOpen,
-            false => switch::state_after_reset(&self.replica, &venue, was_unreachable).await,
+
+        let state = if forced_open {
+            v1::BreakerState::ForcedOpen
+        } else {
+            switch::state_after_reset(&self.replica, &venue, was_unreachable).await
         };
         Ok(Response::new(v1::SetBreakerResponse { header: Some(header), changed, state: state.into() }))
     }
@@ -311,8 +340,11 @@ impl ConfigService for Config {
         request: Request<v1::AuditsRequest>,
     ) -> Result<Response<v1::AuditsResponse>, Status> {
         let v1::AuditsRequest { action, subject, before, limit } = request.into_inner();
+
         // Any node can answer. The read ensures that it shows every acknowledged record.
         let (header, ()) = self.read(|_| ()).await?;
+
+        // Protobuf sends an unset number as 0.
         let before = Serial(if before == 0 { u64::MAX } else { before });
         let limit = if limit == 0 { AUDITS_MAX } else { AUDITS_MAX.min(limit as usize) };
         let query = AuditQuery { action, subject, before, limit };

@@ -18,11 +18,13 @@ use crate::limits::BREAKER_REOPEN_WAIT;
 use crate::refusal::Reason;
 
 /// Maximum number of traders that a warning lists.
-const TRADERS_TOLD_MAX: usize = 10;
+const TRADERS_LISTED_MAX: usize = 10;
 
 pub(super) fn subject(subject: Option<v1::Subject>) -> Result<Subject, Status> {
     let subject = subject.unwrap_or_default();
-    let (mut faults, name) = (RequestErrors::default(), subject.name.as_str());
+    let name = subject.name.as_str();
+
+    let mut faults = RequestErrors::default();
     let found = match subject.scope() {
         v1::Scope::All if name.is_empty() => Some(Subject::All),
         v1::Scope::All => {
@@ -52,11 +54,13 @@ pub(super) fn unknown_trader_warning(state: &State, subject: &Subject) -> String
     if traders.is_empty() || traders.contains(name) {
         return String::new();
     }
-    let alike = |other: &&&TraderId| other.as_str().eq_ignore_ascii_case(name.as_str());
-    let near: Vec<&str> = traders.iter().filter(alike).map(|it| it.as_str()).collect();
-    let known: Vec<&str> = traders.iter().take(TRADERS_TOLD_MAX).map(|it| it.as_str()).collect();
-    let which = if near.is_empty() { known } else { near };
-    format!("no current order belongs to trader {name}; known traders: {}", which.join(", "))
+
+    // A name that differs only in case is probably the intended one.
+    let all_names = || traders.iter().map(|trader| trader.as_str());
+    let similar: Vec<&str> = all_names().filter(|other| other.eq_ignore_ascii_case(name.as_str())).collect();
+    let first: Vec<&str> = all_names().take(TRADERS_LISTED_MAX).collect();
+    let listed = if similar.is_empty() { first } else { similar };
+    format!("no current order belongs to trader {name}; known traders: {}", listed.join(", "))
 }
 
 pub(super) fn mode(mode: i32) -> Result<Mode, Status> {
@@ -75,10 +79,15 @@ pub(super) fn mode(mode: i32) -> Result<Mode, Status> {
 /// Converts all switches. `now` is the log time.
 pub(super) fn to_wire(state: &State, now: LogTime) -> v1::SwitchesResponse {
     let trading = state.trading();
+
+    // `engaged_switches` keeps the order of `kills`, so each switch is paired with its own scope.
     let (mut kill_switches, modes) = engaged_switches(&trading.switches);
     for (switch, subject) in kill_switches.iter_mut().zip(trading.switches.kills.keys()) {
         switch.mass_cancel = mass_cancel::progress(state, subject);
     }
+
+    // `switches.breakers` has those that an operator has forced open, and `trading.breakers` the automatic
+    // ones.
     let breakers = trading.switches.breakers.clone().into_iter();
     let breakers = breakers.map(|(venue, note)| switch(Subject::Venue(venue), Mode::Normal, note));
     v1::SwitchesResponse {
@@ -86,7 +95,11 @@ pub(super) fn to_wire(state: &State, now: LogTime) -> v1::SwitchesResponse {
         kill_switches,
         modes,
         breakers: breakers.collect(),
-        turned_breakers: trading.breakers.iter().map(|(venue, it)| turned(venue, it, now)).collect(),
+        turned_breakers: trading
+            .breakers
+            .iter()
+            .map(|(venue, breaker)| breaker_to_wire(venue, breaker, now))
+            .collect(),
     }
 }
 
@@ -98,9 +111,10 @@ pub(crate) fn engaged_switches(switches: &Switches) -> (Vec<v1::Switch>, Vec<v1:
     (kills.collect(), modes.collect())
 }
 
-fn turned(venue: &VenueId, breaker: &Breaker, now: LogTime) -> v1::TurnedBreaker {
+/// Converts an automatic circuit breaker, with its last change and the time until it may let orders through.
+fn breaker_to_wire(venue: &VenueId, breaker: &Breaker, now: LogTime) -> v1::TurnedBreaker {
     let turn = switch(Subject::Venue(venue.clone()), Mode::Normal, breaker.note.clone());
-    let retry_after_ms = breaker.stops_new(now).then(|| breaker.retry_after_ms(now)).flatten();
+    let retry_after_ms = if breaker.stops_new(now) { breaker.retry_after_ms(now) } else { None };
     v1::TurnedBreaker { state: breaker_state(Some(breaker.phase)).into(), turn: Some(turn), retry_after_ms }
 }
 
@@ -110,13 +124,17 @@ pub(super) async fn state_after_reset(
     venue: &VenueId,
     was_unreachable: bool,
 ) -> v1::BreakerState {
+    // The leader opens the breaker again if the exchange is still unreachable. An earlier read would show it
+    // closed.
     if was_unreachable {
         tokio::time::sleep(BREAKER_REOPEN_WAIT).await;
     }
+
     // The reset is committed, so a failed read must not fail the request.
     if replica.read().await.is_err() {
         return v1::BreakerState::Unspecified;
     }
+
     let state = replica.local();
     let unclosed = state.trading().unclosed_breakers().find(|(id, ..)| *id == venue);
     unclosed.map_or(v1::BreakerState::Closed, |(_, phase, _)| breaker_state(phase))
@@ -141,6 +159,8 @@ pub(super) fn audit_to_wire(AuditRecord { serial, term, audit }: AuditRecord) ->
     v1::AuditRecord { serial: serial.0, at_ms: wall_ms, actor, action, subject, reason, term }
 }
 
+/// Converts a switch. Kill switches and breakers have no mode, and pass `Mode::Normal` to leave it
+/// unspecified.
 fn switch(subject: Subject, mode: Mode, note: SwitchNote) -> v1::Switch {
     let SwitchNote { actor, reason, serial, wall_ms } = note;
     let mode = match mode {

@@ -1,4 +1,5 @@
-//! Words for the risk rules: the problems in a status, the warnings about a desk file, and the effects of an upgrade.
+//! Messages for the risk rules: the problems in a status, the warnings about a desk file, and the effects of
+//! an upgrade.
 //!
 //! Each problem names the command that ends it, or says that it ends by itself.
 
@@ -29,11 +30,12 @@ pub(crate) use upgrade::upgrade_effects;
 pub fn notes(state: &State, wall_ms: i64) -> Vec<v1::TradingNote> {
     let mut by_code: BTreeMap<String, Vec<v1::TradingNote>> = BTreeMap::new();
     let problems = state.risk_problems(wall_ms);
-    for note in problems.iter().filter(|problem| !is_of_finding(problem)).map(|problem| note(state, problem))
-    {
+    for problem in problems.iter().filter(|problem| !is_of_finding(problem)) {
+        let note = note(state, problem);
         by_code.entry(note.code.clone()).or_default().push(note);
     }
 
+    // Each code has its own limit, so that many problems of one kind hide none of another.
     by_code.values_mut().for_each(limit_notes);
     by_code.into_values().flatten().collect()
 }
@@ -52,6 +54,7 @@ pub(crate) fn limit_notes(notes: &mut Vec<v1::TradingNote>) {
     }
 }
 
+/// Describes a problem: its code, what is wrong, and the operator's next step.
 fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
     let (code, what, next) = match problem {
         RiskProblem::ExitRefused { position, limit, limits } => (
@@ -93,7 +96,7 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
             ),
         ),
         RiskProblem::Stranded(stranded) => {
-            (RiskCode::PositionStranded, describe(stranded), way_out(state, stranded))
+            (RiskCode::PositionStranded, describe(stranded), next_step(state, stranded))
         }
         RiskProblem::DayAhead { day, today } => (
             RiskCode::DayAhead,
@@ -126,21 +129,16 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
                 "add margin, reduce the position, or close all: tenure kill-switch engage --scope account:{account} --flatten"
             ),
         ),
-        RiskProblem::Restricted { account, symbol, block } => (
-            RiskCode::SettingsDiffer,
-            format!(
-                "{}account {account}: {block}",
-                symbol.as_ref().map(|symbol| format!("{symbol} on ")).unwrap_or_default()
-            ),
-            format!(
-                "correct the desk file, or: tenure venue configure {} --account {account}",
-                state
-                    .trading()
-                    .configuration
-                    .account(account)
-                    .map_or("VENUE", |account| account.venue.as_str())
-            ),
-        ),
+        RiskProblem::Restricted { account, symbol, block } => {
+            let in_symbol = symbol.as_ref().map(|symbol| format!("{symbol} on ")).unwrap_or_default();
+            let settings = state.trading().configuration.account(account);
+            let venue = settings.map_or("VENUE", |settings| settings.venue.as_str());
+            (
+                RiskCode::SettingsDiffer,
+                format!("{in_symbol}account {account}: {block}"),
+                format!("correct the desk file, or: tenure venue configure {venue} --account {account}"),
+            )
+        }
         RiskProblem::FeesLeftOut { account, asset, amount } => (
             RiskCode::FeesLeftOut,
             format!(
@@ -161,7 +159,7 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
     }
 }
 
-/// Returns the name that tells a problem from others with its code.
+/// Returns the name that distinguishes a problem from others with its code.
 fn subject(problem: &RiskProblem) -> String {
     match problem {
         RiskProblem::ExitRefused { position, .. }
@@ -195,7 +193,11 @@ pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
         format!("{}: limit_exits is not set, so these limits can refuse the order that closes a position; set it to false", path(&key))
     });
     let stranded = state.stranded_by(new).into_iter().map(|stranded| {
-        format!("{}; restore the name, or take this step: {}", describe(&stranded), way_out(state, &stranded))
+        format!(
+            "{}; restore the name, or take this step: {}",
+            describe(&stranded),
+            next_step(state, &stranded)
+        )
     });
     let uncounted = removed_with_loss(state, new).into_iter().map(|strategy| {
         format!("strategy {strategy} has made a loss today and is removed: under a new name its limits of the day begin at zero")
@@ -226,26 +228,36 @@ fn removed_with_loss<'a>(state: &'a State, new: &Configuration) -> BTreeSet<&'a 
     strategies.filter(|id| present.strategy(id).is_some() && new.strategy(id).is_none()).collect()
 }
 
-/// Returns the tables of limits that apply to exits only because they do not say otherwise.
+/// Returns the tables of limits that can refuse an exit, because they limit a size and leave `limit_exits`
+/// unset.
 fn trapping_limits(configuration: &Configuration) -> impl Iterator<Item = LimitKey> {
-    let tables = |owner: Owner, all: &Limits, by_symbol: &BTreeMap<Symbol, Limits>| {
-        let tables =
-            [(None, all)].into_iter().chain(by_symbol.iter().map(|(symbol, limits)| (Some(symbol), limits)));
-        let unset = tables.filter(|(_, limits)| limits.has_size() && limits.limit_exits.is_none());
-        unset
-            .map(|(symbol, _)| LimitKey { owner: owner.clone(), symbol: symbol.cloned() })
-            .collect::<Vec<_>>()
-    };
-
-    let accounts = configuration.accounts().flat_map(move |account| {
-        tables(Owner::Account(account.id.clone()), &account.limits, &account.symbol_limits)
+    let accounts = configuration.accounts().flat_map(|account| {
+        trapping_limits_of(&Owner::Account(account.id.clone()), &account.limits, &account.symbol_limits)
     });
-    let strategies = configuration.strategies().flat_map(move |strategy| {
-        tables(Owner::Strategy(strategy.id.clone()), &strategy.limits, &strategy.symbol_limits)
+    let strategies = configuration.strategies().flat_map(|strategy| {
+        trapping_limits_of(&Owner::Strategy(strategy.id.clone()), &strategy.limits, &strategy.symbol_limits)
     });
     accounts.chain(strategies)
 }
 
+/// Returns the tables of one owner that can refuse an exit: that for all symbols, then those of single
+/// symbols.
+fn trapping_limits_of(owner: &Owner, of_all: &Limits, by_symbol: &BTreeMap<Symbol, Limits>) -> Vec<LimitKey> {
+    let can_trap = |limits: &Limits| limits.has_size() && limits.limit_exits.is_none();
+
+    let mut keys = Vec::new();
+    if can_trap(of_all) {
+        keys.push(LimitKey { owner: owner.clone(), symbol: None });
+    }
+    for (symbol, limits) in by_symbol {
+        if can_trap(limits) {
+            keys.push(LimitKey { owner: owner.clone(), symbol: Some(symbol.clone()) });
+        }
+    }
+    keys
+}
+
+/// Describes a position, or open orders, under a name that the desk no longer has or allows.
 fn describe(Stranded { position, missing, quantity, open_orders }: &Stranded) -> String {
     let cause = match missing {
         Field::Strategy => "the desk lacks the strategy".to_owned(),
@@ -262,8 +274,9 @@ fn describe(Stranded { position, missing, quantity, open_orders }: &Stranded) ->
     )
 }
 
-/// Returns the command for the next step: first the orders, which can still change the position.
-fn way_out(state: &State, Stranded { position, missing, quantity, open_orders }: &Stranded) -> String {
+/// Returns the next step for a stranded position. Its orders come first, because they can still change the
+/// position.
+fn next_step(state: &State, Stranded { position, missing, quantity, open_orders }: &Stranded) -> String {
     let PositionKey { account, symbol, holder, .. } = position;
     let strategy = holder.strategy().map_or("", |strategy| strategy.as_str());
 
@@ -278,6 +291,7 @@ fn way_out(state: &State, Stranded { position, missing, quantity, open_orders }:
         return "keep it in the desk file until it is closed: a cancel of its orders would take its stops away".into();
     }
 
+    // A stop of this position can protect that of a successor by now, and must stay until that has its own.
     let open =
         state.orders().open_in(account, symbol).into_iter().filter(|order| order.position_key() == *position);
     let mut inherited = open.filter_map(|stop| Some((stop.id, state.position_behind(stop)?)));

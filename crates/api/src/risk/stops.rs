@@ -1,4 +1,4 @@
-//! Words for the problems of a position that has lost its stop, or whose exits fail.
+//! Messages for the problems of a position that has lost its stop, or whose exits fail.
 
 use domain::limits::UNCOVERED_MS_MAX;
 use domain::orders::{OrderId, PositionSide, explanation};
@@ -11,9 +11,10 @@ use super::{RiskCode, lease_name, named};
 use crate::account::position::{options, side_option};
 
 /// The code of a problem, what is wrong, and what to do next.
-type Words = (RiskCode, String, String);
+type Description = (RiskCode, String, String);
 
-pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> Words {
+/// Describes a position that has lost its stop.
+pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> Description {
     let close = closing_command(state, position);
     let other_cause = |cause: String| {
         let what =
@@ -38,6 +39,8 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> Wo
             UNCOVERED_MS_MAX / 1_000
         )),
     };
+
+    // Only from this level on can an operator acknowledge a lost stop.
     if state.level() < level::PROTECTION {
         return (code, what, next);
     }
@@ -53,7 +56,7 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> Wo
     )
 }
 
-pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> Words {
+pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> Description {
     (
         RiskCode::StopFailed,
         format!("stop {order} of {} has triggered, and the exchange has refused its order", named(position)),
@@ -64,7 +67,7 @@ pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> W
     )
 }
 
-pub(super) fn too_large(state: &State, position: &PositionKey, order: OrderId) -> Words {
+pub(super) fn too_large(state: &State, position: &PositionKey, order: OrderId) -> Description {
     (
         RiskCode::StopTooLarge,
         format!(
@@ -76,7 +79,7 @@ pub(super) fn too_large(state: &State, position: &PositionKey, order: OrderId) -
     )
 }
 
-pub(super) fn failing_exits(position: &PositionKey, cause: &str) -> Words {
+pub(super) fn failing_exits(position: &PositionKey, cause: &str) -> Description {
     let strategy = position.holder.strategy().map_or("", |strategy| strategy.as_str());
     (
         RiskCode::ExitRefused,
@@ -87,6 +90,7 @@ pub(super) fn failing_exits(position: &PositionKey, cause: &str) -> Words {
     )
 }
 
+/// Describes how a stop has ended without a fill.
 fn ended(state: &State, order: OrderId, end: StopEnd) -> String {
     let is_open = state.orders().get(order).is_some_and(|stop| stop.end_at_venue().is_none());
     match end {
@@ -114,7 +118,7 @@ fn closing_command(state: &State, position: &PositionKey) -> String {
         return format!("first assign it, as listed by tenure reconcile report --account {account}");
     };
 
-    // A second sale would come from the holdings.
+    // Trades by hand may already have closed the position. A second sale would then come from the holdings.
     let desk = state.desk();
     if !desk.unassigned_against(position, desk.closing_side(position), Unassigned::ByHand).is_zero() {
         let by = state.trading().quantity(&position.held_by(Holder::ByHand));
@@ -124,7 +128,7 @@ fn closing_command(state: &State, position: &PositionKey) -> String {
         );
     }
 
-    // The order needs the lease, and passes no switch. A flatten needs neither.
+    // An order by hand needs the lease, and a switch can refuse it. A flatten has neither obstacle.
     if !state.can_be_closed_by_hand(position) {
         return format!("tenure kill-switch engage --scope strategy:{strategy} --flatten");
     }

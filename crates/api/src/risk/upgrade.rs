@@ -1,4 +1,5 @@
-//! Words for `tenure upgrade plan`: what the feature levels that the cluster lacks will change for its desk.
+//! Messages for `tenure upgrade plan`: what the feature levels that the cluster lacks will change for its
+//! desk.
 
 use domain::state::RiskProblem;
 use domain::{State, level};
@@ -35,9 +36,11 @@ fn effects_of_level_6(state: &State, wall_ms: i64) -> Vec<String> {
         .map(String::from),
     );
 
+    // The remaining effects depend on this desk.
     effects.extend(first_of(state.orders_with_stray_reports().map(|order| {
         let when = if order.end_at_venue().is_some() { "at once" } else { "when the exchange closes it" };
-        let (reported, confirmed) = (order.filled_quantity(), order.venue.filled());
+        let reported = order.filled_quantity();
+        let confirmed = order.venue.filled();
         format!("order {}: the reports of bots are dropped {when} (filled: {reported} by them, {confirmed} by the exchange)", order.id)
     })));
     effects
