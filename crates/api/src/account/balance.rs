@@ -31,24 +31,25 @@ pub(super) fn list(trading: &Trading, accounts: &[&AccountId]) -> v1::BalancesRe
 }
 
 fn balances_of(account: &AccountId, balances: &Balances) -> impl Iterator<Item = v1::Balance> {
-    balances.assets.iter().map(move |(asset, it)| {
+    balances.assets.iter().map(move |(asset, balance)| {
+        // A difference is pending until it either vanishes or has lasted long enough to be a finding.
         let state = match (balances.findings.contains_key(asset), balances.is_provisional) {
             (true, _) => "finding",
             (false, true) => "provisional",
-            (false, false) if it.expected() == it.actual => "agrees",
+            (false, false) if balance.expected() == balance.actual => "agrees",
             (false, false) => "pending",
         };
         v1::Balance {
             account: account.to_string(),
             asset: asset.to_string(),
-            expected: it.expected().to_string(),
-            actual: it.actual.to_string(),
+            expected: balance.expected().to_string(),
+            actual: balance.actual.to_string(),
             state: state.into(),
-            opening: it.opening.to_string(),
-            fills: it.fills.to_string(),
-            fees: it.fees.to_string(),
-            transfers: it.transfers.to_string(),
-            adjustments: it.adjustments.to_string(),
+            opening: balance.opening.to_string(),
+            fills: balance.fills.to_string(),
+            fees: balance.fees.to_string(),
+            transfers: balance.transfers.to_string(),
+            adjustments: balance.adjustments.to_string(),
         }
     })
 }

@@ -39,7 +39,7 @@ pub(super) struct DeskFigures {
     by_owner: BTreeMap<Owner, ByAsset>,
 }
 
-/// Returns the positions in sight that were ever traded or have open orders, sorted.
+/// Returns the positions in the caller's scope that were ever traded or have open orders, sorted.
 pub(super) async fn position_keys(replica: &Replica, sight: &Sight) -> Vec<PositionKey> {
     let with_orders: Vec<_> = replica.local().exposures().positions().cloned().collect();
 
@@ -49,31 +49,34 @@ pub(super) async fn position_keys(replica: &Replica, sight: &Sight) -> Vec<Posit
     keys.into_iter().filter(|key| sight.has_account(&key.account)).collect()
 }
 
-/// Returns the keys of a table of the state.
+/// Returns the keys of a table of the state. It reads a few of them under each lock.
 async fn keys_of<K: Ord + Clone, V>(replica: &Replica, table: fn(&Trading) -> &BTreeMap<K, V>) -> Vec<K> {
     let mut keys: Vec<K> = Vec::new();
     loop {
         let after = keys.last().cloned().map_or(Bound::Unbounded, Bound::Excluded);
-        let known = keys.len();
+        let count_before = keys.len();
         {
             let state = replica.local();
             let rest = table(state.trading()).range((after, Bound::Unbounded));
             keys.extend(rest.take(ROWS_PER_LOCK_MAX).map(|(key, _)| key.clone()));
         }
 
-        if keys.len() - known < ROWS_PER_LOCK_MAX {
+        // Fewer keys than the limit mean that the table has ended.
+        if keys.len() - count_before < ROWS_PER_LOCK_MAX {
             return keys;
         }
         yield_now().await;
     }
 }
 
-/// Shows each item to `visit` together with the locked state.
+/// Calls `visit` for each item with the locked state. After a few items it unlocks the state and yields.
 pub(super) async fn visit_all<T>(replica: &Replica, items: &[T], mut visit: impl FnMut(&State, &T)) {
     for part in items.chunks(ROWS_PER_LOCK_MAX) {
         {
             let state = replica.local();
-            part.iter().for_each(|item| visit(&state, item));
+            for item in part {
+                visit(&state, item);
+            }
         }
         yield_now().await;
     }
@@ -87,7 +90,8 @@ impl DeskFigures {
             return figures;
         }
 
-        // LONG and SHORT are two positions, which must not offset each other.
+        // Keys that differ only in their holder are one position of the account. LONG and SHORT are two
+        // positions, which must not offset each other.
         let is_same_position =
             |one: &PositionKey, next: &PositionKey| one.held_by(next.holder.clone()) == *next;
         let symbols = Vec::from_iter(keys.chunk_by(is_same_position));
@@ -119,6 +123,7 @@ impl DeskFigures {
         }
     }
 
+    /// Sets the trading day, and today's profit for each of the keys.
     fn add_today(&mut self, trading: &Trading, keys: Vec<NotionalKey>) {
         self.day = trading.counters.day;
         for key in keys {
@@ -150,7 +155,11 @@ impl Figures {
             quantity = quantity.plus(held);
 
             let sums = trading.profits.sums.get(key);
-            sums.iter().for_each(|sums| self.add_fees(&sums.fees));
+            if let Some(sums) = sums {
+                self.add_fees(&sums.fees);
+            }
+
+            // Without a price a quantity has neither value nor profit.
             let Some(sums) = sums.filter(|sums| sums.price.is_positive()) else {
                 lacks_price |= !held.is_zero();
                 continue;
@@ -161,7 +170,8 @@ impl Figures {
             value = value.plus(held.times(sums.price).times(instrument.contract_size));
         }
 
-        self.exposure = self.exposure.plus(value.max(value.negated()));
+        let absolute_value = value.max(value.negated());
+        self.exposure = self.exposure.plus(absolute_value);
         self.positions += u32::from(lacks_price || !quantity.is_zero());
         self.unpriced += u32::from(lacks_price);
 
@@ -199,6 +209,8 @@ pub(super) fn to_wire(by_asset: ByAsset) -> Vec<v1::Figures> {
     let row = |(asset, figures): (Asset, Figures)| {
         let Figures { profit_today, profit_total, exposure, positions, unpriced, is_outdated, fees } =
             figures;
+
+        // A sum that lacks a position is not shown.
         let known = |amount: Total| (unpriced == 0).then(|| amount.to_string());
         v1::Figures {
             asset: asset.to_string(),

@@ -43,6 +43,7 @@ impl LimitUses {
         uses
     }
 
+    /// Adds the use of each limit at one place, if it is the greatest of its kind for that owner so far.
     fn add(&mut self, state: &State, Place { owner, account, symbol, side }: &Place<'_>) {
         let Some(instrument) = state.trading().configuration.instrument_of(account, symbol) else { return };
 
@@ -55,6 +56,7 @@ impl LimitUses {
     }
 }
 
+/// Returns a place for the account of each position, and one for its strategy.
 fn traded_places(keys: &[PositionKey]) -> Vec<Place<'_>> {
     let mut places = Vec::new();
     for PositionKey { account, symbol, position_side, holder } in keys {
@@ -114,6 +116,7 @@ fn to_wire(usage: Usage, (symbol, side): (&Symbol, PositionSide), instrument: &I
         || matches!(usage.scope, LimitScope::AccountSymbol | LimitScope::StrategySymbol);
 
     let is_of_side = usage.limit == Limit::Position && side != PositionSide::Both;
+    let position_side = if is_of_side { position_side_to_wire(side) } else { v1::PositionSide::Unspecified };
 
     v1::LimitUse {
         limit: usage.limit.to_string(),
@@ -122,11 +125,11 @@ fn to_wire(usage: Usage, (symbol, side): (&Symbol, PositionSide), instrument: &I
         used: usage.used.to_string(),
         allowed: usage.allowed.to_string(),
         share: share(usage),
-        position_side: if is_of_side { position_side_to_wire(side) } else { v1::PositionSide::Unspecified }
-            .into(),
+        position_side: position_side.into(),
     }
 }
 
+/// Returns the used share of a limit. A limit of zero counts as fully used.
 fn share(Usage { used, allowed, .. }: Usage) -> f64 {
     let float = |amount: Total| amount.to_string().parse::<f64>().unwrap_or_default();
     if allowed.is_positive() { float(used) / float(allowed.into()) } else { 1.0 }

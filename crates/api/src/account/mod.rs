@@ -53,6 +53,7 @@ impl Accounts {
         Ok((Some(header), shown?))
     }
 
+    /// Returns the audit record of a change. Refuses a change without a reason.
     fn audit(&self, action: &str, subject: String, reason: Option<v1::Reason>) -> Result<Box<Audit>, Status> {
         let v1::Reason { actor, text } = reason.unwrap_or_default();
         if text.trim().is_empty() {
@@ -73,7 +74,8 @@ fn account_filter(name: &str) -> Result<Option<AccountId>, Status> {
 fn followed<'a>(state: &'a State, wanted: Option<&AccountId>) -> Result<Vec<&'a AccountId>, Status> {
     let configuration = &state.trading().configuration;
     let Some(id) = wanted else {
-        return Ok(configuration.accounts().filter(|it| it.is_followed()).map(|it| &it.id).collect());
+        let reconciled = configuration.accounts().filter(|account| account.is_followed());
+        return Ok(reconciled.map(|account| &account.id).collect());
     };
     match configuration.account(id) {
         Some(account) if account.is_followed() => Ok(vec![&account.id]),
@@ -83,7 +85,7 @@ fn followed<'a>(state: &'a State, wanted: Option<&AccountId>) -> Result<Vec<&'a 
     }
 }
 
-/// Returns the caller's scope, which the check of its rights has added to the request.
+/// Returns the caller's scope, which the check of its permissions has added to the request.
 fn sight_of<T>(request: &Request<T>) -> Sight {
     request.extensions().get().cloned().unwrap_or(Sight::Nothing)
 }
@@ -118,10 +120,12 @@ impl AccountService for Accounts {
         let adjustment = position::adjustment(&request)?;
         let audit = self.audit("position adjust", position::audit_subject(&adjustment), request.reason)?;
         self.read(|state, _| position::check(state, &adjustment)).await?;
+
         let action = TradingAction::AdjustPosition { adjustment: adjustment.clone(), audit };
         let (header, answer) = propose_trading(&self.replica, &id, action).await?;
-        has_applied(&self.replica, Serial(header.serial)).await;
 
+        // The reply shows the positions from the local state, which should have the adjustment by then.
+        has_applied(&self.replica, Serial(header.serial)).await;
         let state = self.replica.local();
         let positions = position::in_symbol(&state, &adjustment.account, &adjustment.symbol);
         match answer {
@@ -181,9 +185,11 @@ impl AccountService for Accounts {
         let id = WriteId::of(Method::AccountAcceptFinding, &request);
         let v1::AcceptFindingRequest { id: finding, reason, request_id: _ } = request.into_inner();
         let audit = self.audit("reconcile accept", String::new(), reason)?;
+
         let accept = TradingAction::AcceptFinding { id: Serial(finding), audit };
         let (header, answer) = propose_trading(&self.replica, &id, accept).await?;
         has_applied(&self.replica, Serial(header.serial)).await;
+
         match answer {
             TradingAnswer::Switched(SwitchResult::Changed) => {
                 Ok(Response::new(v1::AcceptFindingResponse { header: Some(header) }))

@@ -1,4 +1,5 @@
-//! The trader's overview: today's figures of each account and strategy in sight, the use of their limits, and the bots.
+//! The trader's overview: today's figures of each account and strategy in the caller's scope, the use of
+//! their limits, and the bots.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -51,7 +52,8 @@ impl Accounts {
         visit_all(replica, &strategies_in(&configuration, sight), |state, strategy| {
             let mut row = strategy_to_wire(replica, &reading, state, strategy, sight);
 
-            // The day's profit and the limits of a strategy count all its accounts together.
+            // The day's profit and the limits of a strategy count all its accounts together. So only a caller
+            // who may see all of them gets them.
             if row.accounts.len() == strategy.accounts.len() {
                 let owner = Owner::Strategy(strategy.id.clone());
                 row.figures = figures::to_wire(desk.take(&owner));
@@ -61,7 +63,7 @@ impl Accounts {
         })
         .await;
 
-        // The log begins its first day with the first desk.
+        // The log has no trading day before the first desk is applied. Until then the clock gives it.
         let day = if desk.day == Day::default() { configuration.day_at((self.wall_ms)()) } else { desk.day };
         let midnight_ms = day.0.saturating_mul(DAY_MS);
         Ok(v1::OverviewResponse {
@@ -76,6 +78,7 @@ impl Accounts {
     }
 }
 
+/// Returns the strategies with at least one account that the caller may see.
 fn strategies_in<'a>(configuration: &'a Configuration, sight: &Sight) -> Vec<&'a Strategy> {
     let is_in_sight = |strategy: &&Strategy| {
         sight.has_all_accounts() || strategy.accounts.iter().any(|account| sight.has_account(account))

@@ -37,23 +37,26 @@ impl TryFrom<&v1::PositionsRequest> for Filter {
 }
 
 impl Filter {
-    /// Fails for a misspelled name, because a bot would take an empty list for a flat position.
+    /// Returns the matching positions. Fails if there is none and the desk lacks a name of the filter.
     pub(super) fn list(&self, state: &State) -> Result<Vec<Position>, Status> {
         let Self { account, strategy, symbol } = self;
-        let mut positions = state.desk().positions(|of, within| {
-            account.as_ref().is_none_or(|it| it == of) && symbol.as_ref().is_none_or(|it| it == within)
+        let mut positions = state.desk().positions(|of_account, of_symbol| {
+            account.as_ref().is_none_or(|wanted| wanted == of_account)
+                && symbol.as_ref().is_none_or(|wanted| wanted == of_symbol)
         });
-        positions.retain(|it| strategy.is_none() || it.strategy == *strategy);
+        positions.retain(|position| strategy.is_none() || position.strategy == *strategy);
+        if !positions.is_empty() {
+            return Ok(positions);
+        }
+
+        // A bot would take the empty list for a flat position, so a misspelled name must fail.
         let named = [
             account.clone().map(Subject::Account),
             strategy.clone().map(Subject::Strategy),
             symbol.clone().map(Subject::Symbol),
         ];
-        match named
-            .into_iter()
-            .flatten()
-            .find(|it| positions.is_empty() && !state.trading().configuration.has_subject(it))
-        {
+        let configuration = &state.trading().configuration;
+        match named.into_iter().flatten().find(|subject| !configuration.has_subject(subject)) {
             Some(subject) => Err(Reason::UnknownName.status(format!("the desk has no {subject}"))),
             None => Ok(positions),
         }
@@ -61,7 +64,7 @@ impl Filter {
 }
 
 pub(super) fn in_symbol(state: &State, account: &AccountId, symbol: &Symbol) -> Vec<Position> {
-    state.desk().positions(|of, within| of == account && within == symbol)
+    state.desk().positions(|of_account, of_symbol| of_account == account && of_symbol == symbol)
 }
 
 /// Returns the position whose lost stop a request acknowledges.
@@ -77,10 +80,14 @@ pub(super) fn acknowledged(request: &v1::AcknowledgeLostStopRequest) -> Result<P
     Ok(PositionKey { account, symbol, position_side, holder })
 }
 
+/// Parses an adjustment, which moves a quantity from one holder to another.
 pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustment, Status> {
     let mut faults = RequestErrors::default();
-    let (account, symbol) =
-        (faults.parse("account", &request.account), faults.parse("symbol", &request.symbol));
+    let account = faults.parse("account", &request.account);
+    let symbol = faults.parse("symbol", &request.symbol);
+
+    // An unset source or strategy stands for the holdings. They cannot be both ends, so one of the two is
+    // required.
     faults.known::<v1::PositionSource>("from", request.from);
     let from = match request.from() {
         v1::PositionSource::Unspecified => None,
@@ -92,6 +99,7 @@ pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustme
     } else {
         faults.parse("strategy", &request.strategy)
     };
+
     let quantity: Option<Decimal> = faults.parse("by", &request.by);
     if quantity.is_some_and(Decimal::is_zero) {
         faults.add_error("by", "must not be zero");
@@ -102,6 +110,7 @@ pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustme
     }
     let position_side = position_side(request.position_side, &mut faults);
     faults.into_result(Reason::Invalid)?;
+
     let ((account, symbol), quantity) = account.zip(symbol).zip(quantity).expect("the request has no errors");
     Ok(Adjustment { account, symbol, position_side, from, to, quantity, price })
 }
@@ -152,9 +161,11 @@ fn moves_towards_zero(
         position_side: *position_side,
         holder,
     };
+
+    // The result must lie between zero and the present position, whether that is long or short.
     let before = state.trading().quantity(&key);
-    state.is_left_behind(&key)
-        && (before.min(Total::ZERO)..=before.max(Total::ZERO)).contains(&before.plus(change))
+    let allowed = before.min(Total::ZERO)..=before.max(Total::ZERO);
+    state.is_left_behind(&key) && allowed.contains(&before.plus(change))
 }
 
 pub(super) fn audit_subject(
@@ -171,11 +182,13 @@ pub(super) fn not_held(
     Adjustment { account, symbol, position_side, from, quantity, .. }: &Adjustment,
     positions: &[Position],
 ) -> Status {
-    let held = positions
-        .iter()
-        .find(|it| it.position_side == *position_side)
-        .map(|it| if *from == Some(Unassigned::Restored) { it.restored } else { it.by_hand });
-    let (source, held, symbol) = (source(*from), held.unwrap_or_default(), name(symbol, *position_side));
+    let position = positions.iter().find(|position| position.position_side == *position_side);
+    let is_restored = *from == Some(Unassigned::Restored);
+    let held = position.map(|position| if is_restored { position.restored } else { position.by_hand });
+    let held = held.unwrap_or_default();
+
+    let source = source(*from);
+    let symbol = name(symbol, *position_side);
     Reason::Refused.status(format!(
         "by: must be between 0 and {held}, the position of {source} in {symbol} on account {account}, and is {quantity}"
     ))
@@ -235,10 +248,18 @@ fn to_wire(state: &State, position: Position) -> v1::Position {
         margin,
         limits,
     } = position;
-    let limits = limits.into_iter().map(|it| {
-        let (used, allowed) = (it.used.to_string(), it.allowed.to_string());
+
+    let limits = limits.into_iter().map(|usage| {
+        let used = usage.used.to_string();
+        let allowed = usage.allowed.to_string();
         let share = used.parse().unwrap_or(0.0) / allowed.parse().unwrap_or(1.0);
-        v1::LimitUsage { limit: it.limit.to_string(), scope: it.scope.to_string(), used, allowed, share }
+        v1::LimitUsage {
+            limit: usage.limit.to_string(),
+            scope: usage.scope.to_string(),
+            used,
+            allowed,
+            share,
+        }
     });
     v1::Position {
         account: account.to_string(),
@@ -249,9 +270,9 @@ fn to_wire(state: &State, position: Position) -> v1::Position {
         restored: restored.to_string(),
         open_buy: open.buy.to_string(),
         open_sell: open.sell.to_string(),
-        cost: value.map(|it| it.cost.to_string()),
-        price: value.map(|it| Total::from(it.price).to_string()),
-        profit: value.map(|it| it.profit.to_string()),
+        cost: value.map(|value| value.cost.to_string()),
+        price: value.map(|value| Total::from(value.price).to_string()),
+        profit: value.map(|value| value.profit.to_string()),
         fees: fees.iter().map(|(asset, fee)| (asset.to_string(), fee.to_string())).collect(),
         limits: limits.collect(),
         position_side: position_side_to_wire(position_side).into(),

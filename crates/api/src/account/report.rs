@@ -17,50 +17,60 @@ use crate::limits::REPORT_NAMES_MAX;
 pub(super) fn of(state: &State, term: u64, accounts: &[&AccountId]) -> Vec<v1::AccountReport> {
     let present = TermAndTime { term, now: state.now() };
     let gateways = state.gateway_accounts(present);
+
     let report = |account: &&AccountId| {
-        let mut found = gateways.iter().find(|it| it.id == **account).map(blocks).unwrap_or_default();
-        let unresolved = state.orders().pending(account).filter(|it| it.is_unresolved(present));
-        found.extend(named(unresolved.map(|it| it.id)).map(|orders| {
-            line("unresolved", format!("orders with an unknown outcome: {orders}"), "tenure order unresolved")
-        }));
-        found.extend(findings(state, account));
-        found.extend(balances(state.trading().balances.get(*account)));
-        found.extend(settings(state, account));
-        found.extend(unassigned(state, account));
-        v1::AccountReport { account: account.to_string(), discrepancies: found }
+        let gateway = gateways.iter().find(|gateway| gateway.id == **account);
+        let mut discrepancies = gateway.map(blocks).unwrap_or_default();
+        discrepancies.extend(unresolved(state, account, present));
+        discrepancies.extend(findings(state, account));
+        discrepancies.extend(balances(state.trading().balances.get(*account)));
+        discrepancies.extend(settings(state, account));
+        discrepancies.extend(restored_orders(state, account));
+        discrepancies.extend(unassigned_positions(state, account));
+        v1::AccountReport { account: account.to_string(), discrepancies }
     };
     accounts.iter().map(report).collect()
 }
 
+/// Returns a line for an account that is not reconciled, and one for its closed symbols.
 fn blocks(account: &GatewayAccount) -> Vec<v1::Discrepancy> {
-    let cause = account.blocks.account.as_ref().map_or(BlockCause::TakeOver, |it| it.cause);
-    let whole = (!account.is_reconciled).then(|| line("closed", cause.meaning().into(), cause.remedy()));
-    let symbols = named(account.blocks.symbols.keys());
-    let symbols = symbols
-        .map(|symbols| line("closed", format!("closed symbols: {symbols}"), "tenure reconcile status"));
-    whole.into_iter().chain(symbols).collect()
+    let mut lines = Vec::new();
+    if !account.is_reconciled {
+        let cause = account.blocks.account.as_ref().map_or(BlockCause::TakeOver, |block| block.cause);
+        lines.push(line("closed", cause.meaning().into(), cause.remedy()));
+    }
+    if let Some(symbols) = named(account.blocks.symbols.keys()) {
+        lines.push(line("closed", format!("closed symbols: {symbols}"), "tenure reconcile status"));
+    }
+    lines
 }
 
-fn balances(balances: Option<&Balances>) -> Vec<v1::Discrepancy> {
-    let Some(balances) = balances.filter(|it| !it.is_provisional) else {
-        return vec![line(
+fn unresolved(state: &State, account: &AccountId, present: TermAndTime) -> Option<v1::Discrepancy> {
+    let unresolved = state.orders().pending(account).filter(|order| order.is_unresolved(present));
+    let orders = named(unresolved.map(|order| order.id))?;
+    Some(line("unresolved", format!("orders with an unknown outcome: {orders}"), "tenure order unresolved"))
+}
+
+/// Returns a line if the balances cannot be compared yet, or if some differ without being a finding.
+fn balances(balances: Option<&Balances>) -> Option<v1::Discrepancy> {
+    let Some(balances) = balances.filter(|balances| !balances.is_provisional) else {
+        return Some(line(
             "not_compared",
             "the opening balances are not confirmed yet".into(),
             "wait, and see `tenure status`",
-        )];
+        ));
     };
-    let pending = balances
-        .assets
-        .iter()
-        .filter(|(asset, it)| it.expected() != it.actual && !balances.findings.contains_key(*asset));
-    let pending = named(pending.map(|(asset, _)| asset)).map(|assets| {
-        line(
-            "balance_pending",
-            format!("balances that are still being compared: {assets}"),
-            "wait up to 90 s",
-        )
+
+    // A difference becomes a finding only if it lasts. From then on `findings` lists it.
+    let pending = balances.assets.iter().filter(|(asset, balance)| {
+        balance.expected() != balance.actual && !balances.findings.contains_key(*asset)
     });
-    Vec::from_iter(pending)
+    let assets = named(pending.map(|(asset, _)| asset))?;
+    Some(line(
+        "balance_pending",
+        format!("balances that are still being compared: {assets}"),
+        "wait up to 90 s",
+    ))
 }
 
 fn findings(state: &State, account: &AccountId) -> impl Iterator<Item = v1::Discrepancy> {
@@ -73,6 +83,7 @@ fn findings(state: &State, account: &AccountId) -> impl Iterator<Item = v1::Disc
     })
 }
 
+/// Returns a line if settings of a futures account differ between the exchange and the desk file.
 fn settings(state: &State, account: &AccountId) -> Option<v1::Discrepancy> {
     let trading = state.trading();
     let differences =
@@ -81,10 +92,12 @@ fn settings(state: &State, account: &AccountId) -> Option<v1::Discrepancy> {
     Some(line("settings", differences, &format!("tenure venue configure {venue} --account {account}")))
 }
 
-fn unassigned(state: &State, account: &AccountId) -> Vec<v1::Discrepancy> {
-    let trading = state.trading();
+/// Returns a line for the open orders that were placed after the backup from which the cluster was restored.
+fn restored_orders(state: &State, account: &AccountId) -> Option<v1::Discrepancy> {
     let open = state.orders().restored(account);
     let (stops, others): (Vec<_>, Vec<_>) = open.partition(|order| state.is_protective_stop(order));
+
+    // The next step must not take the stop of a position away.
     let is_needed = |stop: &Order| !stop.is_stop_loss() || state.position_behind(stop).is_some();
     let next = if !others.is_empty() {
         format!("tenure kill-switch engage --scope account:{account} --cancel --keep-stops")
@@ -97,23 +110,34 @@ fn unassigned(state: &State, account: &AccountId) -> Vec<v1::Discrepancy> {
     } else {
         "these stops protect a position: leave them until its bot is ready to place its own, see docs/positions.md#restored-orders".into()
     };
-    let open = named(others.iter().chain(&stops).map(|order| order.id))
-        .map(|orders| line("restored_orders", format!("open orders from after the backup: {orders}"), &next));
 
-    let held = trading.counters.positions.keys().filter(|key| key.account == *account).filter_map(|key| {
+    let orders = named(others.iter().chain(&stops).map(|order| order.id))?;
+    Some(line("restored_orders", format!("open orders from after the backup: {orders}"), &next))
+}
+
+/// Returns a line for each position that belongs to no strategy.
+fn unassigned_positions(state: &State, account: &AccountId) -> Vec<v1::Discrepancy> {
+    let trading = state.trading();
+    let mut lines = Vec::new();
+    for key in trading.counters.positions.keys().filter(|key| key.account == *account) {
         let (code, source, from) = match key.holder {
             Holder::ByHand => ("by_hand", "trades by hand", "by-hand"),
             Holder::Restored => ("restored_position", "orders from after the backup", "restored"),
-            Holder::Strategy(_) => return None,
+            Holder::Strategy(_) => continue,
         };
-        let quantity = Some(trading.quantity(key)).filter(|it| !it.is_zero())?;
-        let (symbol, options) = (position::name(&key.symbol, key.position_side), position::options(key));
+        let quantity = trading.quantity(key);
+        if quantity.is_zero() {
+            continue;
+        }
+
+        let symbol = position::name(&key.symbol, key.position_side);
+        let options = position::options(key);
         let next = format!(
             "tenure position adjust {options} --from {from} --by {quantity} [--strategy S] --reason WHY"
         );
-        Some(line(code, format!("{quantity} in {symbol} from {source} belongs to no strategy"), &next))
-    });
-    open.into_iter().chain(held).collect()
+        lines.push(line(code, format!("{quantity} in {symbol} from {source} belongs to no strategy"), &next));
+    }
+    lines
 }
 
 fn line(code: &str, what: String, next: &str) -> v1::Discrepancy {
@@ -122,7 +146,14 @@ fn line(code: &str, what: String, next: &str) -> v1::Discrepancy {
 
 /// Returns the first names and the number of the others; `None` without any.
 fn named(mut names: impl Iterator<Item = impl Display>) -> Option<String> {
-    let first: Vec<String> = names.by_ref().take(REPORT_NAMES_MAX).map(|it| it.to_string()).collect();
-    let more = Some(names.count()).filter(|count| *count > 0).map(|count| format!(" and {count} more"));
-    (!first.is_empty()).then(|| first.join(", ") + &more.unwrap_or_default())
+    let first: Vec<String> = names.by_ref().take(REPORT_NAMES_MAX).map(|name| name.to_string()).collect();
+    if first.is_empty() {
+        return None;
+    }
+
+    let listed = first.join(", ");
+    match names.count() {
+        0 => Some(listed),
+        count => Some(format!("{listed} and {count} more")),
+    }
 }

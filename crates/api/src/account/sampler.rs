@@ -57,7 +57,8 @@ impl Sampler {
         let at_unix_ms = self.now_ms();
         let step = FINEST.step_at(at_unix_ms);
         let mut latencies = self.replica.samples().take_latencies();
-        let follows_last = self.last_step.replace(step).is_some_and(|last| last == step - 1 || last == step);
+        let previous_step = self.last_step.replace(step);
+        let follows_last = previous_step.is_some_and(|last| last == step - 1 || last == step);
         if !follows_last {
             return false;
         }
@@ -111,6 +112,7 @@ fn sampled_assets<'a>(accounts: impl Iterator<Item = &'a ByAsset>) -> BTreeSet<&
 }
 
 fn to_wire(asset: &Asset, figures: &Figures) -> peer::AssetSample {
+    // An empty amount marks a figure without a current price. A series then has no point for this asset.
     let current = |amount: Total| if figures.is_current() { amount.to_string() } else { String::new() };
     peer::AssetSample {
         asset: asset.to_string(),

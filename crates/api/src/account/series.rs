@@ -52,7 +52,8 @@ impl Accounts {
             for row in sample.accounts.iter().flat_map(|account| &account.assets) {
                 *rows_by_asset.entry(row.asset.clone()).or_default() += 1;
             }
-            let begins_day = last_day.replace(sample.day).is_some_and(|day| day != sample.day);
+            let previous_day = last_day.replace(sample.day);
+            let begins_day = previous_day.is_some_and(|day| day != sample.day);
             points.push(v1::SeriesPoint { step, begins_day, ..sum_of(&sample.accounts) });
 
             // A sample of a large desk has hundreds of rows, and gRPC shares its thread with Raft.
@@ -75,7 +76,7 @@ impl Accounts {
     }
 }
 
-/// Returns `None` for an empty name.
+/// Returns the range with this name, or `None` for an empty name.
 fn named_range(name: &str) -> Result<Option<SampleRange>, Status> {
     let range = SampleRange::ALL.into_iter().find(|range| range.name == name);
     if range.is_none() && !name.is_empty() {
@@ -92,6 +93,7 @@ fn sum_of(accounts: &[peer::AccountSample]) -> v1::SeriesPoint {
     for account in accounts {
         latencies.add(&account.latencies);
         for row in &account.assets {
+            // An amount without a current price is empty, and does not parse. Its sum then stays `None`.
             let sum = sums.entry(&row.asset).or_insert(Some(Default::default()));
             *sum = sum.and_then(|(profit, exposure)| {
                 Some((profit.plus(row.profit.parse().ok()?), exposure.plus(row.exposure.parse().ok()?)))
@@ -118,6 +120,7 @@ fn sum_of(accounts: &[peer::AccountSample]) -> v1::SeriesPoint {
     }
 }
 
+/// Returns the [`SERIES_ASSETS_MAX`] assets with the most rows, in that order.
 fn most_used(rows_by_asset: BTreeMap<String, usize>) -> Vec<String> {
     let mut assets = Vec::from_iter(rows_by_asset);
     assets.sort_by_key(|(_, rows)| Reverse(*rows));

@@ -16,13 +16,25 @@ use crate::refusal::Reason;
 /// The objective for leases, 99.99 %, allows one part of downtime in this many.
 const DOWNTIME_ONE_IN: u64 = 10_000;
 
+/// A part of the time that is down or unknown. It can reach beyond the period, and overlap another one.
+struct Interval {
+    start_ms: i64,
+    end_ms: i64,
+    cause: &'static str,
+    term: u64,
+    is_unknown: bool,
+}
+
 impl Cluster {
     pub(super) async fn availability_in(
         &self,
         request: v1::AvailabilityRequest,
     ) -> Result<v1::AvailabilityResponse, Status> {
+        // Without a quorum this node still answers, from the records that it has.
         let quorum = matches!(timeout(AVAILABILITY_QUORUM_WAIT, self.replica.read()).await, Ok(Ok(_)));
         let header = Some(local_header(&self.replica));
+
+        // Outages are recorded by the leader's wall clock. The period ends now at the latest.
         let state = self.replica.local();
         let now_ms = leader_wall_ms(&state, self.replica.node(), (self.wall_ms)());
         let to_ms = request.to_unix_ms.unwrap_or(now_ms).min(now_ms);
@@ -32,13 +44,18 @@ impl Cluster {
                 "the period from {from_ms} to {to_ms} ms since 1970 is empty; it must start before its end, and before now"
             )));
         }
+
+        // The records are complete up to the last log entry. The time since counts too if there is a quorum,
+        // and the pause is too short to become an outage.
         let records = state.uptime().map(|uptime| {
             let last_ms = uptime.last_entry_ms(state.now());
             let is_current = quorum && now_ms <= last_ms.saturating_add_unsigned(IDLE_PAUSE_MS_MAX);
             (uptime, if is_current { now_ms } else { last_ms })
         });
+
         let jobs = state.jobs().iter().map(job::last_to_wire).collect();
-        let (leases, stops) = (of_period(records, from_ms, to_ms), state.stops());
+        let leases = of_period(records, from_ms, to_ms);
+        let stops = state.stops();
         let strategies =
             state.bot_gaps().0.iter().map(|(id, gaps)| take_overs::of(id, gaps, &leases)).collect();
         drop(state);
@@ -51,33 +68,36 @@ impl Cluster {
 
 /// Computes the availability from the records, and the time up to which they are complete.
 fn of_period(records: Option<(&Uptime, i64)>, from_ms: i64, to_ms: i64) -> v1::AvailabilityResponse {
-    let (since_ms, until_ms) =
-        records.map_or((to_ms, to_ms), |(uptime, until_ms)| (uptime.since_ms, until_ms));
-    let recorded = records.into_iter().flat_map(|(uptime, _)| &uptime.outages);
-    let mut periods: Vec<_> =
-        recorded.map(|it| (it.start_ms, it.end_ms, name(it.cause), it.term, it.cause.is_unknown())).collect();
-    periods.push((i64::MIN, since_ms, "unrecorded", 0, true));
-    periods.push((until_ms, i64::MAX, "unconfirmed", 0, true));
-    periods.sort_by_key(|(start_ms, ..)| *start_ms);
-
-    let (mut outages, mut unknown, mut counted_ms) = (Vec::new(), Vec::new(), from_ms);
-    for (start_ms, end_ms, cause, term, is_unknown) in periods {
-        let (at_unix_ms, end_ms) = (start_ms.max(counted_ms), end_ms.min(to_ms));
-        if at_unix_ms < end_ms {
-            let period = v1::Outage {
-                at_unix_ms,
-                duration_ms: end_ms.abs_diff(at_unix_ms),
-                cause: cause.into(),
-                term,
-            };
-            if is_unknown { &mut unknown } else { &mut outages }.push(period);
-            counted_ms = end_ms;
+    // Each interval is cut to the period, and to the time that no earlier one has counted.
+    let mut outages = Vec::new();
+    let mut unknown = Vec::new();
+    let mut counted_until_ms = from_ms;
+    for Interval { start_ms, end_ms, cause, term, is_unknown } in sorted_intervals(records, to_ms) {
+        let start_ms = start_ms.max(counted_until_ms);
+        let end_ms = end_ms.min(to_ms);
+        if start_ms >= end_ms {
+            continue;
         }
+
+        let duration_ms = end_ms.abs_diff(start_ms);
+        let period = v1::Outage { at_unix_ms: start_ms, duration_ms, cause: cause.into(), term };
+        if is_unknown {
+            unknown.push(period);
+        } else {
+            outages.push(period);
+        }
+        counted_until_ms = end_ms;
     }
-    let sum = |periods: &[v1::Outage]| periods.iter().map(|it| it.duration_ms).sum::<u64>();
-    let (length_ms, downtime_ms, unknown_ms) = (to_ms.abs_diff(from_ms), sum(&outages), sum(&unknown));
-    let (known_ms, error_budget_ms) = (length_ms - unknown_ms, length_ms / DOWNTIME_ONE_IN);
+
+    let sum = |periods: &[v1::Outage]| periods.iter().map(|period| period.duration_ms).sum::<u64>();
+    let length_ms = to_ms.abs_diff(from_ms);
+    let downtime_ms = sum(&outages);
+    let unknown_ms = sum(&unknown);
+
+    // Unknown time is left out of the availability, but the error budget is that of the whole period.
+    let known_ms = length_ms - unknown_ms;
     let up_ms = known_ms - downtime_ms;
+    let error_budget_ms = length_ms / DOWNTIME_ONE_IN;
     v1::AvailabilityResponse {
         from_unix_ms: from_ms,
         to_unix_ms: to_ms,
@@ -92,6 +112,30 @@ fn of_period(records: Option<(&Uptime, i64)>, from_ms: i64, to_ms: i64) -> v1::A
         unknown,
         ..Default::default()
     }
+}
+
+/// Returns the recorded outages, and the unknown time before and after the records, sorted by their starts.
+fn sorted_intervals(records: Option<(&Uptime, i64)>, to_ms: i64) -> Vec<Interval> {
+    // Without any records the whole period is before them.
+    let (since_ms, until_ms) =
+        records.map_or((to_ms, to_ms), |(uptime, until_ms)| (uptime.since_ms, until_ms));
+
+    let mut intervals = Vec::new();
+    for outage in records.into_iter().flat_map(|(uptime, _)| &uptime.outages) {
+        intervals.push(Interval {
+            start_ms: outage.start_ms,
+            end_ms: outage.end_ms,
+            cause: name(outage.cause),
+            term: outage.term,
+            is_unknown: outage.cause.is_unknown(),
+        });
+    }
+
+    let unknown = |start_ms, end_ms, cause| Interval { start_ms, end_ms, cause, term: 0, is_unknown: true };
+    intervals.push(unknown(i64::MIN, since_ms, "unrecorded"));
+    intervals.push(unknown(until_ms, i64::MAX, "unconfirmed"));
+    intervals.sort_by_key(|interval| interval.start_ms);
+    intervals
 }
 
 fn name(cause: OutageCause) -> &'static str {
@@ -127,7 +171,7 @@ mod tests {
     }
 
     fn shown(periods: &[v1::Outage]) -> Vec<(i64, u64, &str)> {
-        periods.iter().map(|it| (it.at_unix_ms, it.duration_ms, it.cause.as_str())).collect()
+        periods.iter().map(|period| (period.at_unix_ms, period.duration_ms, period.cause.as_str())).collect()
     }
 
     #[test]
@@ -152,11 +196,16 @@ mod tests {
         use OutageCause::{Crash, Quorum, Timeout};
         let uptime =
             uptime(0, &[(0, 50, Crash), (90, 120, Quorum), (110, 130, Timeout), (100_095, 100_200, Crash)]);
-        let it = of_period(Some((&uptime, 200_000)), 100, 100_100);
-        assert_eq!(shown(&it.outages), [(100, 20, "quorum"), (120, 10, "timeout"), (100_095, 5, "crash")]);
+        let leases = of_period(Some((&uptime, 200_000)), 100, 100_100);
         assert_eq!(
-            (it.unknown_ms, it.error_budget_ms, it.error_budget_left_ms, it.objective),
-            (0, 10, -25, 0.9999)
+            shown(&leases.outages),
+            [(100, 20, "quorum"), (120, 10, "timeout"), (100_095, 5, "crash")]
         );
+        assert_eq!(leases.unknown_ms, 0);
+
+        // 100 s allow 10 ms of downtime, and 35 ms were down.
+        assert_eq!(leases.objective, 0.9999);
+        assert_eq!(leases.error_budget_ms, 10);
+        assert_eq!(leases.error_budget_left_ms, -25);
     }
 }

@@ -10,21 +10,30 @@ use domain::{State, Symbol};
 use wire::v1;
 
 pub(crate) fn gateway_accounts(state: &State, term: u64) -> Vec<v1::GatewayAccount> {
-    let account = |it: GatewayAccount| v1::GatewayAccount {
-        account: it.id.to_string(),
-        reconciled: it.is_reconciled,
-        unresolved: u32::try_from(it.unresolved).unwrap_or(u32::MAX),
-        closure: it.blocks.account.as_ref().map(block_to_wire),
-        closed_symbols: grouped(&it.blocks.symbols),
-    };
-    let gateways = state.gateway_accounts(TermAndTime { term, now: state.now() }).into_iter().map(account);
+    let present = TermAndTime { term, now: state.now() };
+    let gateways = state.gateway_accounts(present).into_iter().map(gateway_to_wire);
+
     let trading = state.trading();
-    let is_waiting = |it: &&Account| {
-        it.mode == AccountMode::Direct && it.reconciliation && !trading.reconciled.is_in(&it.id, term)
+    let awaits_reconciliation = |account: &&Account| {
+        account.mode == AccountMode::Direct
+            && account.reconciliation
+            && !trading.reconciled.is_in(&account.id, term)
     };
-    gateways.chain(trading.configuration.accounts().filter(is_waiting).map(unreconciled)).collect()
+    let direct = trading.configuration.accounts().filter(awaits_reconciliation).map(unreconciled);
+    gateways.chain(direct).collect()
 }
 
+fn gateway_to_wire(account: GatewayAccount) -> v1::GatewayAccount {
+    v1::GatewayAccount {
+        account: account.id.to_string(),
+        reconciled: account.is_reconciled,
+        unresolved: u32::try_from(account.unresolved).unwrap_or(u32::MAX),
+        closure: account.blocks.account.as_ref().map(block_to_wire),
+        closed_symbols: grouped(&account.blocks.symbols),
+    }
+}
+
+/// Converts a direct account that waits for its reconciliation. The leader reconciles only a watched one.
 fn unreconciled(direct: &Account) -> v1::GatewayAccount {
     let closure = (!direct.watch).then(|| v1::Closure {
         code: BlockCause::TakeOver.to_string(),

@@ -23,6 +23,7 @@ pub(super) fn action(
             return Err(Reason::Invalid.status("job.kind: must be backup, failover drill or restore drill"));
         }
     };
+
     let v1::Job { kind: _, passed, duration_ms, summary } = job;
     if summary.len() > JOB_SUMMARY_BYTES_MAX {
         let bytes = summary.len();
@@ -30,6 +31,7 @@ pub(super) fn action(
             "job.summary: has {bytes} bytes, and must have at most {JOB_SUMMARY_BYTES_MAX}"
         )));
     }
+
     let v1::Reason { actor, text } = reason.unwrap_or_default();
     let audit = drill.map(|action| {
         let parts = [summary.clone(), format!("took {duration_ms} ms"), text];

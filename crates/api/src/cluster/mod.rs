@@ -43,6 +43,7 @@ pub struct LocalFacts {
     pub exchange_clocks: Vec<(VenueId, i64)>,
     /// Accounts that this node could not trade on if it led, with the reason.
     pub key_faults: BTreeMap<AccountId, String>,
+    /// Routes of this node to the exchanges.
     pub ways: Vec<v1::Way>,
     pub notes: Vec<v1::TradingNote>,
     /// Observations about this node's own clients.
@@ -53,7 +54,7 @@ pub struct LocalFacts {
     pub latent_faults: Vec<v1::LatentFault>,
 }
 
-/// Knowledge and acts of a node that are not in the log.
+/// Facts and operations of a node that do not involve the log.
 pub trait LocalNode: Send + Sync {
     /// Returns the facts as they are now.
     fn facts(&self) -> LocalFacts;
@@ -63,7 +64,7 @@ pub trait LocalNode: Send + Sync {
         None
     }
 
-    /// Returns the exchanges in the file of the node.
+    /// Returns the exchanges in the node's config file.
     fn venues(&self) -> Option<&dyn LocalVenues> {
         None
     }
@@ -96,6 +97,7 @@ pub struct Cluster {
     wall_ms: WallClock,
     local: Arc<dyn LocalNode>,
     started_ms: i64,
+    /// Lets one request at a time copy the state of trading.
     turns: Arc<Mutex<()>>,
     pending_survey: Arc<Mutex<survey::PendingSurvey>>,
 }
@@ -106,6 +108,7 @@ impl Cluster {
         Self { replica, wall_ms, local, started_ms, turns: Arc::default(), pending_survey: Arc::default() }
     }
 
+    /// Changes the members or the leader, with a record in the audit history.
     async fn change(
         &self,
         change: Change,
@@ -118,12 +121,44 @@ impl Cluster {
             Audit { wall_ms: (self.wall_ms)(), actor, action: verb.to_owned(), subject, reason: text };
         self.replica.change(change, audit).await.map_err(from_admin)
     }
+
+    /// Sends this node's status to a watcher: at once, and after each change of leadership, members or drain.
+    /// Returns when the stream has ended.
+    async fn send_changes(&self, tx: &mpsc::Sender<Result<v1::ClusterServiceWatchResponse, Status>>) {
+        let mut watch = self.replica.watch();
+        let mut last_sent = None;
+        loop {
+            let status = self.view(Duration::ZERO).await;
+            let node = status.node.clone().unwrap_or_default();
+            let tenure = self.replica.local().tenure().map(|tenure| tenure.term);
+
+            // Other parts of the status change with every log entry, and must cause no message.
+            let watched = (node.term, node.leader, node.role, tenure, status.members.clone(), node.draining);
+            if last_sent.as_ref() != Some(&watched) {
+                last_sent = Some(watched);
+                if tx.send(Ok(v1::ClusterServiceWatchResponse { status: Some(status) })).await.is_err() {
+                    return;
+                }
+            }
+
+            if self.replica.is_draining() {
+                let draining = Reason::Draining.status("this node is draining; watch at another node");
+                let _ = tx.send(Err(draining)).await;
+                return;
+            }
+
+            tokio::select! {
+                () = tx.closed() => return,
+                () = watch.changed() => {}
+            }
+        }
+    }
 }
 
 /// Returns the changed fields of a member with their values before and after.
 fn differences(before: &Contact, after: &Contact) -> String {
-    let fields = |it: &Contact| {
-        let Contact { name, peer, api, redis, sentinel, http } = it.clone();
+    let fields = |contact: &Contact| {
+        let Contact { name, peer, api, redis, sentinel, http } = contact.clone();
         [
             ("name", name),
             ("peer", peer),
@@ -133,11 +168,15 @@ fn differences(before: &Contact, after: &Contact) -> String {
             ("http", http),
         ]
     };
-    let changed = fields(before).into_iter().zip(fields(after)).filter(|(before, after)| before != after);
     let shown = |value: String| if value.is_empty() { "none".to_owned() } else { value };
-    let lines =
-        changed.map(|((field, before), (_, after))| format!("{field} {} → {}", shown(before), shown(after)));
-    lines.collect::<Vec<_>>().join(", ")
+
+    let mut changes = Vec::new();
+    for ((field, old), (_, new)) in fields(before).into_iter().zip(fields(after)) {
+        if old != new {
+            changes.push(format!("{field} {} → {}", shown(old), shown(new)));
+        }
+    }
+    changes.join(", ")
 }
 
 #[tonic::async_trait]
@@ -156,6 +195,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::DiagnoseRequest>,
     ) -> Result<Response<v1::DiagnoseResponse>, Status> {
+        // The check of the caller's permissions adds its scope to the request.
         let mut diagnosis = self.diagnosis(request.extensions().get().unwrap_or(&Sight::Everything)).await;
         diagnosis.cluster_name = self.local.cluster_name().unwrap_or_default();
         Ok(Response::new(v1::DiagnoseResponse {
@@ -166,18 +206,20 @@ impl ClusterService for Cluster {
 
     async fn init(&self, request: Request<v1::InitRequest>) -> Result<Response<v1::InitResponse>, Status> {
         let v1::InitRequest { members, tokens_above } = request.into_inner();
-        let founders: Vec<Member> = members.into_iter().map(member_from_wire).collect();
-        if founders.is_empty() {
+        let members: Vec<Member> = members.into_iter().map(member_from_wire).collect();
+        if members.is_empty() {
             return Err(Reason::Invalid.status("members: missing; a cluster needs at least one"));
         }
-        let founded = match tokens_above {
-            None => self.replica.init(&founders).await,
-            Some(above) => {
-                let is_none = || Reason::Invalid.status("tokens_above: not a valid fencing token");
-                self.replica.init_above(&founders, Token::from_u64(above).ok_or_else(is_none)?).await
+
+        let initialised = match tokens_above {
+            None => self.replica.init(&members).await,
+            Some(number) => {
+                let token = Token::from_u64(number)
+                    .ok_or_else(|| Reason::Invalid.status("tokens_above: not a valid fencing token"))?;
+                self.replica.init_above(&members, token).await
             }
         };
-        founded.map_err(from_admin)?;
+        initialised.map_err(from_admin)?;
         Ok(Response::new(v1::InitResponse { header: Some(local_header(&self.replica)) }))
     }
 
@@ -236,6 +278,7 @@ impl ClusterService for Cluster {
         let new = member_from_wire(member.ok_or_else(|| Reason::Invalid.status("member: missing"))?);
         let known = self.replica.members().into_iter().find(|member| member.id == new.id);
         let known = known.ok_or_else(|| from_admin(AdminError::NotFound(new.id)))?;
+
         let member = known.clone().with(new);
         let subject = format!("{}: {}", member.id, differences(&known.contact(), &member.contact()));
         self.change(Change::Update(Box::new(member)), "member update", subject, reason).await?;
@@ -260,6 +303,9 @@ impl ClusterService for Cluster {
         let verb = if undo { "undrain" } else { "drain" };
         let change = Change::Drain { node: NodeId(node), undo };
         let drained = self.change(change, verb, node.to_string(), reason).await;
+
+        // A node obeys its own drain even without a quorum. `NO_QUORUM` would claim that nothing has
+        // happened.
         drained.map_err(|status| match reason_of(&status) {
             Some(reason) if !undo && node == self.replica.node().0 && is_unlogged(reason) => Reason::OutcomeUnknown.status(format!(
                 "no quorum: node {node} is drained and trades no more; the log gets the record when a majority answers"
@@ -355,31 +401,7 @@ impl ClusterService for Cluster {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let (tx, rx) = mpsc::channel(WATCH_BUFFER);
         let cluster = self.clone();
-        tokio::spawn(async move {
-            let mut watch = cluster.replica.watch();
-            let mut told = None;
-            loop {
-                let status = cluster.view(Duration::ZERO).await;
-                let node = status.node.clone().unwrap_or_default();
-                let tenure = cluster.replica.local().tenure().map(|tenure| tenure.term);
-                let seen = (node.term, node.leader, node.role, tenure, status.members.clone(), node.draining);
-                if told.as_ref() != Some(&seen) {
-                    told = Some(seen);
-                    if tx.send(Ok(v1::ClusterServiceWatchResponse { status: Some(status) })).await.is_err() {
-                        return;
-                    }
-                }
-                if cluster.replica.is_draining() {
-                    let going = Reason::Draining.status("this node is draining; watch at another node");
-                    let _ = tx.send(Err(going)).await;
-                    return;
-                }
-                tokio::select! {
-                    () = tx.closed() => return,
-                    () = watch.changed() => {}
-                }
-            }
-        });
+        tokio::spawn(async move { cluster.send_changes(&tx).await });
         Ok(Response::new(ReceiverStream::new(rx)))
     }
 }

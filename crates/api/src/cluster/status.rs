@@ -27,15 +27,22 @@ impl Cluster {
         turn
     }
 
+    /// Returns the status of this node.
+    ///
+    /// It waits up to `quorum_wait` for a quorum round, which proves the leader. Without one the `proven_`
+    /// fields stay empty.
     pub(super) async fn view(&self, quorum_wait: Duration) -> v1::StatusResponse {
         let proven: Option<Reading> = match quorum_wait {
             Duration::ZERO => None,
             wait => timeout(wait.min(QUORUM_WAIT_MAX), self.replica.read()).await.ok().and_then(Result::ok),
         };
+
         let _turn = self.turn().await;
         let status = self.replica.status();
         let me = status.members.iter().find(|member| member.id == status.node);
         let voter = me.is_some_and(|member| member.voter);
+
+        // The state of trading, from the log.
         let (accounts, findings, breakers, (kill_switches, modes), risk_notes, upgrade_effects) = {
             let state = self.replica.local();
             let switches = &state.trading().switches;
@@ -59,6 +66,8 @@ impl Cluster {
             let state = self.replica.local();
             (diagnosis::verdict::of_state(&state, status.term), state.lacks_voters())
         };
+
+        // The facts that only this node has.
         let LocalFacts {
             exchange_clocks,
             key_faults,
@@ -73,6 +82,8 @@ impl Cluster {
             |(venue, ahead_ms): (VenueId, i64)| v1::ExchangeClock { venue: venue.to_string(), ahead_ms };
         let key_fault =
             |(account, fault): (AccountId, String)| v1::KeyFault { account: account.to_string(), fault };
+
+        // A wall clock that was set back can be before the start.
         let uptime_ms = u64::try_from((self.wall_ms)() - self.started_ms).unwrap_or(0);
         let level = self.replica.local().level().0;
         v1::StatusResponse {

@@ -1,6 +1,6 @@
 //! Collects the status of all members for a diagnosis. A member that does not answer is left out.
 //!
-//! Concurrent requests share one question to the other members: each answer can have megabytes.
+//! Concurrent requests share one survey of the other members: each answer can have megabytes.
 
 use std::sync::Arc;
 
@@ -15,7 +15,8 @@ use wire::v1;
 use super::{Cluster, build_to_wire};
 use crate::access::hide_accounts;
 
-/// The question to the other members, as long as a request waits for it.
+/// The survey of the other members that is under way. The reference is weak, so the survey is dropped when no
+/// request waits for it.
 pub(super) type PendingSurvey = Option<WeakShared<BoxFuture<'static, Arc<Survey>>>>;
 
 impl Cluster {
@@ -24,24 +25,35 @@ impl Cluster {
         let (own, (peers, began_earlier)) = tokio::join!(self.view(QUORUM_WAIT), self.survey_peers());
         let _turn = self.turn().await;
         let mut survey = Survey::clone(&peers);
+
         // A quorum round proves a leader only to requests that arrived before it.
         if began_earlier {
             for answer in &mut survey.answers {
-                (answer.proven_term, answer.proven_leader, answer.proven_active) = (None, None, None);
+                answer.proven_term = None;
+                answer.proven_leader = None;
+                answer.proven_active = None;
             }
         }
         survey.answers.push(own);
-        survey.answers.iter_mut().for_each(|status| hide_accounts(sight, &self.replica, status));
+
+        // Problems name accounts in their texts, so foreign accounts must be gone before the diagnosis.
+        for status in &mut survey.answers {
+            hide_accounts(sight, &self.replica, status);
+        }
         diagnosis::diagnose(survey, (self.wall_ms)())
     }
 
-    /// Returns the answers of the other members, and whether the question began before this call.
+    /// Returns the answers of the other members, and whether the survey began before this call.
     async fn survey_peers(&self) -> (Arc<Survey>, bool) {
+        // Join a survey only while it is under way. A finished one still exists until its last caller drops
+        // it.
         let mut pending = self.pending_survey.lock().await;
-        let earlier = pending.as_ref().and_then(WeakShared::upgrade).filter(|it| it.peek().is_none());
+        let earlier = pending.as_ref().and_then(WeakShared::upgrade).filter(|survey| survey.peek().is_none());
         let began_earlier = earlier.is_some();
         let survey = earlier.unwrap_or_else(|| ask_peers(self.replica.clone()).boxed().shared());
         *pending = survey.downgrade();
+
+        // Other requests need the lock to join this survey.
         drop(pending);
         (survey.await, began_earlier)
     }

@@ -4,13 +4,16 @@ use domain::StrategyId;
 use domain::reliability::bot_gaps::{Gap, GapCause, StrategyGaps};
 use wire::v1;
 
-/// `leases` is the availability of leases in the period.
+/// Returns the availability of a strategy's bots. `leases` is the availability of leases, and gives the
+/// period.
 pub(super) fn of(
     strategy: &StrategyId,
     records: &StrategyGaps,
     leases: &v1::AvailabilityResponse,
 ) -> v1::StrategyAvailability {
-    let (from_ms, to_ms) = (leases.from_unix_ms.max(records.since_ms), leases.to_unix_ms);
+    // The period is cut to the time with records. A gap that has not ended lasts until the end of the period.
+    let from_ms = leases.from_unix_ms.max(records.since_ms);
+    let to_ms = leases.to_unix_ms;
     let end_ms = |gap: &Gap| gap.end_ms.unwrap_or(to_ms);
     let in_period = || records.gaps.iter().filter(|gap| gap.start_ms < to_ms && end_ms(gap) >= from_ms);
 
@@ -34,6 +37,7 @@ pub(super) fn of(
     }
 }
 
+/// Returns the time between two moments, or 0 if the end is before the start.
 fn length_ms(start_ms: i64, end_ms: i64) -> u64 {
     end_ms.max(start_ms).abs_diff(start_ms)
 }
@@ -48,8 +52,12 @@ mod tests {
         let gaps = [gap(10, Some(20)), gap(90, Some(110)), gap(170, None)].into();
         let period = v1::AvailabilityResponse { from_unix_ms: 100, to_unix_ms: 200, ..Default::default() };
 
-        let it = of(&"grid".parse().unwrap(), &StrategyGaps { since_ms: 0, bot: None, gaps }, &period);
-        let listed = Vec::from_iter(it.take_overs.iter().map(|it| (it.duration_ms, it.ongoing)));
-        assert_eq!((it.recorded_ms, it.without_bot_ms, listed), (100, 40, vec![(20, false), (30, true)]));
+        let bots = of(&"grid".parse().unwrap(), &StrategyGaps { since_ms: 0, bot: None, gaps }, &period);
+        assert_eq!(bots.recorded_ms, 100);
+        assert_eq!(bots.without_bot_ms, 40);
+
+        // The second gap is listed whole, although only 10 ms of it lie in the period.
+        let listed = Vec::from_iter(bots.take_overs.iter().map(|gap| (gap.duration_ms, gap.ongoing)));
+        assert_eq!(listed, vec![(20, false), (30, true)]);
     }
 }

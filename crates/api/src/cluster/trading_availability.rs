@@ -10,7 +10,8 @@ use domain::reliability::stops::{AccountStops, StopKey};
 use domain::trading::StopCause;
 use wire::v1;
 
-/// `leases` is the availability of leases in the period.
+/// Returns the availability of an account. `leases` is that of leases, and gives the period and the cluster's
+/// outages.
 pub(super) fn of(
     account: &AccountId,
     records: &AccountStops,
@@ -20,14 +21,16 @@ pub(super) fn of(
     let stops: Vec<_> =
         all_stops(records, leases).into_iter().filter_map(|stop| cut(stop, &period)).collect();
 
-    let unknown = leases.unknown.iter().map(|it| span(it.at_unix_ms, it.duration_ms));
-    let unknown: Vec<_> = unknown.map(|it| it.start.max(period.start)..it.end).collect();
+    let unknown = leases.unknown.iter().map(|gap| span(gap.at_unix_ms, gap.duration_ms));
+    let unknown: Vec<_> = unknown.map(|time| time.start.max(period.start)..time.end).collect();
+
+    // The time that the spans cover outside the unknown time. Stops can overlap, so their lengths cannot be
+    // added.
     let known_ms =
         |spans: Vec<Range<i64>>| union_ms([spans, unknown.clone()].concat()) - union_ms(unknown.clone());
     let down_ms = |counts: fn(&v1::TradingStop) -> bool| {
-        known_ms(
-            stops.iter().filter(|stop| counts(stop)).map(|it| span(it.at_unix_ms, it.duration_ms)).collect(),
-        )
+        let counted = stops.iter().filter(|stop| counts(stop));
+        known_ms(counted.map(|stop| span(stop.at_unix_ms, stop.duration_ms)).collect())
     };
 
     let recorded_ms = known_ms(vec![period.clone()]);
@@ -61,6 +64,7 @@ fn all_stops(records: &AccountStops, leases: &v1::AvailabilityResponse) -> Vec<v
             ongoing,
         };
 
+        // The reconciliation after a change of leader extends the outage that caused it.
         let is_reconciliation = symbol.is_none() && cause.is_of_failover();
         match outages.iter_mut().find(|outage| is_reconciliation && is_followed_by(outage, &stop)) {
             Some(outage) => {
@@ -86,11 +90,13 @@ fn of_outage(outage: &v1::Outage) -> v1::TradingStop {
     }
 }
 
+/// Whether a stop begins during an outage or right after it, and both are planned or both unplanned.
 fn is_followed_by(outage: &v1::TradingStop, stop: &v1::TradingStop) -> bool {
     outage.planned == stop.planned
         && span(outage.at_unix_ms, outage.duration_ms + STOP_PRECISION_MS).contains(&stop.at_unix_ms)
 }
 
+/// Returns the part of a stop that lies in the period, if there is any.
 fn cut(stop: v1::TradingStop, period: &Range<i64>) -> Option<v1::TradingStop> {
     let time = span(stop.at_unix_ms, stop.duration_ms);
     let time = time.start.max(period.start)..time.end.min(period.end);
@@ -113,10 +119,12 @@ fn length_ms(time: &Range<i64>) -> u64 {
 fn union_ms(mut spans: Vec<Range<i64>>) -> u64 {
     spans.sort_by_key(|span| span.start);
 
-    let (mut total_ms, mut counted_ms) = (0, i64::MIN);
+    let mut total_ms = 0;
+    let mut counted_until_ms = i64::MIN;
     for span in spans.into_iter().filter(|span| !span.is_empty()) {
-        total_ms += length_ms(&(span.start.max(counted_ms)..span.end));
-        counted_ms = counted_ms.max(span.end);
+        let uncounted = span.start.max(counted_until_ms)..span.end;
+        total_ms += length_ms(&uncounted);
+        counted_until_ms = counted_until_ms.max(span.end);
     }
     total_ms
 }
@@ -152,10 +160,10 @@ mod tests {
             stop(StopCause::UnresolvedOrder, Some("X"), 2300..2900),
         ];
 
-        let it = availability(&stops, leases);
-        let listed = Vec::from_iter(it.stops.iter().map(|stop| (stop.cause.as_str(), stop.duration_ms)));
+        let account = availability(&stops, leases);
+        let listed = Vec::from_iter(account.stops.iter().map(|stop| (stop.cause.as_str(), stop.duration_ms)));
         assert_eq!(listed, [("crash", 400), ("unresolved_order", 600)]);
-        assert_eq!((it.downtime_ms, it.recorded_ms, it.availability), (900, 9000, Some(0.9)));
+        assert_eq!((account.downtime_ms, account.recorded_ms, account.availability), (900, 9000, Some(0.9)));
     }
 
     #[test]
@@ -171,8 +179,11 @@ mod tests {
             stop(StopCause::Key, None, 7500..8500),
         ];
 
-        let it = availability(&stops, leases);
-        assert_eq!(Vec::from_iter(it.stops.iter().map(|stop| stop.planned)), [true, true, false, false]);
-        assert_eq!((it.downtime_ms, it.exchange_downtime_ms, it.recorded_ms), (2500, 2000, 8000));
+        let account = availability(&stops, leases);
+        assert_eq!(Vec::from_iter(account.stops.iter().map(|stop| stop.planned)), [true, true, false, false]);
+        assert_eq!(
+            (account.downtime_ms, account.exchange_downtime_ms, account.recorded_ms),
+            (2500, 2000, 8000)
+        );
     }
 }

@@ -20,7 +20,8 @@ impl Cluster {
         }
 
         let voters = self.replica.members().iter().filter(|member| member.voter).count() as u32;
-        let (action, subject) = ("member accept-fewer".into(), format!("voters: {voters}"));
+        let action = "member accept-fewer".into();
+        let subject = format!("voters: {voters}");
         let audit = Box::new(Audit { wall_ms: (self.wall_ms)(), actor, action, subject, reason });
 
         let outcome =
