@@ -1,5 +1,5 @@
-//! `tenure.v1.BackupService`: streams snapshot, log and history of this node to `tenure backup run`, and founds a cluster from a
-//! backup for `tenure backup restore`.
+//! `tenure.v1.BackupService`: streams snapshot, log and history of this node to `tenure backup run`, and
+//! initialises a cluster from a backup for `tenure backup restore`.
 //!
 //! A part that this node does not have is refused as `HISTORY_INCOMPLETE`: the client asks another node. A restore that ends
 //! before its last part has changed no state, and can be repeated.
@@ -44,20 +44,25 @@ impl Backups {
         &self,
         mut parts: Streaming<v1::RestoreRequest>,
     ) -> Result<(Restoration, Image, Digest), Status> {
+        // The head is checked first, so that a node which cannot restore stores no history file.
         let first = parts.message().await?.and_then(|request| request.part);
         let Some(Part::Head(head)) = first else { return Err(invalid("head: the first part must be it")) };
         let restoration = self.restoration(head)?;
         self.replica.check_restorable(&restoration.founders).map_err(from_admin)?;
-        let (mut decoder, mut file) = (StateDecoder::new(), Vec::new());
+
+        let mut decoder = StateDecoder::new();
+        let mut file = Vec::new();
         while let Some(request) = parts.message().await? {
             match request.part.ok_or_else(|| invalid("part: missing"))? {
+                // A history file arrives in pieces, and is imported with the last of them.
                 Part::History(piece) => {
                     file.extend_from_slice(&piece.bytes);
                     if file.len() > HISTORY_FILE_BYTES_MAX {
                         return Err(invalid("history.bytes: the file is too long"));
                     }
                     if piece.last {
-                        let previous = u128::from_be_bytes(sixteen("history.previous", &piece.previous)?);
+                        let previous =
+                            u128::from_be_bytes(sixteen_bytes("history.previous", &piece.previous)?);
                         let file = std::mem::take(&mut file).into();
                         self.replica.import_history(previous, file).await.map_err(from_admin)?;
                     }
@@ -73,10 +78,12 @@ impl Backups {
                 Part::Head(_) => return Err(invalid("head: only the first part may be it")),
             }
         }
+
         // tonic shows a canceled stream as a clean end.
         Err(Status::cancelled("the backup ended before its last part; nothing was restored"))
     }
 
+    /// Parses the first part of a restore.
     fn restoration(&self, head: v1::RestoreHead) -> Result<Restoration, Status> {
         let v1::RestoreHead { cluster_id, members, term, index, epoch, serials_above, subject, reason } =
             head;
@@ -86,7 +93,7 @@ impl Backups {
         }
         let epoch = u16::try_from(epoch).ok().and_then(Epoch::new);
         Ok(Restoration {
-            cluster_id: sixteen("head.cluster_id", &cluster_id)?,
+            cluster_id: sixteen_bytes("head.cluster_id", &cluster_id)?,
             founders: members.into_iter().map(member_from_wire).collect(),
             term,
             index,
@@ -181,6 +188,7 @@ impl BackupService for Backups {
     }
 }
 
+/// Returns a response that streams one message for each part.
 fn streamed<T, M: Send + 'static>(
     parts: impl Stream<Item = Result<T, BackupError>> + Send + 'static,
     message: impl Fn(T) -> M + Send + 'static,
@@ -206,7 +214,7 @@ fn from_backup(error: BackupError) -> Status {
     Reason::HistoryIncomplete.status(error.to_string())
 }
 
-fn sixteen(what: &str, bytes: &[u8]) -> Result<[u8; 16], Status> {
+fn sixteen_bytes(what: &str, bytes: &[u8]) -> Result<[u8; 16], Status> {
     bytes.try_into().map_err(|_| invalid(&format!("{what}: must have 16 bytes, not {}", bytes.len())))
 }
 

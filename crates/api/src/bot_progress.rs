@@ -8,7 +8,7 @@ use wire::v1;
 
 use crate::limits::REPORT_WAIT;
 
-/// Records the phase of a report, if that is news. After a failure the holder's next report does it.
+/// Records the phase of a report if it has changed. A failure is ignored: the holder's next report retries.
 pub(crate) async fn record(replica: &Replica, lease: &LeaseName, token: Token, report: &v1::HolderReport) {
     let progress = progress_of(report);
     if replica.local().strategies_awaiting(lease, token, progress).is_empty() {

@@ -17,6 +17,7 @@ use crate::risk::{limit_notes, named};
 
 /// Returns the warnings about all bots.
 pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> {
+    // Only the report of a lease's current holder counts.
     let mut reports = BTreeMap::new();
     for (lease, token, report) in standbys.reports() {
         let held = state.lease(&Key::new(DATABASE, lease.as_bytes()), state.now()).ok().flatten();
@@ -35,10 +36,13 @@ pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> 
         reports.iter().filter_map(|(lease, report)| unsaved(lease, report)).collect(),
     ];
 
+    // Each code has its own limit, so that many problems of one kind hide none of another.
     by_code.iter_mut().for_each(limit_notes);
     by_code.concat()
 }
 
+/// Returns the warning for an order that its bot did not save. The next step depends on what the order does
+/// now.
 fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingNote {
     let cancel = format!("tenure order cancel {id} --force --reason WHY");
     let acknowledge = format!("tenure order acknowledge {id} --reason WHY");
@@ -70,6 +74,8 @@ fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingN
     note(Code::OrdersUnclaimed, id, what, next)
 }
 
+/// Returns a warning if the strategy needs a bot, and its bot has stopped or its lease has been free for too
+/// long.
 fn missing(state: &State, strategy: &Strategy, report: Option<&v1::HolderReport>) -> Option<v1::TradingNote> {
     let Strategy { id, lease, standbys_min, .. } = strategy;
     let stopped = report.map(|report| report.stopped.as_str()).filter(|words| !words.is_empty());
@@ -96,6 +102,7 @@ fn crash_loop(Strategy { id, lease, .. }: &Strategy) -> v1::TradingNote {
     note(Code::BotCrashLoop, id, what, next)
 }
 
+/// Returns a warning if the holder's machine has not reached the exchange for at least [`CUT_OFF_MS`].
 fn cut_off(strategy: &Strategy, report: &v1::HolderReport) -> Option<v1::TradingNote> {
     let Strategy { id, lease, accounts, .. } = strategy;
     let seconds = report.cut_off_ms.filter(|time_ms| *time_ms >= CUT_OFF_MS)? / 1000;
@@ -104,7 +111,7 @@ fn cut_off(strategy: &Strategy, report: &v1::HolderReport) -> Option<v1::Trading
         format!("the machine of the bot of strategy {id} has not reached the exchange for {seconds} s");
     let next = format!("check its network, or: tenure lease hand-over {lease}");
 
-    // With the account, an outage of the exchange explains this problem.
+    // The account lets notifications attribute this problem to an outage of its exchange.
     let account = accounts.iter().next().map(ToString::to_string);
     Some(v1::TradingNote { account, ..note(Code::BotCutOff, id, what, next) })
 }

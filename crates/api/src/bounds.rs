@@ -67,13 +67,19 @@ where
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         // tonic has its own timer, but answers CANCELLED when it fires. This one starts first and is polled first.
         let deadline = timeout_of(request.headers()).map(sleep);
-        let room = request.extensions().get::<StreamingRoom>();
-        let room = room.inspect(|room| room.remote().requested.set());
-        let room = room.filter(|_| self.streaming.contains(request.uri().path()));
+
+        let connection = request.extensions().get::<StreamingRoom>();
+        if let Some(connection) = connection {
+            connection.remote().requested.set();
+        }
+
+        // Only a streaming call needs a permit of its connection.
+        let room = connection.filter(|_| self.streaming.contains(request.uri().path()));
         let permit = match room.map(StreamingRoom::take).transpose() {
             Ok(permit) => permit,
             Err(refused) => return Box::pin(async move { Ok(refused.into_http()) }),
         };
+
         let answer = self.services.call(pacing::paced(request));
         Box::pin(async move {
             let Ok(mut answer) = match deadline {
@@ -89,14 +95,15 @@ where
             let Some(permit) = permit else { return Ok(answer) };
 
             // The call counts as open until the body is dropped: after the whole answer was sent, or when the client cancels.
-            let held = move |mut frame: Frame<Bytes>| {
+            let fit_and_hold_permit = move |mut frame: Frame<Bytes>| {
+                // This use moves the permit into the closure, which the body owns.
                 let _ = &permit;
                 if let Some(fields) = frame.trailers_mut() {
                     trailers::fit(fields);
                 }
                 frame
             };
-            Ok(answer.map(|body| Body::new(body.map_frame(held))))
+            Ok(answer.map(|body| Body::new(body.map_frame(fit_and_hold_permit))))
         })
     }
 }

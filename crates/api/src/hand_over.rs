@@ -15,7 +15,7 @@ use crate::refusal::{Reason, from_read, from_refusal};
 use crate::write_id::WriteId;
 use crate::{bot_progress, standby};
 
-/// Asks the holder of a lease to give way. `wall_ms` dates the record in the audit history.
+/// Asks the holder of a lease to hand it over. `wall_ms` dates the record in the audit history.
 pub(crate) async fn ask(
     replica: &Replica,
     id: &WriteId,
@@ -35,7 +35,7 @@ pub(crate) async fn ask(
     let mut shown = to_wire(&name, Some(held));
     standby::add_to(&mut shown, replica.standbys());
 
-    // A repeated request gets its first answer, although the holder has given way since.
+    // A repeated request must get its first answer, although the checks can fail after the hand-over.
     if !id.is_remembered(&replica.local())? {
         check_parties(&shown)?;
     }
@@ -48,6 +48,8 @@ pub(crate) async fn ask(
         subject: name.clone(),
         reason: text,
     });
+
+    // The token binds the request to the holder that was checked. The log refuses it for a later one.
     let outcome =
         propose(replica, id, Action::Bot(Box::new(BotAction::HandOver { lease, token, audit }))).await?;
 
@@ -63,9 +65,12 @@ pub(crate) async fn ask(
     }
 }
 
-/// Refuses a hand-over that the holder would not hear of, or that would leave the lease without a bot or without the bot's state.
+/// Refuses a hand-over that would not reach the holder, or that would leave the lease without a bot or
+/// without the bot's state.
 fn check_parties(lease: &v1::Lease) -> Result<(), Status> {
     let v1::Lease { name, standbys, report, .. } = lease;
+
+    // The request reaches a holder only in the answer to its report.
     let Some(v1::HolderReport { save_fault, .. }) = report else {
         return Err(Reason::Refused.status(format!(
             "{}, the holder of {name}, cannot be asked: that takes `tenure lease exec` of 0.5.0 or later, or a client library with a watchdog; stop it on its machine",
@@ -85,7 +90,7 @@ fn check_parties(lease: &v1::Lease) -> Result<(), Status> {
     Err(Reason::Refused.status(format!("{name} has no fit standby: {why}")))
 }
 
-/// Records the report of a holder, and waits for a request to give way.
+/// Records the report of a holder, and waits up to `REPORT_WAIT` for a request to hand the lease over.
 pub(crate) async fn report(
     replica: &Replica,
     request: v1::ReportHolderRequest,
@@ -94,16 +99,17 @@ pub(crate) async fn report(
     let lease = lease_name(&name)?;
     let token = token(number)?;
 
-    // This node may not have applied the grant yet, so a report counts by its token only when it is read.
+    // The token is not checked here, because this node may not have applied the grant yet. Readers of the
+    // report compare it with the lease.
     let report = report.unwrap_or_default();
     replica.standbys().report(&name, number, report.clone());
 
-    // The holder of a hung bot releases the lease after the answer.
+    // The holder of a hung bot releases the lease after the answer, so a wait would delay the take-over.
     let wait = if report.phase() == v1::BotPhase::Hung { Duration::ZERO } else { REPORT_WAIT };
     let answer_at = Instant::now() + wait;
     bot_progress::record(replica, &lease, token, &report).await;
 
-    // A watch of the log would wake every holder for every order.
+    // This polls, because a watch of the log would wake every holder for every order.
     let is_asked = || replica.local().is_handing_over(&lease, token);
     while !is_asked() && Instant::now() < answer_at {
         // Another node must take the report: this one is about to stop, or would not learn of a request.

@@ -92,19 +92,22 @@ pub(crate) async fn update_health(replica: Replica, health: HealthReporter) {
         <BackupServiceServer<Backups> as NamedService>::NAME,
         <VenueServiceServer<Venues> as NamedService>::NAME,
     ];
+
     let mut role_watch = replica.watch_role();
-    let mut told = None;
+    let mut last_reported = None;
     loop {
         let status = replica.status();
         let is_serving = status.connected && !status.draining && !status.out_of_service;
-        let seen = (status.leader == Some(status.node) && status.connected, is_serving);
-        if told != Some(seen) {
-            told = Some(seen);
-            health.set_service_status(LEADER_SERVICE, serving(seen.0)).await;
+        let is_leading = status.leader == Some(status.node) && status.connected;
+
+        if last_reported != Some((is_leading, is_serving)) {
+            last_reported = Some((is_leading, is_serving));
+            health.set_service_status(LEADER_SERVICE, serving(is_leading)).await;
             for service in services {
-                health.set_service_status(service, serving(seen.1)).await;
+                health.set_service_status(service, serving(is_serving)).await;
             }
         }
+
         // No event arrives when other nodes stop answering, so check at intervals as well.
         let _ = timeout(HEALTH_INTERVAL, role_watch.changed()).await;
     }

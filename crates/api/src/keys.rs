@@ -42,11 +42,11 @@ fn in_other_databases<'a>(
     state: &'a State,
     lease: &LeaseName,
 ) -> impl Iterator<Item = (u8, Token)> + use<'a> {
-    let own = lease.key();
+    let in_database_0 = lease.key();
     state.counts().keys().filter_map(move |&database| {
-        let key = Key { database, ..own.clone() };
+        let key = Key { database, ..in_database_0.clone() };
         let held = state.lease(&key, state.now()).ok().flatten()?;
-        (key != own).then_some((database, held.token))
+        (key != in_database_0).then_some((database, held.token))
     })
 }
 

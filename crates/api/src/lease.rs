@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use consensus::{Reading, Replica};
+use consensus::{Reading, Replica, Watch};
 use domain::{Action, Answer, Key, LeaseName, Token};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::sleep;
@@ -51,6 +51,8 @@ impl LeaseOutcome {
     }
 }
 
+type WatchSender = mpsc::Sender<Result<v1::WatchResponse, Status>>;
+
 /// Holder and token that a watcher received last.
 #[derive(PartialEq, Eq)]
 struct SentLease {
@@ -73,26 +75,102 @@ impl Leases {
         }
     }
 
-    /// Whether the lease on this node still has the holder and token that the watcher received last.
-    fn is_told(&self, name: &str, told: &SentLease) -> bool {
-        let key = Key::new(DATABASE, name.as_bytes());
-        let state = self.replica.local();
-        match state.lease(&key, state.now()) {
-            Err(_) => false,
-            Ok(None) => told.token.is_none(),
-            Ok(Some(lease)) => {
-                let is_holder = |holder: &String| String::from_utf8_lossy(&lease.holder) == holder.as_str();
-                told.token == Some(lease.token.as_u64()) && told.holder.as_ref().is_some_and(is_holder)
-            }
-        }
-    }
-
-    fn look(&self, reading: &Reading, name: &str) -> Result<(v1::ReplyHeader, v1::Lease), Status> {
+    /// Returns a lease with the age of its state, and without its standbys.
+    fn read_lease(&self, reading: &Reading, name: &str) -> Result<(v1::ReplyHeader, v1::Lease), Status> {
         let key = Key::new(DATABASE, name.as_bytes());
         let (header, (lease, state_age_ms)) = read_state(&self.replica, reading, |state, now| {
             (state.lease(&key, now), lease_state::age_ms(state, now, name))
         });
-        Ok((header, v1::Lease { state_age_ms, ..to_wire(name, lease.map_err(from_refusal)?) }))
+        let lease = lease.map_err(from_refusal)?;
+        Ok((header, v1::Lease { state_age_ms, ..to_wire(name, lease) }))
+    }
+
+    /// Sends a lease to a watcher: at once, after each change of its holder or token, and when progress is
+    /// due. Returns when the stream has ended.
+    async fn send_changes(&self, name: &str, wants_progress: bool, first: Reading, tx: &WatchSender) {
+        let mut watch = self.replica.watch();
+        let mut progress = Progress::new(wants_progress);
+        let mut last_sent = None;
+        let mut reading = first;
+        loop {
+            let (header, lease) = match self.read_lease(&reading, name) {
+                Ok(found) => found,
+                Err(refused) => {
+                    let _ = tx.send(Err(refused)).await;
+                    return;
+                }
+            };
+
+            // A renewal changes neither holder nor token, so it causes no message.
+            let current = SentLease { holder: lease.holder.clone(), token: lease.token };
+            if last_sent.as_ref() != Some(&current) || progress.is_due() {
+                let message = v1::WatchResponse { header: Some(header), lease: Some(lease) };
+                if tx.send(Ok(message)).await.is_err() {
+                    return;
+                }
+                progress.restart();
+            }
+            let sent = last_sent.insert(current);
+
+            let is_open = self.wait_for_next_read(name, sent, &mut watch, &progress, tx).await;
+            if !is_open {
+                return;
+            }
+
+            reading = match self.replica.read().await {
+                Ok(reading) => reading,
+                Err(error) => {
+                    // Report the error: otherwise the watcher would believe that nothing has changed.
+                    let _ = tx.send(Err(from_read(error))).await;
+                    return;
+                }
+            };
+        }
+    }
+
+    /// Waits until a watch must make its next quorum round. Returns false if its stream has ended instead.
+    async fn wait_for_next_read(
+        &self,
+        name: &str,
+        sent: &SentLease,
+        watch: &mut Watch,
+        progress: &Progress,
+        tx: &WatchSender,
+    ) -> bool {
+        loop {
+            tokio::select! {
+                () = tx.closed() => return false,
+                () = watch.changed() => {}
+                // A node that is cut off learns of no change. Only a quorum round can show that.
+                () = sleep(WATCH_SILENCE_MAX) => return true,
+                () = progress.until_due() => return true,
+            }
+
+            if self.replica.is_draining() {
+                let draining = Reason::Draining.status("this node is draining; watch at another node");
+                let _ = tx.send(Err(draining)).await;
+                return false;
+            }
+
+            // Every applied entry wakes the watch. A quorum round is made only if this lease has changed.
+            if !self.is_unchanged(name, sent) {
+                return true;
+            }
+        }
+    }
+
+    /// Whether the lease on this node still has the holder and token that the watcher received last.
+    fn is_unchanged(&self, name: &str, sent: &SentLease) -> bool {
+        let key = Key::new(DATABASE, name.as_bytes());
+        let state = self.replica.local();
+        match state.lease(&key, state.now()) {
+            Err(_) => false,
+            Ok(None) => sent.token.is_none(),
+            Ok(Some(lease)) => {
+                let is_holder = |holder: &String| String::from_utf8_lossy(&lease.holder) == holder.as_str();
+                sent.token == Some(lease.token.as_u64()) && sent.holder.as_ref().is_some_and(is_holder)
+            }
+        }
     }
 }
 
@@ -113,6 +191,7 @@ pub(crate) fn to_wire(name: &str, lease: Option<domain::Lease>) -> v1::Lease {
     }
 }
 
+/// Returns the key of a lease. Refuses an empty or reserved name.
 fn key(name: &str) -> Result<Key, Status> {
     if name.is_empty() {
         return Err(Reason::Invalid.status("name: missing"));
@@ -128,7 +207,7 @@ pub(crate) fn lease_name(name: &str) -> Result<LeaseName, Status> {
     LeaseName::new(name).ok_or_else(|| from_refusal(domain::Refusal::TooLarge))
 }
 
-fn holder(holder: &str) -> Result<Arc<[u8]>, Status> {
+fn parse_holder(holder: &str) -> Result<Arc<[u8]>, Status> {
     if holder.is_empty() {
         return Err(Reason::Invalid.status("holder: missing"));
     }
@@ -141,8 +220,8 @@ pub(crate) fn token(token: u64) -> Result<Token, Status> {
 }
 
 /// Returns the refusal of a renewal or release, according to the lease's current state.
-fn not_held(holder: &str, token: Option<Token>, done: &LeaseOutcome) -> Status {
-    let (reason, why) = match &done.lease {
+fn not_held(holder: &str, token: Option<Token>, outcome: &LeaseOutcome) -> Status {
+    let (reason, why) = match &outcome.lease {
         None => (Reason::Expired, "the lease is free: it has expired or was released".to_owned()),
         Some(lease) if Some(lease.token) == token && *lease.holder == *holder.as_bytes() => (
             Reason::Fenced,
@@ -161,7 +240,7 @@ fn not_held(holder: &str, token: Option<Token>, done: &LeaseOutcome) -> Status {
             (Reason::NotHolder, format!("the lease is held by {}", String::from_utf8_lossy(&lease.holder)))
         }
     };
-    if done.header.repeated { status_of_repeated(reason, &why) } else { reason.status(why) }
+    if outcome.header.repeated { status_of_repeated(reason, &why) } else { reason.status(why) }
 }
 
 #[tonic::async_trait]
@@ -173,31 +252,30 @@ impl LeaseService for Leases {
         request: Request<v1::AcquireRequest>,
     ) -> Result<Response<v1::AcquireResponse>, Status> {
         let id = WriteId::of(Method::LeaseAcquire, &request);
-        let v1::AcquireRequest { name, holder: who, ttl_ms, take_over, request_id: _ } = request.into_inner();
-        let action = Action::Acquire { key: key(&name)?, holder: holder(&who)?, ttl_ms, take_over };
-        let done = self.execute(&id, action).await?;
-        done.check_grant(&who, None)?;
+        let v1::AcquireRequest { name, holder, ttl_ms, take_over, request_id: _ } = request.into_inner();
+        let action = Action::Acquire { key: key(&name)?, holder: parse_holder(&holder)?, ttl_ms, take_over };
+        let outcome = self.execute(&id, action).await?;
+        outcome.check_grant(&holder, None)?;
         Ok(Response::new(v1::AcquireResponse {
-            header: Some(done.header),
-            acquired: done.granted,
-            lease: Some(to_wire(&name, done.lease)),
+            header: Some(outcome.header),
+            acquired: outcome.granted,
+            lease: Some(to_wire(&name, outcome.lease)),
         }))
     }
 
     async fn renew(&self, request: Request<v1::RenewRequest>) -> Result<Response<v1::RenewResponse>, Status> {
         let id = WriteId::of(Method::LeaseRenew, &request);
-        let v1::RenewRequest { name, holder: who, token: number, ttl_ms, request_id: _ } =
-            request.into_inner();
+        let v1::RenewRequest { name, holder, token: number, ttl_ms, request_id: _ } = request.into_inner();
         let token = Some(token(number)?);
-        let action = Action::Renew { key: key(&name)?, holder: holder(&who)?, token, ttl_ms };
-        let done = self.execute(&id, action).await?;
-        done.check_grant(&who, token)?;
-        if !done.granted {
-            return Err(not_held(&who, token, &done));
+        let action = Action::Renew { key: key(&name)?, holder: parse_holder(&holder)?, token, ttl_ms };
+        let outcome = self.execute(&id, action).await?;
+        outcome.check_grant(&holder, token)?;
+        if !outcome.granted {
+            return Err(not_held(&holder, token, &outcome));
         }
         Ok(Response::new(v1::RenewResponse {
-            header: Some(done.header),
-            lease: Some(to_wire(&name, done.lease)),
+            header: Some(outcome.header),
+            lease: Some(to_wire(&name, outcome.lease)),
         }))
     }
 
@@ -206,24 +284,23 @@ impl LeaseService for Leases {
         request: Request<v1::ReleaseRequest>,
     ) -> Result<Response<v1::ReleaseResponse>, Status> {
         let id = WriteId::of(Method::LeaseRelease, &request);
-        let v1::ReleaseRequest { name, holder: who, token: number, request_id: _, failed } =
-            request.into_inner();
+        let v1::ReleaseRequest { name, holder, token: number, request_id: _, failed } = request.into_inner();
         let token = Some(token(number)?);
         // An unfinished upgrade must not keep a lease from being released.
         let is_failure = failed && self.replica.local().level() >= domain::level::RISK_RULES;
-        let action = Action::Release { key: key(&name)?, holder: holder(&who)?, token, is_failure };
-        let done = self.execute(&id, action).await?;
-        if !done.granted {
-            return Err(not_held(&who, token, &done));
+        let action = Action::Release { key: key(&name)?, holder: parse_holder(&holder)?, token, is_failure };
+        let outcome = self.execute(&id, action).await?;
+        if !outcome.granted {
+            return Err(not_held(&holder, token, &outcome));
         }
-        Ok(Response::new(v1::ReleaseResponse { header: Some(done.header) }))
+        Ok(Response::new(v1::ReleaseResponse { header: Some(outcome.header) }))
     }
 
     async fn get(&self, request: Request<v1::GetRequest>) -> Result<Response<v1::GetResponse>, Status> {
         let name = request.into_inner().name;
         key(&name)?;
         let reading = self.replica.read().await.map_err(from_read)?;
-        let (header, mut lease) = self.look(&reading, &name)?;
+        let (header, mut lease) = self.read_lease(&reading, &name)?;
         standby::add_to(&mut lease, self.replica.standbys());
         Ok(Response::new(v1::GetResponse { header: Some(header), lease: Some(lease) }))
     }
@@ -232,15 +309,19 @@ impl LeaseService for Leases {
         &self,
         request: Request<v1::StandByRequest>,
     ) -> Result<Response<v1::StandByResponse>, Status> {
-        let v1::StandByRequest { name, holder: who, unfit, reaches_exchange } = request.into_inner();
-        holder(&who)?;
+        let v1::StandByRequest { name, holder, unfit, reaches_exchange } = request.into_inner();
+        parse_holder(&holder)?;
 
-        // The read comes first: it rejects a wrong name, and a node that is cut off could tell no other of the standby.
-        let got = self.get(Request::new(v1::GetRequest { name: name.clone() })).await?;
-        let v1::GetResponse { header, mut lease } = got.into_inner();
-        self.replica.standbys().announce(&name, v1::Standby { holder: who, unfit, reaches_exchange });
+        // The read comes first. It rejects a wrong name, and it fails on a node that is cut off, which could
+        // not announce the standby to the other nodes.
+        let response = self.get(Request::new(v1::GetRequest { name: name.clone() })).await?;
+        let v1::GetResponse { header, mut lease } = response.into_inner();
+        self.replica.standbys().announce(&name, v1::Standby { holder, unfit, reaches_exchange });
 
-        lease.iter_mut().for_each(|lease| standby::add_to(lease, self.replica.standbys()));
+        // The list of standbys from the read may lack this one.
+        if let Some(lease) = &mut lease {
+            standby::add_to(lease, self.replica.standbys());
+        }
         Ok(Response::new(v1::StandByResponse { header, lease }))
     }
 
@@ -290,57 +371,10 @@ impl LeaseService for Leases {
         let v1::WatchRequest { name, progress } = request.into_inner();
         key(&name)?;
         let first = self.replica.read().await.map_err(from_read)?;
+
         let (tx, rx) = mpsc::channel(WATCH_BUFFER);
         let leases = self.clone();
-        tokio::spawn(async move {
-            let mut watch = leases.replica.watch();
-            let mut progress = Progress::new(progress);
-            let mut told = None;
-            let mut reading = first;
-            loop {
-                let (header, lease) = match leases.look(&reading, &name) {
-                    Ok(seen) => seen,
-                    Err(refused) => {
-                        let _ = tx.send(Err(refused)).await;
-                        return;
-                    }
-                };
-                let seen = SentLease { holder: lease.holder.clone(), token: lease.token };
-                if told.as_ref() != Some(&seen) || progress.is_due() {
-                    let header = Some(header);
-                    if tx.send(Ok(v1::WatchResponse { header, lease: Some(lease) })).await.is_err() {
-                        return;
-                    }
-                    progress.restart();
-                }
-                let seen = told.insert(seen);
-                loop {
-                    tokio::select! {
-                        () = tx.closed() => return,
-                        () = watch.changed() => {}
-                        () = sleep(WATCH_SILENCE_MAX) => break,
-                        () = progress.until_due() => break,
-                    }
-                    if leases.replica.is_draining() {
-                        let going = Reason::Draining.status("this node is draining; watch at another node");
-                        let _ = tx.send(Err(going)).await;
-                        return;
-                    }
-                    // Make a quorum round only if the lease has changed on this node.
-                    if !leases.is_told(&name, seen) {
-                        break;
-                    }
-                }
-                reading = match leases.replica.read().await {
-                    Ok(reading) => reading,
-                    Err(error) => {
-                        // Report the error: otherwise the watcher would believe that nothing has changed.
-                        let _ = tx.send(Err(from_read(error))).await;
-                        return;
-                    }
-                };
-            }
-        });
+        tokio::spawn(async move { leases.send_changes(&name, progress, first, &tx).await });
         Ok(Response::new(ReceiverStream::new(rx)))
     }
 }

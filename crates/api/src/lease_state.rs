@@ -47,6 +47,7 @@ pub(crate) async fn read(
     Ok(v1::ReadStateResponse { header: Some(header), ..page })
 }
 
+/// Returns one page of the values of a lease, without a header. `next_after` stays empty on the last page.
 fn page(
     state: &State,
     now: LogTime,
@@ -59,21 +60,25 @@ fn page(
     let mut page = v1::ReadStateResponse {
         unclaimed_order_ids: state.unclaimed_under(lease).into_iter().map(|order| order.0.0).collect(),
         has_position: state.has_position_under(lease),
+        // A smaller token is from before the last restore or recovery.
         token_min: Token::new(state.epoch(), Serial(0)).as_u64(),
         ..Default::default()
     };
 
-    let values = state.lease_states().of(lease, prefix.max(after));
+    // Keys are sorted, so those with the prefix are adjacent.
+    let first_key = prefix.max(after);
+    let values = state.lease_states().of(lease, first_key);
     let mut bytes = 0;
     for (key, value) in values.take_while(|(key, _)| key.starts_with(prefix.as_str())) {
+        // The key `after` was the last one of the previous page.
         if **key == **after || (!with_files && key.starts_with(FILES_PREFIX)) {
             continue;
         }
 
+        // The first value is on the page whatever its size, so that each page makes progress.
         bytes += key.len() + value.bytes.len();
-        if let Some(last) =
-            page.values.last().filter(|_| page.values.len() == rows_max || bytes > LIST_BYTES_MAX)
-        {
+        let is_full = page.values.len() == rows_max || bytes > LIST_BYTES_MAX;
+        if is_full && let Some(last) = page.values.last() {
             page.next_after = last.key.clone();
             break;
         }
@@ -90,7 +95,11 @@ fn page(
 
 /// Returns the time since a value of a lease was last written; `None` if it has none.
 pub(crate) fn age_ms(state: &State, now: LogTime, lease: &str) -> Option<u64> {
-    let states = Some(state.lease_states()).filter(|states| !states.is_empty())?;
+    let states = state.lease_states();
+    if states.is_empty() {
+        return None;
+    }
+
     let written_at = states.written_at(&LeaseName::new(lease)?)?;
     Some(now.as_ns().saturating_sub(written_at.as_ns()) / 1_000_000)
 }
@@ -116,7 +125,7 @@ pub(crate) async fn write(
             Err(Reason::StaleRevision.status("guard: the value has another revision; nothing was written"))
         }
         Answer::Refused(Refusal::Full) => Err(no_room(&replica.local(), &lease)),
-        // The change itself was checked before.
+        // `parse_write` has checked the size of the change, so only the audit record can be too large.
         Answer::Refused(Refusal::TooLarge) => Err(Reason::Invalid.status("reason: too long")),
         Answer::Refused(refusal) => Err(from_refusal(*refusal)),
         _ => Err(reused_request_id()),
@@ -146,6 +155,7 @@ fn parse_write(request: v1::WriteStateRequest, wall_ms: i64) -> Result<StateWrit
     }
     faults.into_result(Reason::Invalid)?;
 
+    // Only a write that clears the state is recorded in the audit history.
     let v1::Reason { actor, text } = reason.unwrap_or_default();
     let audit = Audit { wall_ms, actor, action: "lease state delete".into(), subject: name, reason: text };
     Ok(StateWrite {
@@ -202,7 +212,7 @@ pub fn check_state_entry(entry: &v1::StateEntry) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the refusal of a token that is not the present one. `lease` is the lease as it is.
+/// Returns the refusal of an outdated token. `lease` is the current grant, or `None` if the lease is free.
 pub(crate) fn fenced(lease: Option<&domain::Lease>) -> Status {
     Reason::Fenced.status(match lease {
         Some(lease) => {

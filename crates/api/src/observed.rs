@@ -50,14 +50,16 @@ where
         if Method::from_path(path).is_none() {
             return Box::pin(self.services.call(request));
         }
+
         let traceparent = request.headers().get("traceparent").and_then(|value| value.to_str().ok());
         let span = Span::request(traceparent, path.trim_start_matches('/'));
-        let (requests, answer) = (self.requests.clone(), self.services.call(request));
+        let requests = self.requests.clone();
+        let answer = self.services.call(request);
         Box::pin(async move { requests.serve(span, answer, outcome).await })
     }
 }
 
-/// A refusal has no body, so its status is in the headers.
+/// Classifies an answer for the metrics. A refusal has no body, so its status is in the headers.
 fn outcome(answer: &Result<Response<Body>, Infallible>) -> Outcome {
     let Ok(response) = answer.as_ref().map_err(|never| *never);
     match response.headers().get("grpc-status").map_or(Code::Ok, |code| Code::from_bytes(code.as_bytes())) {

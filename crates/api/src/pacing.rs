@@ -26,6 +26,7 @@ pub(crate) fn paced(request: Request<Body>) -> Request<Body> {
     })
 }
 
+/// Splits a chunk into pieces of at most [`COMPRESSED_PIECE_BYTES`], without copying it.
 fn split(mut rest: Bytes) -> impl Iterator<Item = Bytes> {
     std::iter::from_fn(move || {
         (!rest.is_empty()).then(|| rest.split_to(rest.len().min(COMPRESSED_PIECE_BYTES)))

@@ -23,14 +23,18 @@ pub(crate) fn page(
 ) -> (Vec<v1::Lease>, String) {
     let v1::ListRequest { prefix, after, limit } = request;
     let limit = if *limit == 0 { LIST_ROWS_MAX } else { (*limit as usize).min(LIST_ROWS_MAX) };
+
+    // Keys are sorted, so those with the prefix are adjacent. A later page resumes among them.
     let from = if after.is_empty() || after < prefix {
         Bound::Included(prefix.as_bytes())
     } else {
         Bound::Excluded(after.as_bytes())
     };
+
     let mut leases: Vec<v1::Lease> = Vec::new();
     let mut bytes = 0;
-    let (mut looks, mut looked_at) = (0, "");
+    let mut keys_read = 0;
+    let mut last_read = "";
     for (key, entry) in state.keys_from(DATABASE, from) {
         if !key.name.starts_with(prefix.as_bytes()) {
             break;
@@ -38,10 +42,14 @@ pub(crate) fn page(
         let Some(name) = std::str::from_utf8(&key.name).ok().filter(|name| !name.is_empty()) else {
             continue;
         };
-        if looks == LIST_LOOKS_MAX {
-            return (leases, looked_at.to_owned());
+
+        // Keys that are no leases fill no page, but reading them also keeps the state locked.
+        if keys_read == LIST_LOOKS_MAX {
+            return (leases, last_read.to_owned());
         }
-        (looks, looked_at) = (looks + 1, name);
+        keys_read += 1;
+        last_read = name;
+
         let Ok(lease) = entry.lease(clock) else { continue };
         let mut lease =
             v1::Lease { state_age_ms: lease_state::age_ms(state, clock, name), ..to_wire(name, Some(lease)) };

@@ -30,11 +30,11 @@ const ORDER_ID: &str = "order_id";
 /// `google.rpc.PreconditionFailure`.
 pub fn status_of_all(reason: Reason, messages: &[String]) -> Status {
     let mut details = ErrorDetails::with_error_info(reason.name(), DOMAIN, HashMap::new());
-    let (told, left) = fitting_messages(messages.iter().map(|message| (reason.name(), message.clone())));
-    for (name, message) in &told {
+    let (listed, left) = fitting_messages(messages.iter().map(|message| (reason.name(), message.clone())));
+    for (name, message) in &listed {
         details.add_precondition_failure_violation(*name, "request", message);
     }
-    Status::with_error_details(reason.code(), joined(&told, left), details)
+    Status::with_error_details(reason.code(), joined(&listed, left), details)
 }
 
 /// Returns a refusal for a repeated write. It describes the current state, not the outcome of the first run.
@@ -56,6 +56,7 @@ pub(crate) fn from_reasons(reasons: &[OrderReason], denied: Option<OrderId>, rep
     metadata.extend(denied.map(|order| (ORDER_ID.to_owned(), order.to_string())));
     metadata.extend(repeated.then(|| (REPEATED.to_owned(), "true".to_owned())));
 
+    // Each list has one place for each reason, empty or not, so that clients can match them by position.
     let limits: Vec<_> = reasons.iter().map(|reason| reason.limit_name().unwrap_or_default()).collect();
     let fields: Vec<_> = reasons.iter().map(|reason| reason.field().map_or("", Field::as_str)).collect();
     for (key, names) in [(LIMITS, limits), (FIELDS, fields)] {
@@ -65,16 +66,18 @@ pub(crate) fn from_reasons(reasons: &[OrderReason], denied: Option<OrderId>, rep
     }
 
     let mut details = ErrorDetails::with_error_info(first.name(), DOMAIN, metadata);
+
     // A retry helps only if every reason passes with time.
     let pauses: Option<Vec<u64>> = reasons.iter().map(OrderReason::retry_ms).collect();
     if let Some(pause_ms) = pauses.and_then(|pauses| pauses.into_iter().max()) {
         details.set_retry_info(Some(Duration::from_millis(pause_ms)));
     }
-    let (told, left) = fitting_messages(reasons.iter().map(|reason| (reason.code(), reason.to_string())));
-    for (code, message) in &told {
+
+    let (listed, left) = fitting_messages(reasons.iter().map(|reason| (reason.code(), reason.to_string())));
+    for (code, message) in &listed {
         details.add_precondition_failure_violation(*code, "order", message);
     }
-    Status::with_error_details(first.code(), joined(&told, left), details)
+    Status::with_error_details(first.code(), joined(&listed, left), details)
 }
 
 /// Adds the time until a retry to a refusal: to the message, and as a `google.rpc.RetryInfo`.
@@ -103,20 +106,24 @@ pub(crate) fn with_hints(refused: &Status, hints: &[String]) -> Status {
 fn fitting_messages(
     messages: impl Iterator<Item = (&'static str, String)>,
 ) -> (Vec<(&'static str, String)>, usize) {
-    let (mut told, mut left, mut bytes) = (Vec::new(), 0, 0);
+    let mut listed = Vec::new();
+    let mut left = 0;
+    let mut bytes = 0;
     for (name, message) in messages {
+        // The first message is listed whatever its size: a refusal needs a reason.
         bytes += name.len() + message.len();
-        if bytes <= REFUSAL_BYTES_MAX || told.is_empty() {
-            told.push((name, message));
+        if bytes <= REFUSAL_BYTES_MAX || listed.is_empty() {
+            listed.push((name, message));
         } else {
             left += 1;
         }
     }
-    (told, left)
+    (listed, left)
 }
 
-fn joined(told: &[(&'static str, String)], left: usize) -> String {
-    let mut message = told.iter().map(|(_, message)| message.as_str()).collect::<Vec<_>>().join("; ");
+/// Returns the listed messages in one line, with the number of the others.
+fn joined(listed: &[(&'static str, String)], left: usize) -> String {
+    let mut message = listed.iter().map(|(_, message)| message.as_str()).collect::<Vec<_>>().join("; ");
     if left > 0 {
         message += &format!("; and {left} more");
     }
@@ -212,8 +219,8 @@ mod tests {
         assert_eq!(refused.code(), tonic::Code::ResourceExhausted);
         let metadata = refused.get_details_error_info().unwrap().metadata;
         assert_eq!(metadata.get(ORDER_ID).map(String::as_str), Some("7"));
-        let told: Vec<_> = all_reasons(&refused).into_iter().map(|(code, _)| code).collect();
-        assert_eq!(told, ["FULL", "BREAKER_OPEN"]);
+        let codes: Vec<_> = all_reasons(&refused).into_iter().map(|(code, _)| code).collect();
+        assert_eq!(codes, ["FULL", "BREAKER_OPEN"]);
         assert_eq!(retry_after(&refused), None);
 
         let later = with_retry_time(&refused, Duration::from_millis(1_001));

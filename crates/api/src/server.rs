@@ -49,7 +49,8 @@ macro_rules! with_options {
     };
 }
 
-/// Serves clients and operators until `stop` resolves. Answers all pending calls before it returns. Enforces no rights.
+/// Serves clients and operators until `stop` resolves. Answers all pending calls before it returns. Enforces
+/// no permissions.
 pub async fn serve(
     replica: Replica,
     wall_ms: WallClock,
@@ -60,7 +61,7 @@ pub async fn serve(
     serve_guarded(Gate::default(), Arc::default(), replica, wall_ms, local, incoming, stop).await
 }
 
-/// Does the same, and lets requests pass only through the gate of the node. Counts them in `requests`.
+/// Does the same as [`serve`], but `gate` checks the permissions of each request. Counts them in `requests`.
 pub async fn serve_guarded(
     gate: Gate,
     requests: Arc<Requests>,
@@ -96,7 +97,9 @@ async fn serve_all(
     stop: BoxFuture<'_, ()>,
 ) -> Result<(), tonic::transport::Error> {
     let reporter = HealthReporter::new();
-    let follow = tokio::spawn(update_health(replica.clone(), reporter.clone()));
+    let health_updates = tokio::spawn(update_health(replica.clone(), reporter.clone()));
+
+    // The stop waits for open calls, so watches of the health service must learn of it and end.
     let is_stopping = watch::Sender::new(false);
     let health = NodeHealth::new(reporter, is_stopping.subscribe());
     let stop = async {
@@ -115,9 +118,11 @@ async fn serve_all(
     // Python's client and older clients use this version.
     let reflection_v1alpha = reflection().build_v1alpha().expect("the descriptors are our own");
 
+    // Other nodes get this node's status for as long as `status` lives, which is until the server stops.
     let status: Arc<dyn StatusSource> =
         Arc::new(Cluster::new(replica.clone(), wall_ms.clone(), local.clone()));
     replica.answer_status(&status);
+
     let Services { leases, orders, config, accounts, access, cluster, backups, venues } =
         Services::new(&gate, &replica, &wall_ms, local);
     let bounds = BoundsLayer::new(&[
@@ -127,6 +132,7 @@ async fn serve_all(
         tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,
     ]);
 
+    // The first layer is the outermost, so the metrics also count the refusals of the other two.
     let served = Server::builder()
         .max_concurrent_streams(Some(STREAMS_PER_CONNECTION_MAX))
         .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
@@ -148,6 +154,6 @@ async fn serve_all(
         .add_service(with_options!(VenueServiceServer::new(venues)))
         .serve_with_incoming_shutdown(incoming.map(|socket| socket.map(Connection::new)), stop)
         .await;
-    follow.abort();
+    health_updates.abort();
     served
 }

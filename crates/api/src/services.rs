@@ -1,4 +1,4 @@
-//! [`Services`]: all services of a node, each behind the check of its caller's rights.
+//! [`Services`]: all services of a node, each behind the check of its caller's permissions.
 //!
 //! gRPC and HTTP share the services, so both protocols make the same checks.
 

@@ -10,10 +10,14 @@ use wire::v1;
 
 use crate::limits::FIRST_STANDBY_GRACE_MS;
 
-/// Follows the strategies whose bots are still being installed. A standby that is missing there is no news for the operator.
+/// Tracks the strategies whose bots are still being installed, so that their missing standbys are not
+/// notified.
+///
+/// It holds `None` until the first call of `remove_expected`.
 #[derive(Default)]
 pub struct NewStrategies(Option<BTreeMap<StrategyId, Stage>>);
 
+/// Progress of the installation of a strategy's bots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     NeverStarted,
@@ -48,6 +52,8 @@ impl NewStrategies {
 }
 
 impl Stage {
+    /// Returns the stage at `now`. An installation ends when the strategy has its standbys, or after a grace
+    /// time.
     fn next(self, is_held: bool, lacks_standbys: bool, standbys_min: u32, now: LogTime) -> Self {
         // A first bot can wait for a moment before it holds the lease, so standbys count only beside a holder.
         if standbys_min == 0 || (is_held && !lacks_standbys) {
@@ -73,11 +79,12 @@ pub fn count(state: &State, standbys: &Standbys, strategy: &Strategy) -> usize {
     waiting(state, standbys, strategy).iter().filter(|standby| standby.unfit.is_empty()).count()
 }
 
-/// Returns the words for a standby that could not start its bot.
+/// Describes why a standby could not start its bot.
 pub(crate) fn unfitness(standby: &v1::Standby) -> String {
     format!("{} is unfit: {}", standby.holder, standby.unfit)
 }
 
+/// Returns the standbys of a strategy, fit or not.
 fn waiting(state: &State, standbys: &Standbys, strategy: &Strategy) -> Vec<v1::Standby> {
     let lease = state.lease(&strategy.lease.key(), state.now()).ok().flatten();
     let holder = lease.as_ref().map(|lease| String::from_utf8_lossy(&lease.holder));
@@ -101,6 +108,7 @@ fn is_active(state: &State, strategy: &Strategy) -> bool {
     matches!(state.lease(&strategy.lease.key(), state.now()), Ok(Some(_)))
 }
 
+/// Returns a warning if the strategy has fewer fit standbys than its `standbys_min`.
 fn note(state: &State, standbys: &Standbys, strategy: &Strategy) -> Option<v1::TradingNote> {
     let Strategy { id, lease, standbys_min, .. } = strategy;
     let count = count(state, standbys, strategy);

@@ -1,5 +1,5 @@
-//! `tenure.v1.VenueService`: symbol rules, checks, settings, probes and relayed reads, for which this node asks the exchanges in its
-//! own file.
+//! `tenure.v1.VenueService`: symbol rules, checks, settings, probes and relayed reads, for which this node
+//! asks the exchanges in its own config file.
 //!
 //! This crate knows no exchange: the node passes in [`LocalVenues`] and [`LeaderRelay`]. No call is forwarded to the leader, and only
 //! the audit records of `configure` are proposed.
@@ -27,7 +27,7 @@ use crate::refusal::Reason;
 /// Selects the accounts that a caller may check.
 pub type AccountFilter = dyn Fn(&AccountId) -> bool + Send + Sync;
 
-/// The exchanges in the file of a node.
+/// The exchanges in the config file of a node.
 #[tonic::async_trait]
 pub trait LocalVenues: Send + Sync {
     /// Returns the rules of these symbols; without any, those of all symbols that are trading.
@@ -123,11 +123,14 @@ impl VenueService for Venues {
 
     async fn relay(&self, request: Request<v1::RelayRequest>) -> Result<Response<v1::RelayResponse>, Status> {
         let request = request.into_inner();
-        let (account, strategy) =
-            (parse("account", &request.account)?, parse("strategy", &request.strategy)?);
+        let account = parse("account", &request.account)?;
+        let strategy = parse("strategy", &request.strategy)?;
         self.guard().account(&request.account)?;
-        // Otherwise a caller could use the share of another strategy, or invent new ones.
+
+        // The caller needs the permission for the strategy's lease. Otherwise it could use another strategy's
+        // share of the rate limit, or invent strategies for more shares.
         self.guard().lease(&self.lease_of(&account, &strategy)?)?;
+
         let answer = self.leader()?.read(&account, &strategy, request).await?;
         Ok(Response::new(v1::RelayResponse { header: Some(local_header(&self.replica)), ..answer }))
     }
@@ -167,14 +170,15 @@ impl VenueService for Venues {
 }
 
 impl Venues {
-    /// Ends a stream about an account when the caller loses its right to it, or when this node drains: a node that stops waits
-    /// for its open calls.
+    /// Ends a stream about an account when the caller loses its permission for it, or when this node drains:
+    /// a node that stops waits for its open calls.
     fn while_serving<T: Send + 'static>(
         &self,
         account: AccountId,
         answers: impl Stream<Item = Result<T, Status>> + Send + 'static,
     ) -> BoxStream<'static, Result<T, Status>> {
-        let (replica, mut role_watch) = (self.replica.clone(), self.replica.watch_role());
+        let replica = self.replica.clone();
+        let mut role_watch = self.replica.watch_role();
         let draining = async move {
             while !replica.is_draining() {
                 role_watch.changed().await;
@@ -184,6 +188,7 @@ impl Venues {
         self.guard().while_allowed(answers.take_until(draining), is_allowed)
     }
 
+    /// Returns the checks of permissions. This service calls them itself, so they wrap nothing.
     fn guard(&self) -> Guarded<()> {
         Guarded::new((), self.gate.clone(), self.replica.clone())
     }
@@ -195,12 +200,11 @@ impl Venues {
     /// Returns the lease of a strategy that trades on the account.
     fn lease_of(&self, account: &AccountId, strategy: &StrategyId) -> Result<String, Status> {
         let state = self.replica.local();
-        let found =
-            state.trading().configuration.strategy(strategy).filter(|it| it.accounts.contains(account));
-        let unknown = || {
-            Reason::UnknownName.status(format!("the desk has no strategy {strategy} on account {account}"))
-        };
-        found.map(|it| it.lease.to_string()).ok_or_else(unknown)
+        match state.trading().configuration.strategy(strategy) {
+            Some(settings) if settings.accounts.contains(account) => Ok(settings.lease.to_string()),
+            _ => Err(Reason::UnknownName
+                .status(format!("the desk has no strategy {strategy} on account {account}"))),
+        }
     }
 
     fn venues(&self) -> Result<&dyn LocalVenues, Status> {

@@ -20,6 +20,7 @@ pub(crate) struct WriteId(Option<Identity>);
 struct AsSent(Vec<u8>);
 
 impl WriteId {
+    /// Returns the id of a request, with a fingerprint of the message as its client sent it.
     pub(crate) fn of<T: Message>(method: Method, request: &Request<T>) -> Self {
         let identity = match request.extensions().get() {
             Some(AsSent(encoded)) => identify(method, encoded),
@@ -39,7 +40,7 @@ impl WriteId {
         Self(self.0.or_else(|| Some(Identity { request_id: own.id.to_vec(), fingerprint: own.fingerprint })))
     }
 
-    /// Returns whether a state has the outcome of a request with this id.
+    /// Returns whether a state has a deduplication entry for this id.
     pub(crate) fn is_remembered(&self, state: &State) -> Result<bool, Status> {
         Ok(self.parse()?.is_some_and(|request| state.remembers(RequestId::Client(request.id))))
     }

@@ -17,7 +17,7 @@ guarded! {
     async fn positions(&self, request: Request<v1::PositionsRequest>) -> Result<Response<v1::PositionsResponse>, Status> {
         self.account(&request.get_ref().account)?;
         let mut shown = self.service.positions(request).await?;
-        self.retain_own(&mut shown.get_mut().positions, |it| &it.account);
+        self.retain_own(&mut shown.get_mut().positions, |row| &row.account);
         Ok(shown)
     }
 
@@ -25,10 +25,10 @@ guarded! {
         self.account(&request.get_ref().account)?;
         let mut shown = self.service.balances(request).await?;
         let v1::BalancesResponse { header: _, balances, findings, transfers, margins } = shown.get_mut();
-        self.retain_own(balances, |it| &it.account);
-        self.retain_own(findings, |it| &it.account);
-        self.retain_own(transfers, |it| &it.account);
-        self.retain_own(margins, |it| &it.account);
+        self.retain_own(balances, |row| &row.account);
+        self.retain_own(findings, |row| &row.account);
+        self.retain_own(transfers, |row| &row.account);
+        self.retain_own(margins, |row| &row.account);
         Ok(shown)
     }
 
@@ -37,12 +37,16 @@ guarded! {
         request: Request<v1::AcceptFindingRequest>,
     ) -> Result<Response<v1::AcceptFindingResponse>, Status> {
         let id = request.get_ref().id;
+
+        // The request names no account, so the finding is looked up. The balances list all findings.
         if self.gate.has_limited_accounts(&Caller::current()) {
             let shown = self.service.balances(Request::new(v1::BalancesRequest::default())).await?.into_inner();
-            let account = shown.findings.iter().find(|it| it.id == id).and_then(|it| it.account.parse().ok());
+            let finding = shown.findings.iter().find(|finding| finding.id == id);
+            let account = finding.and_then(|finding| finding.account.parse().ok());
             let account = account.ok_or_else(|| unknown_finding(id))?;
             self.check(Subject::Account(&account)).map_err(|_| unknown_finding(id))?;
         }
+
         let request = self.sign(request, |message| &mut message.reason);
         self.service.accept_finding(request).await
     }
@@ -53,7 +57,7 @@ guarded! {
     ) -> Result<Response<v1::ReconciliationResponse>, Status> {
         self.account(&request.get_ref().account)?;
         let mut shown = self.service.report(request).await?;
-        self.retain_own(&mut shown.get_mut().accounts, |it| &it.account);
+        self.retain_own(&mut shown.get_mut().accounts, |row| &row.account);
         Ok(shown)
     }
 

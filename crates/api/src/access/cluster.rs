@@ -38,11 +38,12 @@ guarded! {
         // Only a caller in this process can have set the sight: the status page, which names no account.
         let sight = request.extensions().get().cloned().unwrap_or_else(|| self.gate.sight(&Caller::current()));
         let mut period = self.service.availability(request).await?;
-        period.get_mut().trading.retain(|it| it.account.parse().is_ok_and(|account| sight.has_account(&account)));
+        period.get_mut().trading.retain(|row| row.account.parse().is_ok_and(|account| sight.has_account(&account)));
 
+        // A strategy is shown only to a caller who may see all its accounts.
         let state = self.replica.local();
-        let is_in_sight = |it: &v1::StrategyAvailability| {
-            let strategy = it.strategy.parse().ok().and_then(|id| state.trading().configuration.strategy(&id));
+        let is_in_sight = |row: &v1::StrategyAvailability| {
+            let strategy = row.strategy.parse().ok().and_then(|id| state.trading().configuration.strategy(&id));
             strategy.is_some_and(|strategy| strategy.accounts.iter().all(|account| sight.has_account(account)))
         };
         period.get_mut().strategies.retain(is_in_sight);
@@ -67,28 +68,36 @@ guarded! {
         request: Request<v1::ClusterServiceWatchRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let changes = self.service.watch(request).await?.into_inner();
-        let (gate, replica, caller) = (self.gate.clone(), self.replica.clone(), Caller::current());
-        let seen = changes.map(move |mut change| {
+
+        // The scope is read for each message, because it can change during the watch.
+        let gate = self.gate.clone();
+        let replica = self.replica.clone();
+        let caller = Caller::current();
+        let visible = changes.map(move |mut change| {
             if let Some(status) = change.as_mut().ok().and_then(|change| change.status.as_mut()) {
                 hide_accounts(&gate.sight(&caller), &replica, status);
             }
             change
         });
-        Ok(Response::new(self.while_allowed(seen, |_, _| true)))
+        Ok(Response::new(self.while_allowed(visible, |_, _| true)))
     }
 }
 
+/// Removes everything from a status that could name an account outside the caller's scope.
 pub(crate) fn hide_accounts(sight: &Sight, replica: &Replica, status: &mut v1::StatusResponse) {
     let v1::StatusResponse { accounts, kill_switches, modes, key_faults, findings, verdicts, .. } = status;
     if sight.has_all_accounts() {
         return;
     }
+
     let is_own = |account: &str| account.parse().is_ok_and(|account| sight.has_account(&account));
     accounts.retain(|account| is_own(&account.account));
     key_faults.retain(|fault| is_own(&fault.account));
     findings.retain(|finding| is_own(&finding.account));
     retain_visible(sight, replica, [kill_switches, modes]);
 
+    // A trader may belong to a foreign account. The verdict is decided again without the obstacles of
+    // traders.
     verdicts.retain(|verdict| is_own(&verdict.account));
     for verdict in verdicts {
         verdict.obstacles.retain(|obstacle| obstacle.trader.is_none());

@@ -68,6 +68,7 @@ pub(super) fn retain_visible<const N: usize>(
     if sight.has_all_accounts() {
         return;
     }
+
     let is_visible = |switch: &v1::Switch| {
         let subject = switch.subject.clone().unwrap_or_default();
         match subject.scope() {
@@ -76,17 +77,24 @@ pub(super) fn retain_visible<const N: usize>(
             v1::Scope::Strategy => subject.name.parse().is_ok_and(|id| {
                 let state = replica.local();
                 let strategy = state.trading().configuration.strategy(&id);
-                strategy.is_some_and(|it| it.accounts.iter().any(|account| sight.has_account(account)))
+                strategy.is_some_and(|strategy| {
+                    strategy.accounts.iter().any(|account| sight.has_account(account))
+                })
             }),
             v1::Scope::Trader | v1::Scope::Unspecified => false,
         }
     };
-    for switches in switches {
-        switches.retain(is_visible);
-        // The orders of a wider scope are also those of foreign accounts.
-        let wider = switches
-            .iter_mut()
-            .filter(|it| it.subject.as_ref().is_none_or(|it| it.scope() != v1::Scope::Account));
-        wider.for_each(|switch| switch.mass_cancel = None);
+
+    for list in switches {
+        list.retain(is_visible);
+
+        // The mass cancel of a scope wider than one account also counts the orders of foreign accounts.
+        for switch in list.iter_mut() {
+            let is_wider =
+                switch.subject.as_ref().is_none_or(|subject| subject.scope() != v1::Scope::Account);
+            if is_wider {
+                switch.mass_cancel = None;
+            }
+        }
     }
 }

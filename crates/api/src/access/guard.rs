@@ -68,7 +68,10 @@ impl<S> Guarded<S> {
         answers: impl Stream<Item = Result<T, Status>> + Send + 'static,
         is_allowed: impl Fn(&Gate, &Caller) -> bool + Send + 'static,
     ) -> BoxStream<'static, Result<T, Status>> {
-        let (gate, caller) = (self.gate.clone(), Caller::current());
+        let gate = self.gate.clone();
+        let caller = Caller::current();
+
+        // Resolves to the error for the client once its login has ended or its permission is gone.
         let revoked = async move {
             let mut changes = gate.changes();
             while gate.is_valid(&caller) && is_allowed(&gate, &caller) {
@@ -78,11 +81,16 @@ impl<S> Guarded<S> {
                     sleep(LOGIN_CHECK_INTERVAL).await;
                 }
             }
-            match gate.is_valid(&caller) {
-                true => Reason::AccessDenied.status("the right to this stream was revoked"),
-                false => status_of(&Refused::LoginEnded),
+
+            if gate.is_valid(&caller) {
+                Reason::AccessDenied.status("the right to this stream was revoked")
+            } else {
+                status_of(&Refused::LoginEnded)
             }
         };
+
+        // The state of the stream is `None` after that error, which ends it. The revocation is polled first,
+        // so that a busy stream cannot outlast it.
         let open = Some((answers.boxed(), Box::pin(revoked)));
         let next = |open| async {
             let (mut answers, mut revoked): (BoxStream<'static, _>, std::pin::Pin<Box<_>>) = open?;

@@ -51,19 +51,27 @@ impl<S: LeaseService> Guarded<S> {
     ) -> Result<Response<v1::ListResponse>, Status> {
         let v1::ListRequest { prefix: wanted, after, limit } = request;
         let limit = if limit == 0 { LIST_ROWS_MAX } else { LIST_ROWS_MAX.min(limit as usize) };
-        let mut page = v1::ListResponse::default();
+
+        // Only names under both the wanted prefix and one of the caller's are listed. A prefix whose names
+        // all sort before `after` was finished on an earlier page.
         let visible = prefixes.into_iter().filter_map(|own| narrower(&wanted, own));
-        for prefix in visible.filter(|prefix| after <= *prefix || after.starts_with(prefix.as_str())) {
+        let remaining = visible.filter(|prefix| after <= *prefix || after.starts_with(prefix.as_str()));
+
+        let mut page = v1::ListResponse::default();
+        for prefix in remaining {
             let left = limit - page.leases.len();
             if left == 0 {
                 // The next page begins after the last lease of this one.
                 page.next_after = page.leases.last().map(|lease| lease.name.clone()).unwrap_or_default();
                 break;
             }
+
             let request = v1::ListRequest { prefix, after: after.clone(), limit: left as u32 };
             let more = self.service.list(Request::new(request)).await?.into_inner();
             page.header = more.header;
             page.leases.extend(more.leases);
+
+            // This prefix has more leases, and they come before those of the next one.
             if !more.next_after.is_empty() {
                 page.next_after = more.next_after;
                 break;
@@ -78,7 +86,8 @@ fn narrower(one: &str, other: String) -> Option<String> {
     if other.starts_with(one) { Some(other) } else { one.starts_with(&other).then(|| one.to_owned()) }
 }
 
-/// Returns the prefixes without those that are within another one. They are sorted, and so are the names under them.
+/// Returns the prefixes without those that are within another one. They must be sorted, so that a prefix
+/// needs comparing only with the last one that was kept.
 fn disjoint<'a>(prefixes: impl Iterator<Item = &'a LeasePrefix>) -> Vec<String> {
     let mut all: Vec<String> = Vec::new();
     for prefix in prefixes {

@@ -1,7 +1,8 @@
 //! Middleware for all gRPC calls: finds the caller's login, and refuses methods for which its role is too low.
 //!
-//! It wraps the services. The login is that of the access token in the metadata `authorization`, or else of the TLS certificate.
-//! Reflection needs none, and the health service only if the node's file says so.
+//! It wraps the services. The login is that of the access token in the metadata `authorization`, or else of
+//! the TLS certificate. Reflection needs none, and the health service only if the node's config file requires
+//! it.
 
 use std::convert::Infallible;
 use std::task::{Context, Poll};
@@ -56,9 +57,12 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let path = request.uri().path();
-        let (method, is_health) = (Method::from_path(path), path.starts_with(HEALTH));
+        let method = Method::from_path(path);
+        let is_health = path.starts_with(HEALTH);
         let name = if is_health { "grpc.health.v1.Health" } else { method.map_or("", Method::name) };
         let caller = caller(&self.gate, &request, name);
+
+        // Any other path is that of reflection, which needs no login, or of no service.
         let admitted = match method {
             Some(method) => self.gate.admit(&caller, access::permission(method)),
             None if is_health => self.gate.admit_to(&caller, Endpoint::GrpcHealth),
@@ -68,6 +72,8 @@ where
             let refused = refusal(&self.gate, &request, method, &refused);
             return Box::pin(async move { Ok(refused.into_http()) });
         }
+
+        // Within the scope the services find the caller as `Caller::current`.
         let caller = Caller { admitted: method.map(access::permission), ..caller };
         Box::pin(caller.scope(self.services.call(request)))
     }
@@ -91,6 +97,7 @@ fn refusal(gate: &Gate, request: &Request<Body>, method: Option<Method>, refused
     )
 }
 
+/// Returns the caller of a request, by its certificate or access token. `name` is that of the called method.
 fn caller(gate: &Gate, request: &Request<Body>, name: &'static str) -> Caller {
     let remote = request.extensions().get::<StreamingRoom>().map(StreamingRoom::remote);
     let authorization = request.headers().get("authorization").and_then(|value| value.to_str().ok());

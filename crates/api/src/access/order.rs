@@ -128,16 +128,22 @@ guarded! {
         let account = request.get_ref().account.clone();
         self.account(&account)?;
         let changes = self.service.watch(request).await?.into_inner();
-        let (gate, caller) = (self.gate.clone(), Caller::current());
-        let seen = changes.filter(move |change| {
+
+        // The scope is read for each message, because it can change during the watch. Errors and messages
+        // without an order always pass.
+        let gate = self.gate.clone();
+        let caller = Caller::current();
+        let visible = changes.filter(move |change| {
             let order = change.as_ref().ok().and_then(|change| change.order.as_ref());
             std::future::ready(order.is_none_or(|order| is_visible(&gate.sight(&caller), order)))
         });
+
+        // A watch of one account ends when the caller loses it. A watch of all accounts only shows fewer.
         let account: Option<AccountId> = account.parse().ok();
         let is_allowed = move |gate: &access::Gate, caller: &Caller| {
             account.as_ref().is_none_or(|account| gate.sight(caller).has_account(account))
         };
-        Ok(Response::new(self.while_allowed(seen, is_allowed)))
+        Ok(Response::new(self.while_allowed(visible, is_allowed)))
     }
 }
 
@@ -165,6 +171,7 @@ impl<S: OrderService> Guarded<S> {
 
     /// Checks the right to the account of an order. The service itself refuses an order that does not exist.
     async fn order(&self, which: Option<Which>) -> Result<(), Status> {
+        // A caller with all accounts needs no search for the order.
         let Some(which) = which.filter(|_| self.gate.has_limited_accounts(&Caller::current())) else {
             return Ok(());
         };
@@ -176,7 +183,7 @@ impl<S: OrderService> Guarded<S> {
 
     /// Returns the account of an order, from the state of this node if it has the order.
     async fn account_of(&self, which: Which) -> Result<Option<AccountId>, Status> {
-        let here = {
+        let local = {
             let state = self.replica.local();
             let order = match &which {
                 Which::OrderId(id) => state.orders().get(OrderId(Serial(*id))),
@@ -187,9 +194,12 @@ impl<S: OrderService> Guarded<S> {
             };
             order.map(|order| order.account().clone())
         };
-        if here.is_some() {
-            return Ok(here);
+        if local.is_some() {
+            return Ok(local);
         }
+
+        // This node may lag, or the order may be in the history. The service refuses an unknown or malformed
+        // id itself.
         match self.service.get(Request::new(v1::GetOrderRequest { which: Some(which) })).await {
             Ok(found) => Ok(found.into_inner().order.and_then(|order| order.account.parse().ok())),
             Err(refused) if reason_of(&refused) == Some(Reason::UnknownOrder) => Ok(None),

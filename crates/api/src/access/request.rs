@@ -11,13 +11,14 @@ use wire::v1;
 use crate::faults::RequestErrors;
 
 pub(super) fn user(user: Option<v1::User>, faults: &mut RequestErrors) -> Option<(UserName, Rights)> {
-    let v1::User { name, role: number, scope: limits, has_password: _, tokens: _ } = user.unwrap_or_default();
+    let v1::User { name, role: number, scope: requested_scope, has_password: _, tokens: _ } =
+        user.unwrap_or_default();
     let name = faults.parse("user.name", &name);
     let role = role(number, "user.role", faults);
     if number == v1::UserRole::Unspecified as i32 {
         faults.add_error("user.role", "missing; use VIEWER, TRADER, OPERATOR or ADMIN");
     }
-    let (leases, accounts) = scope(limits, "user.scope", faults);
+    let (leases, accounts) = scope(requested_scope, "user.scope", faults);
     Some((name?, Rights { role: role?, leases, accounts }))
 }
 
@@ -40,6 +41,8 @@ fn role(number: i32, field: &str, faults: &mut RequestErrors) -> Option<Role> {
     }
 }
 
+/// Parses the lease prefixes and the accounts of a scope. Malformed ones are left out, after adding the
+/// errors.
 fn scope(
     scope: Option<v1::AccessScope>,
     field: &str,
@@ -52,6 +55,7 @@ fn scope(
     if accounts.len() > USER_ACCOUNTS_MAX {
         faults.add_error(field, format!("more than {USER_ACCOUNTS_MAX} accounts"));
     }
+
     let mut leases = BTreeSet::new();
     for prefix in &lease_prefixes {
         match LeasePrefix::new(prefix) {
@@ -59,10 +63,12 @@ fn scope(
             None => faults.add_error(field, format!("a lease prefix exceeds {LEASE_PREFIX_BYTES_MAX} bytes")),
         }
     }
+
     let names: BTreeSet<_> = accounts.iter().filter_map(|name| faults.parse(field, name)).collect();
     (leases, if all_accounts { Accounts::All } else { Accounts::Named(names) })
 }
 
+/// Parses the hash of a token. For a malformed one it adds the error, and returns a placeholder.
 pub(super) fn token_hash(hash: &[u8], faults: &mut RequestErrors) -> TokenHash {
     let hash = hash.try_into().map(TokenHash);
     hash.unwrap_or_else(|_| {

@@ -44,8 +44,11 @@ impl AccessControl {
         action: AccessAction,
     ) -> Result<(v1::ReplyHeader, AccessAnswer), Status> {
         let outcome = propose(&self.replica, id, Action::Access(Box::new(action))).await?;
-        // The outcome holds even if the quorum is lost now.
+
+        // A read waits until this node has applied the command. The outcome holds even if the quorum is lost
+        // now.
         let _ = self.replica.read().await;
+
         let header = header(&self.replica, &outcome);
         let Answer::Access(answer) = outcome.answer else { return Err(reused_request_id()) };
         match answer {
@@ -62,6 +65,7 @@ impl AccessControl {
         }
     }
 
+    /// Executes a command, and returns whether it changed anything.
     async fn change(&self, id: &WriteId, action: AccessAction) -> Result<(v1::ReplyHeader, bool), Status> {
         match self.execute(id, action).await? {
             (header, AccessAnswer::Changed(changed)) => Ok((header, changed)),
@@ -73,7 +77,8 @@ impl AccessControl {
     fn audit(&self, action: &str, reason: Option<v1::Reason>) -> Box<Audit> {
         let v1::Reason { actor, text } = reason.unwrap_or_default();
         let actor = Caller::current().author(actor);
-        let (wall_ms, action) = ((self.wall_ms)(), action.to_owned());
+        let wall_ms = (self.wall_ms)();
+        let action = action.to_owned();
         Box::new(Audit { wall_ms, actor, action, subject: String::new(), reason: text })
     }
 }
@@ -105,7 +110,10 @@ fn show_refusal(refusal: WouldBeRefused) -> v1::WouldBeRefused {
 #[tonic::async_trait]
 impl AccessService for AccessControl {
     async fn who_am_i(&self, _: Request<v1::WhoAmIRequest>) -> Result<Response<v1::WhoAmIResponse>, Status> {
-        let (caller, access) = (Caller::current(), self.gate.access());
+        let caller = Caller::current();
+        let access = self.gate.access();
+
+        // The user may have been removed since the login.
         let login = caller.login.filter(|login| access.users.contains_key(&login.user));
         Ok(Response::new(v1::WhoAmIResponse {
             header: Some(local_header(&self.replica)),
@@ -151,7 +159,9 @@ impl AccessService for AccessControl {
         let mut faults = RequestErrors::default();
         let change = request::change(&mut request, &mut faults);
         faults.into_result(Reason::Invalid)?;
-        let (user, audit) = (name(&request.user)?, self.audit("user rights", request.reason));
+        let user = name(&request.user)?;
+
+        let audit = self.audit("user rights", request.reason);
         let action = AccessAction::ChangeRights { user, change, audit };
         let (header, changed) = self.change(&id, action).await?;
         Ok(Response::new(v1::ChangeRightsResponse { header: Some(header), changed }))
@@ -175,14 +185,17 @@ impl AccessService for AccessControl {
     ) -> Result<Response<v1::SetPasswordResponse>, Status> {
         let id = WriteId::of(Method::AccessSetPassword, &request);
         let v1::SetPasswordRequest { user, password_hash, reason, request_id: _ } = request.into_inner();
-        let hash = match password_hash.is_empty() {
-            true => None,
-            false => Some(
-                password::parse_hash(&password_hash)
-                    .map_err(|error| Reason::Invalid.status(format!("password_hash: {error}")))?,
-            ),
+
+        // An empty hash removes the password.
+        let hash = if password_hash.is_empty() {
+            None
+        } else {
+            let parsed = password::parse_hash(&password_hash);
+            Some(parsed.map_err(|error| Reason::Invalid.status(format!("password_hash: {error}")))?)
         };
-        let (credential, audit) = (Credential::Password(hash), self.audit("user password", reason));
+
+        let credential = Credential::Password(hash);
+        let audit = self.audit("user password", reason);
         let action = AccessAction::SetCredential { user: name(&user)?, credential, audit };
         let (header, _) = self.change(&id, action).await?;
         Ok(Response::new(v1::SetPasswordResponse { header: Some(header) }))
@@ -210,9 +223,12 @@ impl AccessService for AccessControl {
             faults.add_error("expires_ms", "is in the past");
         }
         faults.into_result(Reason::Invalid)?;
-        let (credential, audit) = (Credential::Token { hash, expires_ms }, self.audit("token issue", reason));
+
+        let credential = Credential::Token { hash, expires_ms };
+        let audit = self.audit("token issue", reason);
         let action = AccessAction::SetCredential { user: name(&user)?, credential, audit };
-        // The state answers a hash that it has as it answers a full table.
+
+        // The state answers `Full` both for a full table and for a hash that it already has.
         let name_duplicate = |refusal: Status| match wire::reason_of(&refusal) {
             Some(Reason::Full) if self.replica.local().access().tokens.contains_key(&hash) => {
                 Reason::Refused.status("a token with this hash exists already; create a new token")
@@ -245,12 +261,14 @@ impl AccessService for AccessControl {
     ) -> Result<Response<v1::EnforceResponse>, Status> {
         let id = WriteId::of(Method::AccessEnforce, &request);
         let v1::EnforceRequest { enforced, reason, request_id: _ } = request.into_inner();
-        // Otherwise a desk without a working login of an admin would lock itself out.
+
+        // The caller must prove that an admin's login works. Otherwise the desk could lock itself out.
         if self.gate.has_users() && self.gate.role(&Caller::current()) != Some(Role::Admin) {
             return Err(Reason::LoginRequired.status(
                 "log in as an admin in this very command, so that you are not locked out: set TENURE_TOKEN",
             ));
         }
+
         let action = AccessAction::Enforce { enforced, audit: self.audit("user enforce", reason) };
         let (header, changed) = self.change(&id, action).await?;
         Ok(Response::new(v1::EnforceResponse { header: Some(header), changed }))
@@ -260,6 +278,7 @@ impl AccessService for AccessControl {
         &self,
         _: Request<v1::VerifyAuditsRequest>,
     ) -> Result<Response<v1::VerifyAuditsResponse>, Status> {
+        // The read ensures that the check covers every acknowledged record.
         let (header, ()) = self.read(|_| ()).await?;
         let check = self.replica.archive().check_chain().await.map_err(|error| from_archive(&error))?;
         let ChainCheck { files, records, broken } = check;

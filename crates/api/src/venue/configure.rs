@@ -52,7 +52,8 @@ impl Venues {
         }
         let account = self.futures_account(&parse("venue", &venue)?, &parse("account", &account)?).await?;
 
-        // The audit record must name what the exchange has, and not what the caller claims.
+        // A first call that confirms nothing only reads. The audit record must name what the exchange has,
+        // and not what the caller claims.
         let found = self.venues()?.configure(account.clone(), Vec::new()).await?;
         confirmed.retain(|claimed| found.iter().any(|change| change.difference.as_ref() == Some(claimed)));
         if confirmed.is_empty() {
@@ -63,13 +64,15 @@ impl Venues {
         self.audit("venue configure", &account.id, &confirmed, &reason).await?;
         let changes = self.venues()?.configure(account.clone(), confirmed.clone()).await;
 
-        // The caller must learn the result, also if the quorum is lost by now.
+        // A second record names the changes that the exchange has not confirmed. Its failure is ignored: the
+        // caller must learn the result, also if the quorum is lost by now.
         let changed = changes.iter().flatten().filter(|change| change.result() == SettingResult::Changed);
         let changed = Vec::from_iter(changed.filter_map(|change| change.difference.as_ref()));
         confirmed.retain(|difference| !changed.contains(&difference));
         if !confirmed.is_empty() {
             let _ = self.audit("venue configure unconfirmed", &account.id, &confirmed, &reason).await;
         }
+
         changes.map_err(|error| {
             let message = format!("{}; some settings may have changed, so run this again", error.message());
             Reason::OutcomeUnknown.status(message)
