@@ -30,7 +30,7 @@ impl Fixture {
 
     async fn kill(&self, subject: Option<v1::Subject>, engaged: bool) -> Result<bool, Status> {
         let request = v1::SetKillSwitchRequest { subject, engaged, reason: reason(), ..Default::default() };
-        self.config().set_kill_switch(Request::new(request)).await.map(|it| it.into_inner().changed)
+        self.config().set_kill_switch(Request::new(request)).await.map(|reply| reply.into_inner().changed)
     }
 
     async fn switches(&self) -> v1::SwitchesResponse {
@@ -44,6 +44,11 @@ fn reason() -> Option<v1::Reason> {
 
 fn subject(scope: v1::Scope, name: &str) -> Option<v1::Subject> {
     Some(v1::Subject { scope: scope.into(), name: name.into() })
+}
+
+fn trip_breaker(venue: &str) -> Request<v1::SetBreakerRequest> {
+    let venue = venue.to_owned();
+    Request::new(v1::SetBreakerRequest { venue, forced_open: true, reason: reason(), ..Default::default() })
 }
 
 fn all() -> Option<v1::Subject> {
@@ -75,8 +80,12 @@ async fn dry_run_lists_changes() {
         "~ accounts.desk.window_ms: 2000 -> 3000",
         "+ strategies.mm.symbol_limits.BTCUSDT: message_rate 10 per 1000 ms",
     ];
+
+    // A dry run changes nothing.
     assert_eq!(fixture.apply(after.clone(), true).await.unwrap().changes, expected);
     assert_eq!(fixture.shown().await, before);
+
+    // The real run lists the same changes, and the new limit takes effect.
     assert_eq!(fixture.apply(after.clone(), false).await.unwrap().changes, expected);
     assert_eq!(fixture.shown().await, after);
     let refused = fixture.authorize(fixture.order("k1")).await.unwrap_err();
@@ -87,7 +96,7 @@ async fn dry_run_lists_changes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn invalid_configuration_lists_all_errors() {
+async fn malformed_configuration_lists_all_errors() {
     let fixture = Fixture::new().await;
     let before = fixture.shown().await;
     let mut malformed = before.clone();
@@ -98,25 +107,38 @@ async fn invalid_configuration_lists_all_errors() {
     malformed.strategies[0].lease = String::new();
     let refused = fixture.apply(malformed, true).await.unwrap_err();
     assert_eq!((api::reason_of(&refused), refused.code()), (Some(Reason::Invalid), Code::InvalidArgument));
-    let told: Vec<_> = api::all_reasons(&refused).into_iter().map(|(_, message)| message).collect();
-    assert_eq!(told.len(), 4, "{told:?}");
-    assert!(told[0].starts_with("venues.sim.symbols.BTCUSDT.tick: "), "{told:?}");
-    assert_eq!(told[1], "venues.sim.symbols.BTCUSDT.symbol: is listed twice");
-    assert!(told[2].starts_with("accounts.bots.mode: "), "{told:?}");
-    assert!(told[3].starts_with("strategies.mm.lease: "), "{told:?}");
+    let errors: Vec<_> = api::all_reasons(&refused).into_iter().map(|(_, message)| message).collect();
+    assert_eq!(errors.len(), 4, "{errors:?}");
+    assert!(errors[0].starts_with("venues.sim.symbols.BTCUSDT.tick: "), "{errors:?}");
+    assert_eq!(errors[1], "venues.sim.symbols.BTCUSDT.symbol: is listed twice");
+    assert!(errors[2].starts_with("accounts.bots.mode: "), "{errors:?}");
+    assert!(errors[3].starts_with("strategies.mm.lease: "), "{errors:?}");
+    assert_eq!(fixture.shown().await, before);
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn duplicates_in_lists_are_refused() {
+    let fixture = Fixture::new().await;
+    let before = fixture.shown().await;
     let mut twice = before.clone();
     twice.strategies[0].accounts.push(before.strategies[0].accounts[0].clone());
     twice.strategies[0].symbols = vec!["BTCUSDT".into(); 2];
     let types = &mut twice.venues[0].symbols[0].order_types;
     types.push(types[0]);
     let refused = fixture.apply(twice, true).await.unwrap_err();
-    let told: Vec<_> = api::all_reasons(&refused).into_iter().map(|(_, message)| message).collect();
-    assert_eq!(told.len(), 3, "{told:?}");
-    assert!(told[0].starts_with("venues.sim.symbols.BTCUSDT.order_types: "), "{told:?}");
-    assert!(told[1].starts_with("strategies.mm.accounts: "), "{told:?}");
-    assert_eq!(told[2], "strategies.mm.symbols: BTCUSDT is listed twice");
+    let errors: Vec<_> = api::all_reasons(&refused).into_iter().map(|(_, message)| message).collect();
+    assert_eq!(errors.len(), 3, "{errors:?}");
+    assert!(errors[0].starts_with("venues.sim.symbols.BTCUSDT.order_types: "), "{errors:?}");
+    assert!(errors[1].starts_with("strategies.mm.accounts: "), "{errors:?}");
+    assert_eq!(errors[2], "strategies.mm.symbols: BTCUSDT is listed twice");
+    assert_eq!(fixture.shown().await, before);
+}
 
+/// Each value is well formed here, so only the validation of the whole configuration finds the errors.
+#[tokio::test(flavor = "multi_thread")]
+async fn inconsistent_configuration_is_refused() {
+    let fixture = Fixture::new().await;
+    let before = fixture.shown().await;
     let mut wrong = before.clone();
     wrong.accounts[0].venue = "gone".into();
     wrong.venues[0].symbols[0].tick = "0".into();
@@ -126,6 +148,11 @@ async fn invalid_configuration_lists_all_errors() {
         assert!(api::all_reasons(&refused).len() >= 2, "{refused:?}");
     }
     assert_eq!(fixture.shown().await, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn apply_without_configuration_is_refused() {
+    let fixture = Fixture::new().await;
     let nothing = fixture.config().apply(Request::new(v1::ApplyRequest::default())).await.unwrap_err();
     assert!(nothing.message().contains("missing"), "{nothing:?}");
 }
@@ -135,15 +162,15 @@ async fn gateway_account_ignores_unsafe_settings() {
     let fixture = Fixture::new().await;
     let before = fixture.shown().await;
     let mut careless = before.clone();
-    for account in careless.accounts.iter_mut().filter(|it| it.mode() == v1::AccountMode::Gateway) {
+    for account in careless.accounts.iter_mut().filter(|account| account.mode() == v1::AccountMode::Gateway) {
         account.trust_bot_reports = true;
         account.reconciliation = Some(false);
     }
-    let mut told = fixture.apply(careless, false).await.unwrap().warnings;
-    told.retain(|warning| warning.starts_with("accounts."));
-    assert_eq!(told.len(), 2, "{told:?}");
-    assert!(told[0].starts_with("accounts.desk.trust_bot_reports: "), "{told:?}");
-    assert!(told[1].starts_with("accounts.desk.reconciliation: "), "{told:?}");
+    let mut warnings = fixture.apply(careless, false).await.unwrap().warnings;
+    warnings.retain(|warning| warning.starts_with("accounts."));
+    assert_eq!(warnings.len(), 2, "{warnings:?}");
+    assert!(warnings[0].starts_with("accounts.desk.trust_bot_reports: "), "{warnings:?}");
+    assert!(warnings[1].starts_with("accounts.desk.reconciliation: "), "{warnings:?}");
     assert_eq!(fixture.shown().await, before);
 }
 
@@ -159,16 +186,7 @@ async fn switches_keep_actor_and_reason() {
         ..Default::default()
     };
     assert!(fixture.config().set_mode(Request::new(mode.clone())).await.unwrap().into_inner().changed);
-    let breaker = |venue: &str| {
-        let venue = venue.to_owned();
-        Request::new(v1::SetBreakerRequest {
-            venue,
-            forced_open: true,
-            reason: reason(),
-            ..Default::default()
-        })
-    };
-    assert!(fixture.config().set_breaker(breaker("sim")).await.unwrap().into_inner().changed);
+    assert!(fixture.config().set_breaker(trip_breaker("sim")).await.unwrap().into_inner().changed);
 
     let switches = fixture.switches().await;
     let [kill] = &switches.kill_switches[..] else { panic!("{switches:?}") };
@@ -187,7 +205,11 @@ async fn switches_keep_actor_and_reason() {
     assert!(fixture.config().set_mode(Request::new(normal)).await.unwrap().into_inner().changed);
     let switches = fixture.switches().await;
     assert_eq!((switches.kill_switches.len(), switches.modes.len(), switches.breakers.len()), (0, 0, 1));
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn invalid_scope_or_mode_is_refused() {
+    let fixture = Fixture::new().await;
     for (wrong, reason) in [
         (subject(v1::Scope::Account, "none"), Reason::UnknownName),
         (subject(v1::Scope::Account, ""), Reason::Invalid),
@@ -197,8 +219,10 @@ async fn switches_keep_actor_and_reason() {
         let refused = fixture.kill(wrong.clone(), true).await.unwrap_err();
         assert_eq!(api::reason_of(&refused), Some(reason), "{wrong:?}");
     }
-    let refused = fixture.config().set_breaker(breaker("none")).await.unwrap_err();
+
+    let refused = fixture.config().set_breaker(trip_breaker("none")).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(Reason::UnknownName));
+
     let unknown = v1::SetModeRequest { subject: all(), mode: 9, ..Default::default() };
     let refused = fixture.config().set_mode(Request::new(unknown)).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(Reason::Invalid));
@@ -221,6 +245,8 @@ async fn repeated_switch_runs_once() {
     };
     let first = fixture.config().set_kill_switch(request(true)).await.unwrap().into_inner();
     fixture.kill(all(), false).await.unwrap();
+
+    // The repetition gets the first answer, and must not undo the release.
     let again = fixture.config().set_kill_switch(request(true)).await.unwrap().into_inner();
     assert!(first.changed && again.changed && again.header.unwrap().repeated);
     assert!(fixture.switches().await.kill_switches.is_empty());
@@ -247,16 +273,19 @@ async fn apply_rejects_outdated_revision() {
     second.day_offset_minutes = 120;
     let applied = fixture.config().apply(request(&first, &shown.revision, 1)).await.unwrap().into_inner();
     assert_eq!(applied.changes, ["~ day_offset_minutes: 0 -> 60"]);
+
     // Two clients read the same revision; the second apply is rejected.
     let refused = fixture.config().apply(request(&second, &shown.revision, 2)).await.unwrap_err();
     assert_eq!((api::reason_of(&refused), refused.code()), (Some(Reason::StaleRevision), Code::Aborted));
     assert_eq!(fixture.shown().await, first);
     let applied = fixture.config().apply(request(&second, &applied.revision, 3)).await.unwrap().into_inner();
+
     // The first request again counts as repeated, although the revision has changed.
     let again = fixture.config().apply(request(&first, &shown.revision, 1)).await.unwrap().into_inner();
     assert!(again.header.unwrap().repeated && again.changes.is_empty());
     assert_ne!(again.revision, applied.revision);
     assert_eq!(fixture.shown().await, second);
+
     // A different request under the first id is rejected, and not answered with the first result.
     let reused = fixture.config().apply(request(&second, &shown.revision, 1)).await.unwrap_err();
     assert_eq!(api::reason_of(&reused), Some(Reason::Invalid), "{reused:?}");
@@ -269,6 +298,8 @@ async fn apply_rejects_outdated_revision() {
 async fn resuming_trading_needs_reason() {
     let fixture = Fixture::new().await;
     let config = fixture.config();
+
+    // Each switch is set without a reason, and its opposite is prepared without one too.
     let kill = v1::SetKillSwitchRequest { subject: all(), engaged: true, ..Default::default() };
     config.set_kill_switch(Request::new(kill.clone())).await.unwrap();
     let release = v1::SetKillSwitchRequest { engaged: false, ..kill };
@@ -280,6 +311,7 @@ async fn resuming_trading_needs_reason() {
     config.set_breaker(Request::new(trip.clone())).await.unwrap();
     let reset = v1::SetBreakerRequest { forced_open: false, ..trip };
     let apply = v1::ApplyRequest { configuration: Some(fixture.shown().await), ..Default::default() };
+
     let refused = [
         config.set_kill_switch(Request::new(release)).await.unwrap_err(),
         config.set_mode(Request::new(normal)).await.unwrap_err(),
@@ -290,6 +322,7 @@ async fn resuming_trading_needs_reason() {
         assert_eq!(api::reason_of(&refused), Some(Reason::Invalid), "{refused:?}");
         assert!(refused.message().starts_with("reason: missing"), "{refused:?}");
     }
+
     // A mode that allows more than the current one needs a reason as well, even if it is not `normal`.
     let unexplained = |mode: v1::TradingMode| {
         Request::new(v1::SetModeRequest { subject: all(), mode: mode.into(), ..Default::default() })
@@ -320,6 +353,8 @@ async fn stopping_trading_accepts_long_reason() {
         ..Default::default()
     };
     config.set_breaker(Request::new(trip)).await.unwrap();
+
+    // A release is refused for the same long reason, so all three switches stay.
     let release = v1::SetKillSwitchRequest { engaged: false, ..kill };
     config.set_kill_switch(Request::new(release)).await.unwrap_err();
     let switches = fixture.switches().await;

@@ -35,15 +35,15 @@ impl Fixture {
 
     /// Like [`Fixture::new`], with this index of the history.
     pub(crate) async fn with_index(index: Box<dyn HistoryIndex>) -> Self {
-        Self::found(index, FeatureLevel::NEWEST).await
+        Self::initialise(index, FeatureLevel::NEWEST).await
     }
 
     /// Like [`Fixture::new`], at this feature level.
     pub(crate) async fn at_level(level: FeatureLevel) -> Self {
-        Self::found(Box::<MemoryIndex>::default(), level).await
+        Self::initialise(Box::<MemoryIndex>::default(), level).await
     }
 
-    async fn found(index: Box<dyn HistoryIndex>, level: FeatureLevel) -> Self {
+    async fn initialise(index: Box<dyn HistoryIndex>, level: FeatureLevel) -> Self {
         let clock = TestClock::default();
         let replica = start(clock.clone(), index, level).await;
         replica.init(&[member(1)]).await.unwrap();

@@ -97,7 +97,7 @@ async fn refused_flatten_engages_nothing() {
 }
 
 #[tokio::test]
-async fn progress_shows_rests_and_direct_accounts() {
+async fn progress_shows_residual_and_direct_positions() {
     let fixture = Fixture::hedged().await;
     fixture.traded(fixture.entry("short", Short)).await;
     fixture.assign("bots", PositionSide::Long, "3").await;

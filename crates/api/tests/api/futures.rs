@@ -296,10 +296,11 @@ async fn adjustment_needs_side_of_the_mode() {
 }
 
 #[tokio::test]
-async fn small_distance_is_a_problem() {
+async fn near_liquidation_is_a_problem() {
     let fixture = Fixture::hedged().await;
     fixture.traded(fixture.entry("long", Long)).await;
 
+    // The desk's minimum distance is 500 basis points, and the mark price is 100.
     for (liquidation_price, distance_bps, codes) in
         [("95", 500, &[][..]), ("95.01", 499, &["liquidation_near"])]
     {
@@ -413,7 +414,9 @@ async fn inherited_stop_is_canceled_last() {
     let id = fixture.rest_long_stop().await;
 
     let mut renamed = hedged();
-    renamed.strategies.iter_mut().filter(|it| it.id.as_str() == "mm").for_each(|it| it.id = name("new"));
+    for strategy in renamed.strategies.iter_mut().filter(|strategy| strategy.id.as_str() == "mm") {
+        strategy.id = name("new");
+    }
     fixture.configure(renamed).await;
 
     let [note] = &fixture.risk_notes()[..] else { panic!("{:?}", fixture.risk_notes()) };

@@ -19,7 +19,8 @@ use testing::node::WALL_MS;
 
 use crate::fixture::Fixture;
 
-const DAY: Duration = Duration::from_secs(25 * 60 * 60);
+/// A closed order moves to the history a day after it was settled.
+const OVER_A_DAY: Duration = Duration::from_secs(25 * 60 * 60);
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -40,13 +41,15 @@ async fn desk(index: Box<dyn HistoryIndex>) -> Fixture {
     fixture
 }
 
-fn of(order_id: u64) -> Option<v1::order_report::Which> {
+fn by_id(order_id: u64) -> Option<v1::order_report::Which> {
     Some(v1::order_report::Which::OrderId(order_id))
 }
 
 impl Fixture {
     /// Creates an order that is filled by this number of trades.
     async fn filled(&self, key: &str, trades: usize) -> u64 {
+        // Up to the desk's limit of 10 each trade fills 1. A long order fills those 10 in 160 trades of
+        // 0.0625.
         let quantity = trades.to_string();
         let order = v1::NewOrder { quantity: "10".into(), ..self.order(key) };
         let order = if trades > 10 { order } else { v1::NewOrder { quantity, ..order } };
@@ -60,17 +63,19 @@ impl Fixture {
             ..Default::default()
         });
         let fills: Vec<_> = fills.collect();
+
         let venue_order_id = Some(format!("v{id}"));
-        let told = |fills: &[v1::Fill]| v1::OrderReport {
-            which: of(id),
+        let report_of = |fills: &[v1::Fill]| v1::OrderReport {
+            which: by_id(id),
             venue_order_id: venue_order_id.clone(),
             fills: fills.to_vec(),
             ..Default::default()
         };
-        let mut reports: Vec<_> = fills.chunks(FILLS_OF_A_REPORT).map(told).collect();
+        let mut reports: Vec<_> = fills.chunks(FILLS_OF_A_REPORT).map(report_of).collect();
         let last = reports.last_mut().unwrap();
         last.ended = v1::OrderStatus::Filled.into();
         last.cumulative_quantity = Some(order.quantity);
+
         let reply = self.report(reports).await.unwrap();
         let last = reply.results.last().unwrap();
         assert_eq!(last.order.as_ref().unwrap().status(), v1::OrderStatus::Filled, "{reply:?}");
@@ -80,7 +85,7 @@ impl Fixture {
     async fn canceled(&self, key: &str) -> u64 {
         let id = self.opened(key).await.order_id;
         let report = v1::OrderReport {
-            which: of(id),
+            which: by_id(id),
             ended: v1::OrderStatus::Canceled.into(),
             cumulative_quantity: Some("0".into()),
             ..Default::default()
@@ -108,7 +113,7 @@ impl Fixture {
 
     /// Advances the clock by a day, and waits until only `left` orders are in memory.
     async fn archive(&self, left: usize) {
-        self.pass(DAY);
+        self.pass(OVER_A_DAY);
         let deadline = Instant::now() + WAIT_TIMEOUT;
         while self.replica.local().orders().len() > left {
             assert!(Instant::now() < deadline, "{} orders in memory", self.replica.local().orders().len());
@@ -116,6 +121,7 @@ impl Fixture {
         }
     }
 
+    /// Waits until the index has every sealed file.
     async fn indexed(&self) {
         let deadline = Instant::now() + WAIT_TIMEOUT;
         while self.replica.local().sealed_count() != self.replica.archive().indexed() {
@@ -151,7 +157,7 @@ fn archived(order: &v1::Order) -> bool {
 }
 
 /// Removes the fields that change when an order moves to the history.
-fn unmoved(mut order: v1::Order) -> v1::Order {
+fn without_archive_marks(mut order: v1::Order) -> v1::Order {
     order.flags.retain(|flag| flag != "archived");
     order.updated_at_ms = 0;
     order
@@ -170,6 +176,7 @@ async fn archived_orders_stay_listed() {
     let open = fixture.opened("open").await.order_id;
     ids.push(open);
     ids.reverse();
+
     // The lease would expire during the day, and the open order become orphaned then.
     fixture
         .run(Action::Release {
@@ -189,7 +196,8 @@ async fn archived_orders_stay_listed() {
     for limit in [1, 3, 1000] {
         let after = fixture.listed(page(limit)).await;
         assert!(after.iter().all(|order| archived(order) == (order.order_id != open)));
-        let stripped = |orders: &[v1::Order]| orders.iter().cloned().map(unmoved).collect::<Vec<_>>();
+        let stripped =
+            |orders: &[v1::Order]| orders.iter().cloned().map(without_archive_marks).collect::<Vec<_>>();
         assert_eq!(stripped(&after), stripped(&before), "pages of {limit}");
         // The first pass may find them in the last sealed file, the later ones find them in the index.
         fixture.indexed().await;
@@ -200,7 +208,7 @@ async fn archived_orders_stay_listed() {
         let client = Which::ClientOrderId(order.client_order_id.clone());
         for which in [Which::OrderId(order.order_id), client, Which::Key(key)] {
             let found = fixture.get_by(which.clone()).await.unwrap();
-            assert_eq!(unmoved(found), unmoved(order.clone()), "{which:?}");
+            assert_eq!(without_archive_marks(found), without_archive_marks(order.clone()), "{which:?}");
         }
     }
     assert!(fixture.get(1).await.is_err(), "that is no order");
@@ -234,22 +242,25 @@ async fn list_filters_cover_history() {
     use v1::OrderStatus::{Canceled, Denied, Filled, Open, Rejected};
     let cases = [
         (by(|_| ()), every.clone()),
-        (by(|it| it.account = "bots".into()), every.clone()),
-        (by(|it| it.account = "desk".into()), vec![]),
-        (by(|it| it.strategy = "mm".into()), every.clone()),
-        (by(|it| it.strategy = "other".into()), vec![]),
-        (by(|it| it.symbol = "BTCUSDT".into()), every.clone()),
-        (by(|it| it.symbol = "ETHUSDT".into()), vec![]),
-        (by(|it| it.statuses = vec![Filled.into()]), filled.clone()),
-        (by(|it| it.statuses = vec![Denied.into(), Canceled.into()]), all(&[&canceled, &denied])),
-        (by(|it| it.statuses = vec![Open.into(), Filled.into()]), filled.clone()),
-        (by(|it| it.statuses = vec![Rejected.into(), Open.into()]), vec![]),
-        (by(|it| it.unresolved = true), vec![]),
-        (by(|it| it.from_ms = Some(WALL_MS)), every.clone()),
-        (by(|it| it.from_ms = Some(WALL_MS + 1)), vec![]),
-        (by(|it| it.to_ms = Some(WALL_MS)), vec![]),
-        (by(|it| (it.from_ms, it.to_ms) = (Some(WALL_MS), Some(WALL_MS + 1))), every.clone()),
-        (by(|it| (it.account, it.statuses) = ("bots".into(), vec![Canceled.into()])), canceled.clone()),
+        (by(|request| request.account = "bots".into()), every.clone()),
+        (by(|request| request.account = "desk".into()), vec![]),
+        (by(|request| request.strategy = "mm".into()), every.clone()),
+        (by(|request| request.strategy = "other".into()), vec![]),
+        (by(|request| request.symbol = "BTCUSDT".into()), every.clone()),
+        (by(|request| request.symbol = "ETHUSDT".into()), vec![]),
+        (by(|request| request.statuses = vec![Filled.into()]), filled.clone()),
+        (by(|request| request.statuses = vec![Denied.into(), Canceled.into()]), all(&[&canceled, &denied])),
+        (by(|request| request.statuses = vec![Open.into(), Filled.into()]), filled.clone()),
+        (by(|request| request.statuses = vec![Rejected.into(), Open.into()]), vec![]),
+        (by(|request| request.unresolved = true), vec![]),
+        (by(|request| request.from_ms = Some(WALL_MS)), every.clone()),
+        (by(|request| request.from_ms = Some(WALL_MS + 1)), vec![]),
+        (by(|request| request.to_ms = Some(WALL_MS)), vec![]),
+        (by(|request| (request.from_ms, request.to_ms) = (Some(WALL_MS), Some(WALL_MS + 1))), every.clone()),
+        (
+            by(|request| (request.account, request.statuses) = ("bots".into(), vec![Canceled.into()])),
+            canceled.clone(),
+        ),
     ];
     for (request, expected) in &cases {
         assert_eq!(fixture.ids(request.clone()).await, *expected, "in memory: {request:?}");
@@ -273,30 +284,33 @@ async fn archiving_neither_hides_nor_repeats_orders() {
         ids.push(fixture.filled(&format!("k{number}"), trades).await);
     }
     ids.reverse();
-    fixture.pass(DAY);
-    let is_over = AtomicBool::new(false);
-    let go = async {
+    fixture.pass(OVER_A_DAY);
+
+    // Orders move to the history while lists are read, also between two pages of one list. The last list
+    // begins after all have moved and are indexed.
+    let is_done = AtomicBool::new(false);
+    let archiving = async {
         while !fixture.replica.local().orders().is_empty() {
             fixture.tick().await;
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
         fixture.indexed().await;
-        is_over.store(true, Relaxed);
+        is_done.store(true, Relaxed);
     };
-    let look = async {
+    let listing = async {
         let mut seen_archived = BTreeSet::new();
         for limit in (1..).map(|number| 1 + number % 37) {
-            let was_over = is_over.load(Relaxed);
+            let was_done = is_done.load(Relaxed);
             let orders = fixture.listed(v1::ListOrdersRequest { limit, ..Default::default() }).await;
             assert_eq!(orders.iter().map(|order| order.order_id).collect::<Vec<_>>(), ids, "{limit}");
             seen_archived.insert(orders.iter().filter(|order| archived(order)).count());
-            if was_over {
+            if was_done {
                 return seen_archived;
             }
         }
         unreachable!("it goes on without an end")
     };
-    let ((), seen_archived) = tokio::join!(go, look);
+    let ((), seen_archived) = tokio::join!(archiving, listing);
     assert!(seen_archived.contains(&200));
 }
 
@@ -328,21 +342,27 @@ async fn watch_resumes_from_history() {
         expected.push(fixture.canceled(&format!("canceled-{number}")).await);
     }
     let mut stream = fixture.watched(after_serial).await;
-    let told = told(&mut stream, expected.len()).await;
-    assert_eq!(told.iter().map(|(order, _)| order.order_id).collect::<Vec<_>>(), expected);
+    let received = receive(&mut stream, expected.len()).await;
+    assert_eq!(received.iter().map(|(order, _)| order.order_id).collect::<Vec<_>>(), expected);
     fixture.archive(0).await;
 
-    let again = self::told(&mut fixture.watched(after_serial).await, expected.len()).await;
-    let stripped = |told: &[(v1::Order, u64)]| {
-        told.iter().map(|(order, resume)| (unmoved(order.clone()), *resume)).collect::<Vec<_>>()
+    let again = receive(&mut fixture.watched(after_serial).await, expected.len()).await;
+    let stripped = |received: &[(v1::Order, u64)]| {
+        received
+            .iter()
+            .map(|(order, resume)| (without_archive_marks(order.clone()), *resume))
+            .collect::<Vec<_>>()
     };
-    assert_eq!(stripped(&again), stripped(&told));
-    let rest = self::told(&mut fixture.watched(again[4].1).await, 4).await;
-    assert_eq!(stripped(&rest), stripped(&told[5..]));
+    assert_eq!(stripped(&again), stripped(&received));
+
+    // A watch that resumes after the fifth of the nine orders gets the other four.
+    let rest = receive(&mut fixture.watched(again[4].1).await, 4).await;
+    assert_eq!(stripped(&rest), stripped(&received[5..]));
+
     // A move to the history is not a change, and the earlier watch continues.
     fixture.take_the_lease().await;
     let refused = fixture.denied("another").await;
-    assert_eq!(self::told(&mut stream, 1).await[0].0.order_id, refused);
+    assert_eq!(receive(&mut stream, 1).await[0].0.order_id, refused);
 }
 
 type Stream = <api::Orders as OrderService>::WatchStream;
@@ -355,33 +375,33 @@ impl Fixture {
 }
 
 /// Receives `count` orders, each with the sequence number to resume after.
-async fn told(stream: &mut Stream, count: usize) -> Vec<(v1::Order, u64)> {
-    let mut told = Vec::new();
-    while told.len() < count {
+async fn receive(stream: &mut Stream, count: usize) -> Vec<(v1::Order, u64)> {
+    let mut received = Vec::new();
+    while received.len() < count {
         let next = tokio::time::timeout(WAIT_TIMEOUT, stream.next()).await.unwrap().unwrap().unwrap();
-        told.push((next.order.unwrap(), next.resume_after));
+        received.push((next.order.unwrap(), next.resume_after));
     }
-    told
+    received
 }
 
 /// An in-memory index that can report an error once, and can delay new files.
 #[derive(Clone, Default)]
-struct Flawed(Arc<Flaws>);
+struct FaultyIndex(Arc<Faults>);
 
 #[derive(Default)]
-struct Flaws {
+struct Faults {
     index: MemoryIndex,
     is_unfit: AtomicBool,
-    is_held_up: AtomicBool,
+    is_paused: AtomicBool,
 }
 
-impl HistoryIndex for Flawed {
+impl HistoryIndex for FaultyIndex {
     fn verify_after_start(&self, sealed: &[SealedFile]) -> Result<u64, Error> {
         self.0.index.verify_after_start(sealed)
     }
 
     fn add(&self, file: &SealedFile, records: &[IndexedRecord]) -> Result<(), Error> {
-        while self.0.is_held_up.load(Relaxed) {
+        while self.0.is_paused.load(Relaxed) {
             std::thread::sleep(Duration::from_millis(1));
         }
         self.0.index.add(file, records)
@@ -397,8 +417,8 @@ impl HistoryIndex for Flawed {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn queries_fail_while_history_reindexes() {
-    let flawed = Flawed::default();
-    let fixture = desk(Box::new(flawed.clone())).await;
+    let faulty = FaultyIndex::default();
+    let fixture = desk(Box::new(faulty.clone())).await;
     for number in 0..4 {
         fixture.filled(&format!("k{number}"), FILLS_OF_A_LONG_ORDER).await;
     }
@@ -409,21 +429,23 @@ async fn queries_fail_while_history_reindexes() {
     let before = fixture.listed(all.clone()).await;
     assert_eq!(before.len(), 5);
 
-    flawed.0.is_held_up.store(true, Relaxed);
-    flawed.0.is_unfit.store(true, Relaxed);
+    // One failed query makes the node rebuild its index, and the pause keeps that from finishing.
+    faulty.0.is_paused.store(true, Relaxed);
+    faulty.0.is_unfit.store(true, Relaxed);
     for _ in 0..3 {
         let refused = fixture.try_listed(all.clone()).await.unwrap_err();
         assert_eq!(api::reason_of(&refused), Some(api::Reason::HistoryIncomplete), "{refused:?}");
         assert_eq!(refused.code(), tonic::Code::Unavailable);
         assert!(refused.message().contains("still indexing"), "{refused:?}");
     }
+
     // Queries that cannot concern the history are still answered.
     let living = v1::ListOrdersRequest { statuses: vec![v1::OrderStatus::Open.into()], ..all.clone() };
     assert_eq!(fixture.ids(living).await, [open]);
     assert_eq!(fixture.get(open).await.unwrap().order_id, open);
     assert!(fixture.get(before[1].order_id).await.is_err());
 
-    flawed.0.is_held_up.store(false, Relaxed);
+    faulty.0.is_paused.store(false, Relaxed);
     fixture.indexed().await;
     let ids = |orders: &[v1::Order]| orders.iter().map(|order| order.order_id).collect::<Vec<_>>();
     assert_eq!(ids(&fixture.listed(all).await), ids(&before));

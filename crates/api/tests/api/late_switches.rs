@@ -26,6 +26,13 @@ struct Partition {
     alone: u64,
 }
 
+/// Whether the log has a kill switch, and whether it has a mass cancel.
+#[derive(Debug, PartialEq, Eq)]
+struct Switches {
+    is_engaged: bool,
+    cancels: bool,
+}
+
 impl Partition {
     async fn begin() -> Self {
         // Heartbeats are most of the cost of a long partition.
@@ -64,8 +71,8 @@ impl Partition {
         self.send(self.leader, &release(scope)).await.unwrap();
     }
 
-    /// Connects the node after this time. Returns whether a switch is engaged then, and whether it cancels.
-    async fn heal_after(&self, ms: u64) -> (bool, bool) {
+    /// Connects the node after this time. Returns the switches once the log has all that the node has kept.
+    async fn heal_after(&self, ms: u64) -> Switches {
         sleep(Duration::from_millis(ms)).await;
         self.cluster.heal();
         let logged = async {
@@ -78,7 +85,7 @@ impl Partition {
 
         let state = self.cluster.replica(self.leader).local();
         let switches = &state.trading().switches;
-        (!switches.kills.is_empty(), !switches.mass_cancels.is_empty())
+        Switches { is_engaged: !switches.kills.is_empty(), cancels: !switches.mass_cancels.is_empty() }
     }
 }
 
@@ -99,12 +106,18 @@ async fn released_switch_stays_released() {
             ..release(SCOPE)
         }
     });
+
+    // The cut-off node keeps each request. The client repeats it at the leader, and an operator releases the
+    // switch.
     for request in &requests {
         partition.send(partition.alone, request).await.unwrap_err();
         partition.send(partition.leader, request).await.unwrap();
         partition.release(SCOPE).await;
     }
-    assert_eq!(partition.heal_after(CLIENT_OUTCOME_MS + 5_000).await, (false, false));
+
+    // The kept copies arrive after an ordinary deduplication entry would have expired.
+    let switches = partition.heal_after(CLIENT_OUTCOME_MS + 5_000).await;
+    assert_eq!(switches, Switches { is_engaged: false, cancels: false });
 
     // A frozen node reads its copy only now.
     for request in &requests {
@@ -125,6 +138,8 @@ async fn delayed_switch_cancels_unless_released() {
         let request = SetKillSwitchRequest { engaged: true, cancel: true, flatten, ..release(SCOPE) };
         partition.send(partition.alone, &request).await.unwrap_err();
         partition.release(released).await;
-        assert_eq!(partition.heal_after(VALID_MS).await, (true, cancels), "{released}, flatten: {flatten}");
+
+        let switches = partition.heal_after(VALID_MS).await;
+        assert_eq!(switches, Switches { is_engaged: true, cancels }, "{released}, flatten: {flatten}");
     }
 }

@@ -47,6 +47,8 @@ async fn write_reply_omits_many_fills() {
     fill(&fixture, id, 0..REPLY_FILLS_MAX).await;
     let order = fixture.cancel(id).await.unwrap().order.unwrap();
     assert_eq!((order.fills.len(), order.flags), (REPLY_FILLS_MAX, vec![]));
+
+    // With one more fill the reply omits them all. A read still has them.
     fill(&fixture, id, REPLY_FILLS_MAX..REPLY_FILLS_MAX + 1).await;
     let order = fixture.cancel(id).await.unwrap().order.unwrap();
     assert_eq!((order.fills.len(), order.flags), (0, vec!["fills_omitted".to_owned()]));

@@ -1,3 +1,4 @@
+use api::limits::BATCH_ORDERS_MAX;
 use tonic::{Request, Response};
 use wire::v1::{self, order_service_server::OrderService};
 
@@ -38,13 +39,15 @@ async fn authorize_returns_signing_data() {
 #[tokio::test(flavor = "multi_thread")]
 async fn authorize_reply_matches_stored_order() {
     let fixture = Fixture::new().await;
-    let found = async |told: v1::Order| {
-        let found = fixture.get(told.order_id).await.unwrap();
-        assert_eq!(told.updated_at_ms, WALL_MS);
-        assert_eq!(v1::Order { updated_at_ms: WALL_MS, ..found }, told);
+    let assert_stored = async |replied: v1::Order| {
+        let found = fixture.get(replied.order_id).await.unwrap();
+        assert_eq!(replied.updated_at_ms, WALL_MS);
+        assert_eq!(v1::Order { updated_at_ms: WALL_MS, ..found }, replied);
     };
-    let (limit, stop) = (fixture.order("k1"), v1::OrderType::StopLossLimit);
-    for (at, order) in [
+
+    let limit = fixture.order("k1");
+    let stop = v1::OrderType::StopLossLimit;
+    for (number, order) in [
         v1::NewOrder { time_in_force: v1::TimeInForce::Ioc.into(), ..limit.clone() },
         v1::NewOrder { r#type: v1::OrderType::Market.into(), price: None, ..limit.clone() },
         v1::NewOrder { r#type: stop.into(), stop_price: Some("99".into()), ..limit.clone() },
@@ -53,18 +56,19 @@ async fn authorize_reply_matches_stored_order() {
     .into_iter()
     .enumerate()
     {
-        let order = v1::NewOrder { key: format!("k{at}"), ..order };
-        found(fixture.authorize(order).await.unwrap().order.unwrap()).await;
+        let order = v1::NewOrder { key: format!("k{number}"), ..order };
+        assert_stored(fixture.authorize(order).await.unwrap().order.unwrap()).await;
     }
+
     // An order that was held keeps its first id.
     let order = v1::NewOrder { hold_ms: 60_000, ..fixture.gateway_order("held") };
     fixture.kill_switch(true).await;
     let held = fixture.submit(order.clone()).await.unwrap().order.unwrap();
     fixture.kill_switch(false).await;
-    let told = fixture.submit(order).await.unwrap().order.unwrap();
-    assert_eq!(told.order_id, held.order_id);
-    assert!(told.authorized_serial.unwrap() > held.order_id);
-    found(told).await;
+    let replied = fixture.submit(order).await.unwrap().order.unwrap();
+    assert_eq!(replied.order_id, held.order_id);
+    assert!(replied.authorized_serial.unwrap() > held.order_id);
+    assert_stored(replied).await;
 }
 
 fn key_of(key: v1::StrategyKey) -> v1::get_order_request::Which {
@@ -89,12 +93,19 @@ async fn repeated_request_runs_once() {
     };
     let first = fixture.orders.submit(request(1, "k1")).await.unwrap().into_inner();
     let again = fixture.orders.submit(request(1, "k1")).await.unwrap().into_inner();
-    let (one, other) = (first.header.unwrap(), again.header.unwrap());
-    assert_eq!((one.repeated, other.repeated, one.serial), (false, true, other.serial));
+
+    let first_header = first.header.unwrap();
+    let repeated_header = again.header.unwrap();
+    assert!(!first_header.repeated);
+    assert!(repeated_header.repeated);
+    assert_eq!(first_header.serial, repeated_header.serial);
     assert_eq!(first.order.unwrap().order_id, again.order.unwrap().order_id);
     assert!(!again.existing, "what it did then is what it says now");
+}
 
-    // A repeated refusal is marked as repeated.
+#[tokio::test(flavor = "multi_thread")]
+async fn repeated_refusal_is_marked() {
+    let fixture = Fixture::new().await;
     let unknown = v1::NewOrder { account: "none".into(), ..fixture.gateway_order("k2") };
     let unknown = || {
         let request_id = vec![2; 16].into();
@@ -104,13 +115,25 @@ async fn repeated_request_runs_once() {
     let repeated = fixture.orders.submit(unknown()).await.unwrap_err();
     assert_eq!((api::is_repeated(&refused), api::is_repeated(&repeated)), (false, true));
     assert_eq!(api::reason_of(&repeated), Some(api::Reason::UnknownName));
+}
 
-    // A request id that a different request has used is refused.
-    let which = Some(v1::cancel_request::Which::OrderId(other.serial));
+#[tokio::test(flavor = "multi_thread")]
+async fn cancel_under_used_id_is_refused() {
+    let fixture = Fixture::new().await;
+    let submit =
+        v1::SubmitRequest { order: Some(fixture.gateway_order("k1")), request_id: vec![1; 16].into() };
+    let order = fixture.orders.submit(Request::new(submit)).await.unwrap().into_inner().order.unwrap();
+
+    let which = Some(v1::cancel_request::Which::OrderId(order.order_id));
     let (lease, token, request_id) = ("desk".into(), fixture.token, vec![1; 16].into());
     let cancel = v1::CancelRequest { which, lease, token, request_id };
     let mixed = fixture.orders.cancel(Request::new(cancel)).await.unwrap_err();
     assert_eq!(api::reason_of(&mixed), Some(api::Reason::Invalid), "{mixed:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn short_request_id_is_refused() {
+    let fixture = Fixture::new().await;
     let short = v1::SubmitRequest { order: Some(fixture.gateway_order("k3")), request_id: vec![1].into() };
     let short = fixture.orders.submit(Request::new(short)).await.unwrap_err();
     assert_eq!(api::reason_of(&short), Some(api::Reason::Invalid), "{short:?}");
@@ -121,6 +144,8 @@ async fn batch_orders_are_judged_separately() {
     let fixture = Fixture::new().await;
     let batch =
         |orders, id: u8| Request::new(v1::SubmitBatchRequest { orders, request_id: vec![id; 16].into() });
+
+    // The second order has an unknown symbol, and the fourth repeats the key of the first.
     let wrong = v1::NewOrder { symbol: "XRPUSDT".into(), ..fixture.gateway_order("k2") };
     let orders =
         vec![fixture.gateway_order("k1"), wrong, fixture.gateway_order("k3"), fixture.gateway_order("k1")];
@@ -140,30 +165,38 @@ async fn batch_orders_are_judged_separately() {
     assert_eq!(api::reason_of(&refused), Some(api::Reason::InvalidOrder));
     assert!(refused.message().starts_with("orders[1].quantity: "), "{refused:?}");
     assert_eq!(fixture.list(v1::ListOrdersRequest::default()).await.orders.len(), 2);
-    for count in [0, 21] {
-        let orders = (0..count).map(|at| fixture.gateway_order(&format!("b{at}"))).collect();
+
+    // A batch has from one to `BATCH_ORDERS_MAX` orders.
+    for count in [0, BATCH_ORDERS_MAX + 1] {
+        let orders = (0..count).map(|number| fixture.gateway_order(&format!("b{number}"))).collect();
         let refused = fixture.orders.submit_batch(batch(orders, 3)).await.unwrap_err();
         assert_eq!(api::reason_of(&refused), Some(api::Reason::Invalid), "{count}");
     }
-    let orders = (0..20).map(|at| fixture.gateway_order(&format!("b{at}"))).collect();
+    let orders = (0..BATCH_ORDERS_MAX).map(|number| fixture.gateway_order(&format!("b{number}"))).collect();
     let full = fixture.orders.submit_batch(batch(orders, 4)).await.unwrap().into_inner();
     assert!(full.results.iter().all(|result| result.order.is_some()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cancel_withdraws_held_order() {
+async fn cancel_returns_signing_data() {
     let fixture = Fixture::new().await;
     let order = fixture.authorized("k1").await;
     let canceled = fixture.cancel(order.order_id).await.unwrap();
     assert_eq!(status(canceled.order.as_ref().unwrap()), v1::OrderStatus::PendingCancel);
     assert_eq!((canceled.timestamp_ms, canceled.window_ms), (Some(WALL_MS), Some(2000)));
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn cancel_withdraws_held_order() {
+    let fixture = Fixture::new().await;
     fixture.kill_switch(true).await;
     let held = v1::NewOrder { hold_ms: 60_000, ..fixture.gateway_order("k2") };
     let held = fixture.submit(held).await.unwrap();
     assert_eq!(held.waits_for[0].reason, "KILLED");
     let held = held.order.unwrap();
     assert_eq!((status(&held), held.timestamp_ms), (v1::OrderStatus::Intent, None));
+
+    // No cancel goes to the exchange, so there is nothing to sign.
     let withdrawn = fixture.cancel(held.order_id).await.unwrap();
     assert_eq!(withdrawn.timestamp_ms, None);
     let withdrawn = withdrawn.order.unwrap();
@@ -180,6 +213,8 @@ async fn replace_is_atomic() {
         let new = v1::NewOrder { quantity: quantity.into(), ..fixture.order(key) };
         Request::new(v1::ReplaceRequest { which, order: Some(new), ..Default::default() })
     };
+
+    // The new order is invalid, so the old one must not be canceled.
     let refused = fixture.orders.replace(replace("k2", "0.0001")).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(api::Reason::InvalidOrder));
     assert_eq!(status(&fixture.get(order.order_id).await.unwrap()), v1::OrderStatus::Open);
@@ -222,13 +257,13 @@ async fn orders_are_listed_newest_first() {
         request
     };
     for (request, expected) in [
-        (by(|it| it.account = "desk".into()), vec![desk]),
-        (by(|it| it.symbol = "ETHUSDT".into()), vec![]),
-        (by(|it| it.strategy = "other".into()), vec![]),
-        (by(|it| it.statuses = vec![v1::OrderStatus::PendingCancel.into()]), vec![ids[1]]),
-        (by(|it| it.unresolved = true), vec![]),
-        (by(|it| it.from_ms = Some(WALL_MS + 60_000)), vec![]),
-        (by(|it| it.to_ms = Some(WALL_MS - 60_000)), vec![]),
+        (by(|request| request.account = "desk".into()), vec![desk]),
+        (by(|request| request.symbol = "ETHUSDT".into()), vec![]),
+        (by(|request| request.strategy = "other".into()), vec![]),
+        (by(|request| request.statuses = vec![v1::OrderStatus::PendingCancel.into()]), vec![ids[1]]),
+        (by(|request| request.unresolved = true), vec![]),
+        (by(|request| request.from_ms = Some(WALL_MS + 60_000)), vec![]),
+        (by(|request| request.to_ms = Some(WALL_MS - 60_000)), vec![]),
     ] {
         assert_eq!(listed(&fixture.list(request.clone()).await), expected, "{request:?}");
     }

@@ -23,6 +23,9 @@ use wire::v1::{self, account_service_server::AccountService};
 
 use crate::fixture::Fixture;
 
+/// Time between two samples in the finest range, of 15 minutes. Its newest step has the number 179.
+const STEP_MS: i64 = 5_000;
+
 /// A desk with ETHBTC beside BTCUSDT, and a wall clock that the test moves.
 struct Desk {
     fixture: Fixture,
@@ -44,7 +47,7 @@ fn two_quotes() -> Draft {
     draft
 }
 
-/// Returns the sight of a user who has the account `desk`, and no lease.
+/// Returns the scope of a user who has the account `desk`, and no lease.
 fn only_gateway() -> Sight {
     let accounts = domain::Accounts::Named([name("desk")].into());
     let rights = Rights { accounts, ..Rights::new(Role::Viewer) };
@@ -118,7 +121,7 @@ impl Desk {
 
     /// Moves the wall clock by a number of steps, and returns whether a sample was recorded then.
     async fn sample_after(&mut self, steps: i64) -> bool {
-        self.now_ms.fetch_add(steps * 5_000, Relaxed);
+        self.now_ms.fetch_add(steps * STEP_MS, Relaxed);
         self.sampler.sample().await
     }
 
@@ -306,7 +309,7 @@ async fn series_has_gaps_and_days() {
     assert!(desk.sample_after(1).await);
 
     let series = desk.series(Sight::Everything, "", "").await.unwrap();
-    assert_eq!((series.range.as_str(), series.from_unix_ms), ("15m", WALL_MS + 25_000 - 179 * 5_000));
+    assert_eq!((series.range.as_str(), series.from_unix_ms), ("15m", WALL_MS + 5 * STEP_MS - 179 * STEP_MS));
     assert_eq!(points(&series), ["175: 1 orders, USDT 9.5 110", "179: 0 orders, USDT 0 110, new day"]);
     assert!(series.points[0].median_ms() >= 190.0 && series.points[1].p99_ms.is_none(), "{series:?}");
     assert_eq!(

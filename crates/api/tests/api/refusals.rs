@@ -68,17 +68,17 @@ async fn invalid_order_is_refused_with_reason() {
     fixture.authorized("known").await;
     type Change = fn(&mut v1::NewOrder);
     let cases: [(Change, Reason, Code); 7] = [
-        (|it| it.quantity = "0.0001".into(), Reason::InvalidOrder, Code::InvalidArgument),
-        (|it| it.account = "none".into(), Reason::UnknownName, Code::NotFound),
-        (|it| it.account = "desk".into(), Reason::AccountMode, Code::FailedPrecondition),
-        (|it| it.lease = "other".into(), Reason::WrongLease, Code::FailedPrecondition),
-        (|it| it.token += 1, Reason::Fenced, Code::FailedPrecondition),
+        (|order| order.quantity = "0.0001".into(), Reason::InvalidOrder, Code::InvalidArgument),
+        (|order| order.account = "none".into(), Reason::UnknownName, Code::NotFound),
+        (|order| order.account = "desk".into(), Reason::AccountMode, Code::FailedPrecondition),
+        (|order| order.lease = "other".into(), Reason::WrongLease, Code::FailedPrecondition),
+        (|order| order.token += 1, Reason::Fenced, Code::FailedPrecondition),
         (
-            |it| (it.key, it.quantity) = ("known".into(), "2".into()),
+            |order| (order.key, order.quantity) = ("known".into(), "2".into()),
             Reason::DuplicateKey,
             Code::AlreadyExists,
         ),
-        (|it| it.key = "1264534000000-1".into(), Reason::KeyExpired, Code::FailedPrecondition),
+        (|order| order.key = "1264534000000-1".into(), Reason::KeyExpired, Code::FailedPrecondition),
     ];
     for (change, reason, code) in cases {
         let mut order = fixture.order("k1");
@@ -86,12 +86,14 @@ async fn invalid_order_is_refused_with_reason() {
         assert_refused(&fixture.authorize(order).await.unwrap_err(), reason, code);
     }
 
+    // The strategy loses the order's account.
     let mut draft = draft("desk");
     draft.strategies[0].accounts = [name("desk")].into();
     fixture.configure(draft).await;
     let refused = fixture.authorize(fixture.order("k1")).await.unwrap_err();
     assert_refused(&refused, Reason::NotPermitted, Code::PermissionDenied);
 
+    // The desk is as before, but the lease is free.
     fixture.configure(testing::desk::draft("desk")).await;
     let (key, holder) = (Key::new(0, *b"desk"), (*b"bot").into());
     fixture
@@ -105,9 +107,9 @@ async fn invalid_order_is_refused_with_reason() {
 async fn denied_order_lists_all_reasons() {
     let fixture = Fixture::new().await;
     let refused = || async { fixture.authorize(fixture.order("k1")).await.unwrap_err() };
-    fixture.configure(changed("bots", |it| it.reconciliation = true)).await;
+    fixture.configure(changed("bots", |account| account.reconciliation = true)).await;
     assert_refused(&refused().await, Reason::Unreconciled, Code::FailedPrecondition);
-    fixture.configure(changed("bots", |it| it.limits.quantity_max = Some(name("0.5")))).await;
+    fixture.configure(changed("bots", |account| account.limits.quantity_max = Some(name("0.5")))).await;
     assert_refused(&refused().await, Reason::Limit, Code::ResourceExhausted);
     fixture.configure(draft("desk")).await;
 
@@ -129,7 +131,7 @@ async fn denied_order_lists_all_reasons() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn missing_or_closed_order_cannot_cancel() {
+async fn missing_order_is_refused() {
     let fixture = Fixture::new().await;
     assert_refused(&fixture.cancel(1_000_000).await.unwrap_err(), Reason::UnknownOrder, Code::NotFound);
     assert_refused(&fixture.get(1_000_000).await.unwrap_err(), Reason::UnknownOrder, Code::NotFound);
@@ -137,10 +139,16 @@ async fn missing_or_closed_order_cannot_cancel() {
     assert_refused(&fixture.get_by(foreign).await.unwrap_err(), Reason::UnknownOrder, Code::NotFound);
     let nonsense = v1::get_order_request::Which::ClientOrderId("x".into());
     assert_refused(&fixture.get_by(nonsense).await.unwrap_err(), Reason::Invalid, Code::InvalidArgument);
+}
 
-    let evidence = changed("bots", |it| {
-        assert_eq!(it.mode, AccountMode::Direct);
-        it.bot_reports = Weight::Evidence;
+#[tokio::test(flavor = "multi_thread")]
+async fn cancel_of_closed_order_is_refused() {
+    let fixture = Fixture::new().await;
+
+    // The account must trust its bot, or the report would only be a hint.
+    let evidence = changed("bots", |account| {
+        assert_eq!(account.mode, AccountMode::Direct);
+        account.bot_reports = Weight::Evidence;
     });
     fixture.configure(evidence).await;
     let order = fixture.authorized("k1").await;

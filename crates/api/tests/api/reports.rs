@@ -2,7 +2,7 @@ use wire::v1;
 
 use crate::fixture::Fixture;
 
-fn of(order: &v1::Order) -> v1::OrderReport {
+fn report_on(order: &v1::Order) -> v1::OrderReport {
     let which = Some(v1::order_report::Which::ClientOrderId(order.client_order_id.clone()));
     v1::OrderReport { which, ..Default::default() }
 }
@@ -30,7 +30,7 @@ async fn bot_report_is_shown_as_unconfirmed() {
         cumulative_quantity: Some("0.4".into()),
         fills: vec![fill("t1", "0.4")],
         time_ms: 7,
-        ..of(&order)
+        ..report_on(&order)
     };
     let reply = fixture.report(vec![report]).await.unwrap();
     assert!(reply.header.unwrap().serial > order.serial);
@@ -44,7 +44,7 @@ async fn bot_report_is_shown_as_unconfirmed() {
     let ended = v1::OrderReport {
         ended: v1::OrderStatus::Filled.into(),
         cumulative_quantity: Some("1".into()),
-        ..of(&order)
+        ..report_on(&order)
     };
     let order = fixture.report(vec![ended]).await.unwrap().results[0].order.clone().unwrap();
     assert_eq!((order.status(), order.filled_quantity.as_str()), (v1::OrderStatus::Filled, "1"));
@@ -55,34 +55,38 @@ async fn bot_report_is_shown_as_unconfirmed() {
 async fn reported_facts_set_order_status() {
     let fixture = Fixture::new().await;
     type Change = fn(&mut v1::OrderReport);
-    let says: [(Change, v1::OrderStatus, Option<&str>); 5] = [
+    let cases: [(Change, v1::OrderStatus, Option<&str>); 5] = [
         (
-            |it| it.not_sent = true,
+            |report| report.not_sent = true,
             v1::OrderStatus::Denied,
             Some("not sent: its sender withheld it, and recorded no cause"),
         ),
-        (|it| it.unknown = v1::UnknownCause::Timeout.into(), v1::OrderStatus::SubmitUnknown, Some("timeout")),
         (
-            |it| {
-                it.ended = v1::OrderStatus::Rejected.into();
-                (it.code, it.reason) = ("-2010".into(), "no money".into());
+            |report| report.unknown = v1::UnknownCause::Timeout.into(),
+            v1::OrderStatus::SubmitUnknown,
+            Some("timeout"),
+        ),
+        (
+            |report| {
+                report.ended = v1::OrderStatus::Rejected.into();
+                (report.code, report.reason) = ("-2010".into(), "no money".into());
             },
             v1::OrderStatus::Rejected,
             Some("-2010: no money"),
         ),
         (
-            |it| {
-                it.ended = v1::OrderStatus::Expired.into();
-                (it.cumulative_quantity, it.reason) = (Some("0".into()), "ioc".into());
+            |report| {
+                report.ended = v1::OrderStatus::Expired.into();
+                (report.cumulative_quantity, report.reason) = (Some("0".into()), "ioc".into());
             },
             v1::OrderStatus::Expired,
             Some("ioc"),
         ),
-        (|it| it.acknowledged = true, v1::OrderStatus::Open, None),
+        (|report| report.acknowledged = true, v1::OrderStatus::Open, None),
     ];
-    for (at, (change, status, reason)) in says.into_iter().enumerate() {
-        let order = fixture.authorized(&format!("k{at}")).await;
-        let mut report = of(&order);
+    for (number, (change, status, reason)) in cases.into_iter().enumerate() {
+        let order = fixture.authorized(&format!("k{number}")).await;
+        let mut report = report_on(&order);
         change(&mut report);
         let order = fixture.report(vec![report]).await.unwrap().results[0].order.clone().unwrap();
         assert_eq!((order.status(), order.reason.as_deref()), (status, reason));
@@ -95,7 +99,7 @@ async fn reported_facts_set_order_status() {
 async fn cancel_outcome_applies_to_last_cancel() {
     let fixture = Fixture::new().await;
     let order = fixture.authorized("k1").await;
-    let open = v1::OrderReport { acknowledged: true, ..of(&order) };
+    let open = v1::OrderReport { acknowledged: true, ..report_on(&order) };
     fixture.report(vec![open]).await.unwrap();
     for (outcome, status) in [
         (v1::CancelOutcome::Unknown, v1::OrderStatus::PendingCancel),
@@ -103,7 +107,7 @@ async fn cancel_outcome_applies_to_last_cancel() {
         (v1::CancelOutcome::Done, v1::OrderStatus::Canceled),
     ] {
         fixture.cancel(order.order_id).await.unwrap();
-        let report = v1::OrderReport { cancel: outcome.into(), ..of(&order) };
+        let report = v1::OrderReport { cancel: outcome.into(), ..report_on(&order) };
         let order = fixture.report(vec![report]).await.unwrap().results[0].order.clone().unwrap();
         assert_eq!(order.status(), status, "{outcome:?}");
     }
@@ -118,7 +122,7 @@ async fn unknown_order_does_not_block_reports() {
         acknowledged: true,
         ..Default::default()
     };
-    let known = v1::OrderReport { acknowledged: true, ..of(&order) };
+    let known = v1::OrderReport { acknowledged: true, ..report_on(&order) };
     let reply = fixture.report(vec![unknown.clone(), known]).await.unwrap();
     assert_eq!(
         (reply.results[0].order.is_none(), &*reply.results[0].denials[0].reason),
@@ -133,13 +137,14 @@ async fn unknown_order_does_not_block_reports() {
 async fn malformed_reports_list_all_errors() {
     let fixture = Fixture::new().await;
     let order = fixture.authorized("k1").await;
-    let silent = of(&order);
-    let unsure = v1::OrderReport { ended: v1::OrderStatus::Canceled.into(), ..of(&order) };
-    let open = v1::OrderReport { ended: v1::OrderStatus::Open.into(), acknowledged: true, ..of(&order) };
+    let silent = report_on(&order);
+    let unsure = v1::OrderReport { ended: v1::OrderStatus::Canceled.into(), ..report_on(&order) };
+    let open =
+        v1::OrderReport { ended: v1::OrderStatus::Open.into(), acknowledged: true, ..report_on(&order) };
     let nameless = v1::OrderReport { acknowledged: true, ..Default::default() };
-    let newer = v1::OrderReport { unknown: 77, acknowledged: true, ..of(&order) };
+    let newer = v1::OrderReport { unknown: 77, acknowledged: true, ..report_on(&order) };
     let half = v1::Fill { commission_asset: None, ..fill("t1", "-1") };
-    let half = v1::OrderReport { fills: vec![half], ..of(&order) };
+    let half = v1::OrderReport { fills: vec![half], ..report_on(&order) };
     let refused = fixture.report(vec![silent, unsure, open, nameless, newer, half]).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(api::Reason::Invalid));
     for about in [
@@ -153,18 +158,21 @@ async fn malformed_reports_list_all_errors() {
     ] {
         assert!(refused.message().contains(about), "{about:?} is not in {:?}", refused.message());
     }
-    // Errors that only show when the whole report is parsed.
+
+    // These errors show only after the form of all reports has passed.
     let negative = v1::OrderReport {
         fills: vec![fill("t1", "-1")],
         cumulative_quantity: Some("-1".into()),
         venue_order_id: Some("v".into()),
-        ..of(&order)
+        ..report_on(&order)
     };
     let refused = fixture.report(vec![negative]).await.unwrap_err();
     let expected =
         "reports[0].quantity must be above zero; reports[0].filled_quantity must not be below zero";
     assert_eq!(refused.message(), expected);
-    let many = vec![v1::OrderReport { acknowledged: true, not_sent: true, ..of(&order) }; 17];
+
+    // 17 reports of two facts each exceed the limit of 32 facts.
+    let many = vec![v1::OrderReport { acknowledged: true, not_sent: true, ..report_on(&order) }; 17];
     assert!(fixture.report(many).await.unwrap_err().message().contains("34 facts"));
     assert_eq!(fixture.get(order.order_id).await.unwrap().serial, order.serial, "nothing was said of it");
 }

@@ -90,6 +90,7 @@ async fn every_write_is_bound_to_its_id() {
         let answer = other.with_id(id).send(&channel).await;
         assert!(is_reused(&answer), "{:?} after {:?} with {first:?}: {answer:?}", other.method, write.method);
 
+        // The same method with any other field is another request too.
         let mut reached_log = 0;
         for _ in 0..CHANGES_PER_WRITE {
             let mut changed = write.clone();
@@ -105,6 +106,7 @@ async fn every_write_is_bound_to_its_id() {
         }
         assert!(reached_log > 0, "no change of {:?} was valid", write.method);
 
+        // The request itself still gets its first answer.
         match (first, write.send(&channel).await) {
             (Ok(first), Ok(again)) => assert!(again.repeated && again.serial == first.serial, "{write:?}"),
             (Err(first), Err(again)) => {
@@ -349,7 +351,7 @@ fn access_requests() -> Vec<(Method, Vec<u8>)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn additions_of_node_do_not_count() {
+async fn fingerprint_ignores_fields_added_by_node() {
     let fixture = Fixture::new().await;
     let request = v1::SetModeRequest { request_id: vec![7; 16].into(), ..normal_mode() };
 
@@ -370,6 +372,8 @@ async fn additions_of_node_do_not_count() {
     assert!(is_reused(&send(1, v1::SetModeRequest { reason, ..request }).await));
 }
 
+/// Below feature level 6 the log repeats the first outcome for any request under an id. The node must notice
+/// that.
 #[tokio::test(flavor = "multi_thread")]
 async fn older_level_grants_no_foreign_lease() {
     let fixture = Fixture::at_level(FeatureLevel(5)).await;

@@ -46,7 +46,7 @@ async fn withheld_order_shows_its_cause() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_kind_is_listed_and_resolved() {
+async fn unresolved_orders_are_listed_and_resolved() {
     let fixture = Fixture::new().await;
     for (flag, fact, reason, status) in [
         ("forgotten", Fact::Forgotten, "the exchange no longer finds this order", OrderStatus::Canceled),

@@ -122,6 +122,7 @@ async fn renewal_passes_while_all_watches_are_open() {
     };
     timeout(WAIT_TIMEOUT, leases.renew(renew)).await.unwrap().unwrap();
 
+    // The server learns of the closed watch a little later, so the next one is retried.
     watches.pop();
     let reopened = async {
         while leases.watch(watch()).await.is_err() {
@@ -147,6 +148,8 @@ async fn call(
     let (mut client, connection) =
         hyper::client::conn::http2::handshake(TokioExecutor::new(), served.connect()).await.unwrap();
     tokio::spawn(connection);
+
+    // A gRPC message begins with a flag for compression and its length in four bytes.
     let mut body = vec![u8::from(is_compressed)];
     body.extend(u32::try_from(message.len()).unwrap().to_be_bytes());
     body.extend(message);
@@ -167,7 +170,7 @@ fn code(fields: &HeaderMap) -> Code {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expired_call_returns_deadline_exceeded() {
-    let (replica, its_runtime) = stuck();
+    let (replica, stuck_runtime) = stuck();
     let served = Served::new(replica);
     // The encoded request: the name `desk`, the holder `bot` and 1,000 ms.
     let acquire = b"\x0a\x04desk\x12\x03bot\x18\xe8\x07";
@@ -184,7 +187,7 @@ async fn expired_call_returns_deadline_exceeded() {
         let answer = call(&served, path, ("grpc-timeout", "50m"), false, message).await;
         assert_eq!(code(&answer), Code::DeadlineExceeded, "{path}");
     }
-    its_runtime.shutdown_background();
+    stuck_runtime.shutdown_background();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -44,13 +44,15 @@ fn verdict(fixture: &Fixture) -> v1::Verdict {
     let term = fixture.replica.status().term;
     diagnosis::verdict::of_state(&fixture.replica.local(), term)
         .into_iter()
-        .find(|it| it.account == "bots")
+        .find(|verdict| verdict.account == "bots")
         .unwrap()
 }
 
 #[tokio::test]
 async fn verdict_predicts_the_next_order() {
     let fixture = Fixture::new().await;
+
+    // Every pair of switches in different scopes, and then each switch alone.
     let all: Vec<_> = SCOPES.into_iter().flat_map(|scope| SWITCHES.map(|switch| (scope, switch))).collect();
     let pairs =
         all.iter().flat_map(|one| all.iter().filter(|other| one.0 < other.0).map(|other| [*one, *other]));

@@ -28,13 +28,13 @@ async fn watch_resumes_after_serial() {
     let second = fixture.authorized("k2").await;
     let request = v1::WatchOrdersRequest { after_serial: first.serial, ..Default::default() };
     let mut stream = fixture.watch(request).await.unwrap();
-    let told = next(&mut stream).await.unwrap();
-    assert_eq!((told.order.unwrap().order_id, told.resume_after), (second.order_id, second.serial));
+    let message = next(&mut stream).await.unwrap();
+    assert_eq!((message.order.unwrap().order_id, message.resume_after), (second.order_id, second.serial));
 
     fixture.cancel(first.order_id).await.unwrap();
-    let told = next(&mut stream).await.unwrap();
-    let header = told.header.unwrap();
-    let order = told.order.unwrap();
+    let message = next(&mut stream).await.unwrap();
+    let header = message.header.unwrap();
+    let order = message.order.unwrap();
     assert_eq!((order.order_id, order.status()), (first.order_id, v1::OrderStatus::PendingCancel));
     assert!(header.serial >= order.serial && order.serial > second.serial);
 
@@ -60,18 +60,23 @@ async fn watch_without_serial_starts_now() {
 async fn watch_resumes_before_simultaneous_changes() {
     let fixture = Fixture::new().await;
     let order = fixture.opened("k1").await;
+
+    // A replacement changes two orders under one sequence number.
     let which = Some(v1::replace_request::Which::OrderId(order.order_id));
     let replace = v1::ReplaceRequest { which, order: Some(fixture.order("k2")), ..Default::default() };
     let new = fixture.orders.replace(Request::new(replace)).await.unwrap().into_inner().order.unwrap();
     let request = v1::WatchOrdersRequest { after_serial: order.serial, ..Default::default() };
     let mut stream = fixture.watch(request).await.unwrap();
-    let (one, other) = (next(&mut stream).await.unwrap(), next(&mut stream).await.unwrap());
+
+    // After the first of them a client must still resume before that number, or it would miss the second.
+    let one = next(&mut stream).await.unwrap();
+    let other = next(&mut stream).await.unwrap();
     assert_eq!(one.order.unwrap().serial, other.order.unwrap().serial);
     assert_eq!((one.resume_after, other.resume_after), (new.serial - 1, new.serial));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn watch_ends_with_reason() {
+async fn invalid_watch_is_refused() {
     let fixture = Fixture::new().await;
     let ahead = v1::WatchOrdersRequest { after_serial: 1 << 40, ..Default::default() };
     let refused = fixture.watch(ahead).await.err().unwrap();
@@ -79,7 +84,11 @@ async fn watch_ends_with_reason() {
     let wrong = v1::WatchOrdersRequest { strategy: "a b".into(), ..Default::default() };
     let refused = fixture.watch(wrong).await.err().unwrap();
     assert_eq!(api::reason_of(&refused), Some(api::Reason::Invalid), "{refused:?}");
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn drain_ends_watch_with_reason() {
+    let fixture = Fixture::new().await;
     let mut stream = fixture.watch(v1::WatchOrdersRequest::default()).await.unwrap();
     fixture.replica.drain().await;
     let ended = next(&mut stream).await.unwrap_err();
@@ -165,8 +174,12 @@ async fn changes_need_no_quorum_round() {
 
     for number in 0..CHANGES {
         let authorized = fixture.authorize(fixture.order(&format!("k{number}"))).await.unwrap();
-        let (written, told) = (authorized.header.unwrap(), next(&mut stream).await.unwrap().header.unwrap());
-        assert!(told.serial >= written.serial && told.term == written.term, "{told:?} after {written:?}");
+        let written = authorized.header.unwrap();
+        let message = next(&mut stream).await.unwrap().header.unwrap();
+        assert!(
+            message.serial >= written.serial && message.term == written.term,
+            "{message:?} after {written:?}"
+        );
     }
 
     // The node makes some rounds for itself.
@@ -184,8 +197,10 @@ async fn busy_watch_renews_its_read() {
         streams.push(fixture.watch(v1::WatchOrdersRequest::default()).await.unwrap());
     }
 
+    // Changes keep coming for three intervals. Each watch must still make its periodic read.
     let reads = || fixture.replica.metrics().reads.get();
-    let (before, mut changes) = (reads(), interval(ORDER_WATCH_ROUND_INTERVAL / 10));
+    let before = reads();
+    let mut changes = interval(ORDER_WATCH_ROUND_INTERVAL / 10);
     for number in 0..30 {
         changes.tick().await;
         fixture.authorize(fixture.order(&format!("k{number}"))).await.unwrap();
