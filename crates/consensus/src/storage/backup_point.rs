@@ -14,6 +14,7 @@ pub struct BackupPoint {
     pub epoch: Epoch,
     pub level: FeatureLevel,
     pub history_files: u64,
-    /// Wall-clock time at this position, as far as the log knows it. At worst that at which the last leader took over.
+    /// Wall-clock time at this position according to the log. If the log has no reading of the clock, the
+    /// time at which the last leader took over.
     pub(crate) logged_wall_ms: i64,
 }

@@ -26,6 +26,7 @@ const LOG_TICKS_BETWEEN_ENTRIES: u32 = (TICK_LEASES.as_millis() / LOG_TICK.as_mi
 /// Log ticks between two rounds of the slow work: snapshots, purges and the disk.
 const SLOW_TICKS: u64 = 20;
 
+/// Runs the maintenance for the life of the node.
 pub(crate) async fn keep_house(
     shared: Arc<Shared>,
     raft: Raft,
@@ -33,39 +34,52 @@ pub(crate) async fn keep_house(
     snapshots: Arc<Snapshots>,
     admin: Admin,
 ) {
-    let mut every = interval(LOG_TICK);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut timer = interval(LOG_TICK);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     for tick in 0_u64.. {
-        every.tick().await;
-        // While there are leases, the leader's next tick comes as soon as a mark would, and serves as one.
+        timer.tick().await;
+
+        // An idle log writes a mark after its last sync, so that damage before it cannot pass for an
+        // interrupted write. A later entry does the same, and while there are leases the leader's next tick
+        // comes soon.
         let has_leases = shared.next_end.borrow().is_some();
-        wal.tick(if has_leases { LOG_TICKS_BETWEEN_ENTRIES } else { 1 });
+        let ticks_until_mark = if has_leases { LOG_TICKS_BETWEEN_ENTRIES } else { 1 };
+        wal.tick(ticks_until_mark);
+
+        // This call also withdraws a node whose state differs from the majority's.
         let out_of_service = shared.out_of_service();
-        if tick.is_multiple_of(SLOW_TICKS) {
-            take_snapshot(&shared, &raft, &wal, &snapshots).await;
-            let is_disk_low = look_at_disk(&admin, &wal);
-            purge(&raft, &wal, is_disk_low).await;
-            if is_disk_low && let Err(error) = snapshots.keep_latest() {
-                tracing::warn!(%error, "cannot remove an older snapshot");
-            }
-            if shared.leadership.borrow().leader == Some(shared.node) {
-                hand_over_if_unfit(&admin, out_of_service, is_disk_low).await;
-            }
+        if !tick.is_multiple_of(SLOW_TICKS) {
+            continue;
+        }
+
+        snapshot_if_due(&shared, &raft, &wal, &snapshots).await;
+
+        let is_disk_low = check_disk_space(&admin, &wal);
+        purge(&raft, &wal, is_disk_low).await;
+        if is_disk_low && let Err(error) = snapshots.keep_latest() {
+            tracing::warn!(%error, "cannot remove an older snapshot");
+        }
+
+        if shared.leadership.borrow().leader == Some(shared.node) {
+            hand_over_if_unfit(&admin, out_of_service, is_disk_low).await;
         }
     }
 }
 
-/// Takes a snapshot when the log after the last one exceeds both the configured limit and the size of that snapshot. A
-/// start reads the last snapshot and the log after it: so neither reading nor writing costs more than twice what one of
-/// them does.
-async fn take_snapshot(shared: &Shared, raft: &Raft, wal: &Wal, snapshots: &Snapshots) {
-    let snapshot = raft.metrics().borrow_watched().snapshot.map_or(0, |id| id.index);
-    let behind = wal.bytes_after(snapshot);
-    if behind <= shared.options.snapshot_bytes {
+/// Takes a snapshot when the log after the last one exceeds both the configured limit and the size of that
+/// snapshot.
+///
+/// The limit bounds the log that a start must apply. The second condition keeps a large state from being
+/// written again for a log that is smaller than the state.
+async fn snapshot_if_due(shared: &Shared, raft: &Raft, wal: &Wal, snapshots: &Snapshots) {
+    let log_bytes = wal.bytes_after(last_snapshot_index(raft));
+    if log_bytes <= shared.options.snapshot_bytes {
         return;
     }
+
     match snapshots.latest() {
-        Ok(latest) if latest.as_ref().is_some_and(|latest| latest.raw_bytes() >= behind) => {}
+        Ok(latest) if latest.as_ref().is_some_and(|latest| latest.raw_bytes() >= log_bytes) => {}
         // openraft ignores this while it takes a snapshot. An error means that its core has stopped, which other tasks
         // notice.
         Ok(_) => drop(raft.trigger().snapshot().await),
@@ -73,29 +87,38 @@ async fn take_snapshot(shared: &Shared, raft: &Raft, wal: &Wal, snapshots: &Snap
     }
 }
 
-/// Purges the log. Retention is by bytes: a follower that was away catches up from the log as long as the log's limit
-/// allows. Entries differ in size, so a snapshot is taken when bytes could go that none covers yet.
+/// Purges the log down to the bytes that it retains, from which a follower that was away can catch up.
 ///
-/// While the disk is low, everything that the snapshot covers goes. A follower that was away then needs a snapshot.
-async fn purge(raft: &Raft, wal: &Wal, disk_low: bool) {
-    let snapshot = raft.metrics().borrow_watched().snapshot.map_or(0, |id| id.index);
-    if disk_low && snapshot > 0 {
-        let _ = raft.trigger().purge_log(snapshot).await;
+/// While the disk is low, all entries that the snapshot covers are purged. Such a follower then needs a
+/// snapshot.
+async fn purge(raft: &Raft, wal: &Wal, is_disk_low: bool) {
+    // The triggers below fail only if openraft's core has stopped, which other tasks notice.
+    let snapshot_index = last_snapshot_index(raft);
+    if is_disk_low && snapshot_index > 0 {
+        let _ = raft.trigger().purge_log(snapshot_index).await;
         return;
     }
+
+    // Only entries that a snapshot covers can be purged. A new snapshot lets a later round purge the rest.
     let Some(purgeable) = wal.purgeable() else { return };
-    // An error here means that the core has stopped, which other tasks notice.
-    if snapshot < purgeable.index {
+    if snapshot_index < purgeable.index {
         let _ = raft.trigger().snapshot().await;
     }
-    if snapshot > 0 {
-        let _ = raft.trigger().purge_log(snapshot.min(purgeable.index)).await;
+    if snapshot_index > 0 {
+        let _ = raft.trigger().purge_log(snapshot_index.min(purgeable.index)).await;
     }
 }
 
+/// Returns the index of the last entry in the newest snapshot; 0 if there is none.
+fn last_snapshot_index(raft: &Raft) -> u64 {
+    raft.metrics().borrow_watched().snapshot.map_or(0, |id| id.index)
+}
+
 /// Measures the free disk space, publishes whether it is below the reserve, and returns that.
-fn look_at_disk(admin: &Admin, wal: &Wal) -> bool {
-    let (shared, was_low) = (&admin.shared, admin.shared.space.is_low(admin.shared.node));
+fn check_disk_space(admin: &Admin, wal: &Wal) -> bool {
+    let shared = &admin.shared;
+    let was_low = shared.space.is_low(shared.node);
+
     let is_low = match wal.disk_space() {
         Ok(space) => {
             if space.is_low() && !was_low {
@@ -112,17 +135,22 @@ fn look_at_disk(admin: &Admin, wal: &Wal) -> bool {
             was_low
         }
     };
+
     shared.space.update(&admin.voters(), [(shared.node, Some(is_low))]);
     is_low
 }
 
-/// Hands leadership over if this leader's state is wrong or its disk is low. If nobody takes over, the next slow tick
-/// tries again.
+/// Hands leadership over if this leader's state is wrong or its disk is low. If no node takes over, the next
+/// slow tick tries again.
 async fn hand_over_if_unfit(admin: &Admin, out_of_service: bool, is_disk_low: bool) {
     if out_of_service {
         tracing::error!("this leader's state differs from the majority's: it hands leadership over");
         let _ = admin.hand_over(None, None).await;
-    } else if is_disk_low
+        return;
+    }
+
+    // This leader can still serve, so it keeps leadership unless it finds a replacement.
+    if is_disk_low
         && let Some(successor) = admin.find_replacement(&BTreeSet::new(), |_| true).await
         && admin.hand_over(Some(successor), None).await.is_ok()
     {

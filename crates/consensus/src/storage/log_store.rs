@@ -31,6 +31,7 @@ impl LogStore {
     /// Returns the part of `range` that is in the log, as start and end (exclusive).
     fn clamp(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
         let (Some(first), Some(last)) = (self.wal.first(), self.wal.log_state().last) else { return (0, 0) };
+
         let from = match range.start_bound() {
             Bound::Included(from) => *from,
             Bound::Excluded(from) => from + 1,
@@ -44,10 +45,13 @@ impl LogStore {
         (from.max(first.index), to.min(last.index + 1))
     }
 
+    /// Reads and decodes the entries `from..to`, up to `bytes_max` of payload. A range that is not empty
+    /// gives at least one entry.
     fn read(&self, from: u64, to: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
         if from >= to {
             return Ok(Vec::new());
         }
+
         let entries = self.wal.read(from, to, bytes_max).map_err(io::Error::other)?;
         let decode =
             |entry: store::Entry| decode_entry(raft_id(entry.id), entry.payload).map_err(io::Error::other);
@@ -68,6 +72,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         Ok(self.wal.log_state().vote.map(raft_vote))
     }
 
+    /// Reads the entries for one message to a follower. They can end before `end`.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let (from, to) = self.clamp(&(start..end));
 
@@ -86,18 +91,18 @@ impl RaftLogReader<TypeConfig> for LogStore {
     {
         let (from, to) = self.clamp(&range);
         let log = self.clone();
+
+        // The state of the stream is the index of the next entry. `None` ends it, as after an error.
         let chunks = stream::unfold(Some(from), move |from| {
             let log = log.clone();
             async move {
                 let from = from.filter(|from| *from < to)?;
-                let chunk = log.read(from, to, APPLY_BYTES_MAX);
-                let next = match &chunk {
-                    Ok(entries) => entries.last().map(|entry| entry.log_id.index + 1),
-                    Err(_) => None,
-                };
-                let items: Vec<io::Result<Entry>> = match chunk {
-                    Ok(entries) => entries.into_iter().map(Ok).collect(),
-                    Err(error) => vec![Err(error)],
+                let (items, next): (Vec<io::Result<Entry>>, _) = match log.read(from, to, APPLY_BYTES_MAX) {
+                    Ok(entries) => {
+                        let next = entries.last().map(|entry| entry.log_id.index + 1);
+                        (entries.into_iter().map(Ok).collect(), next)
+                    }
+                    Err(error) => (vec![Err(error)], None),
                 };
                 Some((stream::iter(items), next))
             }
@@ -112,6 +117,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
         let state = self.wal.log_state();
         let purged = state.purged.map(raft_id);
+
+        // For openraft, a log that is purged completely ends at the last purged entry.
         Ok(LogState { last_purged_log_id: purged, last_log_id: state.last.map(raft_id).or(purged) })
     }
 
@@ -142,15 +149,19 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let stored =
             |entry: Entry| store::Entry { id: stored_id(&entry.log_id), payload: encode_entry(&entry) };
         let entries = entries.into_iter().map(stored).collect();
+
+        // The log writer calls this after its sync. Only then does openraft count the entries as durable.
         let done = Box::new(move |result| callback.io_completed(result));
         self.wal.append(entries, done).await.map_err(io::Error::other)
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        // Nothing follows `last`. The log would refuse the call if it does not hold that entry.
         let end = self.wal.log_state().last;
         if last.is_some_and(|last| end.is_none_or(|end| end.index <= last.index)) {
             return Ok(());
         }
+
         self.wal.truncate_after(last.as_ref().map(stored_id)).await
     }
 

@@ -15,6 +15,7 @@ use domain::{
     Outcome, Position, SealedHistory, Stamp, State, StateSnapshot,
 };
 use futures_util::{Stream, TryStreamExt};
+use observe::Trace;
 use openraft::alias::SnapshotOf;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
@@ -75,9 +76,12 @@ impl Machine {
     pub(crate) fn track(&mut self, restored: Option<Restored>) {
         self.is_tracked = true;
         match restored {
+            // The store is empty, so every row counts as changed.
             None => self.shared.state.write().track_changes(true),
             Some(Restored { state, meta }) => {
                 self.replace(&meta, state);
+
+                // The store has these rows already.
                 self.shared.state.write().track_changes(false);
             }
         }
@@ -87,12 +91,17 @@ impl Machine {
     /// node's disk does not reach that far.
     pub(crate) fn take_changes(&mut self, wal: &Wal) -> Option<MachineChanges> {
         let last_applied = self.last_applied?;
-        let may_lead = planted::is_active(Bug::StateStoreTrusted);
-        if !may_lead && wal.synced().is_none_or(|synced| synced.index < last_applied.index) {
+
+        // An entry can be committed by the other nodes before it is synced here. After a crash the state
+        // store would then be ahead of the log.
+        let may_be_ahead = planted::is_active(Bug::StateStoreTrusted);
+        if !may_be_ahead && wal.synced().is_none_or(|synced| synced.index < last_applied.index) {
             return None;
         }
+
         let mut state = self.shared.state.write();
-        let (changes, digest) = (state.take_changes(), state.digest());
+        let changes = state.take_changes();
+        let digest = state.digest();
         Some(MachineChanges { last_applied, changes, digest, meta: self.meta() })
     }
 
@@ -113,11 +122,15 @@ impl Machine {
         })
     }
 
-    /// `is_own`: this process has proposed the entry.
+    /// Applies a committed entry, and returns one outcome for each command of a batch. `is_own` means that
+    /// this process has proposed the entry.
     fn apply_entry(&mut self, entry: Entry, is_own: bool) -> Result<Vec<Outcome>, wire::DecodeError> {
         let Entry { log_id, payload } = entry;
-        // Set before any reader can see the entry in the state.
+
+        // The read index comes from `known`. It must cover this entry before any client can see the entry in
+        // the state, or a later read at another node could miss it.
         self.shared.known.fetch_max(log_id.index, Ordering::Release);
+
         let outcomes = match payload {
             EntryPayload::Blank => Vec::new(),
             EntryPayload::Normal(batch) => self.apply_batch(log_id, &batch.0, is_own)?,
@@ -126,8 +139,12 @@ impl Machine {
                 let learners = membership.non_write_voter_ids().map(NodeId).collect();
                 let at = Position { index: log_id.index, offset: 0, term: *log_id.leader_id, stamp: None };
                 self.shared.state.write().apply(at, Command::harmless(Action::Members { voters, learners }));
+
                 self.membership = StoredMembership::new(Some(log_id), membership);
                 *self.shared.membership.write() = self.membership.clone();
+
+                // The operator's next command may go to any node, so the followers must learn of this at
+                // once.
                 self.shared.as_leader.long_pauses.end();
                 Vec::new()
             }
@@ -136,6 +153,7 @@ impl Machine {
         Ok(outcomes)
     }
 
+    /// Applies all commands of an entry under one lock of the state, so that no reader sees a part of it.
     fn apply_batch(
         &mut self,
         id: LogId,
@@ -145,69 +163,95 @@ impl Machine {
         let Payload::Batch { stamp, commands } = wire::decode_payload(payload)? else {
             unreachable!("only batches are proposed as commands")
         };
+
         let mut outcomes = Vec::with_capacity(commands.len());
         let mut checkpoint = None;
-        let mut active = false;
+        let mut is_active = false;
         let mut activities = Vec::new();
+
         let mut state = self.shared.state.write();
-        let ended_before = state.keys_ended();
+        let expired_before = state.keys_ended();
         let serial_before = state.serial();
         for (offset, command) in (0..).zip(commands) {
+            // All nodes take the digest at the same command, so that their digests can be compared.
             if command.action == Action::Checkpoint {
                 checkpoint = Some((id.index, state.digest()));
             }
+
+            // Noted for the metrics now, because `apply` consumes the command.
+            let is_acquire = matches!(command.action, Action::Acquire { .. });
+            let is_renew = matches!(command.action, Action::Renew { .. });
+            is_active |= command.action.is_activity();
+
+            // Only the proposer collects the activity, so that one node writes each log line, and only once.
             let at = Position { index: id.index, offset, term: *id.leader_id, stamp: Some(stamp) };
-            let acquire = matches!(command.action, Action::Acquire { .. });
-            let renew = matches!(command.action, Action::Renew { .. });
-            active |= command.action.is_activity();
             let outcome = if is_own {
                 let trace = self.shared.traces.of(&command);
                 let (outcome, activity) = state.apply_observed(at, command);
-                activities.extend((!activity.is_empty()).then_some((trace, activity)));
+                if !activity.is_empty() {
+                    activities.push((trace, activity));
+                }
                 outcome
             } else {
                 state.apply(at, command)
             };
-            self.count(&outcome, acquire, renew);
+
+            self.count_outcome(&outcome, is_acquire, is_renew);
             outcomes.push(outcome);
         }
-        let commands = outcomes.len() as u64;
-        let ended = state.keys_ended() - ended_before;
+        let keys_expired = state.keys_ended() - expired_before;
         let next_end = state.next_end();
-        // Set before any reader can see the entry in the state.
+
+        // Still under the lock: a reader that sees this entry must not find older scripts or users, and must
+        // find the orders that the entry has moved into a sealed file.
         self.shared.scripts_flushed.store(state.scripts().flushed().0, Ordering::Release);
         self.shared.publish_access(&state);
         self.unwritten = state.take_unwritten_history();
         self.sealed.archive().note(&self.unwritten);
+
         self.events = state.take_events();
         self.shared.samples.timer.lock().observe(&state, serial_before, *id.leader_id);
         drop(state);
-        for (trace, activity) in activities {
-            if activity.iter().any(|it| matches!(it, Activity::Audit(_))) {
-                self.shared.as_leader.long_pauses.end();
-            }
-            activity::report(&self.shared, trace, &activity);
-        }
-        self.shared.next_end.send_if_modified(|seen| std::mem::replace(seen, next_end) != next_end);
-        self.shared.metrics.commands_applied.add(commands);
-        self.shared.metrics.entries_active.add(u64::from(active));
-        self.shared.metrics.keys_expired.add(ended);
+
+        self.report_activities(activities);
+
+        // The task that proposes ticks is woken only if the next expiry has moved.
+        self.shared.next_end.send_if_modified(|published| std::mem::replace(published, next_end) != next_end);
+
+        self.shared.metrics.commands_applied.add(outcomes.len() as u64);
+        self.shared.metrics.entries_active.add(u64::from(is_active));
+        self.shared.metrics.keys_expired.add(keys_expired);
+
         if checkpoint.is_some() {
             self.shared.checkpoint.send_replace(checkpoint);
         }
         Ok(outcomes)
     }
 
-    fn count(&self, outcome: &Outcome, acquire: bool, renew: bool) {
+    /// Reports the activity of each command, in its trace, as log lines and counters.
+    fn report_activities(&self, commands: Vec<(Option<Trace>, Vec<Activity>)>) {
+        for (trace, activities) in commands {
+            // An operator has acted. The next command may go to any node, so the followers must not lag.
+            if activities.iter().any(|activity| matches!(activity, Activity::Audit(_))) {
+                self.shared.as_leader.long_pauses.end();
+            }
+            activity::report(&self.shared, trace, &activities);
+        }
+    }
+
+    /// Counts a repeated command, or the result of a command on a lease.
+    fn count_outcome(&self, outcome: &Outcome, is_acquire: bool, is_renew: bool) {
         let metrics = &self.shared.metrics;
         if outcome.repeated {
             metrics.commands_repeated.add(1);
             return;
         }
+
+        // A grant, a renewal and a release have the same kind of answer. Only the action distinguishes them.
         match outcome.answer {
             Answer::Lease { granted: false, .. } => metrics.leases_refused.add(1),
-            Answer::Lease { .. } if acquire => metrics.leases_granted.add(1),
-            Answer::Lease { .. } if renew => metrics.leases_renewed.add(1),
+            Answer::Lease { .. } if is_acquire => metrics.leases_granted.add(1),
+            Answer::Lease { .. } if is_renew => metrics.leases_renewed.add(1),
             Answer::Lease { .. } => metrics.leases_released.add(1),
             _ => {}
         }
@@ -227,20 +271,29 @@ impl Machine {
 
     /// Replaces the state with one from a snapshot or a state store.
     fn replace(&mut self, meta: &SnapshotMeta, mut state: State) {
+        // The state store has none of the new rows.
         if self.is_tracked {
             state.track_changes(true);
         }
+
+        // As for an entry, the read index, the scripts and the users are updated before a reader sees the
+        // state.
         self.shared.known.fetch_max(meta.last_log_id.map_or(0, |id| id.index), Ordering::Release);
-        let mut present = self.shared.state.write();
-        let interest = present.interest();
+        let mut current = self.shared.state.write();
+        let interest = current.interest();
         self.shared.scripts_flushed.store(state.scripts().flushed().0, Ordering::Release);
         self.shared.publish_access(&state);
+
+        // Subscriptions belong to this node, and are in no snapshot.
         state.listen(interest);
-        *present = state;
-        drop(present);
+        *current = state;
+        drop(current);
+
+        // The subscribers have missed the events of the entries that the new state skips.
         if !interest.is_none() {
             self.shared.journal.lose();
         }
+
         self.last_applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         *self.shared.membership.write() = self.membership.clone();
@@ -262,6 +315,8 @@ impl RaftStateMachine<TypeConfig> for Machine {
     {
         while let Some((entry, responder)) = entries.try_next().await? {
             let term = *entry.log_id.leader_id;
+
+            // openraft has a responder only for an entry that this process has proposed.
             let outcomes = match self.apply_entry(entry, responder.is_some()) {
                 Ok(outcomes) => outcomes,
                 Err(error) => {
@@ -269,9 +324,12 @@ impl RaftStateMachine<TypeConfig> for Machine {
                     return Err(io::Error::other(error));
                 }
             };
+
+            // Written before the entry counts as applied: no snapshot may name a file that a crash can lose.
             if !self.unwritten.is_empty() {
                 self.sealed.write(std::mem::take(&mut self.unwritten)).await?;
             }
+
             if let Some(responder) = responder {
                 responder.send(outcomes);
             } else if planted::is_active(Bug::SentWhileApplied) {
@@ -286,6 +344,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         Some(self.get_snapshot_builder().await)
     }
 
+    /// Freezes the state. The builder encodes and writes it in the background, without the lock.
     async fn get_snapshot_builder(&mut self) -> Builder {
         let state = self.shared.state.read();
         Builder {
@@ -301,14 +360,18 @@ impl RaftStateMachine<TypeConfig> for Machine {
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: store::Snapshot) -> io::Result<()> {
         let snapshots = self.snapshots.clone();
         let read = move || {
-            keep(&snapshots, &snapshot)?;
+            persist(&snapshots, &snapshot)?;
             read_state(&snapshot)
         };
+
+        // While the flag is set, the watchdog allows more time without an applied entry.
         self.shared.installing.store(true, Ordering::Relaxed);
-        let read = self.shared.environment.blocking("read snapshot", read).await;
-        let state = read.ok_or_else(|| io::Error::other("the process is stopping"))??;
+        let result = self.shared.environment.blocking("read snapshot", read).await;
+        let state = result.ok_or_else(|| io::Error::other("the process is stopping"))??;
         self.replace(meta, state);
         self.shared.installing.store(false, Ordering::Relaxed);
+
+        // The skipped entries may have sealed history files, which must now be fetched from a peer.
         self.sealed.look_again();
         self.shared.metrics.snapshots_installed.add(1);
         Ok(())
@@ -340,22 +403,12 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         let digest = self.digest;
         let meta = self.meta.clone();
         let id = meta.last_log_id.unwrap_or_else(|| log_id(0, 0));
-        let encoded =
-            encode_meta(&meta, self.level, self.shared.cluster_id.get().copied().unwrap_or_default());
+        let cluster_id = self.shared.cluster_id.get().copied().unwrap_or_default();
+        let encoded_meta = encode_meta(&meta, self.level, cluster_id);
+
+        // Each attempt runs on another thread, so the attempts share the closure and its state.
         let snapshots = self.snapshots.clone();
-        let write = move || -> Result<store::Snapshot, store::Error> {
-            let mut writer = snapshots.create(stored_id(&id))?;
-            let (mut image, mut digest) = (frozen.clone().image(), digest);
-            if planted::is_active(Bug::SnapshotWithoutOutcomes) {
-                image.outcomes.clear();
-                digest = digest_of(&image);
-            }
-            for block in wire::encode_state(&image, digest) {
-                writer.write_block(&block)?;
-            }
-            writer.finish(&encoded)
-        };
-        let write = Arc::new(write);
+        let write = Arc::new(move || write_snapshot(&snapshots, id, &frozen, digest, &encoded_meta));
         let snapshot = loop {
             let write = write.clone();
             match self.shared.environment.blocking("write snapshot", move || write()).await {
@@ -369,22 +422,50 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
                 None => return Err(io::Error::other("the process is stopping")),
             }
         };
+
         self.shared.metrics.snapshots_built.add(1);
         Ok(openraft::Snapshot { meta, snapshot })
     }
 }
 
+/// Encodes a frozen state, and writes it as the snapshot at log position `id`. Blocks its thread.
+fn write_snapshot(
+    snapshots: &store::Snapshots,
+    id: LogId,
+    frozen: &StateSnapshot,
+    mut digest: Digest,
+    encoded_meta: &Bytes,
+) -> Result<store::Snapshot, store::Error> {
+    let mut writer = snapshots.create(stored_id(&id))?;
+
+    let mut image = frozen.clone().image();
+    if planted::is_active(Bug::SnapshotWithoutOutcomes) {
+        image.outcomes.clear();
+        digest = digest_of(&image);
+    }
+
+    for block in wire::encode_state(&image, digest) {
+        writer.write_block(&block)?;
+    }
+    writer.finish(encoded_meta)
+}
+
 /// Computes the digest of an image that was changed: by a restore, or by [`Bug::SnapshotWithoutOutcomes`] and
 /// [`Bug::StateStoreTrusted`].
 pub(crate) fn digest_of(image: &Image) -> Digest {
-    State::from_image(image.clone(), Digest(0)).map_or_else(|wrong| wrong.computed, |state| state.digest())
+    // `from_image` verifies a digest. Given a wrong one, its error has the right one.
+    match State::from_image(image.clone(), Digest(0)) {
+        Ok(state) => state.digest(),
+        Err(mismatch) => mismatch.computed,
+    }
 }
 
 /// Copies a snapshot to this node's own files unless it is there: an installed snapshot must survive a restart.
-fn keep(snapshots: &store::Snapshots, snapshot: &store::Snapshot) -> io::Result<()> {
+fn persist(snapshots: &store::Snapshots, snapshot: &store::Snapshot) -> io::Result<()> {
     if snapshots.ids().map_err(io::Error::other)?.contains(&snapshot.id) {
         return Ok(());
     }
+
     let mut writer = snapshots.create(snapshot.id).map_err(io::Error::other)?;
     for block in snapshot.blocks() {
         writer.write_block(&block.map_err(io::Error::other)?).map_err(io::Error::other)?;
@@ -393,6 +474,7 @@ fn keep(snapshots: &store::Snapshots, snapshot: &store::Snapshot) -> io::Result<
     Ok(())
 }
 
+/// Decodes the state in a snapshot. Fails unless it has the digest that was stored with it.
 fn read_state(snapshot: &store::Snapshot) -> io::Result<State> {
     let mut decoder = wire::StateDecoder::new();
     for block in snapshot.blocks() {
@@ -402,6 +484,7 @@ fn read_state(snapshot: &store::Snapshot) -> io::Result<State> {
     State::from_image(image, digest).map_err(io::Error::other)
 }
 
+/// Encodes the log position and the membership of a state, for a snapshot or the state store.
 pub(crate) fn encode_meta(meta: &SnapshotMeta, level: FeatureLevel, cluster_id: [u8; 16]) -> Bytes {
     let membership_id = meta.last_membership.log_id();
     let encoded = log::SnapshotMeta {
@@ -417,8 +500,11 @@ pub(crate) fn encode_meta(meta: &SnapshotMeta, level: FeatureLevel, cluster_id: 
     encoded.encode_to_vec().into()
 }
 
+/// Decodes the result of [`encode_meta`]. Fails if the state needs a newer build.
 pub(crate) fn decode_meta(encoded: &[u8]) -> io::Result<SnapshotMeta> {
     let meta = log::SnapshotMeta::decode(encoded).map_err(io::Error::other)?;
+
+    // The version is a feature level, or `SNAPSHOT_VERSION` for a state without a recorded level.
     if meta.version > FeatureLevel::NEWEST.0 {
         return Err(io::Error::other(wire::DecodeError::NewerFormat {
             found: meta.version,
@@ -428,14 +514,15 @@ pub(crate) fn decode_meta(encoded: &[u8]) -> io::Result<SnapshotMeta> {
     if meta.version != SNAPSHOT_VERSION && !FeatureLevel(meta.version).is_recorded() {
         return Err(io::Error::other(format!("unknown snapshot version {}", meta.version)));
     }
+
     let membership = meta.membership.unwrap_or_default();
     let membership = decode_membership(&membership).map_err(io::Error::other)?;
     let membership_id =
         meta.membership_term.zip(meta.membership_index).map(|(term, index)| log_id(term, index));
-    Ok(SnapshotMeta {
-        last_log_id: (meta.last_index > 0).then(|| log_id(meta.last_term, meta.last_index)),
-        last_membership: StoredMembership::new(membership_id, membership),
-    })
+
+    // Index 0 stands for a state to which nothing was applied.
+    let last_log_id = (meta.last_index > 0).then(|| log_id(meta.last_term, meta.last_index));
+    Ok(SnapshotMeta { last_log_id, last_membership: StoredMembership::new(membership_id, membership) })
 }
 
 /// Encodes a batch with the timestamp of a leader: its `term` and the log `time`.

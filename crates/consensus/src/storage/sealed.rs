@@ -28,12 +28,13 @@ use crate::limits::{HISTORY_PAUSE_MAX, HISTORY_PAUSE_MIN, HISTORY_PIECE_BYTES, H
 use crate::peer::ConnectionPurpose;
 use crate::shared::Shared;
 
+/// The sealed history files of this node.
 pub(crate) struct HistoryFiles {
     shared: Arc<Shared>,
     files: History,
     archive: Arc<Archive>,
     /// Signals that the state may name files that are not here, or that one is damaged.
-    look: Arc<Notify>,
+    recheck: Arc<Notify>,
 }
 
 /// A history file that this node lacks.
@@ -53,9 +54,9 @@ impl HistoryFiles {
         index: Option<Box<dyn HistoryIndex>>,
     ) -> Result<Arc<Self>, store::Error> {
         let files = History::open(disk)?;
-        let look = Arc::new(Notify::new());
-        let archive = Archive::new(shared.clone(), files.clone(), index, look.clone());
-        Ok(Arc::new(Self { shared, files, archive, look }))
+        let recheck = Arc::new(Notify::new());
+        let archive = Archive::new(shared.clone(), files.clone(), index, recheck.clone());
+        Ok(Arc::new(Self { shared, files, archive, recheck }))
     }
 
     /// Returns the archive of the closed orders in these files.
@@ -67,14 +68,16 @@ impl HistoryFiles {
     pub(crate) async fn write(&self, sealed: Vec<(SealedHistory, Vec<HistoryRecord>)>) -> io::Result<()> {
         let count = sealed.len() as u64;
         let files = self.files.clone();
-        let write = move || {
-            sealed.iter().try_for_each(|(sealed, records)| {
-                let records: Vec<Bytes> = records.iter().map(wire::encode_history_record).collect();
-                files.seal(sealed.number, sealed.chain, &records).map(drop)
-            })
+        let write = move || -> Result<(), store::Error> {
+            for (description, records) in &sealed {
+                let encoded: Vec<Bytes> = records.iter().map(wire::encode_history_record).collect();
+                files.seal(description.number, description.chain, &encoded)?;
+            }
+            Ok(())
         };
         let written = self.shared.environment.blocking("write history", write).await;
         written.ok_or_else(|| io::Error::other("the process is stopping"))?.map_err(io::Error::other)?;
+
         self.shared.metrics.history_files_written.add(count);
         self.archive.look_again();
         Ok(())
@@ -110,6 +113,8 @@ impl HistoryFiles {
             HistoryEvent::Audit(audit) if audit.action == action => Some(audit.subject.clone()),
             HistoryEvent::Audit(_) | HistoryEvent::Order(_) => None,
         };
+
+        // The newest records are not sealed yet, and are a part of the state.
         let mut subjects = BTreeSet::from_iter(state.history_tail().iter().filter_map(subject));
 
         let files = self.files.clone();
@@ -130,7 +135,7 @@ impl HistoryFiles {
 
     /// Starts a new check for missing files. Must be called when a snapshot has replaced the state.
     pub(crate) fn look_again(&self) {
-        self.look.notify_one();
+        self.recheck.notify_one();
         self.archive.look_again();
     }
 
@@ -147,37 +152,36 @@ impl HistoryFiles {
                     continue;
                 }
             };
-            let before = missing.len();
-            self.shared.metrics.history_files_missing.set(before as u64);
-            if before == 0 {
-                self.look.notified().await;
+
+            let missing_before = missing.len();
+            self.shared.metrics.history_files_missing.set(missing_before as u64);
+            if missing_before == 0 {
+                self.recheck.notified().await;
                 pause = HISTORY_PAUSE_MIN;
                 continue;
             }
-            let left = self.fetch(missing).await.len();
-            if left > 0 {
-                tracing::warn!(missing = left, fetched = before - left, "history files are missing here");
+
+            let missing_after = self.fetch(missing).await.len();
+            let fetched = missing_before - missing_after;
+            if missing_after > 0 {
+                tracing::warn!(missing = missing_after, fetched, "history files are missing here");
             }
-            pause = if left < before { HISTORY_PAUSE_MIN } else { longer(pause) };
+
+            // Exponential backoff while no peer has any of them.
+            pause = if fetched > 0 { HISTORY_PAUSE_MIN } else { doubled(pause) };
             sleep(pause).await;
         }
     }
 
-    /// Returns the missing files in the order in which they can be verified.
+    /// Returns the missing files in the order in which they can be verified. `latest` are the files that the
+    /// state lists.
     async fn missing(&self, latest: &[SealedHistory]) -> Result<Vec<Missing>, store::Error> {
-        let (files, latest) = (self.files.clone(), latest.iter().map(file).collect::<Vec<_>>());
-        let look = move || {
-            let listed = |number: u64| latest.iter().find(|file| file.number == number).copied();
-            let older = files.absent(latest.first().map_or(0, |oldest| oldest.number))?;
-            let numbers = files.missing(&latest)?.into_iter().map(|file| file.number);
-            let missing = numbers.chain(older.into_iter().rev()).map(|number| {
-                let previous = if number == 1 { Some(0) } else { listed(number - 1).map(|file| file.chain) };
-                Missing { number, listed: listed(number), previous }
-            });
-            Ok(missing.collect())
-        };
+        let files = self.files.clone();
+        let latest: Vec<SealedFile> = latest.iter().map(file).collect();
+        let list = move || list_missing(&files, &latest);
+
         // In a process that ends, nothing needs to be fetched.
-        self.shared.environment.blocking("look for history", look).await.unwrap_or(Ok(Vec::new()))
+        self.shared.environment.blocking("look for history", list).await.unwrap_or(Ok(Vec::new()))
     }
 
     /// Asks one peer after the other for the missing files, and returns those that no peer had.
@@ -197,10 +201,13 @@ impl HistoryFiles {
         let membership = self.shared.membership.read();
         let others = membership.membership().nodes().filter(|(node, _)| **node != self.shared.node.0);
         let mut peers: Vec<_> = others.map(|(node, contact)| (*node, contact.peer.clone())).collect();
+
+        // `false` sorts before `true`.
         peers.sort_by_key(|(node, _)| Some(*node) != leader);
         peers
     }
 
+    /// Fetches the missing files from one peer, and returns those that are still missing.
     async fn fetch_from(&self, node: u64, address: &str, missing: Vec<Missing>) -> Vec<Missing> {
         let mut left = Vec::new();
         let mut missing = missing.into_iter();
@@ -210,9 +217,12 @@ impl HistoryFiles {
                 self.archive.look_again();
                 continue;
             };
+
             tracing::debug!(node, number = wanted.number, %status, "cannot fetch a history file");
             left.push(wanted);
-            // A peer that lacks one file, or has it damaged, may still have the others.
+
+            // A peer that lacks one file, or has it damaged, may still have the others. After any other error
+            // the remaining files are left to the next peer.
             if !matches!(status.code(), Code::NotFound | Code::DataLoss) {
                 break;
             }
@@ -223,21 +233,33 @@ impl HistoryFiles {
 
     /// Fetches the rest of one file, from where an earlier attempt stopped.
     async fn fetch_file(&self, node: u64, address: &str, wanted: &Missing) -> Result<(), Status> {
-        let disk = |error: store::Error| Status::internal(error.to_string());
+        let disk_error = |error: store::Error| Status::internal(error.to_string());
+
+        // The expected hash chain must not rest on the peer's word. It comes from the state, or is verified
+        // with the next file.
         let file = match wanted.listed {
             Some(file) => file,
-            None => self.verified_by_next(self.fetch_head(node, address, wanted.number).await?).await?,
+            None => {
+                let unverified = self.fetch_head(node, address, wanted.number).await?;
+                self.verified_by_next(unverified).await?
+            }
         };
-        // A wrong value from the peer does not lead to the chain of the file.
+
+        // This value needs no check: starting from a wrong one, the records do not give the expected chain.
         let previous = match wanted.previous {
             Some(previous) => previous,
             None => self.fetch_head(node, address, wanted.number - 1).await?.chain,
         };
-        let mut import = self.files.import(file).map_err(disk)?;
+
+        let mut import = self.files.import(file).map_err(disk_error)?;
         let mut pieces = self.request(node, address, file.number, import.offset()).await?;
-        while let Some(piece) = timeout(HISTORY_PIECE_TIMEOUT, pieces.message()).await.map_err(late)?? {
-            import.write(&piece.bytes).map_err(disk)?;
+        while let Some(piece) =
+            timeout(HISTORY_PIECE_TIMEOUT, pieces.message()).await.map_err(timed_out)??
+        {
+            import.write(&piece.bytes).map_err(disk_error)?;
         }
+
+        // The file is accepted only if its records give the expected chain.
         let finish = move || import.finish(|records| chain(previous, records) == Some(file.chain));
         let finished = self.shared.environment.blocking("check history", finish).await;
         finished.unwrap_or(Ok(())).map_err(|error| Status::data_loss(error.to_string()))
@@ -246,19 +268,30 @@ impl HistoryFiles {
     /// Returns the description in the head of a peer's file. It is not verified.
     async fn fetch_head(&self, node: u64, address: &str, number: u64) -> Result<SealedFile, Status> {
         let mut pieces = self.request(node, address, number, 0).await?;
-        let first = timeout(HISTORY_PIECE_TIMEOUT, pieces.message()).await.map_err(late)??;
-        let head = first.and_then(|piece| SealedFile::of_head(&piece.bytes)).filter(|it| it.number == number);
-        head.ok_or_else(|| Status::data_loss(format!("the head of history file {number} is damaged")))
+        let first = timeout(HISTORY_PIECE_TIMEOUT, pieces.message()).await.map_err(timed_out)??;
+
+        match first.and_then(|piece| SealedFile::of_head(&piece.bytes)) {
+            Some(head) if head.number == number => Ok(head),
+            _ => Err(Status::data_loss(format!("the head of history file {number} is damaged"))),
+        }
     }
 
     /// Returns the description of a file if the next file on this node continues its hash chain.
     async fn verified_by_next(&self, file: SealedFile) -> Result<SealedFile, Status> {
-        let (files, number) = (self.files.clone(), file.number + 1);
+        let files = self.files.clone();
+        let number = file.number + 1;
         let listed = self.shared.state.read().sealed_file(number).map(crate::archive::file);
+
+        // The next file can be trusted: this node has written it, or has verified it when it was fetched.
         let check = move || {
-            let next = listed.map_or_else(|| files.describe(number), Ok)?;
-            Ok::<_, store::Error>(chain(file.chain, &files.read(&next)?) == Some(next.chain))
+            let next = match listed {
+                Some(next) => next,
+                None => files.describe(number)?,
+            };
+            let records = files.read(&next)?;
+            Ok::<_, store::Error>(chain(file.chain, &records) == Some(next.chain))
         };
+
         match self.shared.environment.blocking("check history", check).await {
             Some(Ok(true)) => Ok(file),
             Some(Err(error)) => Err(Status::not_found(error.to_string())),
@@ -266,6 +299,7 @@ impl HistoryFiles {
         }
     }
 
+    /// Opens the stream of a peer's file, beginning at the byte `offset`.
     async fn request(
         &self,
         node: u64,
@@ -275,8 +309,10 @@ impl HistoryFiles {
     ) -> Result<Streaming<peer::FetchHistoryResponse>, Status> {
         let client = self.shared.channels.client(NodeId(node), address, ConnectionPurpose::Snapshots);
         let mut client = client.map_err(|error| Status::unavailable(error.to_string()))?;
+
         let request = peer::FetchHistoryRequest { route: Some(self.shared.route(node)), number, offset };
-        let opened = timeout(HISTORY_PIECE_TIMEOUT, client.fetch_history(request)).await.map_err(late)?;
+        let opened =
+            timeout(HISTORY_PIECE_TIMEOUT, client.fetch_history(request)).await.map_err(timed_out)?;
         Ok(opened?.into_inner())
     }
 
@@ -289,15 +325,35 @@ impl HistoryFiles {
         stream::try_unfold((self, offset), move |(sealed, offset)| async move {
             let files = sealed.files.clone();
             let read = move || files.raw(number, offset, HISTORY_PIECE_BYTES);
-            let read = sealed.shared.environment.blocking("read history", read).await;
-            let read = read.ok_or_else(|| Status::unavailable("the process is stopping"))?;
-            let piece = read.map_err(|error| Status::internal(error.to_string()))?;
+            let result = sealed.shared.environment.blocking("read history", read).await;
+
+            let result = result.ok_or_else(|| Status::unavailable("the process is stopping"))?;
+            let piece = result.map_err(|error| Status::internal(error.to_string()))?;
             let bytes = piece
                 .ok_or_else(|| Status::not_found(format!("history file {number} is missing on this node")))?;
-            let next = offset + bytes.len() as u64;
-            Ok((!bytes.is_empty()).then_some((peer::FetchHistoryResponse { bytes }, (sealed, next))))
+
+            // An empty piece is the end of the file, and ends the stream.
+            let next_offset = offset + bytes.len() as u64;
+            Ok((!bytes.is_empty()).then_some((peer::FetchHistoryResponse { bytes }, (sealed, next_offset))))
         })
     }
+}
+
+/// Lists the missing files: first those of `latest`, which the state lists, then the older ones.
+fn list_missing(files: &History, latest: &[SealedFile]) -> Result<Vec<Missing>, store::Error> {
+    let oldest_listed = latest.first().map_or(0, |oldest| oldest.number);
+    let older_numbers = files.absent(oldest_listed)?;
+    let listed_numbers = files.missing(latest)?.into_iter().map(|file| file.number);
+
+    // The older ones go from the newest down, because each is verified with the file after it.
+    let listed = |number: u64| latest.iter().find(|file| file.number == number).copied();
+    let mut missing = Vec::new();
+    for number in listed_numbers.chain(older_numbers.into_iter().rev()) {
+        // The hash chain begins with 0.
+        let previous = if number == 1 { Some(0) } else { listed(number - 1).map(|file| file.chain) };
+        missing.push(Missing { number, listed: listed(number), previous });
+    }
+    Ok(missing)
 }
 
 /// Computes the hash chain after these records; `None` if one of them cannot be read.
@@ -307,10 +363,10 @@ fn chain(previous: u128, records: &[Bytes]) -> Option<u128> {
     Some(domain::history::chain(previous, &records.ok()?))
 }
 
-fn late(_: Elapsed) -> Status {
+fn timed_out(_: Elapsed) -> Status {
     Status::deadline_exceeded(format!("no data within {HISTORY_PIECE_TIMEOUT:?}"))
 }
 
-fn longer(pause: Duration) -> Duration {
+fn doubled(pause: Duration) -> Duration {
     (2 * pause).min(HISTORY_PAUSE_MAX)
 }

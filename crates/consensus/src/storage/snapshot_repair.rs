@@ -1,8 +1,9 @@
 //! Repairs the log after a crash while a snapshot was installed.
 //!
-//! A received snapshot gets its name before openraft has truncated and purged the log that it replaces. After a crash in
-//! between, the log does not hold the last entry of the snapshot, or holds another one at its index. openraft refuses to start on
-//! such a log, or goes on with a log that ends before the state. A snapshot holds only committed entries, so the log gives way.
+//! A received snapshot is stored before openraft has truncated and purged the log that it replaces. After a
+//! crash in between, the log does not hold the last entry of the snapshot, or holds another one at its index.
+//! openraft refuses to start on such a log, or goes on with a log that ends before the state. A snapshot
+//! holds only committed entries, so it is kept and the log is dropped.
 //!
 //! It runs at every start, and before a recovery. If the snapshot is damaged, or belongs to another cluster than the log, nothing
 //! is changed and the node does not start.
@@ -16,16 +17,20 @@ use crate::environment::Environment;
 
 /// Returns the newest snapshot if the log neither holds its last entry nor has been purged beyond it.
 ///
-/// Fails if the log says that it has committed another entry there: then the directory holds the data of two clusters.
+/// Fails if the log has committed another entry there: then the directory holds the data of two clusters.
 pub(crate) fn overtaking(wal: &Wal, snapshots: &Snapshots) -> Result<Option<Snapshot>, Error> {
     let Some(snapshot) = snapshots.latest()? else { return Ok(None) };
     let log = wal.log_state();
     let id = snapshot.id;
+
+    // The usual case: the log continues the snapshot. A snapshot of the empty state has no last entry.
     let is_purged = log.purged.is_some_and(|purged| purged.index >= id.index);
     let in_log = wal.id_at(id.index);
     if id == LogId::default() || is_purged || in_log == Some(id) {
         return Ok(None);
     }
+
+    // The log ends before the snapshot, or has another entry there. Raft replaces only uncommitted entries.
     match (in_log, log.committed) {
         (Some(_), Some(committed)) if committed.index >= id.index => {
             Err(Error::Contradiction { snapshot: id, committed })
@@ -42,10 +47,14 @@ pub(crate) async fn repair(
     environment: &Environment,
 ) -> Result<(), Error> {
     let Some(snapshot) = overtaking(wal, snapshots)? else { return Ok(()) };
-    let (id, last) = (snapshot.id, wal.log_state().last.unwrap_or_default());
+    let id = snapshot.id;
+    let last = wal.log_state().last.unwrap_or_default();
+
     // Entries are dropped only for a snapshot that can be read to its end.
     let verified = environment.blocking("verify snapshot", move || snapshot.verify()).await;
     verified.unwrap_or(Err(store::Error::Stopped))?;
+
+    // The purge of the empty log makes it continue after the snapshot.
     tracing::warn!(snapshot = %id, %last, "installing a snapshot was interrupted: the log now begins after it");
     let dropped = async {
         wal.truncate_after(None).await?;

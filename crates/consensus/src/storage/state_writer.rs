@@ -1,13 +1,14 @@
-//! State store: a copy of the applied state beside the log, for a fast restart. Changed rows are written about every
-//! second.
+//! State store: a copy of the applied state beside the log, for a fast restart. Changed rows are written
+//! about every second.
 //!
-//! It is a cache of what the log has decided. It may lag behind or be lost, and is never ahead. It is read once, at
-//! start, and used only if the log holds the very entry at which the stored state stands, and if its rows have the
+//! It is only a cache. It may lag behind the log or be lost, and is never ahead. It is read once, at start,
+//! and used only if the log holds the last entry that the stored state has applied, and if its rows have the
 //! digest that was written with them.
 //!
-//! It holds up nothing. The machine records which rows change, which costs little, and hands them over between two
-//! batches. When more rows change than can be written cheaply, the store lags. When the state stops recording changes,
-//! the whole state is written once the load has been so low, for so long, that the store can follow it afterwards.
+//! It never delays a command. The state records which rows change, which costs little, and the writer takes
+//! them between two entries. When more rows change than can be written cheaply, the store lags. If it lags so
+//! far that the state no longer tracks single rows, the store needs a *rebuild*: a write of the whole state.
+//! A rebuild waits until the load is so low that the store can keep up afterwards.
 //!
 //! The store is opened at every start, and the writer runs as a task. A store that cannot be used is emptied, and the state comes
 //! from snapshot and log. After a failed write nothing more is written until the next start.
@@ -35,8 +36,8 @@ use crate::storage::raft::Raft;
 use crate::types::{LogId, SnapshotMeta, raft_id, stored_id};
 
 /// Tree and key under which the store keeps the log position of its state, encoded as in a snapshot.
-const PLACE: &str = "place";
-const META: &[u8] = b"meta";
+const POSITION_TREE: &str = "place";
+const POSITION_KEY: &[u8] = b"meta";
 
 /// The state from a store, and its log position.
 pub(crate) struct Restored {
@@ -59,16 +60,24 @@ pub(crate) async fn open(
     wal: &Wal,
     mut store: Box<dyn StateStore>,
 ) -> Option<(Box<dyn StateStore>, Option<Restored>)> {
-    let (wal, metrics) = (wal.clone(), shared.metrics.clone());
+    let wal = wal.clone();
+    let metrics = shared.metrics.clone();
     let open = move || {
-        let restored = read(&mut *store, &wal).or_else(|error| {
-            tracing::warn!(%error, "the state store cannot be used; rebuilding the state from snapshot and log");
-            metrics.state_discarded.add(1);
-            store.rebuild().map(|()| None)
-        })?;
+        let restored = match read(&mut *store, &wal) {
+            Ok(restored) => restored,
+            Err(error) => {
+                tracing::warn!(%error, "the state store cannot be used; rebuilding the state from snapshot and log");
+                metrics.state_discarded.add(1);
+                store.rebuild()?;
+                None
+            }
+        };
+
+        // Its content is verified or empty now. The next start would discard a store that was not confirmed.
         store.confirm()?;
         Ok::<_, store::Error>((store, restored))
     };
+
     match shared.environment.blocking("read state store", open).await? {
         Ok((store, restored)) => {
             if let Some(restored) = &restored {
@@ -88,10 +97,13 @@ pub(crate) async fn open(
     }
 }
 
+/// Reads and verifies the stored state. Returns `None` if the store is empty, or was emptied because the log
+/// no longer reaches back to it.
 fn read(store: &mut dyn StateStore, wal: &Wal) -> io::Result<Option<Restored>> {
     let Some(StoredVersion { last_applied, digest }) = store.load().map_err(io::Error::other)? else {
         return Ok(None);
     };
+
     // The entry is missing if the store is ahead of the log, behind what was purged, or from another log.
     if wal.id_at(last_applied.index) != Some(last_applied) && !planted::is_active(Bug::StateStoreTrusted) {
         if wal.log_state().purged.is_some_and(|purged| last_applied.index < purged.index) {
@@ -99,37 +111,44 @@ fn read(store: &mut dyn StateStore, wal: &Wal) -> io::Result<Option<Restored>> {
             tracing::info!("the state store is older than the log; using the snapshot");
             return store.rebuild().map(|()| None).map_err(io::Error::other);
         }
-        let (first, last) = (wal.first().unwrap_or_default(), wal.log_state().last.unwrap_or_default());
+
+        let first = wal.first().unwrap_or_default();
+        let last = wal.log_state().last.unwrap_or_default();
         return Err(io::Error::other(format!(
             "it ends at entry {last_applied}, which is not in the log (entries {first} to {last})"
         )));
     }
+
     let mut decoder = StateDecoder::new();
     for table in wire::TABLES {
         scan(store, table, |value| decoder.push(value).map_err(io::Error::other))?;
     }
+
+    // The row with the log position is written last. If it names another entry, a write was interrupted.
     let mut meta = None;
-    scan(store, PLACE, |value| {
+    scan(store, POSITION_TREE, |value| {
         meta = Some(decode_meta(value)?);
         Ok(())
     })?;
     let meta = meta.filter(|meta| meta.last_log_id == Some(raft_id(last_applied)));
     let meta = meta.ok_or_else(|| io::Error::other("its log position contradicts its metadata"))?;
+
     let (image, _) = decoder.finish().map_err(io::Error::other)?;
     let digest = if planted::is_active(Bug::StateStoreTrusted) { digest_of(&image) } else { Digest(digest) };
     let state = State::from_image(image, digest).map_err(io::Error::other)?;
     Ok(Some(Restored { state, meta }))
 }
 
-/// Passes every value of a tree to `each`, in the order of keys, up to the first that is refused.
+/// Passes every value of a tree to `each`, in the order of keys, until `each` fails.
 fn scan(store: &dyn StateStore, tree: &str, mut each: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
+    // The store's scan cannot be stopped, so the values after an error are skipped.
     let mut result = Ok(());
-    let mut next = |_: &[u8], value: &[u8]| {
+    let mut visit = |_: &[u8], value: &[u8]| {
         if result.is_ok() {
             result = each(value);
         }
     };
-    store.scan(tree, &mut next).map_err(io::Error::other)?;
+    store.scan(tree, &mut visit).map_err(io::Error::other)?;
     result
 }
 
@@ -145,17 +164,18 @@ pub(crate) struct StateWriter {
 
 #[derive(Default)]
 struct Progress {
-    /// Index of the entry at which the stored state stands.
+    /// Index of the last entry that the stored state has applied.
     index: u64,
-    /// Changes that the state had recorded at the last check.
+    /// Row changes that the state had counted at the last check. Their growth in a second is the *load*.
     noted: u64,
     calm: Calm,
-    rebuilt: Option<Instant>,
+    /// The end of the last rebuild.
+    rebuilt_at: Option<Instant>,
     /// Whether writing has ended: the store failed, or this node stops.
-    over: bool,
+    has_ended: bool,
 }
 
-/// The latest seconds in which, together, no more rows have changed than the state keeps track of.
+/// The current period of low load. It begins again when more rows have changed in it than the state tracks.
 #[derive(Default)]
 struct Calm {
     seconds: u64,
@@ -171,17 +191,18 @@ impl Calm {
         }
     }
 
-    /// Whether it has lasted as long as writing a whole state of `rows` takes. Under more load the changes during that write
-    /// would call for the next one.
+    /// Returns whether the period has lasted as long as a rebuild of `rows` takes. With more load, so many
+    /// rows would change during the rebuild that the next one would be needed at once.
     fn outlasts_rebuild(&self, rows: usize) -> bool {
         self.seconds >= rows as u64 / STATE_REBUILD_ROWS_PER_SECOND
     }
 }
 
+/// The writer's decision for one interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Plan {
     /// There is too little to write.
-    Rest,
+    Skip,
     /// A write would cost too much now.
     Lag,
     Write,
@@ -195,26 +216,31 @@ impl StateWriter {
 
     /// Writes about every second. Runs for the life of the process.
     pub(crate) async fn run(self: Arc<Self>) {
-        let mut every = interval(STATE_WRITE_INTERVAL);
-        every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut timer = interval(STATE_WRITE_INTERVAL);
+        timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         loop {
-            every.tick().await;
+            timer.tick().await;
             let mut progress = self.progress.lock().await;
-            if progress.over {
+            if progress.has_ended {
                 return;
             }
             if self.shared.out_of_service() {
                 return self.discard(&mut progress).await;
             }
+
             let (extent, rows) = self.sizes();
-            let behind = self.shared.applied.borrow().index.saturating_sub(progress.index);
+            let entries_behind = self.shared.applied.borrow().index.saturating_sub(progress.index);
+
+            // The interval is one second, so this is the number of row changes a second.
             let load = extent.noted.saturating_sub(progress.noted);
             progress.noted = extent.noted;
             progress.calm.add_second(load);
+
             let may_rebuild = progress.calm.outlasts_rebuild(rows)
-                && progress.rebuilt.is_none_or(|at| at.elapsed() >= STATE_REBUILD_INTERVAL);
-            match plan(extent, load, behind, may_rebuild) {
-                Plan::Rest => {}
+                && progress.rebuilt_at.is_none_or(|at| at.elapsed() >= STATE_REBUILD_INTERVAL);
+            match plan(extent, load, entries_behind, may_rebuild) {
+                Plan::Skip => {}
                 Plan::Lag => self.shared.metrics.state_writes_put_off.add(1),
                 Plan::Write => self.write(&mut progress).await,
             }
@@ -238,13 +264,15 @@ impl StateWriter {
 
     async fn write_last(&self) {
         let mut progress = self.progress.lock().await;
-        if progress.over {
+        if progress.has_ended {
             return;
         }
         if self.shared.out_of_service() {
             return self.discard(&mut progress).await;
         }
-        progress.over = true;
+        progress.has_ended = true;
+
+        // The rebuild of a large state would delay the stop.
         let (extent, rows) = self.sizes();
         if extent.everything && rows > STATE_ROWS_LAST_MAX {
             tracing::info!(
@@ -253,7 +281,9 @@ impl StateWriter {
             );
             return;
         }
+
         self.write(&mut progress).await;
+
         let store = self.store.clone();
         let flushed =
             self.shared.environment.blocking("flush state store", move || store.lock().flush()).await;
@@ -262,10 +292,11 @@ impl StateWriter {
         }
     }
 
-    /// Empties the store, because this node's state is wrong. The next start must begin with what the log says.
+    /// Empties the store, because this node's state is wrong. The next start must use snapshot and log.
     async fn discard(&self, progress: &mut Progress) {
-        progress.over = true;
+        progress.has_ended = true;
         self.shared.metrics.state_discarded.add(1);
+
         let store = self.store.clone();
         let discard = move || {
             let mut store = store.lock();
@@ -278,24 +309,28 @@ impl StateWriter {
         }
     }
 
+    /// Takes the changes from the state machine, and writes them in the background.
     async fn write(&self, progress: &mut Progress) {
+        // openraft runs this between two entries, so the changes match their log position.
         let wal = self.wal.clone();
         let taken = self.raft.with_state_machine(move |machine| {
             let taken = machine.take_changes(&wal);
             Box::pin(std::future::ready(taken))
         });
-        // Raft has stopped, or the log of this node does not reach the applied position yet. The next tick tries again.
+
+        // Raft has stopped, or the synced log does not reach the applied position yet. The next tick retries.
         let Ok(Some(taken)) = taken.await else { return };
-        let (index, everything) =
-            (taken.last_applied.index, matches!(taken.changes, TakenChanges::Everything(_)));
+        let index = taken.last_applied.index;
+        let is_rebuild = matches!(taken.changes, TakenChanges::Everything(_));
+
         let store = self.store.clone();
         let cluster_id = self.shared.cluster_id.get().copied().unwrap_or_default();
-        let write = move || write(&mut **store.lock(), taken, cluster_id);
+        let write = move || write_changes(&mut **store.lock(), taken, cluster_id);
         match self.shared.environment.blocking("write state store", write).await {
             Some(Ok(rows)) => {
                 progress.index = index;
-                if everything {
-                    progress.rebuilt = Some(Instant::now());
+                if is_rebuild {
+                    progress.rebuilt_at = Some(Instant::now());
                     self.shared.metrics.state_rebuilds.add(1);
                 }
                 self.shared.metrics.state_rows_written.add(rows);
@@ -303,25 +338,32 @@ impl StateWriter {
             // The changes that were taken are lost to the store, so it must not get later ones.
             Some(Err(error)) => {
                 tracing::error!(%error, "the state store failed; the next start rebuilds the state");
-                progress.over = true;
+                progress.has_ended = true;
             }
-            None => progress.over = true,
+            // The process is ending.
+            None => progress.has_ended = true,
         }
     }
 }
 
-fn plan(extent: Extent, load: u64, behind: u64, may_rebuild: bool) -> Plan {
-    if load > STATE_ROWS_PER_WRITE_MAX || extent.everything && !may_rebuild {
-        Plan::Lag
-    } else if !extent.everything && extent.rows == 0 && behind < STATE_ENTRIES_BEHIND_MAX {
-        Plan::Rest
-    } else {
-        Plan::Write
+/// Decides whether to write now. `load` is the number of row changes in the last second.
+fn plan(extent: Extent, load: u64, entries_behind: u64, may_rebuild: bool) -> Plan {
+    if load > STATE_ROWS_PER_WRITE_MAX {
+        return Plan::Lag;
     }
+
+    // The state no longer tracks single rows, so only a rebuild can update the store.
+    if extent.everything {
+        return if may_rebuild { Plan::Write } else { Plan::Lag };
+    }
+
+    // Without a changed row only the log position is new. A start applies a few such entries again in no
+    // time.
+    if extent.rows == 0 && entries_behind < STATE_ENTRIES_BEHIND_MAX { Plan::Skip } else { Plan::Write }
 }
 
 /// Writes the changes to the store and returns the number of rows.
-fn write(
+fn write_changes(
     store: &mut dyn StateStore,
     taken: MachineChanges,
     cluster_id: [u8; 16],
@@ -329,10 +371,15 @@ fn write(
     let MachineChanges { last_applied, changes, digest, meta } = taken;
     let changes = Changes::from(changes);
     let stored = StoredVersion { last_applied: stored_id(&last_applied), digest: digest.0 };
+
+    // A rebuild has no deletions, so the old rows must go first.
     if changes.everything {
         store.rebuild()?;
     }
-    let (mut rows, mut bytes, mut written) = (store::Changes::default(), 0, 0);
+
+    let mut rows = store::Changes::default();
+    let mut bytes = 0;
+    let mut written = 0;
     for row in wire::encode_changes(&changes, digest) {
         bytes += row.key.len() + row.value.as_ref().map_or(0, Vec::len);
         match row.value {
@@ -340,14 +387,16 @@ fn write(
             None => rows.delete(row.table, row.key),
         }
 
-        // All rows at once would be another copy of the state. The log position comes last, so a start discards a partial write.
+        // The rows are written in parts: all at once would be another copy of the state in memory.
         if rows.len() >= STATE_ROWS_PER_PART_MAX || bytes >= STATE_BYTES_PER_PART_MAX {
             written += rows.len();
             bytes = 0;
             store.write(&std::mem::take(&mut rows), stored)?;
         }
     }
-    rows.put(PLACE, META, encode_meta(&meta, changes.single.level, cluster_id));
+
+    // The log position comes last, so a start discards a partial write.
+    rows.put(POSITION_TREE, POSITION_KEY, encode_meta(&meta, changes.single.level, cluster_id));
     store.write(&rows, stored)?;
     if changes.everything {
         store.confirm()?;
@@ -368,8 +417,8 @@ mod tests {
             (FEW, 9, 1, false, Plan::Write),
             (FEW, STATE_ROWS_PER_WRITE_MAX, 1, true, Plan::Write),
             (FEW, STATE_ROWS_PER_WRITE_MAX + 1, 1, true, Plan::Lag),
-            (NONE, 0, 0, true, Plan::Rest),
-            (NONE, 0, STATE_ENTRIES_BEHIND_MAX - 1, true, Plan::Rest),
+            (NONE, 0, 0, true, Plan::Skip),
+            (NONE, 0, STATE_ENTRIES_BEHIND_MAX - 1, true, Plan::Skip),
             (NONE, 0, STATE_ENTRIES_BEHIND_MAX, true, Plan::Write),
             (ALL, 0, 0, true, Plan::Write),
             (ALL, 0, 0, false, Plan::Lag),
@@ -380,20 +429,33 @@ mod tests {
         }
     }
 
+    /// Returns the first second of an hour in which a state of `rows` may be rebuilt. The `loads` repeat.
+    fn first_rebuild_second(rows: usize, loads: &[u64]) -> Option<u64> {
+        let mut calm = Calm::default();
+        for (second, load) in (1..=3600).zip(loads.iter().cycle()) {
+            calm.add_second(*load);
+            if calm.outlasts_rebuild(rows) {
+                return Some(second);
+            }
+        }
+        None
+    }
+
     #[test]
-    fn large_state_is_rebuilt_only_in_lasting_calm() {
-        let first_second = |rows: usize, loads: &[u64]| {
-            let mut calm = Calm::default();
-            (1..=3600).zip(loads.iter().cycle()).find_map(|(second, load)| {
-                calm.add_second(*load);
-                calm.outlasts_rebuild(rows).then_some(second)
-            })
-        };
-        let full = domain::limits::TOMBSTONES_MAX;
-        assert_eq!(first_second(1000, &[0]), Some(1));
-        assert_eq!(first_second(full, &[0]), Some(32));
-        assert_eq!(first_second(full, &[2048]), Some(32));
-        assert_eq!(first_second(full, &[2049]), None);
-        assert_eq!(first_second(full, &[9000, 9000, 9000, 0]), None, "a quiet second is no calm");
+    fn small_state_is_rebuilt_at_once() {
+        assert_eq!(first_rebuild_second(1000, &[0]), Some(1));
+    }
+
+    #[test]
+    fn large_rebuild_needs_lasting_low_load() {
+        const ROWS: usize = domain::limits::TOMBSTONES_MAX;
+        const REBUILD_SECONDS: u64 = 32;
+        // For the time of the rebuild, this load changes exactly as many rows as the state tracks.
+        const LOAD_MAX: u64 = 2048;
+
+        assert_eq!(first_rebuild_second(ROWS, &[0]), Some(REBUILD_SECONDS));
+        assert_eq!(first_rebuild_second(ROWS, &[LOAD_MAX]), Some(REBUILD_SECONDS));
+        assert_eq!(first_rebuild_second(ROWS, &[LOAD_MAX + 1]), None);
+        assert_eq!(first_rebuild_second(ROWS, &[9000, 9000, 9000, 0]), None, "a quiet second is no calm");
     }
 }

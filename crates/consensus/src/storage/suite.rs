@@ -21,6 +21,7 @@ use crate::storage::machine::Machine;
 use crate::storage::sealed::HistoryFiles;
 use crate::types::{Contact, TypeConfig};
 
+/// An environment without peers. One counter serves as its clock and as its random numbers.
 struct World(AtomicU64);
 
 impl Clock for World {
@@ -59,6 +60,7 @@ impl Spawn for World {
     }
 }
 
+/// Builds an empty log and state machine on a disk in memory, for each case of the suite.
 struct Builder;
 
 impl StoreBuilder<TypeConfig, LogStore, Machine> for Builder {
@@ -71,11 +73,13 @@ impl StoreBuilder<TypeConfig, LogStore, Machine> for Builder {
             spawn: world,
             crash: Arc::new(|why| panic!("{why}")),
         };
+
         let disk = FaultyDisk::new(1).mount();
         let options = WalOptions { segment_bytes: 64 * 1024, ..WalOptions::default() };
         let (wal, writer) = Wal::open(disk.clone(), options, environment.crash.clone()).expect("a log");
         environment.spawn.log_writer(writer);
         let snapshots = Arc::new(Snapshots::open(disk.clone()).expect("a place for snapshots"));
+
         let options = Options {
             timeouts: Timeouts::from_ms(50, 200, 400),
             snapshot_entries: 1000,
