@@ -84,6 +84,8 @@ impl Detector {
         let signs = &self.admin.shared.signs;
         let mut pause = PROBE_PAUSE_MIN;
         loop {
+            // The leader is probed only while a stream from it is broken, with a pause that doubles each
+            // time.
             if !signs.get().broken {
                 pause = PROBE_PAUSE_MIN;
                 signs.wait_for(|signs| signs.broken).await;
@@ -127,6 +129,8 @@ impl Detector {
     /// never returns after that.
     async fn wait_until_successor(&self, leader: NodeId, term: u64) {
         let shared = &self.admin.shared;
+
+        // Raft's own election begins at most two election timeouts after the leader's last message.
         let deadline = Instant::now() + 2 * shared.options.timeouts.election_max;
 
         while Instant::now() < deadline {
@@ -151,8 +155,8 @@ impl Detector {
     /// timeout. openraft ignores the call if this node has left the term.
     async fn stand_for_election(&self, leader: NodeId, term: u64) {
         tracing::info!(peer = %leader, term, "a majority suspects the leader: this node stands for election");
-        let from = Vote::new_committed(term, leader.0);
-        let request = TransferLeaderRequest::new(from, self.admin.shared.node.0, None);
+        let leader_vote = Vote::new_committed(term, leader.0);
+        let request = TransferLeaderRequest::new(leader_vote, self.admin.shared.node.0, None);
 
         // After a refusal the timeouts apply. Other tasks notice if Raft has stopped.
         let _ = self.admin.raft.handle_transfer_leader(request).await;
@@ -163,7 +167,8 @@ impl Detector {
         let shared = &self.admin.shared;
         let address = shared.peer_address(node).ok_or_else(|| Status::not_found("no such member"))?;
 
-        // The survey of the members keeps this connection open.
+        // The periodic survey of the members keeps this connection open, so a failover waits for no
+        // handshake.
         let client = shared.channels.client(node, &address, ConnectionPurpose::Commands);
         let mut client = client.map_err(|error| Status::unavailable(error.to_string()))?;
 
@@ -190,7 +195,8 @@ impl Detector {
         let shared = &self.admin.shared;
         let log = self.wal.log_state();
 
-        // After its start a node does not vote until it has asked the others about its past (`looked_back`).
+        // After its start a node does not vote until it has asked the others whether it has lost data
+        // (`looked_back`).
         let may_vote = *shared.looked_back.borrow() && log.vote.is_some_and(|vote| vote.term == term);
         let is_voter = self.is_voter();
 

@@ -6,7 +6,8 @@
 use domain::NodeId;
 use tokio::sync::watch;
 
-/// The shared [`LastSigns`]. Every change wakes the subscribers, except a message of a leader that was in no doubt.
+/// The shared [`LastSigns`]. Every change wakes the subscribers, except a message from a leader
+/// that was neither suspected nor had a broken stream.
 #[derive(Default)]
 pub(crate) struct Signs(watch::Sender<LastSigns>);
 
@@ -32,13 +33,14 @@ impl Signs {
                 return false;
             }
 
-            // A message clears every doubt. A hand-over stays recorded until another leader is heard.
+            // A message clears `broken` and `suspected`. A hand-over stays recorded until another leader is
+            // heard.
             let leader = Some(leader);
             let handed_over_ns = if signs.leader == leader { signs.handed_over_ns } else { None };
             let was_in_doubt = signs.broken || signs.suspected.is_some();
             *signs = LastSigns { leader, term, heard_ns: now_ns, handed_over_ns, ..LastSigns::default() };
 
-            // Subscribers are woken only when a doubt ends, not at every heartbeat.
+            // Subscribers are woken only when one of the two was cleared, not at every heartbeat.
             was_in_doubt
         });
     }

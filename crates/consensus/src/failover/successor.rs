@@ -43,20 +43,20 @@ mod tests {
         successor(&configs, &(2..).zip(answers.iter().copied()).collect())
     }
 
-    const THREE: &[&[u64]] = &[&[1, 2, 3]];
+    const THREE_VOTERS: &[&[u64]] = &[&[1, 2, 3]];
 
     #[test]
     fn longest_log_then_lowest_id_wins() {
-        assert_eq!(choose(THREE, &[at(1, 7), at(1, 7)]), Some(2));
-        assert_eq!(choose(THREE, &[at(1, 7), at(1, 8)]), Some(3));
-        assert_eq!(choose(THREE, &[at(1, 9), at(2, 8)]), Some(3), "the term counts first");
+        assert_eq!(choose(THREE_VOTERS, &[at(1, 7), at(1, 7)]), Some(2));
+        assert_eq!(choose(THREE_VOTERS, &[at(1, 7), at(1, 8)]), Some(3));
+        assert_eq!(choose(THREE_VOTERS, &[at(1, 9), at(2, 8)]), Some(3), "the term counts first");
     }
 
     #[test]
-    fn minority_chooses_nobody() {
+    fn minority_chooses_no_successor() {
         let trusts = SuspectResponse { suspects: false, ..at(1, 6) };
-        assert_eq!(choose(THREE, &[at(1, 7)]), None);
-        assert_eq!(choose(THREE, &[at(1, 7), trusts]), None);
+        assert_eq!(choose(THREE_VOTERS, &[at(1, 7)]), None);
+        assert_eq!(choose(THREE_VOTERS, &[at(1, 7), trusts]), None);
         assert_eq!(choose(&[&[1, 2, 3, 4, 5]], &[at(1, 7), at(1, 7), trusts]), None);
         assert_eq!(choose(&[&[1, 2, 3, 4, 5]], &[at(1, 7), at(1, 7), trusts, at(1, 7)]), Some(2));
     }
@@ -64,9 +64,9 @@ mod tests {
     #[test]
     fn unfit_node_only_votes() {
         let unfit = |index| SuspectResponse { fit: false, ..at(1, index) };
-        assert_eq!(choose(THREE, &[unfit(7), at(1, 7)]), Some(3));
-        assert_eq!(choose(THREE, &[unfit(8), at(1, 7)]), None, "it would refuse a shorter log");
-        assert_eq!(choose(THREE, &[unfit(7), unfit(7)]), None);
+        assert_eq!(choose(THREE_VOTERS, &[unfit(7), at(1, 7)]), Some(3));
+        assert_eq!(choose(THREE_VOTERS, &[unfit(8), at(1, 7)]), None, "it would refuse a shorter log");
+        assert_eq!(choose(THREE_VOTERS, &[unfit(7), unfit(7)]), None);
     }
 
     #[test]

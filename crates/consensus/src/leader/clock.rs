@@ -28,7 +28,9 @@ pub(crate) struct LogClock {
 #[derive(Clone, Copy)]
 struct Running {
     term: u64,
+    /// The log time at which the term began.
     base: LogTime,
+    /// The reading of the stopwatch at that moment.
     started_ns: u64,
 }
 
@@ -37,8 +39,11 @@ impl LogClock {
         Self { source, running: Arc::default() }
     }
 
+    /// Starts the clock of `term` at the log time `base`.
     pub(crate) fn start(&self, term: u64, base: LogTime) {
         let started_ns = self.stopwatch_ns();
+
+        // The planted bugs ignore the log time, or keep the stopwatch of an earlier term.
         let base = if planted::is_active(Bug::OwnTimeBase) { LogTime::from_ns(started_ns) } else { base };
         let mut running = self.running.lock();
         *running = match *running {
@@ -47,6 +52,7 @@ impl LogClock {
         };
     }
 
+    /// Stops the clock: this node gets no timestamp until it leads again.
     pub(crate) fn stop(&self) {
         if !planted::is_active(Bug::StopwatchGoesOn) {
             *self.running.lock() = None;

@@ -8,7 +8,8 @@ use domain::{Action, Command, level};
 use crate::shared::Shared;
 use crate::write::sequencer::Sequencer;
 
-/// Runs for the life of the node. A record that fails is made again.
+/// Proposes a record whenever this node leads and the log differs from the present condition. Runs for the
+/// life of the node.
 pub(crate) async fn record(shared: Arc<Shared>, sequencer: Sequencer) {
     let mut leadership = shared.leadership.subscribe();
     while leadership.wait_for(|seen| seen.clock_runs).await.is_ok() {
@@ -18,6 +19,7 @@ pub(crate) async fn record(shared: Arc<Shared>, sequencer: Sequencer) {
             state.level() >= level::TRADING_STOPS && state.is_disk_low() != is_low
         };
 
+        // After a failure the log still differs, so the next round retries.
         if is_due {
             let _ = sequencer.submit(vec![Command::harmless(Action::RecordDiskLow(is_low))]).await;
         }

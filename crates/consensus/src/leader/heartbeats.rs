@@ -20,29 +20,37 @@ use crate::storage::raft::Raft;
 pub(crate) async fn send(shared: Arc<Shared>, raft: Raft) {
     let interval = shared.options.timeouts.heartbeat;
     let mut leadership = shared.leadership.subscribe();
-    let mut last_answer = None;
+    let mut last_acknowledgement = None;
     let mut unanswered = Duration::ZERO;
 
     while let Ok(term) =
         leadership.wait_for(|seen| seen.leader == Some(shared.node)).await.map(|seen| seen.term)
     {
-        let (answer, has_other_voters) = {
+        let (acknowledgement, has_other_voters) = {
             let metrics = raft.metrics();
             let seen = metrics.borrow_watched();
             let mut voters = seen.membership_config.voter_ids();
             (Some((term, seen.last_quorum_acked)), voters.any(|id| id != shared.node.0))
         };
-        let is_answered = std::mem::replace(&mut last_answer, answer) != answer || !has_other_voters;
+
+        // A majority has answered if the time of its last acknowledgement has moved. A new term counts as an
+        // answer too, and a single voter is its own majority.
+        let is_answered = acknowledgement != last_acknowledgement || !has_other_voters;
+        last_acknowledgement = acknowledgement;
+
+        // Counted in intervals and not by a clock, so that a pause of this process adds only one interval.
         unanswered = if is_answered { Duration::ZERO } else { unanswered + interval };
 
+        // The trigger fails only if Raft has stopped.
         if !must_be_silent(unanswered, shared.options.timeouts.election_max)
             && raft.trigger().heartbeat().await.is_err()
         {
             return;
         }
 
+        // Acknowledged entries put the next heartbeat off. One that is almost due is sent now, to save a
+        // timer.
         let mut silence = Duration::ZERO;
-        // A heartbeat that is almost due is sent now: that saves a timer.
         while silence < interval * 3 / 4 {
             sleep(interval - silence).await;
             silence = longest_silence(&shared, &raft);
@@ -50,16 +58,22 @@ pub(crate) async fn send(shared: Arc<Shared>, raft: Raft) {
     }
 }
 
-/// After one election timeout without a majority, the leader is silent for two, then tries for two, and so on. The followers need
-/// the first of the two to give it up, and the second to elect another.
+/// Returns whether a leader that no majority has answered for this time must send no heartbeat.
+///
+/// After one election timeout it is silent for two, then sends for two, and so on. The followers need the
+/// first silent timeout to give this leader up, and the second to elect another.
 fn must_be_silent(unanswered: Duration, election_timeout: Duration) -> bool {
-    matches!(unanswered.as_nanos() / election_timeout.as_nanos() % 4, 1 | 2)
+    let whole_timeouts = unanswered.as_nanos() / election_timeout.as_nanos();
+    matches!(whole_timeouts % 4, 1 | 2)
 }
 
 /// Returns the age of the last acknowledged message, for the follower where it is oldest.
 fn longest_silence(shared: &Shared, raft: &Raft) -> Duration {
     let metrics = raft.metrics();
     let seen = metrics.borrow_watched();
+
+    // `heartbeat` has the time at which the last acknowledged message was sent to each node. Without such a
+    // time, a heartbeat is due.
     let followers = seen.heartbeat.iter().flatten().filter(|(id, _)| **id != shared.node.0);
     let ages = followers.map(|(_, sent)| sent.as_ref().map_or(Duration::MAX, |sent| sent.elapsed()));
     ages.max().unwrap_or(Duration::MAX)

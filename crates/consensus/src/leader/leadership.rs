@@ -1,8 +1,10 @@
-//! Follows the leadership of the group: starts the log's clock in each term in which this node leads, stops it after
-//! that, and records the tenure with the phases of the failover. Ends the process when Raft has failed.
+//! Follows the leadership of the group, and publishes it to the other tasks of this node.
 //!
-//! It runs at each change that Raft reports. A record of the tenure that fails is proposed again until the log has it or the term
-//! is over.
+//! In each term in which this node leads, it starts the log's clock and proposes the record of its *tenure*:
+//! the cause of the change of leader, and the duration of each phase. A record that fails is proposed again
+//! until the log has it or the term has ended.
+//!
+//! It runs at each change that Raft reports, and ends the process when Raft has failed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,11 +22,14 @@ use crate::storage::raft::Raft;
 use crate::write::sequencer::Sequencer;
 use crate::write::verdict::Verdict;
 
-/// Timestamps of the current election attempt, on the monotonic clock.
+/// The times of this node's latest election, on the monotonic clock.
 #[derive(Clone, Copy, Default)]
-struct Attempt {
+struct Election {
+    /// The last signs of life of the old leader, as they were when the election began.
     signs: LastSigns,
+    /// When this node became a candidate.
     detected_ns: u64,
+    /// When this node became the leader.
     elected_ns: u64,
 }
 
@@ -32,11 +37,12 @@ struct Attempt {
 pub(crate) async fn follow(shared: Arc<Shared>, raft: Raft, sequencer: Sequencer) {
     let mut metrics = raft.metrics();
     let mut applied = shared.applied.subscribe();
-    let mut attempt = Attempt::default();
-    let mut state_before = ServerState::Learner;
+    let mut election = Election::default();
+    let mut role_before = ServerState::Learner;
+
     loop {
-        let (state, term, leader, running) = {
-            // Held briefly: this lock holds up the core of Raft.
+        let (role, term, leader, running) = {
+            // Held briefly: this lock blocks the core of Raft.
             let seen = metrics.borrow_watched();
             (seen.state, seen.current_term, seen.current_leader, seen.running_state.clone())
         };
@@ -46,70 +52,85 @@ pub(crate) async fn follow(shared: Arc<Shared>, raft: Raft, sequencer: Sequencer
             Err(Fatal::Stopped) => return,
             Err(fatal) => return shared.crash(&format!("Raft has failed: {fatal}")),
         }
+
         let now_ns = shared.environment.clock.monotonic_ns();
-        let leads = state == ServerState::Leader && leader == Some(shared.node.0);
+        let leads = role == ServerState::Leader && leader == Some(shared.node.0);
+
+        // This node has just lost leadership. If it is elected again, the failover counts from now, and not
+        // from the last message of the leader before it.
         let before = *shared.leadership.borrow();
         if before.clock_runs && !leads {
-            // If this node is elected again, the failover counts from now, and not from the leader before it.
             shared.signs.heard(shared.node, before.term, now_ns);
         }
-        if state != state_before {
-            match state {
-                ServerState::Candidate => attempt.begin(shared.signs.get(), now_ns),
+
+        if role != role_before {
+            match role {
+                ServerState::Candidate => election = Election::begin(shared.signs.get(), now_ns),
                 ServerState::Leader => {
-                    if state_before != ServerState::Candidate {
-                        attempt.begin(shared.signs.get(), now_ns);
+                    // The metrics keep only the latest role, so a short candidacy can pass unseen.
+                    if role_before != ServerState::Candidate {
+                        election = Election::begin(shared.signs.get(), now_ns);
                     }
-                    attempt.elected_ns = now_ns;
+                    election.elected_ns = now_ns;
                 }
                 _ => {}
             }
-            state_before = state;
+            role_before = role;
         }
-        let clock_runs = leads && keep_clock(&shared, &sequencer, term, attempt);
+
+        // The clock is started or stopped first, so that a task which sees `clock_runs` gets a timestamp.
+        let clock_runs = leads && start_clock_once(&shared, &sequencer, term, election);
         if !leads {
             shared.as_leader.clock.stop();
         }
         publish(&shared, Leadership { term, leader: leader.map(NodeId), clock_runs });
+
         tokio::select! {
             changed = metrics.changed() => if changed.is_err() {
                 return;
             },
+            // A new leader also waits for its first entry to be applied.
             _ = applied.changed(), if leads && !clock_runs => {}
         }
     }
 }
 
-fn publish(shared: &Shared, now: Leadership) {
-    shared.leadership.send_if_modified(|seen| {
-        if seen.leader != now.leader {
+/// Publishes the leadership, and wakes its subscribers if it has changed. Logs and counts a change of leader.
+fn publish(shared: &Shared, current: Leadership) {
+    shared.leadership.send_if_modified(|published| {
+        if published.leader != current.leader {
             shared.metrics.leader_changes.add(1);
-            tracing::info!(term = now.term, leader = now.leader.map(|leader| leader.0), "leader");
+            tracing::info!(term = current.term, leader = current.leader.map(|leader| leader.0), "leader");
         }
-        std::mem::replace(seen, now) != now
+        std::mem::replace(published, current) != current
     });
 }
 
-/// Starts the clock of this term once the term's first entry is applied, and records the tenure. Returns whether the
-/// clock runs.
-fn keep_clock(shared: &Arc<Shared>, sequencer: &Sequencer, term: u64, attempt: Attempt) -> bool {
+/// Starts the clock of this term once the term's first entry is applied, and records the tenure. Returns
+/// whether the clock runs.
+fn start_clock_once(shared: &Arc<Shared>, sequencer: &Sequencer, term: u64, election: Election) -> bool {
     if shared.as_leader.clock.stamp().is_some_and(|stamp| stamp.term == term) {
         return true;
     }
-    // A leader's first entry of a term is its blank one, so any applied entry of the term shows that the blank one was
-    // applied.
+
+    // The clock continues from the last log time of the earlier terms, so all their entries must be applied.
+    // They are, once any entry of this term is: openraft begins each term with a blank one.
     if shared.applied.borrow().term != term {
         return false;
     }
-    let (base, last) = {
+
+    let (log_time, last_tenure) = {
         let state = shared.state.read();
         (state.now(), state.tenure().cloned())
     };
-    shared.as_leader.clock.start(term, base);
-    let tenure = attempt.tenure(shared, term, last);
+    shared.as_leader.clock.start(term, log_time);
+
+    // A planned change of leader must refuse no order, so orders wait until their accounts are reconciled.
+    let tenure = election.tenure(shared, term, last_tenure);
     if tenure.cause.is_hand_over() {
         shared.as_leader.order_hold.hold_until_open(term);
     }
+
     tracing::info!(term, total_ms = tenure.active_ms, cause = ?tenure.cause, "took over");
     shared.environment.task("record of tenure", record(shared.clone(), sequencer.clone(), tenure));
     true
@@ -122,45 +143,62 @@ async fn record(shared: Arc<Shared>, sequencer: Sequencer, tenure: Tenure) {
         if let Ok(Verdict::Outcomes(_)) = sequencer.submit(vec![tenure.clone().into_command()]).await {
             return;
         }
+
+        // A leader without a quorum refuses at once, so the loop would spin without a pause.
         sleep(RETRY_PAUSE).await;
     }
 }
 
-impl Attempt {
-    fn begin(&mut self, signs: LastSigns, now_ns: u64) {
-        *self = Self { signs, detected_ns: now_ns, elected_ns: now_ns };
+impl Election {
+    fn begin(signs: LastSigns, now_ns: u64) -> Self {
+        Self { signs, detected_ns: now_ns, elected_ns: now_ns }
     }
 
-    /// Returns the record of this tenure. It includes no reconciliation with exchanges: the node counts as active as
-    /// soon as it has applied everything.
-    fn tenure(&self, shared: &Shared, term: u64, last: Option<Tenure>) -> Tenure {
+    /// Returns the record of this tenure. It includes no reconciliation with exchanges: the node counts as
+    /// active as soon as it has applied everything.
+    fn tenure(&self, shared: &Shared, term: u64, last_tenure: Option<Tenure>) -> Tenure {
         let now_ns = shared.environment.clock.monotonic_ns();
-        let LastSigns { leader, heard_ns, broken, handed_over_ns, .. } = self.signs;
-        let from_ns = if leader.is_some() { heard_ns } else { self.detected_ns };
-        let since_ms = |ns: u64| Duration::from_nanos(ns.saturating_sub(from_ns)).as_millis() as u64;
-        let handed_over = handed_over_ns.is_some_and(|asked_ns| {
-            Duration::from_nanos(self.detected_ns.saturating_sub(asked_ns)) < TRANSFER_TIMEOUT
-        });
-        let drained = || shared.state.read().last_audit().is_some_and(|audit| audit.action == "drain");
-        let cause = match leader {
-            None => Cause::Start,
-            Some(_) if handed_over && drained() => Cause::Drain,
-            Some(_) if handed_over => Cause::Transfer,
-            Some(_) if broken => Cause::Crash,
-            Some(_) => Cause::Timeout,
-        };
-        let applied_ms = since_ms(now_ns);
+        let cause = self.cause(shared);
+
+        // The phases count from the old leader's last message; from the candidacy if this node has heard
+        // none.
+        let old_leader = self.signs.leader;
+        let from_ns = if old_leader.is_some() { self.signs.heard_ns } else { self.detected_ns };
+        let offset_ms = |ns: u64| Duration::from_nanos(ns.saturating_sub(from_ns)).as_millis() as u64;
+
+        let applied_ms = offset_ms(now_ns);
         Tenure {
             term,
             node: shared.node,
-            from: leader.or(last.map(|tenure| tenure.node)),
+            from: old_leader.or(last_tenure.map(|tenure| tenure.node)),
             cause,
-            detected_ms: since_ms(self.detected_ns),
-            elected_ms: since_ms(self.elected_ns),
+            detected_ms: offset_ms(self.detected_ns),
+            elected_ms: offset_ms(self.elected_ns),
             applied_ms,
             reconciled_ms: applied_ms,
             active_ms: applied_ms,
             wall_ms: shared.environment.clock.wall_ms(),
         }
+    }
+
+    /// Returns why the leader has changed.
+    fn cause(&self, shared: &Shared) -> Cause {
+        let LastSigns { leader, broken, handed_over_ns, .. } = self.signs;
+        if leader.is_none() {
+            return Cause::Start;
+        }
+
+        // The old leader gives up a hand-over after `TRANSFER_TIMEOUT`, so an older request is not the cause.
+        let is_hand_over = handed_over_ns.is_some_and(|asked_ns| {
+            Duration::from_nanos(self.detected_ns.saturating_sub(asked_ns)) < TRANSFER_TIMEOUT
+        });
+        if is_hand_over {
+            // The request has no reason. A drain shows as the last audit record in the log.
+            let is_drain = shared.state.read().last_audit().is_some_and(|audit| audit.action == "drain");
+            return if is_drain { Cause::Drain } else { Cause::Transfer };
+        }
+
+        // The streams of a process that ends are closed. A frozen or unreachable leader only falls silent.
+        if broken { Cause::Crash } else { Cause::Timeout }
     }
 }

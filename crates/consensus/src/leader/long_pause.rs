@@ -1,12 +1,12 @@
-//! The long pause between two messages to a follower, for as long as nobody needs them. It saves a message and a sync for most
-//! requests.
+//! The long pause between two messages to a follower, for as long as no commit, read or client needs them.
+//! It saves a message and a sync for most requests.
 //!
-//! It prolongs the short pauses of the [stream of entries](crate::peer) and of the [quorum rounds](crate::read::rounds). All long pauses
-//! end when
-//! * a majority is late: the faster follower may have stalled, and a spare one must overtake it;
-//! * a follower passes on a request: its client may look at the state there next;
+//! It prolongs the short pauses of the [stream of entries](crate::peer) and of the
+//! [quorum rounds](crate::read::rounds). All long pauses end when
+//! * a majority is late: the faster follower may have stalled, and a slower one must overtake it;
+//! * a follower forwards a request: its client may read the state there next;
 //! * an operator has acted, or the members have changed: the next command may go to any node;
-//! * leadership is handed over: the successor stands only with the whole log.
+//! * leadership is handed over: the successor stands for election only with the whole log.
 
 use std::pin::pin;
 
@@ -56,6 +56,7 @@ impl LongPause {
         self.ended.mark_unchanged();
     }
 
+    /// Waits until [`LONG_FOLLOWER_PAUSE`] after the last message, or until the pauses are ended.
     pub(crate) async fn wait(&self) {
         // A copy, so that the pause stays ended until the next message.
         let _ = timeout_at(self.since + LONG_FOLLOWER_PAUSE, self.ended.clone().changed()).await;

@@ -18,7 +18,7 @@ pub(crate) struct LeaderState {
     /// The controller, which sends the orders that this node authorises as the leader.
     pub(crate) orders: OrderSink,
     pub(crate) order_hold: OrderHold,
-    /// The highest index that this node, as the leader, sent to a follower that waits until it has applied it.
+    /// The highest index for which a client at a follower waits.
     pub(crate) awaited: watch::Sender<u64>,
     /// The last entry that each follower has acknowledged. It decides only how soon the follower gets the next.
     pub(crate) acknowledged: Mutex<BTreeMap<u64, LogId>>,
@@ -46,7 +46,8 @@ impl LeaderState {
         }
     }
 
-    /// Notes that a follower was sent `index` and waits until it has applied that much.
+    /// Notes that a client at a follower waits until `index` is applied there. The streams of entries then
+    /// send that commit without a pause.
     pub(crate) fn await_there(&self, index: u64) {
         self.awaited.send_if_modified(|highest| {
             let rises = index > *highest;
