@@ -1,5 +1,5 @@
-//! The streams of entries and of heartbeats that a follower receives. Each message is a sign of the leader's life, and the end of a
-//! stream can be one of its crash.
+//! The streams of entries and of heartbeats that a follower receives. They also feed the failure detector:
+//! each message is a sign of life of the leader, and the end of a stream can be a sign of its crash.
 
 use std::sync::Arc;
 
@@ -20,27 +20,35 @@ pub(super) fn appends(
     remote: Remote,
     requests: Streaming<AppendRequest>,
 ) -> impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + 'static {
-    let open = Open { shared, remote, requests, is_first: true, sender: None };
-    stream::unfold(open, |mut open| async move {
-        let request = open.requests.message().await.ok()??;
-        let now_ns = open.shared.environment.clock.monotonic_ns();
-        let request =
-            open.take(request, now_ns).inspect_err(|status| open.shared.refusals.log(status, now_ns));
-        Some((request.ok()?, open))
+    let incoming = AppendStream { shared, remote, requests, is_first: true, sender: None };
+    stream::unfold(incoming, |mut incoming| async move {
+        let Ok(Some(request)) = incoming.requests.message().await else { return None };
+
+        let now_ns = incoming.shared.environment.clock.monotonic_ns();
+        match incoming.accept(request, now_ns) {
+            Ok(request) => Some((request, incoming)),
+            // The leader sees only the end of the stream, so the reason is logged here.
+            Err(status) => {
+                incoming.shared.refusals.log(&status, now_ns);
+                None
+            }
+        }
     })
 }
 
-struct Open {
+/// An open stream from the leader. Dropping it reports its end to the failure detector.
+struct AppendStream {
     shared: Arc<Shared>,
     remote: Remote,
     requests: Streaming<AppendRequest>,
     is_first: bool,
-    /// The leader, unless the stream had only one heartbeat: leaders before 0.3.0 end their stream after each.
+    /// The leader, once the end of the stream would be a sign of its crash.
     sender: Option<NodeId>,
 }
 
-impl Open {
-    fn take(
+impl AppendStream {
+    /// Checks and decodes a message, and records it as a sign of life.
+    fn accept(
         &mut self,
         request: AppendRequest,
         now_ns: u64,
@@ -48,14 +56,18 @@ impl Open {
         let from = NodeId(self.shared.check(&self.remote, request.route.as_ref())?);
         let request = convert::append_from_wire(request)?;
         self.shared.signs.heard(from, stored_vote(&request.vote).term, now_ns);
-        if !std::mem::take(&mut self.is_first) || !request.entries.is_empty() {
+
+        // Leaders before 0.3.0 end their stream after each heartbeat, so an end after just one means nothing.
+        let is_single_heartbeat = self.is_first && request.entries.is_empty();
+        self.is_first = false;
+        if !is_single_heartbeat {
             self.sender = Some(from);
         }
         Ok(request)
     }
 }
 
-impl Drop for Open {
+impl Drop for AppendStream {
     fn drop(&mut self) {
         if let Some(sender) = self.sender {
             self.shared.signs.broken(sender);

@@ -40,14 +40,17 @@ impl Channels {
         Self { connect, open: Mutex::default() }
     }
 
+    /// Returns a client on the connection for this purpose. It connects at its first request, so only an
+    /// invalid address fails here.
     pub(crate) fn client(
         &self,
         node: NodeId,
         address: &str,
-        lane: ConnectionPurpose,
+        purpose: ConnectionPurpose,
     ) -> Result<PeerClient, tonic::transport::Error> {
+        // The address is a part of the key, so a member that has moved gets a new connection.
         let mut open = self.open.lock();
-        let key = (node, address.to_owned(), lane);
+        let key = (node, address.to_owned(), purpose);
         let channel = match open.get(&key) {
             Some(channel) => channel.clone(),
             None => {
@@ -56,6 +59,7 @@ impl Channels {
                 channel
             }
         };
+
         Ok(PeerServiceClient::new(channel)
             .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
             .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX))
@@ -70,6 +74,8 @@ impl Channels {
             .keep_alive_while_idle(true)
             .initial_stream_window_size(1024 * 1024)
             .initial_connection_window_size(4 * 1024 * 1024);
+
+        // The environment opens the socket, so that it can add TLS, or simulate the network.
         Ok(endpoint.connect_with_connector_lazy(tower::service_fn(move |_: Uri| {
             let opening = connect.connect(node, address.clone());
             async move {

@@ -35,6 +35,7 @@ use crate::limits::SNAPSHOT_INSTALL_TIMEOUT;
 use crate::shared::Shared;
 use crate::types::{Contact, LogId, TypeConfig, Vote};
 
+/// A follower's answer to entries or to a heartbeat, or the failure to get one.
 type Appended = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// Creates connections for openraft. The channels behind them are shared and stay open.
@@ -76,6 +77,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
+/// openraft's connection to one peer, for one purpose.
 pub(crate) struct Connection {
     shared: Arc<Shared>,
     target: u64,
@@ -98,14 +100,14 @@ impl Connection {
         self.shared.route(self.target)
     }
 
-    /// Records that the peer has the log up to `id`. Returns whether a majority had that much before it; `None` if `id` was
-    /// already acknowledged.
+    /// Records that the peer has the log up to `id`. Returns whether the peer is *spare*: a majority had that
+    /// much before it. Returns `None` for a repeated acknowledgement, which shows nothing about its speed.
     fn record_acknowledgement(&self, id: LogId) -> Option<bool> {
         let mut acknowledged = self.shared.as_leader.acknowledged.lock();
-        let is_news = acknowledged.insert(self.target, id) != Some(id);
+        let is_new = acknowledged.insert(self.target, id) != Some(id);
 
-        let has_it = |node: u64| node != self.target && acknowledged.get(&node) >= Some(&id);
-        is_news.then(|| self.shared.has_majority_with(has_it))
+        let has_entry = |node: u64| node != self.target && acknowledged.get(&node) >= Some(&id);
+        is_new.then(|| self.shared.has_majority_with(has_entry))
     }
 
     /// Sends one heartbeat. The stream is kept only after a success, so that no answer is taken for that of a later heartbeat.
@@ -116,20 +118,26 @@ impl Connection {
                 (requests, responses)
             }
             None => {
+                // A new stream begins with this heartbeat. The later ones reach it through the channel.
                 let (requests, later) = mpsc::channel(1);
-                let all = stream::iter([request]).chain(ReceiverStream::new(later));
-                (requests, self.client(self.purpose)?.append(all).await.map_err(rpc_error)?.into_inner())
+                let heartbeats = stream::iter([request]).chain(ReceiverStream::new(later));
+                let opened = self.client(self.purpose)?.append(heartbeats).await;
+                (requests, opened.map_err(rpc_error)?.into_inner())
             }
         };
-        let response =
-            responses.message().await.map_err(rpc_error)?.ok_or_else(|| unanswered("heartbeat"))?;
+
+        let response = responses.message().await.map_err(rpc_error)?;
+        let response = response.ok_or_else(|| unanswered("heartbeat"))?;
         let appended = convert::appended_from_wire(response).map_err(rpc_error)?;
+
         self.heartbeats = appended.is_ok().then_some((requests, responses));
         Ok(appended)
     }
 }
 
 impl NetStreamAppend<TypeConfig> for Connection {
+    /// Sends openraft's requests, and returns the stream of the answers. For entries that is a long-lived
+    /// stream. For heartbeats openraft calls this once for each.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
@@ -142,18 +150,24 @@ impl NetStreamAppend<TypeConfig> for Connection {
             let route = self.route();
             let shared = self.shared.clone();
             let mut requests = input.map(move |request| {
+                // The follower can show this commit to its clients before the leader has applied it. So the
+                // read index, which comes from `known`, must cover it before the request leaves.
                 let committed = request.leader_commit.as_ref().map_or(0, |id| id.index);
                 shared.known.fetch_max(committed, Ordering::Release);
                 convert::append_to_wire(route.clone(), request)
             });
+
             if self.purpose != ConnectionPurpose::Entries {
                 let request = requests.next().await.ok_or_else(|| unanswered("heartbeat"))?;
 
-                // openraft sends this peer no further heartbeat until the call has ended.
+                // openraft sets no timeout, and sends this peer no further heartbeat until the call has
+                // ended.
                 let answer = timeout(option.hard_ttl(), self.heartbeat(request)).await;
                 let answer = answer.unwrap_or_else(|_| Err(unanswered("heartbeat")));
                 return Ok(Box::pin(stream::iter([answer])) as BoxStream<'s, Appended>);
             }
+
+            // Set when openraft ends its requests. Only then is a clean end of the answers expected.
             let sent_all = Arc::new(AtomicBool::new(false));
             let requests = then_last(requests, {
                 let sent_all = sent_all.clone();
@@ -162,34 +176,42 @@ impl NetStreamAppend<TypeConfig> for Connection {
                     None
                 }
             });
+
+            // The follower's answers, decoded below, decide how soon it gets the next request.
             let follower = watch::Sender::new(Follower::default());
             let LeaderState { long_pauses, awaited, .. } = &self.shared.as_leader;
             let requests =
                 paced(requests, follower.subscribe(), long_pauses.subscribe(), awaited.subscribe());
+
+            // A long-lived stream has no deadline of its own: keepalive breaks it when the peer is frozen.
+            // Only its opening has a timeout. openraft offers one heartbeat interval, which would shut out a
+            // follower behind a slow link.
             let mut client = self.client(self.purpose)?;
-            // A long-lived stream has no deadline of its own: keepalive breaks it when the peer is frozen. Only its
-            // opening has a time limit. openraft offers one heartbeat interval, which would shut out a follower behind a slow link.
             let opened = timeout(self.shared.options.timeouts.election_max, client.append(requests)).await;
             let responses = opened.map_err(|_| unanswered("append"))?.map_err(rpc_error)?.into_inner();
+
             let decode = move |response: Result<peer::AppendResponse, Status>| {
                 let response = response.map_err(rpc_error)?;
                 let is_unwatched = response.unwatched;
                 let appended = convert::appended_from_wire(response).map_err(rpc_error)?;
 
+                // A conflict or a higher vote acknowledges no entry.
                 let acknowledged = appended.as_ref().ok().copied().flatten();
                 let is_spare = acknowledged.and_then(|id| self.record_acknowledgement(id));
                 follower.send_if_modified(|follower| follower.update(is_spare, is_unwatched));
                 Ok(appended)
             };
-            // A peer that stops ends its side cleanly. openraft would open the next stream at once, again and again; an
-            // error makes it pause.
-            let stopped = move || (!sent_all.load(Ordering::Relaxed)).then(|| Err(unanswered("all entries")));
-            Ok(Box::pin(then_last(responses.map(decode), stopped)) as BoxStream<'s, Appended>)
+
+            // A peer that stops ends its side cleanly. openraft would open the next stream at once, again and
+            // again; an error makes it pause.
+            let error_if_early =
+                move || (!sent_all.load(Ordering::Relaxed)).then(|| Err(unanswered("all entries")));
+            Ok(Box::pin(then_last(responses.map(decode), error_if_early)) as BoxStream<'s, Appended>)
         })
     }
 }
 
-/// Appends the item that `last` returns, if any, to the end of the stream.
+/// Calls `last` when the stream has ended, and appends the item that it returns, if any.
 fn then_last<S: Stream>(stream: S, last: impl FnOnce() -> Option<S::Item>) -> impl Stream<Item = S::Item> {
     stream.chain(stream::once(async move { last() }).filter_map(std::future::ready))
 }
@@ -226,26 +248,33 @@ impl NetTransferLeader<TypeConfig> for Connection {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
+        // The successor stands for election only with the whole log, so its entries must not wait.
         self.shared.as_leader.long_pauses.end();
 
-        let told = self.tell_transfer(&request, option).await;
-        if told.is_err() && *request.to_node_id() == self.target {
+        // openraft sends the request to every voter. If the successor fails, the hand-over need not wait for
+        // its timeout.
+        let result = self.request_transfer(&request, option).await;
+        let is_successor = *request.to_node_id() == self.target;
+        if result.is_err() && is_successor {
             self.shared.as_leader.transfer_refused.send_replace(Some(NodeId(self.target)));
         }
-        told.map(Ok)
+        result.map(Ok)
     }
 }
 
 impl Connection {
-    async fn tell_transfer(
+    /// Announces a transfer of leadership to the peer. Fails if it refuses or gives no answer.
+    async fn request_transfer(
         &self,
         request: &TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<(), RPCError<TypeConfig>> {
         let mut client = self.client(ConnectionPurpose::Votes)?;
-        let wire = convert::transfer_to_wire(self.route(), request);
-        let response = timeout(option.hard_ttl(), client.transfer_leader(wire)).await;
+        let encoded = convert::transfer_to_wire(self.route(), request);
+        let response = timeout(option.hard_ttl(), client.transfer_leader(encoded)).await;
         let response = response.map_err(|_| unanswered("transfer"))?.map_err(rpc_error)?.into_inner();
+
+        // `refused` has the reason of a refusal.
         if response.refused.is_empty() {
             return Ok(());
         }
@@ -270,17 +299,20 @@ impl NetSnapshot<TypeConfig> for Connection {
             vote: Some(convert::vote_to_wire(&vote)),
             meta: Some(meta),
         };
-        // On a slow line a large snapshot takes long. Only a transfer without progress is given up.
-        let progress = Arc::new(AtomicU64::new(0));
-        let taken = progress.clone();
+
+        // On a slow link a large snapshot takes long, so the transfer has no deadline. It is given up only
+        // when the connection takes no more chunks.
+        let chunks_sent = Arc::new(AtomicU64::new(0));
+        let counter = chunks_sent.clone();
         let chunks = chunks(head, &snapshot.snapshot).inspect(move |_| {
-            taken.fetch_add(1, Ordering::Relaxed);
+            counter.fetch_add(1, Ordering::Relaxed);
         });
         let response = tokio::select! {
             closed = cancel => return Err(StreamingError::Closed(closed)),
-            () = stalled(&progress) => return Err(streaming_error(unanswered("snapshot"))),
+            () = stalled(&chunks_sent) => return Err(streaming_error(unanswered("snapshot"))),
             response = client.install_snapshot(chunks) => response,
         };
+
         let response = response.map_err(|status| streaming_error(rpc_error(status)))?.into_inner();
         self.shared.metrics.snapshots_sent.add(1);
         let vote =
@@ -289,20 +321,22 @@ impl NetSnapshot<TypeConfig> for Connection {
     }
 }
 
-/// Returns once a transfer has made no progress for the time that an install may take.
-async fn stalled(progress: &AtomicU64) {
-    let mut seen = None;
+/// Returns once no chunk was sent for the time that an install may take. The receiver installs the snapshot
+/// after the last chunk, and answers only then.
+async fn stalled(chunks_sent: &AtomicU64) {
+    let mut count_before = None;
     loop {
-        let now = progress.load(Ordering::Relaxed);
-        if seen == Some(now) {
+        let count = chunks_sent.load(Ordering::Relaxed);
+        if count_before == Some(count) {
             return;
         }
-        seen = Some(now);
+        count_before = Some(count);
         sleep(SNAPSHOT_INSTALL_TIMEOUT).await;
     }
 }
 
 impl NetBackoff<TypeConfig> for Connection {
+    /// Returns `None`, which selects the backoff in openraft's configuration.
     fn backoff(&self) -> Option<Backoff> {
         None
     }
@@ -315,6 +349,8 @@ fn chunks(
     snapshot: &store::Snapshot,
 ) -> impl Stream<Item = peer::SnapshotChunk> + Send + 'static {
     use peer::snapshot_chunk::Chunk;
+
+    // The end message collects the totals of the blocks. It is `None` once it was sent, or must not be sent.
     let mut blocks = snapshot.blocks();
     let mut end = Some(peer::SnapshotEnd::default());
     let body = std::iter::from_fn(move || match blocks.next() {
@@ -332,6 +368,7 @@ fn chunks(
         }
         None => end.take().map(Chunk::End),
     });
+
     let all = std::iter::once(Chunk::Head(head)).chain(body);
     stream::iter(all.map(|chunk| peer::SnapshotChunk { chunk: Some(chunk) }))
 }
@@ -343,17 +380,16 @@ fn unanswered(what: &str) -> RPCError<TypeConfig> {
 /// Reports a peer as unreachable, so that openraft retries after a pause. Logs the status if the peer answered with an
 /// error.
 fn rpc_error(status: Status) -> RPCError<TypeConfig> {
-    match status.code() {
-        Code::Unavailable | Code::Cancelled | Code::DeadlineExceeded | Code::Unknown => {
-            Unreachable::new(&AnyError::new(&status)).into()
-        }
-        _ => {
-            tracing::warn!(%status, "a peer refused a request");
-            Unreachable::new(&AnyError::new(&status)).into()
-        }
+    // These codes mostly mean that the peer is down or the connection broke, which would flood the log.
+    let is_outage =
+        matches!(status.code(), Code::Unavailable | Code::Cancelled | Code::DeadlineExceeded | Code::Unknown);
+    if !is_outage {
+        tracing::warn!(%status, "a peer refused a request");
     }
+    Unreachable::new(&AnyError::new(&status)).into()
 }
 
+/// Converts an error into the type that openraft expects from a snapshot transfer.
 fn streaming_error(error: RPCError<TypeConfig>) -> StreamingError<TypeConfig> {
     match error {
         RPCError::Network(error) => StreamingError::Network(error),

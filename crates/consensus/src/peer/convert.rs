@@ -34,9 +34,9 @@ pub(super) fn append_to_wire(
     route: peer::Route,
     request: AppendEntriesRequest<TypeConfig>,
 ) -> peer::AppendRequest {
-    let entry =
+    let encode =
         |entry: &Entry| peer::LogEntry { id: Some(id_to_wire(&entry.log_id)), payload: encode_entry(entry) };
-    let entries: Vec<_> = request.entries.iter().map(entry).collect();
+    let entries: Vec<_> = request.entries.iter().map(encode).collect();
     peer::AppendRequest {
         route: Some(route),
         vote: Some(vote_to_wire(&request.vote)),
@@ -47,6 +47,8 @@ pub(super) fn append_to_wire(
     }
 }
 
+/// Verifies and decodes entries. An entry that was damaged in transit would get a valid checksum in this
+/// node's log, so the sender's checksum is compared here.
 pub(super) fn append_from_wire(
     request: peer::AppendRequest,
 ) -> Result<AppendEntriesRequest<TypeConfig>, Status> {
@@ -57,7 +59,8 @@ pub(super) fn append_from_wire(
             request.checksum
         )));
     }
-    let entry = |entry: peer::LogEntry| {
+
+    let decode = |entry: peer::LogEntry| {
         let id = id_from_wire(entry.id.ok_or_else(|| missing("entry id"))?);
         decode_entry(id, entry.payload).map_err(|error| Status::invalid_argument(error.to_string()))
     };
@@ -65,7 +68,7 @@ pub(super) fn append_from_wire(
         vote: vote_from_wire(request.vote)?,
         prev_log_id: request.previous.map(id_from_wire),
         leader_commit: request.committed.map(id_from_wire),
-        entries: request.entries.into_iter().map(entry).collect::<Result<_, _>>()?,
+        entries: request.entries.into_iter().map(decode).collect::<Result<_, _>>()?,
     })
 }
 
@@ -100,18 +103,23 @@ pub(super) fn vote_request_to_wire(
     }
 }
 
-/// openraft names the leader that has allowed a transfer, and the wire has a flag. That leader is the one of the term before the
-/// candidate's. A term has one leader, so the voter's `own_vote` names it if the voter follows it, and only then does it matter.
+/// Decodes a request for a vote or a pre-vote. `own_vote` is the current vote of this node.
 pub(super) fn vote_request_from_wire(
     request: peer::VoteRequest,
     own_vote: Vote,
 ) -> Result<VoteRequest<TypeConfig>, Status> {
     let vote = vote_from_wire(request.vote)?;
+
+    // For a transfer, openraft needs the leader that has allowed it, but the wire has only a flag. That
+    // leader is the one of the term before the candidate's. A term has one leader, so `own_vote` names it if
+    // this node follows it, and only then does it matter.
     let follows_last_leader = stored_vote(&own_vote).term + 1 == stored_vote(&vote).term;
+    let is_transfer = request.leadership_transfer && follows_last_leader;
+
     Ok(VoteRequest {
         vote,
         last_log_id: request.last_log.map(id_from_wire),
-        leadership_transfer_from: (request.leadership_transfer && follows_last_leader).then_some(own_vote),
+        leadership_transfer_from: is_transfer.then_some(own_vote),
     })
 }
 
@@ -149,6 +157,7 @@ pub(super) fn transfer_from_wire(
     Ok(TransferLeaderRequest::new(vote_from_wire(request.from)?, request.to, last_log))
 }
 
+/// Returns the error for a message that lacks a required field.
 pub(super) fn missing(what: &str) -> Status {
     Status::invalid_argument(format!("the request has no {what}"))
 }

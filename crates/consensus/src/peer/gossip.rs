@@ -1,4 +1,5 @@
-//! Tells the other members of the standbys and holders that announce themselves here. A member that misses one sign of life gets the next.
+//! Sends the other members the signs of life of the standbys and holders that announce themselves here.
+//! A failed request is not retried: the member gets the client's next sign of life.
 
 use std::sync::Arc;
 
@@ -18,12 +19,14 @@ pub(crate) async fn share_standbys(shared: Arc<Shared>) {
         let news = shared.standbys.news().await;
 
         let others = members(&shared).into_iter().filter(|member| member.id != shared.node);
-        let told = join_all(others.map(|member| timeout(DESCRIBE_WAIT, tell(&shared, member, news.clone()))));
-        tokio::join!(told, sleep(STANDBY_GOSSIP_INTERVAL));
+        let requests = others.map(|member| timeout(DESCRIBE_WAIT, send(&shared, member, news.clone())));
+
+        // The sleep limits the rate: signs that arrive during it go out together in the next round.
+        tokio::join!(join_all(requests), sleep(STANDBY_GOSSIP_INTERVAL));
     }
 }
 
-async fn tell(shared: &Shared, member: Member, news: peer::ShareStandbysRequest) {
+async fn send(shared: &Shared, member: Member, news: peer::ShareStandbysRequest) {
     if let Ok(mut client) = shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands) {
         let route = Some(shared.route(member.id.0));
         let _ = client.share_standbys(peer::ShareStandbysRequest { route, ..news }).await;

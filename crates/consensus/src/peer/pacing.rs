@@ -27,14 +27,15 @@ pub(super) struct Follower {
     pub(super) is_unwatched: bool,
 }
 
+/// The pacing of the stream to one follower.
 struct Pace {
     follower: watch::Receiver<Follower>,
     long_pause: LongPause,
     /// The highest index that a client at a follower waits for.
     awaited: watch::Receiver<u64>,
     /// The commit index that was sent last.
-    sent: u64,
-    /// Whether the entries sent so far end before that index.
+    sent_commit: u64,
+    /// Whether the entries sent so far end before that index: the follower is catching up.
     lags: bool,
 }
 
@@ -46,9 +47,9 @@ pub(super) fn paced(
     long_pause: LongPause,
     awaited: watch::Receiver<u64>,
 ) -> impl Stream<Item = AppendRequest> + Send + 'static {
-    let pace = Pace { follower, long_pause, awaited, sent: 0, lags: false };
+    let pace = Pace { follower, long_pause, awaited, sent_commit: 0, lags: false };
     stream::unfold((pace, Box::pin(requests.fuse())), |(mut pace, mut requests)| async move {
-        let request = pace.take(requests.as_mut()).await?;
+        let request = pace.next_request(requests.as_mut()).await?;
         pace.note_sent(&request);
         Some((request, (pace, requests)))
     })
@@ -63,14 +64,19 @@ impl Follower {
 }
 
 impl Pace {
-    async fn take(
+    /// Returns the next request when it is due; `None` when openraft has ended the stream.
+    async fn next_request(
         &mut self,
         mut requests: Pin<&mut impl Stream<Item = AppendRequest>>,
     ) -> Option<AppendRequest> {
-        // openraft reads the log when the next request is taken.
+        // openraft reads the log when the next request is taken. So the pause comes first, and the request
+        // then has all entries of that time.
         self.pause_while_spare().await;
 
         let mut request = requests.next().await?;
+
+        // A request without entries only has the commit index. It waits, and a later request replaces it. The
+        // delay counts from the first one, so that a series of them cannot postpone the commit for ever.
         let mut delay = pin!(self.pause(COMMIT_NEWS_DELAY));
         while request.entries.is_empty() {
             tokio::select! {
@@ -85,7 +91,8 @@ impl Pace {
         Some(request)
     }
 
-    /// The pause begins before the follower has answered the last message, and that answer can show that it is no longer spare.
+    /// Pauses if the follower is spare. The pause begins before the follower has answered the last message,
+    /// and ends early if that answer shows that it is no longer spare.
     async fn pause_while_spare(&mut self) {
         let mut follower = self.follower.clone();
         tokio::select! {
@@ -95,12 +102,13 @@ impl Pace {
         }
     }
 
-    /// Waits for `short`, and then for the long pause if nobody would notice it. Ends when a client at a follower waits.
+    /// Waits for `short`, and then for the long pause if no client would notice it. Ends early when a client
+    /// at a follower waits for a commit that was not sent yet.
     async fn pause(&mut self, short: Duration) {
-        let whole = async {
+        let full_pause = async {
             sleep(short).await;
 
-            // Only now has the follower answered the last message.
+            // Read after the short pause, in which the follower has had time to answer the last message.
             let is_unwatched = self.follower.borrow().is_unwatched;
             if is_unwatched && !self.lags {
                 self.long_pause.wait().await;
@@ -109,23 +117,24 @@ impl Pace {
 
         tokio::select! {
             biased;
-            Ok(_) = self.awaited.wait_for(|index| *index > self.sent) => {}
-            () = whole => {}
+            Ok(_) = self.awaited.wait_for(|index| *index > self.sent_commit) => {}
+            () = full_pause => {}
         }
     }
 
     fn note_sent(&mut self, request: &AppendRequest) {
         self.long_pause.restart();
-        self.sent = commit(request);
-        self.lags = last_index(request) < self.sent;
+        self.sent_commit = commit_index(request);
+        self.lags = last_index(request) < self.sent_commit;
     }
 }
 
+/// Returns the index at which the follower's log ends after this request.
 fn last_index(request: &AppendRequest) -> u64 {
     request.previous.as_ref().map_or(0, |id| id.index) + request.entries.len() as u64
 }
 
-fn commit(request: &AppendRequest) -> u64 {
+fn commit_index(request: &AppendRequest) -> u64 {
     request.committed.as_ref().map_or(0, |id| id.index)
 }
 
@@ -159,7 +168,8 @@ mod tests {
 
         fn of(follower: Follower) -> Self {
             let (requests, received) = mpsc::unbounded_channel();
-            let (awaited, long_pauses) = (watch::Sender::default(), LongPauses::default());
+            let awaited = watch::Sender::default();
+            let long_pauses = LongPauses::default();
             let follower = watch::Sender::new(follower);
             let out = paced(
                 UnboundedReceiverStream::new(received),
@@ -170,7 +180,7 @@ mod tests {
             Self { requests, follower, awaited, long_pauses, out: Box::pin(out) }
         }
 
-        /// Sends entries that follow on entry 1.
+        /// Queues a request with this commit index, and this number of entries after entry 1.
         fn send(&self, committed: u64, entries: usize) {
             let request = AppendRequest {
                 previous: Some(LogId { index: 1, ..LogId::default() }),
@@ -192,7 +202,7 @@ mod tests {
         /// passing.
         fn now(&mut self) -> Option<(u64, usize)> {
             let request = self.out.next().now_or_never()?.expect("it has not ended");
-            Some((commit(&request), request.entries.len()))
+            Some((commit_index(&request), request.entries.len()))
         }
     }
 
@@ -201,8 +211,10 @@ mod tests {
         let mut bench = Bench::new();
         bench.send(1, 1);
         assert_eq!(bench.now(), Some((1, 1)));
+
         bench.send(2, 0);
         assert_eq!(bench.now(), None);
+
         bench.send(3, 0);
         bench.send(3, 1);
         assert_eq!(bench.now(), Some((3, 1)));
@@ -216,7 +228,7 @@ mod tests {
             bench.send(2, 0);
             let begun = Instant::now();
             let request = bench.out.next().await.unwrap();
-            assert_eq!((commit(&request), begun.elapsed()), (2, delay));
+            assert_eq!((commit_index(&request), begun.elapsed()), (2, delay));
         }
     }
 
@@ -237,6 +249,8 @@ mod tests {
     async fn last_commit_notice_survives_stream_end() {
         let mut bench = Bench::new();
         bench.send(2, 0);
+
+        // Dropping the sender ends openraft's side of the stream.
         drop(std::mem::replace(&mut bench.requests, mpsc::unbounded_channel().0));
         assert_eq!(bench.now(), Some((2, 0)));
         let end = timeout(Duration::ZERO, bench.out.next()).await;
@@ -270,6 +284,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn late_majority_ends_one_long_pause() {
         let mut bench = Bench::of(UNWATCHED_SPARE);
+
+        // A commit in time leaves the rest of the long pause. A late one ends that pause, but not the next.
         for (took, pause) in [
             (MAJORITY_LATE_AFTER, LONG_FOLLOWER_PAUSE - MAJORITY_LATE_AFTER),
             (2 * MAJORITY_LATE_AFTER, SPARE_FOLLOWER_PAUSE),

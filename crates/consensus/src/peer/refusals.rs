@@ -13,16 +13,24 @@ const REPEATED_AFTER: Duration = Duration::from_secs(60);
 pub(crate) struct Refusals(Mutex<Option<(String, u64)>>);
 
 impl Refusals {
+    /// Logs a refusal, unless it repeats the last one within a minute.
     pub(super) fn log(&self, status: &Status, now_ns: u64) {
         if self.is_new(status.message(), now_ns) {
             tracing::warn!(%status, "a peer's entries were refused");
         }
     }
 
+    /// Returns whether a refusal must be logged, and remembers it if so.
     fn is_new(&self, text: &str, now_ns: u64) -> bool {
         let mut last = self.0.lock();
-        let since = |at: u64| Duration::from_nanos(now_ns.saturating_sub(at));
-        let is_new = last.as_ref().is_none_or(|(known, at)| known != text || since(*at) >= REPEATED_AFTER);
+        let is_new = match &*last {
+            None => true,
+            Some((last_text, logged_ns)) => {
+                let age = Duration::from_nanos(now_ns.saturating_sub(*logged_ns));
+                last_text != text || age >= REPEATED_AFTER
+            }
+        };
+
         if is_new {
             *last = Some((text.to_owned(), now_ns));
         }

@@ -17,12 +17,16 @@ impl Shared {
     pub(super) fn check(&self, remote: &Remote, route: Option<&peer::Route>) -> Result<u64, Status> {
         let route = route.ok_or_else(|| convert::missing("route"))?;
         self.check_sender(remote, route)?;
+
         let refuse = |why: String| {
             self.metrics.peer_requests_refused.add(1);
             Err(Status::failed_precondition(why))
         };
         let node = self.node;
+
         let Some(cluster_id) = self.cluster_id.get() else {
+            // A running cluster takes this empty node for its member. The node must then not initialise
+            // another.
             if route.to == node.0 {
                 *self.claimed_at.lock() = Some(Instant::now());
             }
@@ -31,13 +35,18 @@ impl Shared {
                  remove it and add it under a new id"
             ));
         };
+
+        // The sender belongs to the cluster from before a recovery. This refusal takes it out of service.
         if self.replaced.iter().any(|replaced| route.cluster_id == replaced[..]) {
             self.metrics.peer_requests_refused.add(1);
             return Err(fault_check::replaced(self));
         }
+
+        // The votes and acknowledgements of a node with a permanent fault cannot be relied on.
         if let Some(fault) = self.withdrawal.borrow().fault.filter(|fault| fault.is_for_good()) {
             return refuse(format!("node {node} is out of service: {fault}"));
         }
+
         if route.cluster_id != cluster_id[..] {
             return refuse(format!("node {node} belongs to another cluster"));
         }
@@ -50,6 +59,7 @@ impl Shared {
         Ok(route.from)
     }
 
+    /// Rejects a request whose TLS certificate is not that of the node which it names as its sender.
     pub(super) fn check_sender(&self, remote: &Remote, route: &peer::Route) -> Result<(), Status> {
         remote.check_node(NodeId(route.from)).map_err(|why| {
             self.metrics.peer_requests_refused.add(1);

@@ -7,8 +7,10 @@ use super::convert;
 use crate::shared::Shared;
 use crate::types::{SnapshotMeta, stored_id};
 
-/// Writes the blocks of a snapshot to a file of this node, not on the thread that votes. tonic shows a canceled stream
-/// as a clean end, so only the end message with the right checksums makes a snapshot whole.
+/// Writes the blocks of a snapshot to a file of this node, and returns the verified snapshot.
+///
+/// tonic reports a canceled stream as a clean end, so only an end message with the right totals shows that
+/// the snapshot is whole.
 pub(super) async fn receive(
     shared: &Shared,
     snapshots: &store::Snapshots,
@@ -17,9 +19,11 @@ pub(super) async fn receive(
     mut chunks: Streaming<peer::SnapshotChunk>,
 ) -> Result<store::Snapshot, Status> {
     use peer::snapshot_chunk::Chunk;
+
     let id = stored_id(&meta.last_log_id.ok_or_else(|| convert::missing("log id of the snapshot"))?);
     let snapshots = snapshots.clone();
     let mut writer = run_blocking(shared, move || snapshots.create(id)).await?;
+
     let mut sums = peer::SnapshotEnd::default();
     while let Some(chunk) = chunks.message().await? {
         match chunk.chunk {
@@ -27,6 +31,8 @@ pub(super) async fn receive(
                 sums.blocks += 1;
                 sums.bytes += block.len() as u64;
                 sums.checksum = crc32c::crc32c_append(sums.checksum, &block);
+
+                // The writer moves to the other thread and comes back.
                 writer = run_blocking(shared, move || writer.write_block(&block).map(|()| writer)).await?;
             }
             Some(Chunk::End(end)) if end == sums => {
@@ -47,6 +53,7 @@ pub(super) async fn receive(
     Err(Status::cancelled("the snapshot ended before its end message"))
 }
 
+/// Runs disk work on another thread, so that it delays no vote and no heartbeat.
 async fn run_blocking<T: Send + 'static>(
     shared: &Shared,
     work: impl FnOnce() -> Result<T, store::Error> + Send + 'static,
