@@ -60,8 +60,10 @@ impl Reading {
         Self { shared, leader, term, index, clock, wall_zero }
     }
 
-    /// Moves the read on to all that this node has applied since, without a new quorum round. That is committed, but may not be the
-    /// newest, so it serves only to stream changes in their order. Returns `None` in a later term, or if the node is out of service.
+    /// Advances the read to the last entry that this node has applied, without a new quorum round. That entry
+    /// is committed but may not be the newest, so the result serves only to stream changes in their order.
+    ///
+    /// Returns `None` in a later term, or if the node is out of service.
     pub fn advanced(&self) -> Option<Self> {
         let Applied { term, index } = *self.shared.applied.borrow();
         let is_valid = term == self.term && !self.shared.out_of_service();
@@ -116,7 +118,8 @@ impl Reads {
         receiver.await.unwrap_or(Err(ReadError::NoQuorum))
     }
 
-    /// Waits until the state holds all that this node ever applied, as a read does.
+    /// Waits until a linearizable read succeeds. The state then has every entry that this node applied before
+    /// its restart.
     pub(crate) async fn caught_up(self, shared: Arc<Shared>) {
         loop {
             let mut applied = shared.applied.subscribe();
@@ -124,7 +127,8 @@ impl Reads {
                 return shared.wait_applied(round.index).await;
             }
 
-            // While nothing is applied, there is no leader yet, or this node is not a member.
+            // There is no leader yet, or this node is not a member. An applied entry shows that a retry can
+            // succeed.
             let _ = timeout(INDEX_PAUSE, applied.changed()).await;
         }
     }
@@ -171,8 +175,8 @@ async fn serve(
     let mut leadership = shared.leadership.subscribe();
 
     let result = loop {
-        let seen = *leadership.borrow_and_update();
-        let leads = seen.leader == Some(shared.node);
+        let current = *leadership.borrow_and_update();
+        let leads = current.leader == Some(shared.node);
 
         if !leads {
             // One hop only: the peer retries by itself, perhaps at another node.
@@ -184,7 +188,7 @@ async fn serve(
             return Err(ReadError::NoQuorum);
         }
 
-        let round = match seen.leader {
+        let round = match current.leader {
             Some(_) if leads => lead_round(&shared, &rounds).await,
             Some(leader) => ask_leader(&shared, leader).await,
             None => None,
@@ -230,21 +234,22 @@ async fn lead_round(shared: &Shared, rounds: &Rounds) -> Option<ReadProof> {
 
     let mut leadership = shared.leadership.subscribe();
     let leads = |seen: &Leadership| seen.leader == Some(shared.node);
+
+    // Planted bug: the index is taken before the wait below.
     let planted_index = planted::is_active(Bug::IndexBeforeOwnEntry).then(|| shared.applied.borrow().index);
 
     // A new leader does not know yet what is committed. The clock of its term starts (`clock_runs`) once its first entry is
     // applied here, and with it everything of the earlier terms.
     let clock_or_deposed = leadership.wait_for(|seen| !leads(seen) || seen.clock_runs);
-    let current = *timeout(LEADER_WAIT, clock_or_deposed).await.ok()?.ok()?;
-    if !current.clock_runs {
+    let Leadership { term, clock_runs, .. } = *timeout(LEADER_WAIT, clock_or_deposed).await.ok()?.ok()?;
+    if !clock_runs {
         return None;
     }
-    let term = current.term;
 
     // A client that knows of a committed command learned of it from this leader or in an earlier term. `known` covers both.
     let index = planted_index.unwrap_or_else(|| shared.known.load(Ordering::Acquire));
 
-    // The index is complete only if no later leader has committed more.
+    // A later leader could have committed more than this index. The round proves that there was none.
     shared.metrics.read_rounds.add(1);
     tokio::select! {
         () = rounds.confirm_leadership(term) => {}

@@ -50,7 +50,7 @@ pub(crate) struct Rounds {
     /// The number of the last round that was started.
     last_number: AtomicU64,
     confirmed: Arc<Confirmed>,
-    /// Channels to the askers, one for each voter. An asker sends only the newest round.
+    /// Channels to the [`Asker`]s, by the voter's id and address. Each sends only the newest round.
     askers: Mutex<BTreeMap<(NodeId, String), watch::Sender<Round>>>,
 }
 
@@ -76,9 +76,10 @@ impl Rounds {
     pub(crate) async fn confirm_leadership(&self, term: u64) {
         let node = self.shared.node.0;
 
-        // A change of voters waits until the one before it is committed. openraft's metrics lag behind by at most one
-        // change: its core publishes them after each event, and two changes need two events. The majorities of two
-        // successive configurations overlap.
+        // The voters come from openraft's metrics, which can lag. That is safe: they lag by at most one
+        // change, and the majorities of two successive configurations overlap. (openraft's core publishes
+        // them after each event, and two changes need two events, because a change waits until the one before
+        // it is committed.)
         let configs = {
             let metrics = self.raft.metrics();
             let seen = metrics.borrow_watched();
@@ -184,9 +185,12 @@ impl Asker {
         let mut responses = opened.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner();
 
         let mut unanswered = 0;
+        // Set while the voter is spare: a majority had confirmed its last round before it did.
         let mut paused_until = None;
         let mut long_pause = self.shared.as_leader.long_pauses.subscribe();
+
         loop {
+            // Rounds that begin during the pause share one request, for the newest of them.
             let next_round = async {
                 if let Some(end) = paused_until {
                     sleep_until(end).await;

@@ -60,7 +60,7 @@ impl OrderSink {
         self.controller.get().and_then(|(_, time)| time(account))
     }
 
-    /// Waits until no order that was passed to the controller lacks its answer.
+    /// Waits until the log has the exchange's answer to every order that was passed to the controller.
     pub(crate) async fn all_answered(&self) {
         self.unanswered.closed().await;
     }

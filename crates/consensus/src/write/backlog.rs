@@ -46,6 +46,7 @@ pub(crate) struct NextEntry {
 }
 
 impl NextEntry {
+    /// Returns whether the entry stays within its limits if `submission` is added.
     fn fits(&self, submission: &Submission) -> bool {
         self.commands + submission.commands.len() <= BATCH_COMMANDS_MAX
             && self.bytes + size(&submission.commands) <= BATCH_BYTES_MAX
@@ -130,6 +131,7 @@ impl Backlog {
         self.refuse_overdue();
         let mut entry = self.take_awaiting_room(state, in_flight);
 
+        // The queue is only drained: an entry never waits for more submissions.
         let mut next = first;
         while let Some(submission) = next.take().or_else(|| self.queue.try_recv().ok()) {
             if needs_newer_level(state, &submission.commands) {
@@ -149,7 +151,8 @@ impl Backlog {
         entry
     }
 
-    /// Begins an entry with the submissions that waited for room. Stops at the first that must wait on, so that none overtakes it.
+    /// Begins an entry with the submissions that waited for room. Stops at the first that still has none or
+    /// does not fit, so that no later one overtakes it.
     fn take_awaiting_room(&mut self, state: &State, in_flight: usize) -> NextEntry {
         let mut entry = NextEntry::default();
         while let Some((since, submission)) = self.awaiting_room.pop_front() {
@@ -201,6 +204,7 @@ fn needs_newer_level(state: &State, commands: &[Command]) -> bool {
 /// Returns how many deduplication entries `commands` need at most; `None` if the table has no room for them beside the
 /// present ones and `reserved` more.
 fn room(state: &State, commands: &[Command], reserved: usize, bytes_max: usize) -> Option<usize> {
+    // A kill switch must work when the table is full, so such commands have a reserve beyond the limits.
     let has_room = |needed| {
         if all_stop_trading(commands) {
             state.has_room_for_stops(reserved + needed)
@@ -210,7 +214,7 @@ fn room(state: &State, commands: &[Command], reserved: usize, bytes_max: usize) 
         }
     };
 
-    // The upper bound needs no look-up in the table.
+    // The usual case needs no look-up in the table: there is room even if every command with an id is new.
     let with_id = commands.iter().filter(|command| command.once.is_some()).count();
     if with_id == 0 || has_room(with_id) {
         return Some(with_id);
@@ -232,8 +236,8 @@ fn new_outcomes(state: &State, commands: &[Command]) -> usize {
     commands.iter().filter(is_new).count()
 }
 
-/// Returns an upper bound of the encoded size: the variable parts of the commands, and for each more than its fixed
-/// parts take.
+/// Returns an upper bound of the encoded size: the variable parts of each command, and 64 bytes for its fixed
+/// parts.
 pub(crate) fn size(commands: &[Command]) -> usize {
     commands.iter().map(|command| 64 + command.action.bytes()).sum()
 }
@@ -245,29 +249,46 @@ mod tests {
 
     use super::*;
 
-    fn take(bytes: usize) -> Command {
-        Command::harmless(Action::Take { key: Key::new(0, vec![0; bytes]) })
+    /// A limit on the bytes of the table that is never reached.
+    const UNLIMITED: usize = usize::MAX;
+
+    fn without_id() -> Command {
+        Command::harmless(Action::Take { key: Key::new(0, vec![0; 1]) })
+    }
+
+    fn with_id(sequence: u64) -> Command {
+        let once = IdempotencyKey {
+            id: RequestId::Node { incarnation: 1, sequence },
+            valid_until: LogTime::from_ms(1),
+            fingerprint: None,
+        };
+        Command { once: Some(once), ..without_id() }
     }
 
     #[test]
     fn outcomes_in_flight_take_room() {
         let state = State::default();
-        let named = |sequence| {
-            let once = IdempotencyKey {
-                id: RequestId::Node { incarnation: 1, sequence },
-                valid_until: LogTime::from_ms(1),
-                fingerprint: None,
-            };
-            Command { once: Some(once), ..take(1) }
-        };
-        let two = [named(1), take(1), named(2)];
-        assert_eq!(room(&state, &two, 0, usize::MAX), Some(2));
-        assert_eq!(room(&state, &two, OUTCOMES_MAX - 2, usize::MAX), Some(2));
-        assert_eq!(room(&state, &two, OUTCOMES_MAX - 1, usize::MAX), None);
-        assert_eq!(room(&state, &two, 1, 3 * OUTCOME_BYTES), Some(2));
-        assert_eq!(room(&state, &two, 2, 3 * OUTCOME_BYTES), None);
+        let two_with_id = [with_id(1), without_id(), with_id(2)];
+
+        assert_eq!(room(&state, &two_with_id, 0, UNLIMITED), Some(2));
+        assert_eq!(room(&state, &two_with_id, OUTCOMES_MAX - 2, UNLIMITED), Some(2));
+        assert_eq!(room(&state, &two_with_id, OUTCOMES_MAX - 1, UNLIMITED), None);
+    }
+
+    #[test]
+    fn outcomes_in_flight_take_memory() {
+        let state = State::default();
+        let two_with_id = [with_id(1), without_id(), with_id(2)];
+        let bytes_for_three = 3 * OUTCOME_BYTES;
+
+        assert_eq!(room(&state, &two_with_id, 1, bytes_for_three), Some(2));
+        assert_eq!(room(&state, &two_with_id, 2, bytes_for_three), None);
+    }
+
+    #[test]
+    fn command_without_id_passes_full_table() {
         assert_eq!(
-            room(&state, &[take(1)], OUTCOMES_MAX, usize::MAX),
+            room(&State::default(), &[without_id()], OUTCOMES_MAX, UNLIMITED),
             Some(0),
             "a command without an id takes no room"
         );

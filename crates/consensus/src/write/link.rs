@@ -49,14 +49,14 @@ impl Links {
 
         // The first batch for a peer starts its link.
         let shared = &self.shared;
-        let link = self.queues.entry((leader, address)).or_insert_with_key(|(leader, address)| {
-            let (tx, outgoing) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
+        let queue = self.queues.entry((leader, address)).or_insert_with_key(|(leader, address)| {
+            let (queue, outgoing) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
             let link = Link { shared: shared.clone(), leader: *leader, address: address.clone() };
             shared.environment.task("link", link.run(outgoing));
-            tx
+            queue
         });
 
-        if let Err(full) = link.try_send(Outgoing { commands, verdict }) {
+        if let Err(full) = queue.try_send(Outgoing { commands, verdict }) {
             // This function still holds the receiver, so the verdict arrives.
             let _ = full.into_inner().verdict.send(Verdict::Overloaded(OverloadReason::Waiting));
         }
@@ -144,8 +144,9 @@ impl Link {
             match requests.try_send(request) {
                 Ok(()) => drop(unanswered.insert(batch, verdict)),
                 Err(TrySendError::Full(_)) => {
-                    drop(verdict.send(Verdict::Overloaded(OverloadReason::Waiting)))
+                    let _ = verdict.send(Verdict::Overloaded(OverloadReason::Waiting));
                 }
+                // The stream has ended before it took the request.
                 Err(TrySendError::Closed(_)) => {
                     let _ = verdict.send(Verdict::NotLeader(None));
                     return Ok(());

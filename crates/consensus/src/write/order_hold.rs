@@ -43,14 +43,15 @@ impl OrderHold {
             return has_new_order(commands);
         }
 
-        // Only the new leader holds orders otherwise, and only briefly: then an order is refused for what blocks it.
+        // Otherwise only the new leader holds orders, and only briefly. After that an order is proposed, and
+        // is refused with its trading block as the reason.
         let Some((handed_term, until)) = *self.opening.lock() else { return false };
         if handed_term != term || Instant::now() >= until {
             return false;
         }
 
         let must_wait = |order: &OrderAction| {
-            place_of(order, state)
+            account_and_symbol(order, state)
                 .is_some_and(|(account, symbol)| state.awaits_take_over(account, symbol, term))
         };
         commands.iter().any(|command| any_new_order(&command.action, &must_wait))
@@ -86,7 +87,7 @@ pub(crate) fn any_new_order(action: &Action, matches: &impl Fn(&OrderAction) -> 
 }
 
 /// Returns the account and the symbol of a new order; `None` for the amendment of an unknown one.
-fn place_of<'a>(order: &'a OrderAction, state: &'a State) -> Option<(&'a AccountId, &'a Symbol)> {
+fn account_and_symbol<'a>(order: &'a OrderAction, state: &'a State) -> Option<(&'a AccountId, &'a Symbol)> {
     match order {
         OrderAction::Amend(amend) => {
             state.orders().get(amend.order).map(|order| (order.account(), order.symbol()))

@@ -31,10 +31,13 @@ impl RequestIds {
         Command { once: Some(IdempotencyKey { id, valid_until, fingerprint: None }), action }
     }
 
-    /// Returns a request whose id is as unique as those of [`Self::name`], and can be used for several attempts.
+    /// Returns a new id in the form of a client's, for a caller that makes several attempts under one id. It
+    /// is unique for the same reason as those of [`Self::name`].
     pub(crate) fn request(&self, shared: &Shared) -> ClientRequest {
         let sequence = self.0.fetch_add(1, Ordering::Relaxed);
         let id = ((u128::from(shared.life) << 64) | u128::from(sequence)).to_be_bytes();
+
+        // No other request gets this id, so the fingerprint need not depend on the content.
         ClientRequest { id, fingerprint: Fingerprint::of(&id) }
     }
 }

@@ -166,8 +166,9 @@ impl PendingBatch {
     /// Moves the requests that match into a new batch with the same age and attempts. The commands of one caller stay together.
     fn take_out(&mut self, matches: impl Fn(&[Command]) -> bool) -> Self {
         let mut taken = Self { commands: Vec::new(), callers: Vec::new(), ..*self };
-        let mut commands = std::mem::take(&mut self.commands).into_iter();
 
+        // Empties this batch, and adds each request to one of the two again.
+        let mut commands = std::mem::take(&mut self.commands).into_iter();
         for caller in std::mem::take(&mut self.callers) {
             let request: Vec<Command> = commands.by_ref().take(caller.command_count).collect();
             let batch = if matches(&request) { &mut taken } else { &mut *self };
@@ -270,6 +271,7 @@ impl RouterTask {
         batch.sent_under = Some(leadership);
         batch.open_attempts += 1;
 
+        // The batch keeps its commands for a retry.
         let commands = batch.commands.clone();
         let verdict = if leader == self.shared.node {
             self.sequencer.submit(commands)
@@ -311,7 +313,7 @@ impl RouterTask {
 
     /// Handles the leader's verdict on one attempt: answers the callers, or leaves the batch pending for a retry.
     fn on_verdict(&mut self, id: BatchId, sent_under: Leadership, verdict: Verdict) {
-        // The batch may have been answered or cut since this attempt began.
+        // The batch may have been answered, or have lost its forbidden orders, since this attempt began.
         let Some(batch) = self.pending.get_mut(&id) else { return };
 
         match verdict {
@@ -362,7 +364,9 @@ impl RouterTask {
 
             // The attempt stays open. A retry under the same ids returns the real outcome.
             Verdict::Unknown => {
-                batch.open_attempts -= u32::from(planted::is_active(Bug::UnknownToldAsRefused));
+                if planted::is_active(Bug::UnknownToldAsRefused) {
+                    batch.open_attempts -= 1;
+                }
                 batch.schedule_retry(sent_under);
             }
         }
@@ -433,6 +437,7 @@ fn fill_batch(
     first: QueuedRequest,
     requests: &mut mpsc::Receiver<QueuedRequest>,
 ) -> (PendingBatch, Option<QueuedRequest>) {
+    // The first request is always taken, because the commands of one caller are never split.
     let mut commands = first.commands;
     let mut bytes = size(&commands);
     let mut answer_bytes = answer_bytes_max(&commands);
@@ -441,6 +446,7 @@ fn fill_batch(
 
     let mut left_over = None;
     while let Ok(request) = requests.try_recv() {
+        // The batch must fit into one log entry, and its answers into one message between peers.
         bytes += size(&request.commands);
         answer_bytes += answer_bytes_max(&request.commands);
         let is_too_large = bytes > BATCH_BYTES_MAX || answer_bytes > BATCH_ANSWER_BYTES_MAX;
@@ -501,44 +507,58 @@ mod tests {
 
     use super::*;
 
-    fn commands(count: usize, bytes: usize) -> Vec<Command> {
-        let take = Action::Take { key: Key::new(0, vec![0; bytes]) };
+    const LARGE_KEY_BYTES: usize = 65_536;
+
+    /// The size of a command with such a key: `size` adds 64 bytes for its fixed parts.
+    const LARGE_COMMAND_BYTES: usize = 65_600;
+
+    fn commands(count: usize, key_bytes: usize) -> Vec<Command> {
+        let take = Action::Take { key: Key::new(0, vec![0; key_bytes]) };
         vec![Command::harmless(take); count]
     }
 
-    /// Sends the same commands until they are refused. Returns how many calls were accepted, and the reason of the
-    /// refusal.
+    /// Sends the same commands until they are refused. Returns how many calls were accepted, and the reason
+    /// of the refusal.
     fn fill(router: &Router, commands: &[Command]) -> (usize, &'static str) {
-        for taken in 0.. {
+        for accepted in 0.. {
             // One poll is enough for the commands to enter or to be refused.
             match router.send(commands.to_vec()).now_or_never().map(|results| results[0].clone()) {
                 None => {}
-                Some(Err(ProposeError::Overloaded(what))) => return (taken, what),
+                Some(Err(ProposeError::Overloaded(reason))) => return (accepted, reason),
                 Some(other) => panic!("{other:?}"),
             }
         }
         unreachable!("the queue has a limit")
     }
 
+    /// Asserts that a router accepts `requests_max` requests with these commands, and one more after an
+    /// answer.
+    fn assert_limit(commands: &[Command], requests_max: usize, reason: &'static str) {
+        let (queue, mut requests) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
+        let router = Router::new(queue);
+
+        assert_eq!(fill(&router, commands), (requests_max, reason));
+        assert_eq!(router.waiting(), requests_max * commands.len(), "refused commands take no room");
+
+        drop(requests.try_recv().expect("it waits"));
+        assert_eq!(fill(&router, commands), (1, reason), "an answer frees the room of its commands");
+    }
+
     #[test]
-    fn unanswered_commands_and_bytes_are_limited() {
-        for (count, bytes, most, what) in [
-            (2048, 1, COMMANDS_WAITING_MAX / 2048, "too many unanswered commands at this node"),
-            (
-                15,
-                65_536,
-                COMMANDS_WAITING_BYTES_MAX / (15 * 65_600),
-                "too many bytes of unanswered commands at this node",
-            ),
-            (1, 1, SUBMISSIONS_WAITING_MAX, "too many requests queued at this node"),
-        ] {
-            let (queue, mut requests) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
-            let router = Router::new(queue);
-            let commands = commands(count, bytes);
-            assert_eq!(fill(&router, &commands), (most, what));
-            assert_eq!(router.waiting(), most * count, "refused commands take no room");
-            drop(requests.try_recv().expect("it waits"));
-            assert_eq!(fill(&router, &commands), (1, what), "an answer frees the room of its commands");
-        }
+    fn unanswered_commands_are_limited() {
+        let requests_max = COMMANDS_WAITING_MAX / 2048;
+        assert_limit(&commands(2048, 1), requests_max, "too many unanswered commands at this node");
+    }
+
+    #[test]
+    fn unanswered_bytes_are_limited() {
+        let large = commands(15, LARGE_KEY_BYTES);
+        let requests_max = COMMANDS_WAITING_BYTES_MAX / (large.len() * LARGE_COMMAND_BYTES);
+        assert_limit(&large, requests_max, "too many bytes of unanswered commands at this node");
+    }
+
+    #[test]
+    fn queued_requests_are_limited() {
+        assert_limit(&commands(1, 1), SUBMISSIONS_WAITING_MAX, "too many requests queued at this node");
     }
 }

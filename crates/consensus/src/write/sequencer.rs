@@ -76,11 +76,13 @@ impl Sequencer {
 
         match self.queue.try_send(Submission { commands, verdict, _permits: Some(permits) }) {
             Ok(()) => {}
-            Err(TrySendError::Full(full)) => {
-                drop(full.verdict.send(Verdict::Overloaded(OverloadReason::Waiting)))
+            Err(TrySendError::Full(refused)) => {
+                let _ = refused.verdict.send(Verdict::Overloaded(OverloadReason::Waiting));
             }
             // The node is stopping.
-            Err(TrySendError::Closed(refused)) => drop(refused.verdict.send(Verdict::NotLeader(None))),
+            Err(TrySendError::Closed(refused)) => {
+                let _ = refused.verdict.send(Verdict::NotLeader(None));
+            }
         }
         receiver
     }
@@ -124,6 +126,7 @@ impl SequencerTask {
                     continue;
                 }
                 next = self.backlog.next(), if has_room || is_stuck => next,
+                // Wakes the loop when a full pipeline begins to count as stuck.
                 () = sleep_until(last_progress + LEADER_WAIT), if !has_room && !is_stuck => continue,
             };
             let first = match next {
@@ -188,12 +191,13 @@ impl SequencerTask {
 
     /// Proposes `submissions` as one entry, which adds at most `outcomes` deduplication entries. Does not wait for the commit.
     async fn propose(&mut self, mut submissions: Vec<Submission>, outcomes: usize) {
-        // Without a timestamp this node leads no more.
+        // The clock gives no timestamp if this node has lost leadership.
         let Some(timestamp) = self.shared.as_leader.clock.stamp() else {
             return refuse(submissions);
         };
         let term = timestamp.term;
 
+        // Held orders go back to their entry nodes, which retry them.
         refuse(self.take_held(&mut submissions, term));
         if submissions.is_empty() {
             return;
@@ -205,6 +209,7 @@ impl SequencerTask {
         metrics.commands_proposed.add(commands.len() as u64);
         let mut spans = self.shared.traces.spans(&commands, "commit");
 
+        // At its start the node has checked that the log takes entries of this size.
         let entry = Batch(stamped(term, timestamp.time, commands));
         assert!(
             entry.0.len() <= 2 * BATCH_BYTES_MAX,
@@ -221,6 +226,7 @@ impl SequencerTask {
             return answer_all(submitters, || Verdict::Unknown);
         }
 
+        // The rest runs in `in_flight`, so that the next entry can be proposed before this one is committed.
         self.outcomes_in_flight += outcomes;
         let shared = self.shared.clone();
         self.in_flight.push(Box::pin(async move {
@@ -235,6 +241,7 @@ impl SequencerTask {
                     shared.as_leader.orders.pass_on(term, &written.data).await;
                     distribute(written.data, submitters);
                 }
+                // Raft has refused the entry without appending it.
                 Ok(Err(ClientWriteError::ForwardToLeader(forward))) => {
                     let leader = forward.leader_id.map(NodeId);
                     answer_all(submitters, || Verdict::NotLeader(leader));
@@ -318,25 +325,41 @@ mod tests {
 
     use super::*;
 
-    fn take(bytes: usize) -> Command {
-        Command::harmless(Action::Take { key: Key::new(0, vec![0; bytes]) })
+    const LARGE_KEY_BYTES: usize = 65_536;
+
+    /// The size of a command with such a key: `size` adds 64 bytes for its fixed parts.
+    const LARGE_COMMAND_BYTES: usize = 65_600;
+
+    fn command(key_bytes: usize) -> Command {
+        Command::harmless(Action::Take { key: Key::new(0, vec![0; key_bytes]) })
+    }
+
+    /// Asserts that the queue takes `submissions_max` submissions of these commands, and one more after a
+    /// proposal.
+    fn assert_limit(commands: &[Command], submissions_max: usize) {
+        let (queue, mut queued) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
+        let sequencer = Sequencer::new(queue);
+
+        // No task reads the queue, so only a refused submission has a verdict.
+        let submit = || sequencer.submit(commands.to_vec()).try_recv();
+        let fill = || (0..).take_while(|_| submit().is_err()).count();
+        assert_eq!(fill(), submissions_max);
+
+        let refused = submit();
+        assert!(matches!(refused, Ok(Verdict::Overloaded(OverloadReason::Waiting))), "{refused:?}");
+
+        drop(queued.try_recv().expect("it waits"));
+        assert_eq!(fill(), 1, "a proposal frees the room of its commands");
     }
 
     #[test]
-    fn queued_submissions_and_bytes_are_limited() {
-        for (commands, most) in [
-            (vec![take(1)], SUBMISSIONS_WAITING_MAX),
-            (vec![take(65_536); 15], SUBMISSIONS_WAITING_BYTES_MAX / (15 * 65_600)),
-        ] {
-            let (queue, mut waiting) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
-            let sequencer = Sequencer::new(queue);
-            let fill =
-                || (0..).take_while(|_| sequencer.submit(commands.clone()).try_recv().is_err()).count();
-            assert_eq!(fill(), most);
-            let refused = sequencer.submit(commands.clone()).try_recv();
-            assert!(matches!(refused, Ok(Verdict::Overloaded(OverloadReason::Waiting))), "{refused:?}");
-            drop(waiting.try_recv().expect("it waits"));
-            assert_eq!(fill(), 1, "a proposal frees the room of its commands");
-        }
+    fn queued_submissions_are_limited() {
+        assert_limit(&[command(1)], SUBMISSIONS_WAITING_MAX);
+    }
+
+    #[test]
+    fn queued_bytes_are_limited() {
+        let large = vec![command(LARGE_KEY_BYTES); 15];
+        assert_limit(&large, SUBMISSIONS_WAITING_BYTES_MAX / (large.len() * LARGE_COMMAND_BYTES));
     }
 }

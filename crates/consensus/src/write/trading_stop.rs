@@ -13,7 +13,7 @@ use crate::limits::ACT_WAIT;
 use crate::shared::Shared;
 use crate::write::order_hold::any_new_order;
 
-/// Number of reasons why this node alone trades no more.
+/// The number of [`TradingStop`]s that exist at this node.
 #[derive(Default)]
 pub(crate) struct TradingStops(AtomicUsize);
 
@@ -22,7 +22,7 @@ impl TradingStops {
         self.0.load(Ordering::Acquire) > 0
     }
 
-    /// Whether one of these actions would authorise an order that this node must not let through.
+    /// Returns whether trading is stopped at this node, and one of these actions has a new order.
     pub(crate) fn forbid<'a>(&self, actions: impl IntoIterator<Item = &'a Action>) -> bool {
         self.is_any() && actions.into_iter().any(|action| any_new_order(action, &|_| true))
     }

@@ -9,7 +9,8 @@ use tokio::time::sleep;
 use crate::limits::RETRY_PAUSE;
 use crate::write::router::Router;
 
-/// Proposes a command until the log has it. A command expires, so `fresh_command` makes it anew for each attempt.
+/// Proposes a command until the log has it. A command expires, so `fresh_command` creates a new one
+/// for each attempt.
 pub(crate) async fn propose_until_logged(router: &Router, fresh_command: impl Fn() -> Command) -> Outcome {
     loop {
         match router.send(vec![fresh_command()]).await.pop() {
