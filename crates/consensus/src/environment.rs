@@ -18,7 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// The two clocks of a node. Their purposes must never be mixed up.
+/// The two clocks of a node. The wall clock can step, so a lease must never be measured with it.
 pub trait Clock: Send + Sync + 'static {
     /// Returns nanoseconds of CLOCK_MONOTONIC_RAW. No time daemon adjusts it, so leases are measured with it.
     fn monotonic_ns(&self) -> u64;
@@ -78,7 +78,8 @@ impl Requested {
 }
 
 impl Remote {
-    /// Fails if the certificate of the other end belongs to another node, or to a user. Without TLS any id is believed.
+    /// Fails if the certificate of the other end belongs to another node, or to a user. Without TLS any
+    /// id is accepted.
     pub(crate) fn check_node(&self, node: NodeId) -> Result<(), String> {
         match &self.identity {
             Some(identity) if *identity != Identity::Node(node) => {
@@ -89,7 +90,7 @@ impl Remote {
     }
 }
 
-/// The owner of a certificate that an authority of this cluster has signed.
+/// The owner of a certificate that a CA of this cluster has signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Identity {
     Node(NodeId),
@@ -116,7 +117,7 @@ impl<S: Socket> From<S> for Accepted {
 pub trait Spawn: Send + Sync + 'static {
     /// Runs a task on the runtime that Raft runs on.
     fn task(&self, name: &'static str, task: BoxFuture<'static, ()>);
-    /// Runs work that keeps a processor or a disk busy for long: reading and writing snapshots.
+    /// Runs work that keeps a CPU or a disk busy for long, such as reading and writing snapshots.
     fn blocking(&self, name: &'static str, work: Box<dyn FnOnce() + Send>);
     /// Runs the log writer, the single owner of the log's files. It gets a thread of its own, so that a sync holds up
     /// nothing else.

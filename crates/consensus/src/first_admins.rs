@@ -1,9 +1,11 @@
 //! [`FirstAdmins`]: the admins in the config file of a node, with which a new cluster begins.
 //!
-//! The first state of such a cluster already has them and enforces rights, so none of its states is open. Before that state
-//! exists, their tokens log in at the empty nodes. Once a state names a node as a member, that node asks only the log.
+//! The first state of such a cluster already has them and enforces permissions, so none of its states is
+//! *open*: usable without a login. Before that state exists, the empty nodes accept their tokens. Once a
+//! state names a node as a member, that node accepts only the users in the log.
 //!
-//! A token of the file must never enter a history twice: a restore would undo its revocation.
+//! A token from the config file must be added to a cluster's history only once. Otherwise a restore would add
+//! a revoked token again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +17,8 @@ use domain::{
 /// Action of the audit record by which a history remembers the token of a first admin. It is stored, and must not change.
 pub(crate) const AUDIT_ACTION: &str = "first admin";
 
-/// Feature level of the first build that knows first admins. An older founder would be open until it has the first state.
+/// Feature level of the first build that knows first admins. An initial member with an older build would be
+/// open until it has the first state.
 pub(crate) const LEVEL_MIN: FeatureLevel = FeatureLevel(6);
 
 /// Names of users, each with the hash of its access token. Without any, a new cluster begins open.
@@ -47,7 +50,7 @@ impl FirstAdmins {
         access
     }
 
-    /// Returns bytes that are equal for equal admins, by which founders compare their files.
+    /// Returns a canonical encoding, by which the initial members compare their config files.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         for (name, hash) in &self.0 {
@@ -58,12 +61,12 @@ impl FirstAdmins {
         bytes
     }
 
-    /// Whether `access` lacks one of the tokens.
+    /// Returns whether `access` lacks one of the tokens.
     pub(crate) fn are_missing_in(&self, access: &Access) -> bool {
         self.0.values().any(|hash| !access.tokens.contains_key(hash))
     }
 
-    /// Returns the actions that add the admins to `access`, and enforce rights.
+    /// Returns the actions that add the admins to `access`, and enforce permissions.
     ///
     /// `remembered` has the subjects of the history's records of [`AUDIT_ACTION`]. If the history is incomplete it is `None`,
     /// and no token is added: each may have been revoked.
@@ -79,6 +82,7 @@ impl FirstAdmins {
         let mut actions = Vec::new();
         let mut added = Vec::new();
         for (user, hash) in &self.0 {
+            // A token that the history remembers and `access` lacks was revoked, and must stay so.
             let subject = audit_subject(hash);
             let is_valid = access.tokens.contains_key(hash);
             let is_new = !is_valid && remembered.is_some_and(|subjects| !subjects.contains(&subject));
@@ -101,6 +105,8 @@ impl FirstAdmins {
                 actions.push(change(AccessAction::SetCredential { user: user.clone(), credential, audit }));
                 added.push(user.clone());
             }
+
+            // The audit record keeps a later restore from adding this token again.
             if is_added || is_valid {
                 actions.push(Action::Audit(Box::new(Audit { subject, ..*audit(AUDIT_ACTION) })));
             }

@@ -57,8 +57,9 @@ impl Timeouts {
     }
 
     /// Returns timeouts for distant sites: ten round trips for an election, as etcd advises, and never below
-    /// [`Timeouts::LAN`]. openraft gives up a heartbeat after one heartbeat interval, so that is longer than a round
-    /// trip. Example: a round trip of 40 ms gives a heartbeat of 100 ms and an election timeout of 400 to 800 ms.
+    /// [`Timeouts::LAN`]. A heartbeat times out after one heartbeat interval, so that is longer than a round
+    /// trip. Example: a round trip of 40 ms gives a heartbeat of 100 ms and an election timeout of 400 to 800
+    /// ms.
     pub fn wan(round_trip: Duration) -> Self {
         let heartbeat = (round_trip * 5 / 2).max(Self::LAN.heartbeat);
         let election_min = (round_trip * 10).max(heartbeat * 4);
@@ -72,26 +73,37 @@ impl Options {
     pub(crate) fn raft_config(&self) -> Result<Config, Error> {
         let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let Timeouts { heartbeat, election_min, election_max } = self.timeouts;
+
         let config = Config {
             cluster_name: "tenure".into(),
+
             heartbeat_interval: ms(heartbeat),
             election_timeout_min: ms(election_min),
             election_timeout_max: ms(election_max),
+            // A node that alone has lost the leader must not raise the term, which would depose that leader.
             enable_pre_vote: Some(true),
             // `leader/heartbeats.rs` sends the heartbeats, and `failover/timer.rs` switches the election timer on.
             enable_tick: false,
             enable_elect: false,
             // A restarted leader has lost its stopwatch and its promises in flight: it must be elected again.
             enable_leader_restore: Some(false),
+            // A follower whose log has become shorter has lost data, and must not be accepted again.
             allow_log_reversion: None,
-            // `leader/heartbeats.rs` has this rule.
+            // `leader/heartbeats.rs` silences a leader without a quorum.
             quorum_loss_probe_interval: None,
+
+            // Replication starts when an entry is appended, and runs in parallel with the leader's own sync.
             broadcast_submitted_on_append: Some(true),
+            // openraft must not suppress a heartbeat: `leader/heartbeats.rs` triggers only those that are
+            // due.
             heartbeat_min_interval: Some(0),
             max_payload_entries: REPLICATION_ENTRIES_MAX,
             max_append_entries: Some(4096),
+            // The first pause before an unreachable peer is tried again. openraft doubles it, up to 1 s.
             backoff: Some("50ms".into()),
+
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_entries),
+            // In effect unlimited, so that only `housekeeping` purges the log.
             max_in_snapshot_log_to_keep: u64::MAX / 2,
             replication_lag_threshold: u64::MAX / 2,
             install_snapshot_timeout: ms(SNAPSHOT_INSTALL_TIMEOUT),

@@ -41,7 +41,8 @@ pub(crate) struct Applied {
     pub(crate) index: u64,
 }
 
-/// The leader, as this node believes. Nothing may be served or started on this belief alone.
+/// The leader as far as this node knows. It can be out of date, so no answer and no action may rely on it
+/// alone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Leadership {
     pub(crate) term: u64,
@@ -91,6 +92,7 @@ pub trait TradingCheck: Send + Sync {
     fn verify(&self, accounts: Vec<AccountId>) -> BoxFuture<'static, ()>;
 }
 
+/// The state that all tasks of one node share.
 pub(crate) struct Shared {
     pub(crate) node: NodeId,
     /// Random number of this start. Together with a counter it forms the ids of the commands that enter here.
@@ -103,24 +105,26 @@ pub(crate) struct Shared {
     pub(crate) state: RwLock<State>,
     pub(crate) membership: RwLock<StoredMembership>,
     pub(crate) applied: watch::Sender<Applied>,
-    /// Has a clone for each [`Watch`](crate::Watch).
+    /// Counts the watches: each [`Watch`](crate::Watch) holds a clone.
     pub(crate) watches: Arc<()>,
     /// Events of applied entries, if there are listeners.
     pub(crate) journal: Journal,
-    /// Whether a snapshot is replacing the state. Nothing is applied meanwhile, and that may take long.
+    /// Whether a snapshot is replacing the state. That can take long, and no entry is applied during it.
     pub(crate) installing: AtomicBool,
-    /// The last index that anyone can have learned from this node to be committed: from its state, or as its follower.
+    /// The highest commit that this node has revealed: in its state, or to a follower. A leader uses it as
+    /// the read index.
     pub(crate) known: AtomicU64,
     /// Serial of the last flush of the scripts that clients had loaded, as applied here.
     pub(crate) scripts_flushed: AtomicU64,
-    /// Users and their rights, as applied here.
+    /// Users and their permissions, as applied here.
     pub(crate) access: watch::Sender<Arc<Access>>,
-    /// Whether this node has first admins, and no state that names it as a member yet. `access` is not that of the log then.
+    /// Whether this node has first admins, and no state that names it as a member yet. Until then `access`
+    /// does not come from the log.
     is_joining: AtomicBool,
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) as_leader: LeaderState,
-    /// Milliseconds by which the majority of the voters' wall clocks was ahead of this node's when one last agreed; 0 if this node
-    /// belongs to it.
+    /// Milliseconds by which the wall clocks of a majority of the voters were ahead of this node's, the last
+    /// time that a majority agreed on the time; 0 if this node was a part of it.
     pub(crate) majority_ahead_ms: AtomicI64,
     pub(crate) space: VoterSpace,
     pub(crate) memory: MemoryGuard,
@@ -143,7 +147,7 @@ pub(crate) struct Shared {
     pub(crate) stopping: watch::Sender<bool>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) withdrawal: watch::Sender<Withdrawal>,
-    /// Whether the other members were asked once what they know of this node's past.
+    /// Whether the other members were asked, since the start, whether this node has lost data or was removed.
     pub(crate) looked_back: watch::Sender<bool>,
     /// Ids of the clusters that this one replaced.
     pub(crate) replaced: Vec<[u8; 16]>,
@@ -153,7 +157,7 @@ pub(crate) struct Shared {
     /// Weak, because the source holds the replica.
     pub(crate) status_source: OnceLock<Weak<dyn StatusSource>>,
     pub(crate) incident_source: OnceLock<Weak<dyn IncidentSource>>,
-    /// The last time that a cluster called this node as a member, while it belonged to none.
+    /// The last time that a cluster sent this node a request as its member, while this node belonged to none.
     pub(crate) claimed_at: Mutex<Option<Instant>>,
     pub(crate) refusals: Refusals,
     pub(crate) trading_stops: TradingStops,
@@ -178,14 +182,12 @@ impl Shared {
         environment: Environment,
     ) -> Arc<Self> {
         let Origin { cluster_id, replaced, fault, moved } = origin;
-        let once = OnceLock::new();
-        if let Some(cluster_id) = cluster_id {
-            once.get_or_init(|| cluster_id);
-        }
+        let cluster_id = cluster_id.map_or_else(OnceLock::new, OnceLock::from);
+
         Arc::new(Self {
             node,
             life: environment.random.u64(),
-            cluster_id: once,
+            cluster_id,
             contact,
             state: RwLock::default(),
             membership: RwLock::default(),
@@ -246,7 +248,8 @@ impl Shared {
         self.membership.read().get_node(&node.0).map(|contact| contact.peer.clone())
     }
 
-    /// Whether this node and the `others` are a majority of the voters, as applied here. That can be out of date, and proves nothing.
+    /// Returns whether this node and the `others` are a majority of the voters, as applied here. That
+    /// membership can be out of date, so safety must not depend on the result.
     pub(crate) fn has_majority_with(&self, others: impl Fn(u64) -> bool) -> bool {
         let membership = self.membership.read();
         is_majority(membership.membership().get_joint_config(), |voter| voter == self.node.0 || others(voter))
@@ -254,12 +257,15 @@ impl Shared {
 
     /// Returns whether no client follows the changes on this node, by a watch or a subscription.
     pub(crate) fn is_unwatched(&self) -> bool {
-        Arc::strong_count(&self.watches) == 1 && self.state.read().interest().is_none()
+        // One reference is that in `self`.
+        let has_watches = Arc::strong_count(&self.watches) > 1;
+        !has_watches && self.state.read().interest().is_none()
     }
 
     /// Publishes the users of a state to the edges, if they have changed.
     pub(crate) fn publish_access(&self, state: &State) {
-        // A new member goes through old states, which can be open or have tokens that are revoked by now. Nobody logs in until then.
+        // A new member catches up through old states, which can be open or have tokens that are revoked by
+        // now. So it refuses every login until it reaches a state that names it as a member.
         if self.is_joining() && !state.members().known.contains(&self.node) {
             self.access.send_replace(Arc::new(Access { enforced: true, ..Access::default() }));
             return;
@@ -285,7 +291,9 @@ impl Shared {
     }
 
     /// Returns whether a request would wait for a leader in vain: this node belongs to no cluster, or has reached none for 3 s.
-    /// A joining node counts too: a request that a token of its file has admitted must never reach a running cluster.
+    ///
+    /// A joining node counts too: a request that was admitted with a token from its config file must never
+    /// reach a running cluster.
     pub(crate) fn is_cut_off(&self) -> bool {
         !self.is_member() || self.withdrawal.borrow().is_cut_off
     }
@@ -296,7 +304,11 @@ impl Shared {
 
     /// Returns the time since this node's last successful quorum round; `None` before the first.
     pub(crate) fn quorum_age(&self) -> Option<Duration> {
-        let proven_ns = Some(self.metrics.quorum_proven_ns.get()).filter(|ns| *ns > 0)?;
+        let proven_ns = self.metrics.quorum_proven_ns.get();
+        if proven_ns == 0 {
+            return None;
+        }
+
         Some(Duration::from_nanos(self.environment.clock.monotonic_ns().saturating_sub(proven_ns)))
     }
 
@@ -304,8 +316,11 @@ impl Shared {
         self.withdrawal.send_modify(|withdrawal| withdrawal.draining = draining);
     }
 
-    /// Returns the fault because of which this node serves nobody and never leads. A fault stays once it is known: the
-    /// next checkpoint begins with no reports, which proves nothing.
+    /// Returns the fault because of which this node serves no client and never leads.
+    ///
+    /// If the node's digest differs from the majority's, this call records that as a fault. It must be
+    /// recorded: the next checkpoint begins without reports, and the state then no longer shows the
+    /// difference.
     pub(crate) fn fault(&self) -> Option<Fault> {
         if self.state.read().integrity(self.node) == Integrity::Minority {
             self.withdraw(Fault::Differs);
@@ -319,21 +334,24 @@ impl Shared {
 
     /// Takes this node out of service. A permanent fault replaces one that a restart repairs.
     pub(crate) fn withdraw(&self, fault: Fault) {
-        let is_new = self.withdrawal.send_if_modified(|seen| {
-            let is_graver = seen.fault.is_none_or(|known| fault.is_for_good() && !known.is_for_good());
-            if is_graver {
-                seen.fault = Some(fault);
+        let is_new = self.withdrawal.send_if_modified(|withdrawal| {
+            let is_worse = withdrawal.fault.is_none_or(|known| fault.is_for_good() && !known.is_for_good());
+            if is_worse {
+                withdrawal.fault = Some(fault);
             }
-            is_graver
+            is_worse
         });
+
         if is_new {
             tracing::error!("this node is out of service: {fault}");
-            // Listeners here may have been told of events that never happened.
+
+            // A wrong state may have given the subscribers here events that never happened.
             self.journal.lose();
         }
     }
 
-    /// Waits until this node may vote and confirm entries. Before that, it may have forgotten what it promised.
+    /// Waits until this node may vote and acknowledge entries. Until it has asked the other members, it
+    /// cannot know whether its disk has lost earlier votes or entries.
     pub(crate) async fn wait_looked_back(&self) {
         let mut looked_back = self.looked_back.subscribe();
         looked_back.wait_for(|looked_back| *looked_back).await.expect("the sender is in self");

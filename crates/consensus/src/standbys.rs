@@ -1,8 +1,9 @@
 //! Standbys, the clients that wait for a lease, and the reports of holders. They are not in the log, because each client gives a
 //! sign of life every few seconds.
 //!
-//! A client announces itself at any node, which tells the others. So every node lists them all, also without a leader, and forgets
-//! one that has been silent for [`STANDBY_TIMEOUT`]. No grant of a lease depends on them.
+//! A client announces itself at any node, which informs the others. So every node lists them all, also
+//! without a leader, and forgets one that has been silent for [`STANDBY_TIMEOUT`]. No grant of a lease
+//! depends on them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -31,7 +32,7 @@ struct Signs<K, T>(Mutex<BTreeMap<K, Sign<T>>>);
 struct Sign<T> {
     content: T,
     expires_at: Instant,
-    /// Whether the other nodes have yet to be told.
+    /// Whether it has yet to be sent to the other nodes.
     is_news: bool,
 }
 
@@ -42,21 +43,29 @@ impl Standbys {
         self.record_standby(lease, Sign::new(standby))
     }
 
-    /// Returns the standbys of a lease. Its present `holder` is none, although it may have waited a moment ago.
+    /// Returns the standbys of a lease without its present `holder`, whose last sign as a standby may not
+    /// have expired yet.
     pub fn of(&self, lease: &str, holder: Option<&str>) -> Vec<v1::Standby> {
         let signs = self.standbys.0.lock();
-        let holder = holder.map(|holder| cut(holder, STANDBY_NAME_BYTES_MAX));
+        let holder = holder.map(|holder| truncated(holder, STANDBY_NAME_BYTES_MAX));
 
-        let of_lease =
-            signs.range((lease.to_owned(), String::new())..).take_while(|((of, _), _)| of == lease);
-        let waiting = of_lease.filter(|((_, name), sign)| sign.is_valid() && Some(name) != holder.as_ref());
-        waiting.map(|(_, sign)| sign.content.clone()).collect()
+        // The keys sort by lease, so the standbys of one lease are adjacent.
+        let mut standbys = Vec::new();
+        for ((sign_lease, name), sign) in signs.range((lease.to_owned(), String::new())..) {
+            if sign_lease != lease {
+                break;
+            }
+            if sign.is_valid() && Some(name) != holder.as_ref() {
+                standbys.push(sign.content.clone());
+            }
+        }
+        standbys
     }
 
     /// Records the report of the holder with this token, unless there is no room for another holder.
     pub fn report(&self, lease: &str, token: u64, mut report: v1::HolderReport) {
-        report.stopped = cut(&report.stopped, STANDBY_TEXT_BYTES_MAX);
-        report.save_fault = cut(&report.save_fault, STANDBY_TEXT_BYTES_MAX);
+        report.stopped = truncated(&report.stopped, STANDBY_TEXT_BYTES_MAX);
+        report.save_fault = truncated(&report.save_fault, STANDBY_TEXT_BYTES_MAX);
 
         self.announced.notify_one();
         self.record_report(lease.to_owned(), token, Sign::new(report));
@@ -76,7 +85,8 @@ impl Standbys {
         recent.map(|((lease, token), sign)| (lease.clone(), *token, sign.content.clone())).collect()
     }
 
-    /// The log has not confirmed a report's token, so the reports of one lease must not take the room of all.
+    /// Records a report within the limit for one lease. The log has not confirmed its token, so without that
+    /// limit the reports for one lease could fill the whole table.
     fn record_report(&self, lease: String, token: u64, sign: Sign<v1::HolderReport>) {
         let others = {
             let signs = self.reports.0.lock();
@@ -88,10 +98,12 @@ impl Standbys {
         }
     }
 
+    /// Records a standby with its texts truncated. Returns false if its lease or the table has no room for
+    /// it.
     fn record_standby(&self, lease: &str, mut sign: Sign<v1::Standby>) -> bool {
         let standby = &mut sign.content;
-        standby.holder = cut(&standby.holder, STANDBY_NAME_BYTES_MAX);
-        standby.unfit = cut(&standby.unfit, STANDBY_TEXT_BYTES_MAX);
+        standby.holder = truncated(&standby.holder, STANDBY_NAME_BYTES_MAX);
+        standby.unfit = truncated(&standby.unfit, STANDBY_TEXT_BYTES_MAX);
 
         let key = (lease.to_owned(), standby.holder.clone());
         let is_known = self.standbys.0.lock().contains_key(&key);
@@ -105,12 +117,15 @@ impl Standbys {
     /// Records the signs of life that another node has seen.
     pub(crate) fn merge(&self, news: peer::ShareStandbysRequest) {
         for peer::Standby { lease, holder, age_ms, unfit, reaches_exchange } in news.standbys {
-            self.record_standby(&lease, Sign::heard(v1::Standby { holder, unfit, reaches_exchange }, age_ms));
+            self.record_standby(
+                &lease,
+                Sign::from_peer(v1::Standby { holder, unfit, reaches_exchange }, age_ms),
+            );
         }
 
         for peer::HolderReport { lease, token, age_ms, report } in news.reports {
             if let Ok(report) = v1::HolderReport::decode(report) {
-                self.record_report(lease, token, Sign::heard(report, age_ms));
+                self.record_report(lease, token, Sign::from_peer(report, age_ms));
             }
         }
     }
@@ -142,11 +157,13 @@ impl<K: Ord, T> Signs<K, T> {
         let mut signs = self.0.lock();
         if let Some(known) = signs.get_mut(&key) {
             if sign.expires_at >= known.expires_at {
+                // A sign from another node must not cancel the pending gossip of one that arrived here.
                 *known = Sign { is_news: known.is_news || sign.is_news, ..sign };
             }
             return true;
         }
 
+        // Expired signs are removed only here, when a new client needs a place.
         signs.retain(|_, sign| sign.is_valid());
         let has_room = signs.len() < STANDBYS_MAX;
         if has_room {
@@ -160,6 +177,7 @@ impl<K: Ord, T> Signs<K, T> {
         let mut news = Vec::new();
         for (key, sign) in self.0.lock().iter_mut() {
             if std::mem::take(&mut sign.is_news) {
+                // Nodes share no clock, so a sign travels with its age.
                 let age = STANDBY_TIMEOUT.saturating_sub(sign.expires_at - Instant::now());
                 news.push(message(key, &sign.content, age.as_millis() as u64));
             }
@@ -173,8 +191,8 @@ impl<T> Sign<T> {
         Self { content, expires_at: Instant::now() + STANDBY_TIMEOUT, is_news: true }
     }
 
-    /// Returns a sign that another node has seen so long ago.
-    fn heard(content: T, age_ms: u64) -> Self {
+    /// Returns a sign that another node saw `age_ms` ago. This node does not pass it on.
+    fn from_peer(content: T, age_ms: u64) -> Self {
         let expires_at = Instant::now() + STANDBY_TIMEOUT.saturating_sub(Duration::from_millis(age_ms));
         Self { content, expires_at, is_news: false }
     }
@@ -184,7 +202,8 @@ impl<T> Sign<T> {
     }
 }
 
-fn cut(text: &str, bytes_max: usize) -> String {
+/// Returns at most the first `bytes_max` bytes of a text, without splitting a character.
+fn truncated(text: &str, bytes_max: usize) -> String {
     text[..text.floor_char_boundary(bytes_max)].to_owned()
 }
 
@@ -200,7 +219,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn silent_standby_expires_at_every_node() {
-        let (here, there) = (Standbys::default(), Standbys::default());
+        let here = Standbys::default();
+        let there = Standbys::default();
         here.announce("desk", standby("b"));
         sleep(STANDBY_TIMEOUT - Duration::from_millis(1)).await;
         there.merge(here.take_news());
@@ -214,7 +234,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn older_sign_replaces_no_later_one() {
-        let (here, there) = (Standbys::default(), Standbys::default());
+        let here = Standbys::default();
+        let there = Standbys::default();
         let report = |stopped: &str| v1::HolderReport { stopped: stopped.into(), ..Default::default() };
         here.report("desk", 7, report("earlier"));
         sleep(Duration::from_secs(1)).await;

@@ -36,7 +36,7 @@ impl Role {
 pub struct Status {
     pub node: NodeId,
     pub contact: Contact,
-    /// `None` until the node is founded or adopted.
+    /// `None` until the node has initialised a cluster, or was adopted by one.
     pub cluster_id: Option<[u8; 16]>,
     pub role: Role,
     /// The newest term whose vote is durable here; it never goes back.
@@ -86,12 +86,15 @@ impl Status {
     /// Returns how many voters may still fail; `None` if this node does not lead.
     pub fn failure_tolerance(&self) -> Option<usize> {
         let voters = self.members.iter().filter(|member| member.voter).map(|member| member.id);
-        self.up.as_ref().map(|up| failure_tolerance(&voters.collect(), up))
+        let up = self.up.as_ref()?;
+        Some(failure_tolerance(&voters.collect(), up))
     }
 }
 
 fn failure_tolerance(voters: &BTreeSet<NodeId>, up: &BTreeSet<NodeId>) -> usize {
-    voters.intersection(up).count().saturating_sub(voters.len() / 2 + 1)
+    let voters_up = voters.intersection(up).count();
+    let majority = voters.len() / 2 + 1;
+    voters_up.saturating_sub(majority)
 }
 
 #[cfg(test)]

@@ -85,15 +85,15 @@ impl Contact {
 impl Member {
     /// Returns this member with every field of `new` that is not empty.
     pub fn with(self, new: Self) -> Self {
-        let either = |known: String, new: String| if new.is_empty() { known } else { new };
+        let updated = |known: String, new: String| if new.is_empty() { known } else { new };
         Self {
             id: self.id,
-            name: either(self.name, new.name),
-            peer: either(self.peer, new.peer),
-            api: either(self.api, new.api),
-            redis: either(self.redis, new.redis),
-            sentinel: either(self.sentinel, new.sentinel),
-            http: either(self.http, new.http),
+            name: updated(self.name, new.name),
+            peer: updated(self.peer, new.peer),
+            api: updated(self.api, new.api),
+            redis: updated(self.redis, new.redis),
+            sentinel: updated(self.sentinel, new.sentinel),
+            http: updated(self.http, new.http),
             voter: self.voter,
         }
     }
@@ -104,14 +104,19 @@ impl Member {
     }
 }
 
+/// Returns openraft's id of the elected leader of `term`.
 pub(crate) fn committed_leader(term: u64) -> openraft::alias::CommittedLeaderIdOf<TypeConfig> {
     // The committed form does not include the node: in standard Raft the term identifies the leader.
     leader_id_std::LeaderId::<u64, u64>::new(term, 0).to_committed()
 }
 
-/// Whether the voters that `agree` are a majority of each configuration. There are two while the voters change.
+/// Returns whether the voters that `agree` are a majority of each configuration. There are two while the
+/// voters change.
 pub(crate) fn is_majority(configs: &[BTreeSet<u64>], agree: impl Fn(u64) -> bool) -> bool {
-    configs.iter().all(|config| 2 * config.iter().filter(|voter| agree(**voter)).count() > config.len())
+    configs.iter().all(|config| {
+        let agreeing = config.iter().filter(|voter| agree(**voter)).count();
+        2 * agreeing > config.len()
+    })
 }
 
 pub(crate) fn log_id(term: u64, index: u64) -> LogId {
@@ -145,6 +150,7 @@ pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
     }
 }
 
+/// Decodes an entry from the log or the wire. A batch stays encoded until it is applied.
 pub(crate) fn decode_entry(id: LogId, payload: Bytes) -> Result<Entry, DecodeError> {
     let payload = match wire::payload_kind(&payload)? {
         wire::PayloadKind::Batch => EntryPayload::Normal(Batch(payload)),
@@ -172,6 +178,8 @@ pub(crate) fn decode_membership(
         membership.configs.iter().map(|config| config.ids.iter().copied().collect()).collect();
     let nodes: BTreeMap<u64, Contact> =
         membership.nodes.iter().map(|node| (node.id, decode_contact(node))).collect();
+
+    // openraft checks that the membership is valid.
     let invalid = |why| DecodeError::Malformed { what: "Membership", why };
     Membership::new(configs, nodes).map_err(|error| invalid(error.to_string()))
 }

@@ -13,7 +13,7 @@ use crate::shared::{Applied, Leadership, Shared, Withdrawal};
 pub struct Watch {
     applied: watch::Receiver<Applied>,
     role: RoleWatch,
-    /// While there is a watch, the leader tells this node of commits sooner.
+    /// While there is a watch, the leader sends its commits to this node sooner.
     _counted: Arc<()>,
 }
 
@@ -46,7 +46,7 @@ impl RoleWatch {
         Self { leadership: leadership.subscribe(), withdrawal: withdrawal.subscribe() }
     }
 
-    /// Waits until the leader changed, or whether this node serves, since the last call.
+    /// Waits until the leader has changed, or this node has begun or stopped serving, since the last call.
     pub async fn changed(&mut self) {
         tokio::select! {
             _ = self.leadership.changed() => {}
