@@ -30,7 +30,7 @@ pub struct Position {
     pub members: Vec<String>,
 }
 
-/// Data that a node can give.
+/// Data that a node offers for a backup.
 #[derive(Clone, Debug)]
 pub struct Offer {
     pub cluster_id: ClusterId,
@@ -49,8 +49,10 @@ pub struct Archive {
     repository: Repository,
     directory: String,
     offer: Offer,
+    /// The restore point of the run before.
     last: Option<Point>,
     gap: Option<Gap>,
+    /// The snapshot and the log files for the new restore point, from earlier runs or from this one.
     snapshot: Option<SnapshotFile>,
     log: Vec<LogFile>,
     /// The log entry after the files of earlier runs. `None`: this run does not build on them.
@@ -74,22 +76,23 @@ impl Repository {
                 found: offer.cluster_id,
             });
         }
+
         let directory = offer.cluster_id.to_string();
         self.disk.open_dir(&directory).map_err(|error| self.io(&directory, error))?;
         self.add_cluster(offer.cluster_id)?;
         self.remove_unfinished(&directory)?;
+
         let last = self.points(offer.cluster_id)?.pop();
-        let (repository, log, damage) = (self.clone(), Vec::new(), Vec::new());
         let mut archive = Archive {
-            repository,
+            repository: self.clone(),
             directory,
             offer,
             last,
             gap: None,
             snapshot: None,
-            log,
+            log: Vec::new(),
             next: None,
-            damage,
+            damage: Vec::new(),
         };
         if let Some(last) = archive.last.clone() {
             archive.build_on(&last);
@@ -102,25 +105,53 @@ impl Archive {
     /// Takes over the sound files of the last restore point, if the node still has the log after them. Records a gap if it no longer
     /// has the entry after that point.
     fn build_on(&mut self, last: &Point) {
-        let (id, first) = (last.cluster_id, self.offer.first_log_index);
-        if first > last.index + 1 {
+        let first_on_node = self.offer.first_log_index;
+        let first_needed = last.index + 1;
+        if first_on_node > first_needed {
             // The log continues after the node's snapshot, and an entry that was purged is certainly in it.
-            let snapshot = self.offer.snapshot.map_or(first, |(_, index)| index);
-            self.gap = Some(Gap { first: last.index + 1, last: snapshot.max(last.index + 1) });
+            let snapshot_index = self.offer.snapshot.map_or(first_on_node, |(_, index)| index);
+            self.gap = Some(Gap { first: first_needed, last: snapshot_index.max(first_needed) });
             return;
         }
-        let mut is_sound = |file: Result<BlockFile, Error>| {
-            file.and_then(|file| Ok(file.verify()?)).map_err(|error| self.damage.push(error)).is_ok()
-        };
-        if last.snapshot.is_some_and(|file| !is_sound(self.repository.snapshot(id, &file))) {
-            return;
+
+        // The log files are of no use without the snapshot before them.
+        if let Some(snapshot) = &last.snapshot {
+            let opened = self.repository.snapshot(last.cluster_id, snapshot);
+            if !self.check_file(opened) {
+                return;
+            }
         }
-        let log: Vec<LogFile> =
-            last.log.iter().copied().take_while(|file| is_sound(self.repository.log(id, file))).collect();
-        let ends = log.iter().map(|file| file.last).chain(last.snapshot.map(|file| file.index));
-        let next = ends.max().map_or(0, |end| end + 1);
-        if first <= next {
-            (self.snapshot, self.log, self.next) = (last.snapshot, log, Some(next));
+
+        // A replay cannot pass a damaged log file, so the files after it are left out too.
+        let mut sound_log = Vec::new();
+        for file in &last.log {
+            let opened = self.repository.log(last.cluster_id, file);
+            if !self.check_file(opened) {
+                break;
+            }
+            sound_log.push(*file);
+        }
+
+        // After damage the sound files end earlier, and the node may have purged the entries that follow
+        // them.
+        let snapshot_end = last.snapshot.map(|file| file.index);
+        let sound_end = sound_log.iter().map(|file| file.last).chain(snapshot_end).max();
+        let next = sound_end.map_or(0, |end| end + 1);
+        if first_on_node <= next {
+            self.snapshot = last.snapshot;
+            self.log = sound_log;
+            self.next = Some(next);
+        }
+    }
+
+    /// Reads a whole file and returns whether it is sound. If it is not, records the error as damage.
+    fn check_file(&mut self, opened: Result<BlockFile, Error>) -> bool {
+        match opened.and_then(|file| file.verify().map_err(Error::from)) {
+            Ok(()) => true,
+            Err(error) => {
+                self.damage.push(error);
+                false
+            }
         }
     }
 
@@ -136,10 +167,12 @@ impl Archive {
 
     /// Returns the snapshot of the node, as term and index, if the repository lacks it and it is the newest.
     pub fn wanted_snapshot(&self) -> Option<(u64, u64)> {
-        let held = self.snapshot.map(|held| held.index);
-        self.offer
-            .snapshot
-            .filter(|(_, index)| *index <= self.offer.position.index && held.is_none_or(|held| *index > held))
+        let (term, index) = self.offer.snapshot?;
+
+        // A snapshot beyond the position of this run cannot be the base of its restore point.
+        let is_usable = index <= self.offer.position.index;
+        let is_newer = self.snapshot.is_none_or(|stored| index > stored.index);
+        (is_usable && is_newer).then_some((term, index))
     }
 
     /// Begins to store the snapshot.
@@ -155,21 +188,28 @@ impl Archive {
     pub fn finish_snapshot(&mut self, writer: SnapshotWriter) -> Result<(), Error> {
         let SnapshotWriter { repository, temporary, output, mut file } = writer;
         output.sync().map_err(|error| repository.io(&temporary, error))?;
+
+        // The bytes came from the node unchecked. A damaged copy must never get the final name.
         let id = LogId { term: file.term, index: file.index };
-        let checked =
-            BlockFile::open(&*repository.disk, &temporary, id).and_then(|read| read.verify().map(|()| read));
-        let read = checked.inspect_err(|_| drop(repository.disk.remove(&temporary)))?;
-        (file.bytes, file.checksum) = (read.len(), read.checksum());
+        let verified = BlockFile::open(&*repository.disk, &temporary, id)
+            .and_then(|stored| stored.verify().map(|()| stored));
+        let stored = verified.inspect_err(|_| drop(repository.disk.remove(&temporary)))?;
+
+        file.bytes = stored.len();
+        file.checksum = stored.checksum();
         repository.publish(&self.directory, &temporary, &file.name())?;
         self.snapshot = Some(file);
         Ok(())
     }
 
-    /// Returns the first and the last log entry that the repository lacks. Ask after the snapshot is stored.
+    /// Returns the first and the last log entry that the repository lacks. Call it after the snapshot is
+    /// stored.
     pub fn wanted_log(&self) -> Option<(u64, u64)> {
         // The log before a new snapshot is archived too, so that every serial between two runs can be restored.
-        let from = self.next.or(self.snapshot.map(|snapshot| snapshot.index + 1)).unwrap_or(0);
-        (from <= self.offer.position.index).then_some((from, self.offer.position.index))
+        let after_snapshot = self.snapshot.map(|snapshot| snapshot.index + 1);
+        let from = self.next.or(after_snapshot).unwrap_or(0);
+        let to = self.offer.position.index;
+        (from <= to).then_some((from, to))
     }
 
     /// Begins to store log entries. `first` is the id of the first one.
@@ -181,11 +221,14 @@ impl Archive {
     pub fn finish_log(&mut self, writer: LogWriter) -> Result<(), Error> {
         let temporary = self.temporary_log();
         let file = writer.finish(&*self.repository.disk, &temporary)?;
+
+        // The restore point can be restored only if the log reaches its position.
         let expected = self.offer.position.index;
         if file.last != expected {
             let _ = self.repository.disk.remove(&temporary);
             return Err(Error::NotContiguous { expected, found: file.last });
         }
+
         self.repository.publish(&self.directory, &temporary, &file.name())?;
         self.log.push(file);
         Ok(())
@@ -197,20 +240,35 @@ impl Archive {
 
     /// Returns the numbers of the sealed history files that are missing or damaged in the repository.
     pub fn wanted_history(&self) -> Result<Vec<u64>, Error> {
-        let known = self.last.as_ref().map_or(0, |point| point.history_files);
         let names = self.repository.list(&self.directory)?;
-        // Files beyond the known ones are those of an interrupted run.
-        let is_read = |number: u64| {
-            number > known || (number + self.repository.run % known) % known < HISTORY_FILES_CHECKED
-        };
-        let is_sound = |number| {
-            let name = format!("{}/{}", self.directory, history_name(number));
-            self.repository.read(&name).is_ok_and(|bytes| History::decode(&name, &bytes).is_ok())
-        };
-        let is_held = |number| {
-            names.binary_search(&history_name(number)).is_ok() && (!is_read(number) || is_sound(number))
-        };
-        Ok((1..=self.offer.position.history_files).filter(|number| !is_held(*number)).collect())
+
+        let mut wanted = Vec::new();
+        for number in 1..=self.offer.position.history_files {
+            let is_missing = names.binary_search(&history_name(number)).is_err();
+            if is_missing || (self.should_check_history(number) && !self.is_history_sound(number)) {
+                wanted.push(number);
+            }
+        }
+        Ok(wanted)
+    }
+
+    /// Returns whether this run reads a stored history file again, to find damage in it.
+    fn should_check_history(&self, number: u64) -> bool {
+        // Files that the last restore point does not have are those of an interrupted run.
+        let known = self.last.as_ref().map_or(0, |point| point.history_files);
+        if number > known {
+            return true;
+        }
+
+        // Each run reads a limited window of the others. The random number of the run shifts that window,
+        // which wraps around.
+        let shift = self.repository.run % known;
+        (number + shift) % known < HISTORY_FILES_CHECKED
+    }
+
+    fn is_history_sound(&self, number: u64) -> bool {
+        let path = format!("{}/{}", self.directory, history_name(number));
+        self.repository.read(&path).is_ok_and(|bytes| History::decode(&path, &bytes).is_ok())
     }
 
     /// Verifies a history file and stores it durably.
@@ -221,22 +279,30 @@ impl Archive {
             let why = format!("it has number {}", sealed.number);
             return Err(Error::Damaged { file: format!("{name} of the node"), why });
         }
+
         self.repository.write(&self.directory, &name, &bytes)
     }
 
     /// Writes the restore point. All files that it names must be stored.
     pub fn finish(self) -> Result<Point, Error> {
         let Offer { cluster_id, position, is_proven, .. } = self.offer;
-        // Without a quorum a node may know only the time at which its last leader took over.
-        let after_last = self.last.as_ref().map(|last| Timestamp(last.time.0 + 1).min(self.repository.now));
-        // The file of this run stays, even if the snapshot covers it: it leads from the last point to this one.
-        let base = self.snapshot.map(|snapshot| snapshot.index);
-        let is_needed =
-            |file: &&LogFile| file.last == position.index || base.is_none_or(|base| file.last > base);
+
+        // Without a quorum a node may know only the time at which its last leader took over. The time of a
+        // point must not go back for that reason, nor be moved into the future.
+        let earliest = self.last.as_ref().map(|last| Timestamp(last.time.0 + 1).min(self.repository.now));
+        let time = earliest.map_or(position.time, |earliest| earliest.max(position.time));
+
+        // Log files that the snapshot covers are left out. The file of this run stays even then: it leads
+        // from the last point to this one.
+        let snapshot_index = self.snapshot.map(|snapshot| snapshot.index);
+        let is_needed = |file: &&LogFile| {
+            file.last == position.index || snapshot_index.is_none_or(|covered| file.last > covered)
+        };
         let log = self.log.iter().filter(is_needed).copied().collect();
+
         let point = Point {
             cluster_id,
-            time: after_last.map_or(position.time, |earliest| earliest.max(position.time)),
+            time,
             term: position.term,
             index: position.index,
             serial: position.serial,
@@ -253,6 +319,8 @@ impl Archive {
             previous: self.last.as_ref().map(Point::name),
             unproven: !is_proven,
         };
+
+        // In this order, so that `latest.json` never names a point that was not written.
         let text = crate::document::encode(&point);
         self.repository.write(&self.directory, &point.name(), text.as_bytes())?;
         self.repository.write_latest(&point)?;

@@ -21,29 +21,45 @@ pub struct Beginning {
 }
 
 impl Repository {
-    /// Returns the beginning of a cluster after all that this repository knows, and after the token `above`.
+    /// Returns an epoch and a serial above all that this repository knows, and above those of the token
+    /// `above`. Reserves nothing.
     pub fn next_beginning(&self, above: Option<Token>) -> Result<Beginning, Error> {
-        let (mut epoch, mut serial) = above.map_or((0, 0), |token| (token.epoch().get(), token.serial().0));
-        let mut unknown_restores = 0;
+        let mut greatest_epoch: u16 = above.map_or(0, |token| token.epoch().get());
+        let mut greatest_serial: u64 = above.map_or(0, |token| token.serial().0);
+
+        // Earlier restores count even if their clusters made no backup. The name of a damaged record still
+        // has its epoch, but its serial is lost.
+        let mut unreadable_restores: u64 = 0;
         for file in self.origins()? {
-            epoch = epoch.max(file.epoch);
-            unknown_restores += u64::from(file.epoch > 0 && file.content.is_err());
-            serial = serial.max(file.content.ok().and_then(|origin| origin.serials_above).unwrap_or(0));
-        }
-        for cluster in self.clusters()? {
-            for point in &cluster.points {
-                // `tenure recover` may have begun another epoch since. It skips at most as many as there are members. One more
-                // recovery can hide in the points that cannot be read.
-                let recoveries = 1 + u16::from(!cluster.unreadable.is_empty());
-                let members = u16::try_from(point.members.len()).unwrap_or(u16::MAX);
-                epoch = epoch.max(point.epoch.saturating_add(recoveries.saturating_mul(members)));
-                serial = serial.max(point.serial);
+            greatest_epoch = greatest_epoch.max(file.epoch);
+            match file.content {
+                Ok(origin) => greatest_serial = greatest_serial.max(origin.serials_above.unwrap_or(0)),
+                Err(_) if file.epoch > 0 => unreadable_restores += 1,
+                Err(_) => {}
             }
         }
+
+        // `tenure recover` may have begun another epoch after a restore point, and skips at most one epoch
+        // for each member. One more recovery can hide in the points that cannot be read.
+        for cluster in self.clusters()? {
+            let recoveries: u16 = if cluster.unreadable.is_empty() { 1 } else { 2 };
+            for point in &cluster.points {
+                let members = u16::try_from(point.members.len()).unwrap_or(u16::MAX);
+                let epochs_skipped = recoveries.saturating_mul(members);
+                greatest_epoch = greatest_epoch.max(point.epoch.saturating_add(epochs_skipped));
+                greatest_serial = greatest_serial.max(point.serial);
+            }
+        }
+
+        // Each restore with a damaged record has skipped serials too, like this one.
+        let serials_skipped = (unreadable_restores + 1) * SERIALS_SKIPPED;
+
         // The numbers are from files. A sum that wraps around would repeat tokens; one that saturates is refused.
-        let serials_above = Serial(serial.saturating_add((unknown_restores + 1) * SERIALS_SKIPPED));
-        let epoch = Epoch::new(epoch.saturating_add(1)).filter(|_| serials_above.0 <= SERIALS_MAX);
-        epoch.map(|epoch| Beginning { epoch, serials_above }).ok_or(Error::NoEpochLeft)
+        let serials_above = Serial(greatest_serial.saturating_add(serials_skipped));
+        match Epoch::new(greatest_epoch.saturating_add(1)) {
+            Some(epoch) if serials_above.0 <= SERIALS_MAX => Ok(Beginning { epoch, serials_above }),
+            _ => Err(Error::NoEpochLeft),
+        }
     }
 
     /// Reserves the beginning of a cluster that is about to be restored, durably. No other restore from this repository gets the
@@ -54,6 +70,7 @@ impl Repository {
         restored: (ClusterId, Serial),
         above: Option<Token>,
     ) -> Result<Beginning, Error> {
+        let (restored_cluster, restored_serial) = restored;
         loop {
             let beginning = self.next_beginning(above)?;
             let epoch = beginning.epoch.get();
@@ -61,11 +78,13 @@ impl Repository {
                 cluster_id: id,
                 time: self.now,
                 epoch,
-                restored_from: Some(restored.0),
-                restored_serial: Some(restored.1.0),
+                restored_from: Some(restored_cluster),
+                restored_serial: Some(restored_serial.0),
                 serials_above: Some(beginning.serials_above.0),
             })?;
-            // Each restore writes before it looks. So of two that chose one epoch at a time, at least one notices and goes on.
+
+            // Each restore writes its record before it reads the others. So if two have chosen the same epoch
+            // concurrently, at least one notices that and retries with a greater one.
             let mut others = self.origins()?.into_iter().filter(|other| other.cluster_id != id);
             if others.all(|other| other.epoch < epoch) {
                 return Ok(beginning);

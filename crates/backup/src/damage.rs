@@ -11,13 +11,19 @@ use crate::Error;
 use crate::point::{Point, Timestamp, history_name};
 use crate::repository::{CLUSTERS, Repository};
 
+/// Files that were opened, by name and checksum, each with its error if it had one.
+type OpenedFiles = BTreeMap<(String, u32), Option<Error>>;
+
 impl Repository {
     /// Returns an error for each restore point and each record of a cluster that cannot be read.
     pub fn unreadable(&self) -> Result<Vec<Error>, Error> {
         let origins = self.origins()?;
         let mut errors = Vec::from_iter(origins.iter().filter_map(|file| file.content.clone().err()));
+
         for cluster in self.all_clusters()? {
-            if !cluster.points.is_empty() && origins.iter().all(|file| file.cluster_id != cluster.id) {
+            // A run writes the record of its cluster before the first restore point.
+            let has_record = origins.iter().any(|file| file.cluster_id == cluster.id);
+            if !cluster.points.is_empty() && !has_record {
                 errors.push(Error::Missing {
                     file: self.disk.locate(&format!("{CLUSTERS}/000-{}.json", cluster.id)),
                 });
@@ -27,28 +33,32 @@ impl Repository {
         Ok(errors)
     }
 
-    /// Returns for each restore point of one cluster the first file that its restore would miss.
+    /// Returns for each restore point of one cluster the error of the first file that its restore could not
+    /// open, or `None` if it has all its files.
     pub fn faults(&self, points: &[Point]) -> Vec<Option<Error>> {
-        let mut opened: BTreeMap<(String, u32), Option<Error>> = BTreeMap::new();
-        let fault = |point: &Point| {
-            let (id, base) = (point.cluster_id, point.snapshot.map(|file| file.index));
-            let of_snapshot = point.snapshot.and_then(|file| {
-                opened
-                    .entry((file.name(), file.checksum))
-                    .or_insert_with(|| self.snapshot(id, &file).err())
-                    .clone()
-            });
-            let mut needed = point.log.iter().filter(|file| Some(file.last) > base);
-            of_snapshot.or_else(|| {
-                needed.find_map(|file| {
-                    opened
-                        .entry((file.name(), file.checksum))
-                        .or_insert_with(|| self.log(id, file).err())
-                        .clone()
-                })
-            })
-        };
-        points.iter().map(fault).collect()
+        // Consecutive points share most of their files, so each file is opened only once.
+        let mut opened = OpenedFiles::new();
+        points.iter().map(|point| self.first_fault(point, &mut opened)).collect()
+    }
+
+    fn first_fault(&self, point: &Point, opened: &mut OpenedFiles) -> Option<Error> {
+        let id = point.cluster_id;
+        if let Some(file) = &point.snapshot {
+            let key = (file.name(), file.checksum);
+            if let Some(error) = opened.entry(key).or_insert_with(|| self.snapshot(id, file).err()) {
+                return Some(error.clone());
+            }
+        }
+
+        // A restore of this point does not read the log files that its snapshot covers.
+        let snapshot_index = point.snapshot.map(|file| file.index);
+        for file in point.log.iter().filter(|file| Some(file.last) > snapshot_index) {
+            let key = (file.name(), file.checksum);
+            if let Some(error) = opened.entry(key).or_insert_with(|| self.log(id, file).err()) {
+                return Some(error.clone());
+            }
+        }
+        None
     }
 
     /// Returns the number of history files of a restore point that do not exist. Its state can be restored without them.
@@ -61,23 +71,29 @@ impl Repository {
 
     /// Returns the size of those history files of a restore point that can be opened.
     pub fn history_bytes(&self, point: &Point) -> u64 {
-        let size = |number| {
+        let file_bytes = |number| {
             let path = format!("{}/{}", point.cluster_id, history_name(number));
             self.disk.open(&path, OpenMode::Existing).and_then(|file| file.len()).ok()
         };
-        // The number in the point is from a file, and can be huge.
+
+        // The count in the point was read from a file and can be huge, so the size of the directory limits
+        // the loop.
         let count = self.list(&point.cluster_id.to_string()).map_or(0, |names| names.len() as u64);
-        (1..=point.history_files.min(count)).filter_map(size).fold(0, u64::saturating_add)
+        (1..=point.history_files.min(count)).filter_map(file_bytes).fold(0, u64::saturating_add)
     }
 
     /// Returns the last restore point of all. Fails if it cannot be read, or lacks a file.
     pub fn last_point(&self) -> Result<Point, Error> {
         let mut points = self.clusters()?.pop().map(|cluster| cluster.points).unwrap_or_default();
         let last = points.pop().expect("only clusters with a point are listed");
+
+        // That is the last readable point. A later one can be unreadable, in any cluster.
         let mut unreadable = self.all_clusters()?.into_iter().flat_map(|cluster| cluster.unreadable);
-        let later = unreadable.find(|(name, _)| time_in_name(name) > Some(last.time)).map(|(_, error)| error);
-        let fault = self.faults(std::slice::from_ref(&last)).pop().flatten();
-        let Some(cause) = later.or(fault) else { return Ok(last) };
+        let later_point = unreadable.find(|(name, _)| time_in_name(name) > Some(last.time));
+        let file_fault = self.faults(std::slice::from_ref(&last)).pop().flatten();
+        let Some(cause) = later_point.map(|(_, error)| error).or(file_fault) else { return Ok(last) };
+
+        // An earlier point loses more data, so the error only names it, and the operator decides.
         points.push(last);
         match self.last_sound(&points) {
             Some(sound) => Err(Error::LastDamaged { cause: cause.into(), serial: points[sound].serial }),
@@ -91,6 +107,7 @@ impl Repository {
     }
 }
 
+/// Returns the time in the file name of a restore point, `point-<index>-<time>.json`.
 pub(crate) fn time_in_name(point: &str) -> Option<Timestamp> {
     point.strip_suffix(".json")?.rsplit_once('-')?.1.parse().ok().map(Timestamp)
 }

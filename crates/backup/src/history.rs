@@ -36,13 +36,20 @@ impl Repository {
         (1..=state.sealed_count()).map(move |number| self.history_file(id, state, number))
     }
 
+    /// Reads one history file, and verifies that it belongs to the history of `state`.
     fn history_file(&self, id: ClusterId, state: &State, number: u64) -> Result<HistoryFile, Error> {
         let Decoded { head, bytes, records } = self.decode_history(id, number)?;
+
+        // The state lists only the latest files. For an older one, only the number in its head can be
+        // compared.
         let listed = state.sealed_file(number);
-        let is_other = listed.is_some_and(|it| (it.chain, it.records) != (head.chain, head.records));
+        let is_other =
+            listed.is_some_and(|listed| (listed.chain, listed.records) != (head.chain, head.records));
         if is_other || head.number != number {
             return Err(self.damaged_history(id, number, "it belongs to another history"));
         }
+
+        // The chain of a file is computed from its records and the chain of the file before it.
         let previous = match state.sealed_file(number - 1) {
             Some(previous) => previous.chain,
             None if number == 1 => 0,
@@ -54,6 +61,7 @@ impl Repository {
             let why = "its records do not continue the hash chain of the file before it";
             return Err(self.damaged_history(id, number, why));
         }
+
         Ok(HistoryFile { previous, bytes })
     }
 
@@ -67,6 +75,7 @@ impl Repository {
         Ok(Decoded { head, bytes, records })
     }
 
+    /// Returns the hash chain in the head of a file, without verifying the file.
     fn chain_in_head(&self, id: ClusterId, number: u64) -> Option<u128> {
         let bytes = self.read(&format!("{id}/{}", history_name(number))).ok()?;
         Some(SealedFile::of_head(&bytes)?.chain)

@@ -32,16 +32,20 @@ impl LogWriter {
         Ok(Self { blocks, first, last: first.index.wrapping_sub(1), buffer: Vec::new() })
     }
 
+    /// Appends an entry. Fails if its index does not follow that of the entry before.
     pub fn append(&mut self, entry: &Entry) -> Result<(), Error> {
         let expected = self.last.wrapping_add(1);
         if entry.id.index != expected {
             return Err(Error::NotContiguous { expected, found: entry.id.index });
         }
         self.last = expected;
+
         self.buffer.extend_from_slice(&entry.id.term.to_le_bytes());
         self.buffer.extend_from_slice(&entry.id.index.to_le_bytes());
         self.buffer.extend_from_slice(&(entry.payload.len() as u32).to_le_bytes());
         self.buffer.extend_from_slice(&entry.payload);
+
+        // Blocks are cut by size alone, so an entry can span several of them.
         while self.buffer.len() >= SNAPSHOT_BLOCK_BYTES_MAX {
             let rest = self.buffer.split_off(SNAPSHOT_BLOCK_BYTES_MAX);
             self.blocks.write_block(&self.buffer)?;
@@ -57,6 +61,8 @@ impl LogWriter {
         }
         self.blocks.end(&self.last.to_le_bytes())?;
         self.blocks.sync()?;
+
+        // The restore point records the size and the checksum of the finished file.
         let file = BlockFile::open(disk, path, self.first)?;
         let LogId { term, index } = self.first;
         Ok(LogFile { term, first: index, last: self.last, bytes: file.len(), checksum: file.checksum() })
@@ -76,7 +82,8 @@ impl Entries {
         Self { located, blocks: file.blocks(), buffer: BytesMut::new() }
     }
 
-    /// Reads blocks until the buffer holds `bytes`. Returns false at the end of the file.
+    /// Reads blocks until the buffer holds `bytes`. Returns false if the file ends between two entries, and
+    /// fails if it ends within one.
     fn fill(&mut self, bytes: usize) -> Result<bool, Error> {
         while self.buffer.len() < bytes {
             match self.blocks.next().transpose()? {
@@ -96,12 +103,15 @@ impl Entries {
         if !self.fill(HEAD_BYTES)? {
             return Ok(None);
         }
+
         let mut head = &self.buffer[..HEAD_BYTES];
         let id = LogId { term: head.get_u64_le(), index: head.get_u64_le() };
         let length = head.get_u32_le() as usize;
         if length > ENTRY_BYTES_MAX {
             return Err(self.damaged("an entry is too long"));
         }
+
+        // The head is still in the buffer, so a file that ends here is an error.
         self.fill(HEAD_BYTES + length)?;
         let payload: Bytes = self.buffer.split_to(HEAD_BYTES + length).freeze().split_off(HEAD_BYTES);
         Ok(Some(Entry { id, payload }))

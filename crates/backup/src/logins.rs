@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use domain::{Access, Digest, Role, Serial, State};
 
+use crate::point::Point;
 use crate::repository::{Cluster, Repository};
 use crate::{Error, Replayed, Target};
 
@@ -21,85 +22,121 @@ pub struct KeptOut {
 impl Repository {
     /// Removes the users, passwords and access tokens that the last state of the same cluster, or of a later one, no longer has.
     pub fn keep_out_revoked(&self, restored: &mut Replayed) -> Result<KeptOut, Error> {
-        let (origins, mut kept_out) = (self.origins()?, KeptOut::default());
+        let origins = self.origins()?;
+        let restored_serial = restored.state.serial();
         let mut access = Access::clone(restored.state.access());
-        // A later cluster has never had the logins that were made after the state from which it was restored.
+        let mut kept_out = KeptOut::default();
+
+        // A successor has inherited only the logins up to the serial from which it was restored. It has never
+        // had later ones, so their absence there is no revocation.
         let mut inherited = Serial(u64::MAX);
         for cluster in self.clusters()?.into_iter().skip_while(|cluster| cluster.id != restored.cluster_id) {
             if cluster.id != restored.cluster_id {
-                let own = origins.iter().filter(|file| file.cluster_id == cluster.id);
-                inherited = own
-                    .filter_map(|file| file.content.as_ref().ok()?.restored_serial)
-                    .map(Serial)
-                    .fold(inherited, Ord::min);
+                for file in origins.iter().filter(|file| file.cluster_id == cluster.id) {
+                    if let Ok(origin) = &file.content
+                        && let Some(serial) = origin.restored_serial
+                    {
+                        inherited = inherited.min(Serial(serial));
+                    }
+                }
             }
-            if let Some(later) = self.last_access(&cluster, restored.state.serial(), &mut kept_out.unknown) {
-                kept_out.changes.extend(revoke(
-                    &mut access,
-                    &later,
-                    inherited,
-                    inherited < restored.state.serial(),
-                ));
+
+            if let Some(later) = self.last_access(&cluster, restored_serial, &mut kept_out.unknown) {
+                let has_forked = inherited < restored_serial;
+                kept_out.changes.extend(revoke(&mut access, &later, inherited, has_forked));
             }
         }
+
         if !kept_out.changes.is_empty() {
-            let image = domain::Image { access: Arc::new(access), ..restored.state.image() };
-            let digest = State::from_image(image.clone(), Digest(0))
-                .map_or_else(|wrong| wrong.computed, |it| it.digest());
-            restored.state = State::from_image(image, digest).expect("the digest was just computed");
+            restored.state = with_access(&restored.state, access);
         }
         Ok(kept_out)
     }
 
-    /// Returns the users at the last restore point after `serial` that can be restored.
+    /// Returns the logins at the last restore point after `serial` that can be restored.
+    ///
+    /// If that is not the last point of the cluster, later revocations are unknown. The causes are added to
+    /// `unknown`.
     fn last_access(
         &self,
         cluster: &Cluster,
         serial: Serial,
         unknown: &mut Vec<Error>,
     ) -> Option<Arc<Access>> {
-        let last = cluster.points.last().map(|point| point.name());
-        let lost = cluster.unreadable.iter().filter(|(name, _)| Some(name) > last.as_ref());
-        unknown.extend(lost.map(|(_, error)| error.clone()));
-        let mut failed = None;
-        let mut later = cluster.points.iter().rev().take_while(|point| point.serial > serial.0);
-        let found = later.find_map(|point| match self.replay(Target::Serial(point.serial)) {
-            Ok(replayed) => Some(replayed.state.access().clone()),
-            Err(error) => {
-                failed.get_or_insert(error);
-                None
+        let last_readable = cluster.points.last().map(Point::name);
+        for (name, error) in &cluster.unreadable {
+            if Some(name) > last_readable.as_ref() {
+                unknown.push(error.clone());
             }
-        });
-        unknown.extend(failed);
-        found
+        }
+
+        // Of the points that cannot be restored, only the latest is reported.
+        let mut has_failed = false;
+        for point in cluster.points.iter().rev().take_while(|point| point.serial > serial.0) {
+            match self.replay(Target::Serial(point.serial)) {
+                Ok(replayed) => return Some(replayed.state.access().clone()),
+                Err(error) if !has_failed => {
+                    has_failed = true;
+                    unknown.push(error);
+                }
+                Err(_) => {}
+            }
+        }
+        None
     }
+}
+
+/// Returns a copy of the state with other logins.
+fn with_access(state: &State, access: Access) -> State {
+    let image = domain::Image { access: Arc::new(access), ..state.image() };
+
+    // A state is built only from an image with its digest, which the new logins have changed. A first attempt
+    // with any digest reports the right one.
+    let digest = match State::from_image(image.clone(), Digest(0)) {
+        Ok(changed) => changed.digest(),
+        Err(mismatch) => mismatch.computed,
+    };
+    State::from_image(image, digest).expect("the digest was just computed")
 }
 
 /// Applies the revocations of `later` to the logins up to the serial `inherited`. Returns the changes. With `has_forked`, `later`
 /// descends from an earlier state, so its password of a user can be the older one.
 fn revoke(access: &mut Access, later: &Access, inherited: Serial, has_forked: bool) -> Vec<String> {
     let has_admin = |access: &Access| access.users.values().any(|user| user.rights.role == Role::Admin);
-    let (had_admin, mut changes) = (has_admin(access), Vec::new());
-    access.users.retain(|name, user| match later.users.get(name).filter(|it| it.added == user.added) {
-        _ if user.added > inherited => true,
-        Some(now) => {
-            if user.password.is_some() && user.password != now.password {
-                changes.push(format!("the old password of {name} stays invalid"));
-                user.password = now.password.clone().filter(|_| !has_forked);
-            }
-            true
+    let had_admin = has_admin(access);
+    let mut changes = Vec::new();
+
+    access.users.retain(|name, user| {
+        if user.added > inherited {
+            return true;
         }
-        None => {
+
+        // A user who was removed and added again under the same name is another user.
+        let same_user = later.users.get(name).filter(|later_user| later_user.added == user.added);
+        let Some(later_user) = same_user else {
             changes.push(format!("user {name} stays removed"));
-            false
+            return false;
+        };
+
+        if user.password.is_some() && user.password != later_user.password {
+            changes.push(format!("the old password of {name} stays invalid"));
+            // After a fork it is unknown which of the two passwords replaced the other, so neither is kept.
+            user.password = if has_forked { None } else { later_user.password.clone() };
         }
+        true
     });
+
+    // After the users, so that the tokens of a removed user go too. The id of a token is the serial at which
+    // it was issued.
     access.tokens.retain(|hash, token| {
-        let is_valid = access.users.contains_key(&token.user)
-            && (token.id > inherited || later.tokens.contains_key(hash));
-        changes.extend((!is_valid).then(|| format!("token {} of {} stays revoked", token.id, token.user)));
-        is_valid
+        let is_revoked = token.id <= inherited && !later.tokens.contains_key(hash);
+        if is_revoked || !access.users.contains_key(&token.user) {
+            changes.push(format!("token {} of {} stays revoked", token.id, token.user));
+            return false;
+        }
+        true
     });
+
     // A cluster that had an admin must keep one.
     if had_admin && !has_admin(access) {
         for (name, admin) in later.users.iter().filter(|(_, user)| user.rights.role == Role::Admin) {

@@ -50,6 +50,7 @@ pub struct Point {
     pub unproven: bool,
 }
 
+/// Log indices, both ends included, whose entries were never archived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     pub first: u64,
@@ -92,10 +93,8 @@ impl Point {
 
     /// Returns the size of the snapshot and the log files.
     pub fn bytes(&self) -> u64 {
-        self.log
-            .iter()
-            .map(|file| file.bytes)
-            .fold(self.snapshot.map_or(0, |file| file.bytes), u64::saturating_add)
+        let snapshot_bytes = self.snapshot.map_or(0, |file| file.bytes);
+        self.log.iter().map(|file| file.bytes).fold(snapshot_bytes, u64::saturating_add)
     }
 }
 
@@ -166,8 +165,9 @@ impl FromStr for Hex {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let digits = text.len() == 32 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
-        let number = u128::from_str_radix(text, 16).ok().filter(|_| digits);
+        // `from_str_radix` alone would also accept fewer digits and a leading `+`.
+        let is_well_formed = text.len() == 32 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
+        let number = u128::from_str_radix(text, 16).ok().filter(|_| is_well_formed);
         number.map(Self).ok_or_else(|| format!("{text:?} is not 32 hexadecimal digits"))
     }
 }

@@ -31,33 +31,51 @@ pub struct Pruned {
 }
 
 impl Repository {
-    /// Removes what `keep` does not cover. With `is_dry`, removes nothing and returns the same.
+    /// Removes the restore points that `keep` does not cover, and their files. With `is_dry`, only reports
+    /// them.
     pub fn prune(&self, keep: Keep, is_dry: bool) -> Result<Pruned, Error> {
         let mut pruned = Pruned::default();
         for mut cluster in self.clusters()? {
-            // Its owner may be wrong, or the share may fail for a moment. The files of such a point must stay.
-            let errors = cluster.unreadable.iter().map(|(_, error)| error);
-            errors.filter(|error| matches!(error, Error::Io(_))).cloned().try_for_each(Err)?;
-            let sound = self.last_sound(&cluster.points).unwrap_or(usize::MAX);
-            let kept = cluster.points.split_off(count_old(&cluster.points, keep, self.now).min(sound));
-            let old = std::mem::replace(&mut cluster.points, kept);
-            let directory = cluster.id.to_string();
+            // After an I/O error a point may still be sound: its owner may be wrong, or the network share may
+            // have failed for a moment. Its files are unknown and must stay, so pruning stops.
+            for (_, error) in &cluster.unreadable {
+                if matches!(error, Error::Io(_)) {
+                    return Err(error.clone());
+                }
+            }
+
+            // The last point that has all its files stays whatever its age, and so do all points after it.
+            let last_sound = self.last_sound(&cluster.points).unwrap_or(usize::MAX);
+            let old_count = count_old(&cluster.points, keep, self.now).min(last_sound);
+            let old: Vec<Point> = cluster.points.drain(..old_count).collect();
+
+            // Points go before their files, so that an interruption leaves no point without its files.
             if !is_dry {
-                let unreadable = cluster.unreadable.iter().map(|(name, _)| name.clone());
-                let is_old = |name: &str| {
-                    time_in_name(name).is_some_and(|time| self.now.since(time) > keep.younger_than)
-                };
-                let unreadable = unreadable.filter(|name| *name < cluster.points[0].name() && is_old(name));
-                old.iter()
-                    .map(Point::name)
-                    .chain(unreadable)
-                    .try_for_each(|name| self.remove(&directory, &name))?;
-                self.disk.sync_dir(&directory).map_err(|error| self.io(&directory, error))?;
+                self.remove_points(&cluster, &old, keep)?;
             }
             self.remove_files(&cluster, &old, is_dry, &mut pruned)?;
             pruned.points.extend(old);
         }
         Ok(pruned)
+    }
+
+    /// Durably removes the `old` points, and old unreadable ones before the first that `cluster` keeps.
+    fn remove_points(&self, cluster: &Cluster, old: &[Point], keep: Keep) -> Result<(), Error> {
+        let directory = cluster.id.to_string();
+        for point in old {
+            self.remove(&directory, &point.name())?;
+        }
+
+        // Only the name of an unreadable point is known. It has the time, and it sorts by position.
+        for (name, _) in &cluster.unreadable {
+            let is_before_kept = *name < cluster.points[0].name();
+            let is_old = time_in_name(name).is_some_and(|time| self.now.since(time) > keep.younger_than);
+            if is_before_kept && is_old {
+                self.remove(&directory, name)?;
+            }
+        }
+
+        self.disk.sync_dir(&directory).map_err(|error| self.io(&directory, error))
     }
 
     /// Removes the files of removed points, and those that an interrupted run has left long ago.
@@ -69,27 +87,33 @@ impl Repository {
         pruned: &mut Pruned,
     ) -> Result<(), Error> {
         let directory = cluster.id.to_string();
-        let first = cluster.points.first().map_or(0, |point| point.index);
+        let first_kept_index = cluster.points.first().map_or(0, |point| point.index);
+
         let snapshots = old.iter().filter_map(|point| point.snapshot).map(|file| (file.name(), file.bytes));
         let logs = old.iter().flat_map(|point| &point.log).map(|file| (file.name(), file.bytes));
-        let sizes: BTreeMap<String, u64> = snapshots.chain(logs).collect();
+        let old_file_sizes: BTreeMap<String, u64> = snapshots.chain(logs).collect();
+
         for name in self.unused(cluster)? {
-            // A run that works now has not written its restore point yet. Its files end after the first point that stays.
-            let is_old = sizes.contains_key(&name) || last_index(&name).is_some_and(|last| last < first);
+            // The files of a concurrent run are unused too, until it writes its restore point. They end after
+            // the first point that stays.
+            let is_old = old_file_sizes.contains_key(&name)
+                || last_index(&name).is_some_and(|last| last < first_kept_index);
             if !is_old {
                 continue;
             }
+
             pruned.files += 1;
-            pruned.bytes += sizes.get(&name).copied().unwrap_or(0);
+            pruned.bytes += old_file_sizes.get(&name).copied().unwrap_or(0);
             if !is_dry {
                 self.remove(&directory, &name)?;
             }
         }
+
         if is_dry { Ok(()) } else { self.remove_unfinished(&directory) }
     }
 }
 
-/// Returns how many of the first points are not covered.
+/// Returns how many of the oldest points `keep` allows to remove. The last point is never one of them.
 fn count_old(points: &[Point], keep: Keep, now: Timestamp) -> usize {
     let removable = points.len().saturating_sub(keep.at_least.max(1));
     points[..removable].iter().take_while(|point| now.since(point.time) > keep.younger_than).count()

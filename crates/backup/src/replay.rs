@@ -1,11 +1,11 @@
 //! The state of a cluster at any archived position: a snapshot, and the log after it, applied as every node applied it.
 //!
-//! On the way, the state is compared with each restore point that it passes. A difference is an error: a wrong state is never
-//! restored.
+//! On the way, the state is compared with the last restore point at or before the target. A difference is an
+//! error: a wrong state is never restored.
 
 use std::collections::BTreeMap;
 
-use domain::{Action, Command, LogTime, NodeId, Position, Serial, State};
+use domain::{Action, Command, LogTime, NodeId, Position, State};
 use store::{Entry, LogId};
 use wire::{Payload, StateDecoder};
 
@@ -23,67 +23,82 @@ pub struct Replayed {
     /// The last log entry that was applied, perhaps not with all of its commands.
     pub term: u64,
     pub index: u64,
-    /// When the state was that of the cluster.
+    /// Wall-clock time at which the cluster had this state.
     pub time: Timestamp,
     /// gRPC addresses of the members at the next restore point.
     pub members: Vec<String>,
 }
 
-/// Where a replay ends.
+/// Position at which a replay stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stop {
-    /// After this entry.
-    After(u64),
-    /// Before the command at this offset of the entry.
-    Before(u64, u32),
-    /// Before the first command with a greater serial.
-    AtSerial(u64),
+    /// After the entry with this index.
+    AfterEntry(u64),
+    /// Before this command, in the middle of its entry.
+    BeforeCommand(CommandPosition),
+    /// After the first command whose serial is greater than this one.
+    BeyondSerial(u64),
+}
+
+/// Position of a command in the log. One entry holds a batch of commands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct CommandPosition {
+    /// Index of the entry.
+    index: u64,
+    /// Number of the command in its entry, from 0.
+    offset: u32,
 }
 
 impl Repository {
-    /// Computes the state at a target.
+    /// Computes the state at a target: loads a snapshot, and applies the archived log up to the target.
     pub fn replay(&self, target: Target) -> Result<Replayed, Error> {
+        // The route skips restore points that cannot be read. Without this check, a damaged last point would
+        // silently give an earlier state.
         if target == Target::Latest {
             self.last_point()?;
         }
+
+        // The target lies between the restore points `base` and `end`, both included.
         let clusters = self.clusters()?;
         let Route { base, end } = target.route(&clusters)?;
+
+        // Only restore points record a digest, so `base` is the last position at which the state can be
+        // verified.
         let mut log = Log::of(self, base.cluster_id);
         log.add(base);
         let mut replay = Replay::begin(self, base)?;
-        replay.run(&log, base.index, Stop::After(base.index))?;
+        replay.run(&log, base.index, Stop::AfterEntry(base.index))?;
         replay.compare(self, base)?;
+
+        // The entries between `base` and the target are in the log files of `end`.
         log.add(end);
         let time = match target {
             Target::Latest => base.time,
-            // Nothing lies between a restore point and itself.
+            // No entry lies between the two points, so the state is already that of the target.
             _ if base.index == end.index => base.time,
             Target::Time(time) => {
-                let last = log.last_before(base, end, time)?;
-                replay.run(&log, end.index, Stop::After(last))?;
+                let last_index = log.last_index_at(base, end, time)?;
+                replay.run(&log, end.index, Stop::AfterEntry(last_index))?;
                 time
             }
             Target::Serial(serial) => {
-                // The serial of a command is known only after it was applied.
-                let mut ahead = replay.clone();
-                if let Some((index, offset)) = ahead.run(&log, end.index, Stop::AtSerial(serial))? {
-                    drop(ahead);
-                    let is_first = offset == 0;
-                    let stop = if is_first { Stop::After(index - 1) } else { Stop::Before(index, offset) };
-                    replay.run(&log, end.index, stop)?;
-                } else {
-                    replay = ahead;
-                }
+                replay.run_to_serial(&log, end.index, serial)?;
                 log.time_of(base, end, replay.last.index)?
             }
         };
-        let Replay { state, last } = replay;
-        let (cluster_id, members) = (base.cluster_id, end.members.clone());
-        Ok(Replayed { cluster_id, state, term: last.term, index: last.index, time, members })
+
+        Ok(Replayed {
+            cluster_id: base.cluster_id,
+            state: replay.state,
+            term: replay.last.term,
+            index: replay.last.index,
+            time,
+            members: end.members.clone(),
+        })
     }
 }
 
-/// State on its way through the log.
+/// Replay in progress: a state, and the last log entry that was applied to it.
 #[derive(Clone, Debug)]
 pub(crate) struct Replay {
     pub(crate) state: State,
@@ -95,6 +110,7 @@ impl Replay {
     pub(crate) fn begin(repository: &Repository, point: &Point) -> Result<Self, Error> {
         match &point.snapshot {
             Some(snapshot) => Self::read(repository, point.cluster_id, snapshot),
+            // The first entry of a cluster has index 0, so the index before it wraps around.
             None => Ok(Self { state: State::default(), last: LogId { term: 0, index: u64::MAX } }),
         }
     }
@@ -110,94 +126,135 @@ impl Replay {
             let file = repository.disk.locate(&format!("{id}/{}", snapshot.name()));
             Error::Damaged { file, why }
         };
+
         let mut decoder = StateDecoder::new();
         for block in file.blocks() {
             decoder.push(&block?).map_err(|error| damaged(error.to_string()))?;
         }
         let (image, digest) = decoder.finish().map_err(|error| damaged(error.to_string()))?;
+
         let state = State::from_image(image, digest).map_err(|error| damaged(error.to_string()))?;
         Ok(Self { state, last: LogId { term: snapshot.term, index: snapshot.index } })
     }
 
-    /// Applies the log from the present position, at most up to the entry `to`. Returns the position before which
-    /// [`Stop::AtSerial`] was reached: the state is one command too far then.
-    fn run(&mut self, log: &Log<'_>, to: u64, stop: Stop) -> Result<Option<(u64, u32)>, Error> {
-        for entry in log.entries(self.last.index.wrapping_add(1), to) {
+    /// Applies the commands up to this serial, but no entry after the index `to`.
+    fn run_to_serial(&mut self, log: &Log<'_>, to: u64, serial: u64) -> Result<(), Error> {
+        // The serial of a command is known only after it was applied, and that cannot be undone. So a copy of
+        // the state runs ahead and finds the first command that goes too far.
+        let mut trial = self.clone();
+        let Some(too_far) = trial.run(log, to, Stop::BeyondSerial(serial))? else {
+            *self = trial;
+            return Ok(());
+        };
+        drop(trial);
+
+        // An entry of which no command is applied must not count as the last applied one.
+        let stop = if too_far.offset == 0 {
+            Stop::AfterEntry(too_far.index - 1)
+        } else {
+            Stop::BeforeCommand(too_far)
+        };
+        self.run(log, to, stop)?;
+        Ok(())
+    }
+
+    /// Applies the next entries until `stop`, but none after the index `to`.
+    ///
+    /// Returns the command at which it stopped, or `None` if it stopped at the end of an entry.
+    fn run(&mut self, log: &Log<'_>, to: u64, stop: Stop) -> Result<Option<CommandPosition>, Error> {
+        let from = self.last.index.wrapping_add(1);
+        for entry in log.entries(from, to) {
             let entry = entry?;
             match stop {
-                Stop::After(last) if entry.id.index > last => break,
-                Stop::Before(index, _) if entry.id.index > index => break,
+                Stop::AfterEntry(last_index) if entry.id.index > last_index => break,
+                Stop::BeforeCommand(command) if entry.id.index > command.index => break,
                 _ => {}
             }
-            let passed = self.apply(&entry, |at, made| match stop {
-                Stop::After(_) => false,
-                Stop::Before(index, offset) => at == (index, offset) && made.is_none(),
-                Stop::AtSerial(serial) => made.is_some_and(|made| made.0 > serial),
-            });
-            let passed = passed.map_err(|error| log.damaged(entry.id.index, &error.to_string()))?;
-            if passed.is_some() {
-                return Ok(passed);
+
+            let stopped_at = self
+                .apply_until(&entry, stop)
+                .map_err(|error| log.damaged(entry.id.index, &error.to_string()))?;
+            if stopped_at.is_some() {
+                return Ok(stopped_at);
             }
         }
         Ok(None)
     }
 
-    /// Applies an entry as `machine.rs` in `consensus` does. `stops` is asked before each command, and after it with its serial.
-    /// Returns the position of the command at which it said yes.
-    pub(crate) fn apply(
+    /// Applies a whole entry.
+    pub(crate) fn apply(&mut self, entry: &Entry) -> Result<(), wire::DecodeError> {
+        self.apply_until(entry, Stop::AfterEntry(entry.id.index))?;
+        Ok(())
+    }
+
+    /// Applies an entry as `machine.rs` in `consensus` does, but only up to `stop`.
+    ///
+    /// Returns the command at which it stopped, or `None` if `stop` is not at a command of this entry.
+    fn apply_until(
         &mut self,
         entry: &Entry,
-        stops: impl Fn((u64, u32), Option<Serial>) -> bool,
-    ) -> Result<Option<(u64, u32)>, wire::DecodeError> {
+        stop: Stop,
+    ) -> Result<Option<CommandPosition>, wire::DecodeError> {
         let LogId { term, index } = entry.id;
         self.last = entry.id;
+
         match wire::decode_payload(&entry.payload)? {
             Payload::Blank => {}
             Payload::Membership(membership) => {
-                let action = members(&membership);
+                let action = members_action(&membership);
                 let at = Position { index, offset: 0, term, stamp: None };
                 self.state.apply(at, Command::harmless(action));
             }
             Payload::Batch { stamp, commands } => {
                 for (offset, command) in (0..).zip(commands) {
-                    if stops((index, offset), None) {
-                        return Ok(Some((index, offset)));
+                    let position = CommandPosition { index, offset };
+                    if stop == Stop::BeforeCommand(position) {
+                        return Ok(Some(position));
                     }
+
                     let at = Position { index, offset, term, stamp: Some(stamp) };
-                    let made = self.state.apply(at, command).made;
-                    if stops((index, offset), Some(made.serial)) {
-                        return Ok(Some((index, offset)));
+                    let serial = self.state.apply(at, command).made.serial;
+                    if let Stop::BeyondSerial(target_serial) = stop
+                        && serial.0 > target_serial
+                    {
+                        return Ok(Some(position));
                     }
                 }
-                // The repository has these files.
+
+                // A node would write the history files that this entry has sealed. The repository has them
+                // already, so they are dropped.
                 self.state.take_unwritten_history();
             }
         }
         Ok(None)
     }
 
-    /// Compares the state with that of a restore point at the same position.
+    /// Fails unless the replay is at the index of the restore point, and has the digest recorded there.
     pub(crate) fn compare(&self, repository: &Repository, point: &Point) -> Result<(), Error> {
-        let (recorded, computed) = (point.digest.0, self.state.digest().0);
+        let recorded = point.digest.0;
+        let computed = self.state.digest().0;
         if recorded == computed && self.last.index == point.index {
             return Ok(());
         }
+
         let file = repository.disk.locate(&format!("{}/{}", point.cluster_id, point.name()));
         Err(Error::OtherDigest { file, serial: point.serial, recorded, computed })
     }
 }
 
-/// Returns the action that a membership entry stands for.
-fn members(membership: &wire::log::Membership) -> Action {
+/// Converts a Raft membership entry to the action that the state machine applies for it.
+fn members_action(membership: &wire::log::Membership) -> Action {
+    // During a change of members (joint consensus) there are two sets of voters, which overlap.
     let mut voters: Vec<NodeId> =
         membership.configs.iter().flat_map(|config| &config.ids).map(|id| NodeId(*id)).collect();
     voters.sort_unstable();
     voters.dedup();
+
     let learners = membership.nodes.iter().map(|node| NodeId(node.id)).filter(|id| !voters.contains(id));
     Action::Members { learners: learners.collect(), voters }
 }
 
-/// Archived log of a cluster, as some restore points name it.
+/// Archived log of a cluster: the log files of the restore points that were added to it.
 pub(crate) struct Log<'a> {
     repository: &'a Repository,
     cluster: ClusterId,
@@ -218,95 +275,142 @@ impl<'a> Log<'a> {
         self.files.values()
     }
 
-    /// Iterates over the entries `from..=to`. It ends after the first error, such as a missing entry.
+    /// Iterates over the entries `from..=to`, each once. It ends after the first error, such as a gap.
     pub(crate) fn entries(&self, from: u64, to: u64) -> impl Iterator<Item = Result<Entry, Error>> + '_ {
         let files = self.files.values().filter(move |file| file.last >= from && file.first <= to);
-        let entries = files.flat_map(move |file| match self.repository.log(self.cluster, file) {
-            Ok(open) => {
-                let entries = Entries::of(self.locate(file), &open);
-                Box::new(entries) as Box<dyn Iterator<Item = Result<Entry, Error>>>
-            }
-            Err(error) => Box::new(std::iter::once(Err(error))),
-        });
-        let (mut next, mut is_over) = (from, from > to);
-        let following = entries.filter_map(move |entry| match entry {
-            // Two runs at the same time archive the same entries.
+        let archived = files.flat_map(move |file| self.entries_in(file));
+
+        let mut next = from;
+        let consecutive = archived.filter_map(move |entry| match entry {
+            // The first file can begin before `from`, and the files of concurrent backup runs overlap.
             Ok(entry) if entry.id.index < next => None,
             Ok(entry) if entry.id.index == next => {
                 next += 1;
                 Some(Ok(entry))
             }
-            // The restore point that names its file cannot be read.
+            // No known file has the next entry: the restore point that names its file cannot be read.
             Ok(_) => Some(Err(Error::Missing { file: format!("the restore point with log entry {next}") })),
             Err(error) => Some(Err(error)),
         });
-        following.take_while(move |entry| {
-            let goes_on = !is_over;
-            is_over = entry.as_ref().map_or(true, |entry| entry.id.index >= to);
-            goes_on
+
+        // The entry `to`, or an error, is the last item that the caller gets.
+        let mut is_finished = from > to;
+        consecutive.take_while(move |entry| {
+            if is_finished {
+                return false;
+            }
+            is_finished = match entry {
+                Ok(entry) => entry.id.index >= to,
+                Err(_) => true,
+            };
+            true
         })
+    }
+
+    /// Iterates over all entries of one file. If it cannot be opened, that error is the only item.
+    fn entries_in(&self, file: &LogFile) -> Box<dyn Iterator<Item = Result<Entry, Error>>> {
+        match self.repository.log(self.cluster, file) {
+            Ok(blocks) => Box::new(Entries::of(self.locate(file), &blocks)),
+            Err(error) => Box::new(std::iter::once(Err(error))),
+        }
     }
 
     fn locate(&self, file: &LogFile) -> String {
         self.repository.disk.locate(&format!("{}/{}", self.cluster, file.name()))
     }
 
+    /// Returns the error for a damaged entry, with the name of the file that holds it.
     pub(crate) fn damaged(&self, index: u64, why: &str) -> Error {
         let file = self.files.values().find(|file| (file.first..=file.last).contains(&index));
         let file = file.map_or_else(|| "the archived log".into(), |file| self.locate(file));
         Error::Damaged { file, why: format!("entry {index}: {why}") }
     }
 
-    /// Returns the last entry between two restore points that was committed at this time or before.
-    fn last_before(&self, base: &Point, end: &Point, time: Timestamp) -> Result<u64, Error> {
-        let mut last = base.index;
-        for dated in self.dated(base, end) {
-            match dated? {
-                (index, Some(at)) if at <= time => last = index,
-                (_, Some(_)) => break,
-                (_, None) => {}
-            }
-        }
-        Ok(last)
-    }
-
-    /// Returns the time of an entry between two restore points.
-    fn time_of(&self, base: &Point, end: &Point, index: u64) -> Result<Timestamp, Error> {
-        let mut time = base.time;
-        for dated in self.dated(base, end) {
-            let (at, dated) = dated?;
-            if at > index {
+    /// Returns the index of the last entry after `base` whose time is known and at most `time`. Returns the
+    /// index of `base` if there is none.
+    fn last_index_at(&self, base: &Point, end: &Point, time: Timestamp) -> Result<u64, Error> {
+        let mut last_index = base.index;
+        for entry in self.entry_times(base, end) {
+            let (index, entry_time) = entry?;
+            let Some(entry_time) = entry_time else { continue };
+            if entry_time > time {
                 break;
             }
-            time = dated.unwrap_or(time);
+            last_index = index;
         }
-        Ok(time)
+        Ok(last_index)
     }
 
-    /// Returns the wall-clock time of each entry, if it is known. Log time runs with the clock of the leader, and stands still
-    /// between two terms. Each leader records its wall-clock time soon after it was elected; the few entries of its term before
-    /// that have no time.
-    fn dated(
+    /// Returns the time of an entry between two restore points, or else the last known time before it.
+    fn time_of(&self, base: &Point, end: &Point, index: u64) -> Result<Timestamp, Error> {
+        let mut last_known = base.time;
+        for entry in self.entry_times(base, end) {
+            let (entry_index, entry_time) = entry?;
+            if entry_index > index {
+                break;
+            }
+            last_known = entry_time.unwrap_or(last_known);
+        }
+        Ok(last_known)
+    }
+
+    /// Iterates over the entries after `base` up to `end`: the index of each, and its wall-clock time if that
+    /// is known.
+    fn entry_times(
         &self,
         base: &Point,
         end: &Point,
     ) -> impl Iterator<Item = Result<(u64, Option<Timestamp>), Error>> + '_ {
-        let ms = |time: LogTime| (time.as_ns() / 1_000_000).cast_signed();
-        let mut zero = (base.term, base.time.0 - ms(LogTime::from_ns(base.log_time_ns)));
+        let mut clock = LeaderClock::at(base);
         self.entries(base.index + 1, end.index).map(move |entry| {
             let Entry { id, payload } = entry?;
             let payload =
                 wire::decode_payload(&payload).map_err(|error| self.damaged(id.index, &error.to_string()))?;
-            let Payload::Batch { stamp, commands } = payload else { return Ok((id.index, None)) };
-            let tenure = commands.iter().find_map(|command| match &command.action {
-                Action::RecordTenure(tenure) if tenure.term == id.term => Some(tenure.wall_ms),
-                _ => None,
-            });
-            if let Some(wall_ms) = tenure {
-                zero = (id.term, wall_ms.saturating_sub(ms(stamp.time)));
-            }
-            let is_known = zero.0 == id.term && stamp.term == id.term;
-            Ok((id.index, is_known.then(|| Timestamp(zero.1.saturating_add(ms(stamp.time))))))
+            Ok((id.index, clock.advance(id.term, &payload)))
         })
     }
+}
+
+/// Conversion of log time to wall-clock time, valid for one term.
+///
+/// Log time runs with the clock of the leader, and stands still between two terms. So each term has its own
+/// offset from the wall clock.
+struct LeaderClock {
+    term: u64,
+    /// Wall-clock time minus log time.
+    offset_ms: i64,
+}
+
+impl LeaderClock {
+    /// Takes the offset from a restore point, which records both times.
+    fn at(point: &Point) -> Self {
+        let log_ms = milliseconds(LogTime::from_ns(point.log_time_ns));
+        Self { term: point.term, offset_ms: point.time.0 - log_ms }
+    }
+
+    /// Reads the next entry, which is of this term, and returns its wall-clock time if that is known.
+    fn advance(&mut self, term: u64, payload: &Payload) -> Option<Timestamp> {
+        let Payload::Batch { stamp, commands } = payload else { return None };
+        let log_ms = milliseconds(stamp.time);
+
+        // Each leader records its wall-clock time soon after it was elected.
+        let recorded_wall_ms = commands.iter().find_map(|command| match &command.action {
+            Action::RecordTenure(tenure) if tenure.term == term => Some(tenure.wall_ms),
+            _ => None,
+        });
+        if let Some(wall_ms) = recorded_wall_ms {
+            *self = Self { term, offset_ms: wall_ms.saturating_sub(log_ms) };
+        }
+
+        // The few entries of a term before that record have no time. Neither has an entry whose timestamp is
+        // from another term.
+        if self.term != term || stamp.term != term {
+            return None;
+        }
+        Some(Timestamp(self.offset_ms.saturating_add(log_ms)))
+    }
+}
+
+fn milliseconds(time: LogTime) -> i64 {
+    (time.as_ns() / 1_000_000).cast_signed()
 }

@@ -79,11 +79,15 @@ impl Repository {
 
     /// Returns every cluster that has a restore point, the latest last. Fails if there is none.
     pub fn clusters(&self) -> Result<Vec<Cluster>, Error> {
-        let (mut clusters, empty): (Vec<_>, Vec<_>) =
-            self.all_clusters()?.into_iter().partition(|it| !it.points.is_empty());
-        clusters.sort_by_key(|cluster| cluster.points.last().map(|point| point.time));
-        match empty.into_iter().flat_map(|cluster| cluster.unreadable).next() {
-            _ if !clusters.is_empty() => Ok(clusters),
+        let (mut clusters, without_points): (Vec<_>, Vec<_>) =
+            self.all_clusters()?.into_iter().partition(|cluster| !cluster.points.is_empty());
+        if !clusters.is_empty() {
+            clusters.sort_by_key(|cluster| cluster.points.last().map(|point| point.time));
+            return Ok(clusters);
+        }
+
+        // A repository whose points are all damaged must not be reported as empty.
+        match without_points.into_iter().flat_map(|cluster| cluster.unreadable).next() {
             Some((_, error)) => Err(error),
             None => Err(Error::Empty { directory: self.directory() }),
         }
@@ -102,13 +106,12 @@ impl Repository {
         Ok(ids.into_iter().collect())
     }
 
+    /// Returns the records of all clusters, including those that cannot be read.
     pub(crate) fn origins(&self) -> Result<Vec<OriginFile>, Error> {
         let mut files = Vec::new();
         for name in self.list(CLUSTERS)? {
-            let parts = name.strip_suffix(".json").and_then(|name| name.split_once('-'));
-            if let Some((Ok(epoch), Ok(cluster_id))) = parts.map(|(epoch, id)| (epoch.parse(), id.parse())) {
-                files.push(OriginFile { cluster_id, epoch, content: self.skippable(CLUSTERS, &name)? });
-            }
+            let Some((epoch, cluster_id)) = parse_origin_name(&name) else { continue };
+            files.push(OriginFile { cluster_id, epoch, content: self.skippable(CLUSTERS, &name)? });
         }
         Ok(files)
     }
@@ -118,13 +121,23 @@ impl Repository {
         Ok(self.cluster(id)?.points)
     }
 
+    /// Reads all restore points of a cluster, and notes those that are damaged or known to be missing.
     pub(crate) fn cluster(&self, id: ClusterId) -> Result<Cluster, Error> {
         let directory = id.to_string();
-        // Before the listing, because another run may be adding a point.
+
+        // Read before the listing: a point that another run adds in between would otherwise seem to be
+        // missing.
         let latest = self.latest(id).ok().flatten();
         let mut names = self.list(&directory)?;
         names.retain(|name| name.starts_with("point-") && name.ends_with(".json"));
-        names.extend(latest.filter(|latest| names.last().is_none_or(|last| latest > last)));
+
+        // If the last point is gone, the attempt to read it reports it as missing.
+        if let Some(latest) = latest
+            && names.last().is_none_or(|last| latest > *last)
+        {
+            names.push(latest);
+        }
+
         let mut cluster = Cluster { id, points: Vec::new(), unreadable: Vec::new() };
         for name in names {
             match self.skippable(&directory, &name)? {
@@ -190,6 +203,7 @@ impl Repository {
         )
     }
 
+    /// Opens a block file, and fails unless it has the checksum that the restore point records.
     fn blocks(&self, path: &str, id: LogId, checksum: u32) -> Result<BlockFile, Error> {
         let file = match BlockFile::open(&*self.disk, path, id) {
             Err(store::Error::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
@@ -197,6 +211,7 @@ impl Repository {
             }
             file => file?,
         };
+
         if file.checksum() != checksum {
             let why = "it is not the file that the restore point names".to_owned();
             return Err(Error::Damaged { file: self.disk.locate(path), why });
@@ -209,7 +224,9 @@ impl Repository {
         document::decode(&self.disk.locate(&path), &self.read(&path)?)
     }
 
-    /// Reads a document without which the others are still of use. The inner error is that of this file alone.
+    /// Reads a document that the caller can skip if it is damaged or missing: that is the inner error.
+    ///
+    /// A newer format is the outer error. Such a file is sound, so it must not be skipped.
     fn skippable<T: DeserializeOwned>(&self, directory: &str, name: &str) -> Result<Result<T, Error>, Error> {
         match self.document(directory, name) {
             Err(error @ Error::NewerFormat { .. }) => Err(error),
@@ -268,12 +285,12 @@ impl Repository {
         }
     }
 
-    /// Removes what runs have left unfinished that were killed long ago.
+    /// Removes the temporary files of runs that were killed long ago. Younger ones can belong to a run that
+    /// is still working.
     pub(crate) fn remove_unfinished(&self, directory: &str) -> Result<(), Error> {
         for name in self.list(directory)? {
-            let began = name.strip_suffix(TEMPORARY).and_then(|name| name.rsplit_once('.'));
-            let began = began.and_then(|(_, run)| run.split_once('-')?.0.parse::<i64>().ok());
-            if began.is_some_and(|began| self.now.0 - began > UNFINISHED_MS_MAX) {
+            let Some(began_ms) = time_in_temporary_name(&name) else { continue };
+            if self.now.0 - began_ms > UNFINISHED_MS_MAX {
                 self.remove(directory, &name)?;
             }
         }
@@ -288,4 +305,17 @@ impl Repository {
             _ => Error::Io(format!("{located}: {error}")),
         }
     }
+}
+
+/// Parses the name of a cluster's record, `<epoch>-<cluster id>.json`.
+fn parse_origin_name(name: &str) -> Option<(u16, ClusterId)> {
+    let (epoch, id) = name.strip_suffix(".json")?.split_once('-')?;
+    Some((epoch.parse().ok()?, id.parse().ok()?))
+}
+
+/// Returns the time in the name of a temporary file, `<final name>.<time>-<run>.tmp`.
+fn time_in_temporary_name(name: &str) -> Option<i64> {
+    let (_, time_and_run) = name.strip_suffix(TEMPORARY)?.rsplit_once('.')?;
+    let (time, _) = time_and_run.split_once('-')?;
+    time.parse().ok()
 }

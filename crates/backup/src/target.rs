@@ -42,28 +42,29 @@ impl Target {
     /// Finds the route to the target. If two clusters hold a time, the later one is chosen. `clusters` is not empty, and sorted
     /// like those of a repository.
     pub(crate) fn route<'a>(&self, clusters: &'a [Cluster]) -> Result<Route<'a>, Error> {
-        let holds = |cluster: &&Cluster| match (cluster.points.first(), cluster.points.last()) {
-            (Some(first), Some(last)) => !self.is_after(last) && !self.is_before(first),
-            _ => false,
-        };
-        let Some(cluster) = clusters.iter().rev().find(holds) else {
-            let ranges: Vec<String> = clusters.iter().filter_map(range).collect();
+        let Some(cluster) = clusters.iter().rev().find(|cluster| self.is_within(&cluster.points)) else {
+            let ranges: Vec<String> = clusters.iter().filter_map(describe_range).collect();
             return Err(Error::OutOfRange { target: self.to_string(), ranges: ranges.join("; ") });
         };
+
         let points = &cluster.points;
         if *self == Self::Latest {
             let last = &points[points.len() - 1];
             return Ok(Route { base: last, end: last });
         }
-        let at = points
+
+        // `end` is the first restore point at or after the target.
+        let end_at = points
             .iter()
             .position(|point| !self.is_after(point))
             .expect("the last point is not before the target");
-        let end = &points[at];
+        let end = &points[end_at];
         if !self.is_before(end) {
             return Ok(Route { base: end, end });
         }
-        let base = &points[at - 1];
+
+        // The target lies between two points, so a replay needs every log entry between them.
+        let base = &points[end_at - 1];
         match end.gap {
             None => Ok(Route { base, end }),
             Some(gap) => Err(Error::InGap {
@@ -75,6 +76,14 @@ impl Target {
                 after: end.serial,
                 after_time: end.time,
             }),
+        }
+    }
+
+    /// Returns whether the target lies between the first and the last of these points, both included.
+    fn is_within(&self, points: &[Point]) -> bool {
+        match (points.first(), points.last()) {
+            (Some(first), Some(last)) => !self.is_after(last) && !self.is_before(first),
+            _ => false,
         }
     }
 
@@ -95,8 +104,10 @@ impl Target {
     }
 }
 
-fn range(cluster: &Cluster) -> Option<String> {
-    let (first, last) = (cluster.points.first()?, cluster.points.last()?);
+/// Describes the serials and times that a cluster's backups cover, for an error message.
+fn describe_range(cluster: &Cluster) -> Option<String> {
+    let first = cluster.points.first()?;
+    let last = cluster.points.last()?;
     Some(format!(
         "cluster {} has serials {} to {}, from {} to {}",
         cluster.id, first.serial, last.serial, first.time, last.time

@@ -34,7 +34,9 @@ impl Repository {
             self.verify_points(&cluster)?;
             let state = self.verify_log(&cluster, &mut verified)?;
             verified.history_files += state.sealed_count();
-            self.history(cluster.id, &state).try_for_each(|file| file.map(drop))?;
+            for file in self.history(cluster.id, &state) {
+                file?;
+            }
             verified.unused_files += self.unused(&cluster)?.len() as u64;
         }
         Ok(verified)
@@ -42,23 +44,30 @@ impl Repository {
 
     /// Checks that all JSON files can be read, and that every cluster from which another was restored is listed.
     fn verify_origins(&self) -> Result<(), Error> {
-        self.unreadable()?.into_iter().try_for_each(Err)?;
-        let origins = self.origins()?;
-        let mut sources = origins.iter().filter_map(|file| file.content.as_ref().ok()?.restored_from);
-        match sources.find(|from| origins.iter().all(|other| other.cluster_id != *from)) {
-            Some(from) => {
-                Err(Error::Missing { file: self.disk.locate(&format!("clusters/000-{from}.json")) })
-            }
-            None => Ok(()),
+        if let Some(error) = self.unreadable()?.into_iter().next() {
+            return Err(error);
         }
+
+        let origins = self.origins()?;
+        for file in &origins {
+            if let Ok(origin) = &file.content
+                && let Some(from) = origin.restored_from
+                && origins.iter().all(|other| other.cluster_id != from)
+            {
+                return Err(Error::Missing { file: self.disk.locate(&format!("clusters/000-{from}.json")) });
+            }
+        }
+        Ok(())
     }
 
     /// Checks that no restore point is missing between the first and the last.
     fn verify_points(&self, cluster: &Cluster) -> Result<(), Error> {
         let names: Vec<String> = cluster.points.iter().map(Point::name).collect();
+
+        // Each point names the one before it, and `latest.json` names the last.
         let previous = cluster.points.iter().skip(1).filter_map(|point| point.previous.clone());
         for name in previous.chain(self.latest(cluster.id)?) {
-            // Older ones than the first were pruned.
+            // Names sort by position. A point before the first one was pruned, which is no damage.
             if name > names[0] && !names.contains(&name) {
                 return Err(Error::Missing { file: self.disk.locate(&format!("{}/{name}", cluster.id)) });
             }
@@ -66,47 +75,59 @@ impl Repository {
         Ok(())
     }
 
-    /// Replays the whole log, and returns the last state.
+    /// Replays the whole log, compares the state with every snapshot and restore point, and returns the last
+    /// state.
     fn verify_log(&self, cluster: &Cluster, verified: &mut Verified) -> Result<State, Error> {
         let mut log = Log::of(self, cluster.id);
-        cluster.points.iter().for_each(|point| log.add(point));
-        // Also the parts of files that overlap, which the replay skips.
+        for point in &cluster.points {
+            log.add(point);
+        }
+
+        // The replay does not read every byte: it skips overlaps, and entries before its first snapshot.
         for file in log.files() {
             self.log(cluster.id, file)?.verify()?;
         }
-        let mut snapshots: BTreeMap<u64, SnapshotFile> =
+
+        // Each snapshot is verified once, when the replay begins with it or passes its index.
+        let mut unverified_snapshots: BTreeMap<u64, SnapshotFile> =
             cluster.points.iter().filter_map(|point| point.snapshot.map(|file| (file.index, file))).collect();
-        let mut replay: Option<Replay> = None;
+
+        let mut previous: Option<Replay> = None;
         for point in &cluster.points {
             verified.points += 1;
             verified.gaps += u64::from(point.gap.is_some());
-            let mut reached = match replay.take() {
-                Some(reached) if point.gap.is_none() => reached,
+
+            // The replay cannot cross a gap, so it begins again with the snapshot after it.
+            let mut replay = match previous.take() {
+                Some(replay) if point.gap.is_none() => replay,
                 _ => Replay::begin(self, point)?,
             };
-            snapshots.remove(&reached.last.index);
-            for entry in log.entries(reached.last.index.wrapping_add(1), point.index) {
+            unverified_snapshots.remove(&replay.last.index);
+
+            for entry in log.entries(replay.last.index.wrapping_add(1), point.index) {
                 let entry = entry?;
-                let applied = reached.apply(&entry, |_, _| false);
-                applied.map_err(|error| log.damaged(entry.id.index, &error.to_string()))?;
+                replay.apply(&entry).map_err(|error| log.damaged(entry.id.index, &error.to_string()))?;
                 verified.entries += 1;
-                if let Some(snapshot) = snapshots.remove(&entry.id.index) {
-                    self.compare_snapshot(cluster.id, &snapshot, &reached)?;
+                if let Some(snapshot) = unverified_snapshots.remove(&entry.id.index) {
+                    self.compare_snapshot(cluster.id, &snapshot, &replay)?;
                 }
             }
-            reached.compare(self, point)?;
-            replay = Some(reached);
+
+            replay.compare(self, point)?;
+            previous = Some(replay);
         }
-        Ok(replay.map(|replay| replay.state).unwrap_or_default())
+        Ok(previous.map(|replay| replay.state).unwrap_or_default())
     }
 
     /// Reads a snapshot and compares it with the state to which the log leads.
     fn compare_snapshot(&self, id: ClusterId, file: &SnapshotFile, reached: &Replay) -> Result<(), Error> {
         let snapshot = Replay::read(self, id, file)?;
-        let (recorded, computed) = (snapshot.state.digest().0, reached.state.digest().0);
+        let recorded = snapshot.state.digest().0;
+        let computed = reached.state.digest().0;
         if recorded == computed {
             return Ok(());
         }
+
         let file = self.disk.locate(&format!("{id}/{}", file.name()));
         Err(Error::OtherDigest { file, serial: reached.state.serial().0, recorded, computed })
     }
@@ -119,8 +140,9 @@ impl Repository {
             needed.extend(point.snapshot.map(|file| file.name()));
             needed.extend(point.log.iter().map(|file| file.name()));
         }
+
+        // History files never count as unused: the next run needs those that a killed run has left.
         let names = self.list(&cluster.id.to_string())?;
-        // The history files of a run that was killed are those of the next one.
         let is_data =
             |name: &String| name.ends_with(".snap") || name.ends_with(".log") || name.ends_with(".tmp");
         Ok(names.into_iter().filter(|name| is_data(name) && !needed.contains(name)).collect())
