@@ -8,6 +8,8 @@ use store::FaultyDisk;
 
 use crate::node::{Node, counted};
 
+/// Returns a repository with three restore points: the first has only a log, the second a snapshot too, and
+/// the third also a history file.
 fn repository() -> (FaultyDisk, Node) {
     let (disk, mut node) = (FaultyDisk::new(1), Node::default());
     node.count(1);
@@ -44,17 +46,18 @@ fn flipped_bit_is_found_anywhere() {
 fn missing_file_is_found() {
     let (disk, node) = repository();
     for file in disk.names() {
-        // This note only protects another file.
+        // It only names the last restore point, and is optional.
         if file.ends_with("latest.json") {
             continue;
         }
+
         let other = disk.fork(2);
         other.mount().remove(&file).unwrap();
         // The oldest restore point can have been pruned. Its files are not needed then.
-        let is_oldest = node.repository(&disk).points(node.id).unwrap()[0].name();
+        let oldest_point = node.repository(&disk).points(node.id).unwrap()[0].name();
         match node.repository(&other).verify() {
             Err(Error::Missing { file: found }) => assert!(found.ends_with(&file), "{file}: {found}"),
-            Ok(_) if file.ends_with(&is_oldest) => {}
+            Ok(_) if file.ends_with(&oldest_point) => {}
             found => panic!("{file}: {found:?}"),
         }
     }
@@ -63,8 +66,10 @@ fn missing_file_is_found() {
 /// Returns a copy of the disk for each file and each way to damage it.
 fn damaged(disk: &FaultyDisk) -> impl Iterator<Item = (String, FaultyDisk)> {
     disk.names().into_iter().flat_map(|file| {
-        let (flipped, removed) = (disk.fork(2), disk.fork(3));
-        flipped.flip_bit(&file, 4 * disk.bytes(&file).unwrap().len() as u64);
+        let flipped = disk.fork(2);
+        let removed = disk.fork(3);
+        let middle_bit = 8 * disk.bytes(&file).unwrap().len() as u64 / 2;
+        flipped.flip_bit(&file, middle_bit);
         removed.mount().remove(&file).unwrap();
         [(format!("{file} flipped"), flipped), (format!("{file} removed"), removed)]
     })
@@ -106,12 +111,14 @@ fn damage_costs_only_dependent_points() {
                 assert_eq!(replayed.unwrap().state.digest().0, point.digest.0, "{damage}");
             }
         }
+
         let lacks_history = damage.contains("history") && damage.ends_with("removed");
         assert_eq!(
             repository.history_files_missing(&points[2]).unwrap(),
             usize::from(lacks_history),
             "{damage}"
         );
+
         // The last state, or an error: never an earlier state without being asked.
         if let Ok(replayed) = repository.replay(Target::Latest) {
             assert_eq!(replayed.state.digest(), node.state.digest(), "{damage}");
@@ -122,9 +129,12 @@ fn damage_costs_only_dependent_points() {
 #[test]
 fn prune_keeps_last_sound_point() {
     let (disk, node) = repository();
-    let (repository, keep) = (node.repository(&disk), Keep { younger_than: Duration::ZERO, at_least: 1 });
+    let repository = node.repository(&disk);
+    let keep = Keep { younger_than: Duration::ZERO, at_least: 1 };
     let snapshot = repository.last_point().unwrap().snapshot.unwrap();
     disk.mount().remove(&format!("{}/{}", node.id, snapshot.name())).unwrap();
+
+    // Only the first point does not need that snapshot, so nothing may be pruned.
     let repository = node.repository(&disk);
     assert_eq!(repository.prune(keep, false).unwrap().points, []);
     let Err(Error::LastDamaged { serial, .. }) = repository.last_point() else {
@@ -136,9 +146,11 @@ fn prune_keeps_last_sound_point() {
 #[test]
 fn damaged_record_repeats_no_token() {
     let (disk, node) = repository();
-    let (id, restored) = (ClusterId([9; 16]), (node.id, Serial(1)));
+    let id = ClusterId([9; 16]);
+    let restored = (node.id, Serial(1));
     let first = node.repository(&disk).begin(id, restored, None).unwrap();
     disk.flip_bit(&format!("clusters/{:03}-{id}.json", first.epoch.get()), 100);
+
     let second = node.repository(&disk).begin(ClusterId([8; 16]), restored, None).unwrap();
     assert!(second.epoch > first.epoch && second.serials_above.0 > first.serials_above.0 + (1 << 33));
 }

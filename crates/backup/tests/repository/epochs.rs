@@ -36,7 +36,7 @@ fn restored_cluster_continues_in_the_same_repository() {
     assert_eq!(repository.verify().unwrap().points, 2);
 }
 
-/// Even if the cluster between them made no backup.
+/// The second restore skips the serials of the first, even if that cluster made no backup.
 #[test]
 fn two_restores_share_no_serials() {
     let (disk, node) = (FaultyDisk::new(1), Node::default());

@@ -52,8 +52,11 @@ fn later_revocations_survive_the_restore() {
     };
     let (kept_out, access) = restore();
     assert_eq!(Vec::from_iter(access.tokens.values().map(|token| token.id)), [kept, successor]);
+
+    // The five changes: the password, the revoked token, the removed admin, its token, and the later admin.
     assert_eq!((&access, kept_out.changes.len()), (node.state.access(), 5), "{kept_out:?}");
 
+    // Without the last restore point, the revocations cannot be known.
     disk.flip_bit(&format!("{}/{}", node.id, last.name()), 100);
     assert_eq!(restore().0.unknown.len(), 1, "the operator learns that revocations are unknown");
 }

@@ -100,7 +100,7 @@ impl Node {
         self.commit((0..by).map(|_| Action::Increment { key: counter(), by: 1 }));
     }
 
-    /// Records acts of operators until they fill a history file.
+    /// Appends audit records until they fill a history file.
     pub fn seal_history(&mut self) {
         let sealed = self.history.len();
         let long = "x".repeat(domain::limits::TEXT_BYTES_MAX);
@@ -110,9 +110,11 @@ impl Node {
         }
     }
 
+    /// Applies an entry with these commands to the state, as a node does, and appends it to the log.
     fn append(&mut self, payload: Payload, commands: &[Command]) {
         let id = LogId { term: self.term, index: self.log.len() as u64 };
         let payload = wire::encode_payload(&payload);
+
         let at = |offset, stamp| LogPosition { index: id.index, offset, term: id.term, stamp };
         if let Payload::Membership(_) = wire::decode_payload(&payload).expect("it was just encoded") {
             let action = Action::Members { voters: vec![NodeId(1)], learners: vec![] };
@@ -122,6 +124,7 @@ impl Node {
         for (offset, command) in (0..).zip(commands) {
             self.state.apply(at(offset, stamp), command.clone());
         }
+
         for (sealed, records) in self.state.take_unwritten_history() {
             self.history.push(history_file(&sealed, &records));
         }
@@ -181,7 +184,7 @@ impl Node {
         self.finish(self.repository(disk).archive(self.offer())?)
     }
 
-    /// Gives a run what the repository lacks.
+    /// Stores the snapshot, log and history files that the repository lacks, and finishes the run.
     pub fn finish(&self, mut archive: Archive) -> Result<Point, Error> {
         if let Some(wanted) = archive.wanted_snapshot() {
             let (_, bytes) = self.snapshot.as_ref().expect("it was offered");
@@ -189,6 +192,7 @@ impl Node {
             bytes.chunks(1000).try_for_each(|piece| writer.write(piece))?;
             archive.finish_snapshot(writer)?;
         }
+
         if let Some((from, to)) = archive.wanted_log() {
             assert!(from >= self.first, "entry {from} was purged");
             let entries = &self.log[from as usize..=to as usize];
@@ -196,6 +200,7 @@ impl Node {
             entries.iter().try_for_each(|entry| writer.append(entry))?;
             archive.finish_log(writer)?;
         }
+
         for number in archive.wanted_history()? {
             archive.history(number, self.history[number as usize - 1].clone())?;
         }

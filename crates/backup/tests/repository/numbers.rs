@@ -15,6 +15,8 @@ fn repository_with(pointer: &str, value: Value) -> backup::Repository {
     let path = format!("{}/{}", node.id, node.back_up(&disk).unwrap().name());
     let mut point: Value = serde_json::from_slice(&disk.bytes(&path).unwrap()).unwrap();
     *point.pointer_mut(pointer).unwrap() = value;
+
+    // The checksum is computed again, so that only the number is wrong.
     point.as_object_mut().unwrap().remove("checksum");
     let text = serde_json::to_string_pretty(&point).unwrap();
     let body = text.strip_suffix("\n}").unwrap();

@@ -12,6 +12,8 @@ fn runs_copy_only_what_is_new() {
     node.count(1);
     let first = node.back_up(&disk).unwrap();
     assert_eq!((first.snapshot, first.log.len(), first.previous.clone()), (None, 1, None));
+
+    // The second run copies the new snapshot, and the log from the first point on.
     node.count(1);
     node.take_snapshot();
     node.count(1);
@@ -22,10 +24,13 @@ fn runs_copy_only_what_is_new() {
         [(first.index + 1, node.last().index)]
     );
     assert_eq!(second.previous, Some(first.name()));
+
+    // The third run builds on that snapshot and that log file, and adds one log file.
     node.count(1);
     let third = node.back_up(&disk).unwrap();
     assert_eq!((third.snapshot, third.log.len()), (second.snapshot, 2));
     assert_eq!(third.greatest_token, third.serial);
+
     let verified = node.repository(&disk).verify().unwrap();
     assert_eq!((verified.points, verified.entries, verified.unused_files), (3, node.last().index + 1, 0));
 }
@@ -52,19 +57,24 @@ fn killed_run_leaves_sound_repository() {
         node.back_up(&disk).unwrap();
         node.take_snapshot();
         node.count(3);
+
         disk.lose_power_in(point);
         let is_done = node.back_up(&disk).is_ok();
         let was_killed = disk.has_lost_power();
         disk.crash();
+
         let verified =
             node.repository(&disk).verify().unwrap_or_else(|error| panic!("point {point}: {error}"));
         assert!(verified.points == 2 || !is_done, "point {point}");
         with_new_point += u64::from(verified.points == 2);
+
         node.count(1);
         node.back_up(&disk).unwrap_or_else(|error| panic!("point {point}: {error}"));
         node.repository(&disk).verify().unwrap_or_else(|error| panic!("point {point}: {error}"));
         let replayed = node.repository(&disk).replay(Target::Latest).unwrap();
         assert_eq!(counted(&replayed.state), 7, "point {point}");
+
+        // The run has ended before the fault was due, so every operation has failed once.
         if !was_killed {
             assert!(point > 10 && with_new_point > 1);
             return;
@@ -95,13 +105,15 @@ fn concurrent_runs_share_a_repository() {
     node.count(1);
     node.back_up(&disk).unwrap();
     node.count(2);
-    // It sees the repository before the other run has finished, and archives the same entries again.
+
+    // This run begins before the next one and finishes after it, so both archive the same entries.
     let early = node.clone();
     let archive = early.repository(&disk).archive(early.offer()).unwrap();
     node.count(1);
     node.back_up(&disk).unwrap();
     early.finish(archive).unwrap();
     node.repository(&disk).verify().unwrap();
+
     node.count(1);
     node.back_up(&disk).unwrap();
     let replayed = node.repository(&disk).replay(Target::Latest).unwrap();
@@ -113,6 +125,8 @@ fn purged_log_leaves_a_gap() {
     let (disk, mut node) = (FaultyDisk::new(1), Node::default());
     node.count(1);
     let first = node.back_up(&disk).unwrap();
+
+    // The node purges an entry that no run has archived.
     node.count(5);
     node.take_snapshot();
     let lost = Gap { first: first.index + 1, last: node.last().index };
@@ -120,6 +134,8 @@ fn purged_log_leaves_a_gap() {
     node.count(1);
     let second = node.back_up(&disk).unwrap();
     assert_eq!(second.gap, Some(lost));
+
+    // Both points can be restored, but no serial between them.
     let repository = node.repository(&disk);
     assert_eq!(repository.verify().unwrap().gaps, 1);
     assert_eq!(counted(&repository.replay(Target::Latest).unwrap().state), 7);
@@ -135,6 +151,8 @@ fn another_cluster_is_refused() {
     let mut other = Node::of(ClusterId([8; 16]));
     let refused = other.back_up(&disk).unwrap_err();
     assert!(matches!(refused, Error::OtherCluster { held, .. } if held == node.id), "{refused}");
+
+    // A successor of the cluster is accepted.
     other.replaced = vec![node.id];
     other.back_up(&disk).unwrap();
     assert_eq!(node.repository(&disk).clusters().unwrap().len(), 2);
@@ -159,6 +177,8 @@ fn time_of_points_never_goes_back() {
     let (disk, mut node) = (FaultyDisk::new(1), Node::default());
     let first = node.back_up(&disk).unwrap();
     node.count(1);
+
+    // Without a quorum, a node can report a time before that of the last point.
     let mut offer = Offer { is_proven: false, ..node.offer() };
     offer.position.time = Timestamp(0);
     let second = node.finish(node.repository(&disk).archive(offer).unwrap()).unwrap();
@@ -178,6 +198,8 @@ fn unlisted_history_files_are_verified() {
     let repository = node.repository(&disk);
     assert_eq!(repository.verify().unwrap().history_files, files);
 
+    // The state no longer lists the first three files. File 2 gets a valid checksum over swapped records, so
+    // only the hash chain can show the damage.
     let state = repository.replay(Target::Latest).unwrap().state;
     assert_eq!(state.sealed_file(3), None);
     let path = format!("{}/history-{:012}.hist", node.id, 2);

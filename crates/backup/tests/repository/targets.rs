@@ -10,6 +10,8 @@ use crate::node::{BEGIN_MS, Node, counted};
 fn every_serial_between_runs_can_be_restored() {
     let (disk, mut node) = (FaultyDisk::new(1), Node::default());
     let first = node.back_up(&disk).unwrap();
+
+    // Each serial, with the value of the counter after it.
     let mut states: Vec<(u64, u64)> = vec![(first.serial, 0)];
     for entry in 0..4 {
         // Several commands in one entry: a restore can end between them.
@@ -21,6 +23,7 @@ fn every_serial_between_runs_can_be_restored() {
         }
     }
     node.back_up(&disk).unwrap();
+
     let repository = node.repository(&disk);
     for (serial, count) in states {
         let replayed = repository.replay(Target::Serial(serial)).unwrap();
@@ -41,6 +44,8 @@ fn time_between_runs_can_be_restored() {
     let late = node.offer().position.time;
     node.count(1);
     node.back_up(&disk).unwrap();
+
+    // Entries are one second apart. A target between two of them gives the state after the earlier one.
     let repository = node.repository(&disk);
     let at = |time: Timestamp| counted(&repository.replay(Target::Time(time)).unwrap().state);
     assert_eq!([at(early), at(Timestamp(early.0 + 999)), at(Timestamp(early.0 + 1000))], [1, 1, 2]);
@@ -67,6 +72,7 @@ fn target_outside_the_range_is_refused() {
     let (disk, mut node) = (FaultyDisk::new(1), Node::default());
     let empty = node.repository(&disk).replay(Target::Latest).unwrap_err();
     assert!(matches!(empty, Error::Empty { .. }), "{empty}");
+
     let first = node.back_up(&disk).unwrap();
     node.count(1);
     let last = node.back_up(&disk).unwrap();
