@@ -6,7 +6,11 @@
 use super::*;
 use crate::faulty_disk::Operation;
 use crate::limits::ZERO_STEP_BYTES;
+use crate::log::OpenReport;
 use crate::real_disk::RealDisk;
+use std::path::Path;
+use std::thread::JoinHandle;
+use std::time::Instant;
 use tokio::sync::oneshot;
 
 #[test]
@@ -18,6 +22,7 @@ fn queued_requests_share_one_sync() {
     let mut vote = pin!(bench.wal.save_vote(Vote { term: 2, node: 3, committed: true }));
     assert!(once(vote.as_mut()).is_none(), "not durable yet");
     assert_eq!(bench.wal.read(1, 6, usize::MAX).unwrap().len(), 5, "readable before they are durable");
+
     let before = bench.syncs();
     assert!(bench.writer.turn());
     assert_eq!(bench.syncs(), before + 1);
@@ -29,6 +34,8 @@ fn queued_requests_share_one_sync() {
 #[test]
 fn append_is_acknowledged_after_its_sync() {
     let mut bench = Bench::new();
+
+    // The hook runs before each durable write, and records how many appends were acknowledged by then.
     let seen_at_sync = Arc::new(Mutex::new(Vec::new()));
     let (seen, acknowledged) = (seen_at_sync.clone(), bench.acknowledged.clone());
     bench.disk.on_operation(move |operation| {
@@ -36,6 +43,7 @@ fn append_is_acknowledged_after_its_sync() {
             seen.lock().push(acknowledged.lock().len());
         }
     });
+
     bench.append(vec![entry(1, 1, 10)]);
     assert_eq!(seen_at_sync.lock().first(), Some(&0));
     let bench = bench.crash();
@@ -47,6 +55,8 @@ fn vote_is_durable_and_never_falls() {
     let mut bench = Bench::new();
     bench.vote(5).unwrap();
     assert_eq!(bench.vote(4).unwrap_err().kind(), io::ErrorKind::InvalidInput);
+
+    // The writer does not run, so this vote is queued but never durable.
     let unfinished = bench.wal.clone();
     assert!(once(pin!(unfinished.save_vote(Vote { term: 6, node: 1, committed: false }))).is_none());
     assert_eq!(bench.wal.synced_term(), 5);
@@ -63,6 +73,8 @@ fn commit_hint_needs_no_own_sync() {
     bench.wal.save_committed(id(1, 2));
     bench.settle();
     assert_eq!((bench.syncs(), bench.wal.log_state().committed), (before, Some(id(1, 2))));
+
+    // The hint is written with the next entry, in the same sync.
     bench.append(vec![entry(1, 3, 10)]);
     assert_eq!(bench.syncs(), before + 1);
     assert_eq!(bench.crash().wal.log_state().committed, Some(id(1, 2)));
@@ -77,12 +89,15 @@ fn synced_excludes_queued_entries() {
     assert_eq!((bench.wal.synced(), bench.wal.log_state().last), (Some(id(1, 2)), Some(id(1, 3))));
     bench.settle();
     assert_eq!(bench.wal.synced(), Some(id(1, 3)));
+
     // An entry that replaces a synced one is not synced yet.
     bench.run(async |wal| wal.truncate_after(Some(id(1, 2))).await).unwrap();
     bench.queue(vec![entry(2, 3, 10)]).unwrap();
     assert_eq!(bench.wal.synced(), Some(id(1, 2)));
     let mut bench = bench.crash();
     assert_eq!(bench.wal.synced(), Some(id(1, 2)));
+
+    // An empty log reports the last purged entry.
     bench.run(async |wal| wal.purge(id(3, 9)).await).unwrap();
     assert_eq!(bench.wal.synced(), Some(id(3, 9)));
 }
@@ -95,18 +110,23 @@ fn truncation_is_durable_and_exclusive() {
     bench.append(vec![entry(2, 4, 20)]);
     let refused = bench.run(async |wal| wal.truncate_after(Some(id(1, 4))).await);
     assert_eq!(refused.unwrap_err().kind(), io::ErrorKind::InvalidInput, "that entry is not in the log");
+
     let mut bench = bench.crash();
     let expected = [entry(1, 1, 10), entry(1, 2, 10), entry(1, 3, 10), entry(2, 4, 20)];
     assert_eq!(bench.entries(), expected);
+
     bench.run(async |wal| wal.truncate_after(None).await).unwrap();
     let bench = bench.crash();
     assert_eq!((bench.entries(), bench.wal.log_state().last), (vec![], None));
 }
 
 #[test]
-fn entry_replaced_in_queue_reads_new() {
+fn queued_entry_is_replaced_after_truncation() {
     let mut bench = Bench::on(FaultyDisk::new(1), WalOptions { window_bytes: 0, ..options() }).unwrap();
     bench.queue(vec![entry(1, 1, 10), entry(1, 2, 10)]).unwrap();
+
+    // Both entries with index 2 are written in one batch. With no payloads in memory, the read shows which
+    // position the log has kept.
     let wal = bench.wal.clone();
     let mut truncated = pin!(wal.truncate_after(Some(id(1, 1))));
     assert!(once(truncated.as_mut()).is_none());
@@ -125,10 +145,12 @@ fn requests_during_sync_join_next_one() {
     }
     assert!(bench.wal.metrics().segments.load(Ordering::Relaxed) >= 3);
     bench.queue(vec![entry(1, 41, 10), entry(1, 42, 10)]).unwrap();
-    // During that write, entry 42 is replaced, and everything before 40 is purged.
-    let (wal, queued) = (bench.wal.clone(), Arc::new(Mutex::new(false)));
+
+    // During that write, entry 42 is replaced, and everything before 40 is purged. The hook acts only once.
+    let wal = bench.wal.clone();
+    let has_acted = Arc::new(Mutex::new(false));
     bench.disk.on_operation(move |operation| {
-        if operation == Operation::WriteDurable && !std::mem::replace(&mut *queued.lock(), true) {
+        if operation == Operation::WriteDurable && !std::mem::replace(&mut *has_acted.lock(), true) {
             assert!(once(pin!(wal.truncate_after(Some(id(1, 41))))).is_none());
             once(pin!(wal.append(vec![entry(2, 42, 30)], Box::new(|_| ())))).unwrap().unwrap();
             assert!(once(pin!(wal.purge(id(1, 39)))).is_none());
@@ -137,12 +159,15 @@ fn requests_during_sync_join_next_one() {
     });
     assert!(bench.writer.turn());
     assert_eq!(bench.entries(), [entry(1, 40, 900), entry(1, 41, 10), entry(2, 42, 30)]);
+
     // Power fails before the next sync: neither change is durable, and no file that the old state needs is gone.
     let before = bench.disk.fork(3);
     before.crash();
     let found = Bench::on(before, options.clone()).unwrap();
     assert_eq!((found.entries().len(), found.wal.log_state().committed), (42, None));
     assert_eq!(found.wal.id_at(42), Some(id(1, 42)));
+
+    // After the next sync, both changes and the commit hint are durable.
     bench.settle();
     bench.disk.crash();
     let found = Bench::on(bench.disk, options).unwrap();
@@ -157,6 +182,8 @@ fn purge_beyond_end_empties_log() {
     bench.run(async |wal| wal.purge(id(4, 100)).await).unwrap();
     let empty = bench.wal.log_state();
     assert_eq!((empty.purged, empty.last, bench.wal.first()), (Some(id(4, 100)), Some(id(4, 100)), None));
+
+    // The log continues after the purged index, not at it.
     assert!(matches!(bench.queue(vec![entry(4, 100, 1)]), Err(Error::OutOfOrder { .. })));
     bench.append(vec![entry(4, 101, 10)]);
     let bench = bench.crash();
@@ -169,10 +196,15 @@ fn purge_beyond_end_empties_log() {
 fn invalid_appends_change_nothing() {
     let mut bench = Bench::new();
     bench.append(vec![entry(2, 7, 10)]);
-    let large = bench.wal.entry_bytes_max() + 1;
-    for wrong in [entry(2, 9, 1), entry(2, 7, 1), entry(1, 8, 1)] {
+
+    let leaves_gap = entry(2, 9, 1);
+    let overlaps = entry(2, 7, 1);
+    let has_lower_term = entry(1, 8, 1);
+    for wrong in [leaves_gap, overlaps, has_lower_term] {
         assert!(matches!(bench.queue(vec![wrong]), Err(Error::OutOfOrder { .. })));
     }
+
+    let large = bench.wal.entry_bytes_max() + 1;
     assert!(matches!(bench.queue(vec![entry(2, 8, large)]), Err(Error::TooLarge { .. })));
     bench.append(vec![entry(2, 8, large - 1)]);
     assert_eq!(bench.crash().entries(), [entry(2, 7, 10), entry(2, 8, large - 1)]);
@@ -186,6 +218,8 @@ fn old_entries_are_read_from_disk() {
     for one in &all {
         bench.append(vec![one.clone()]);
     }
+
+    // Only the last two entries fit into memory. A read of 2,000 bytes returns two entries, too.
     let check = |bench: &Bench| {
         assert_eq!(bench.entries(), all);
         assert_eq!(bench.wal.read(3, 60, 2_000).unwrap(), all[2..4]);
@@ -220,6 +254,8 @@ fn purged_segments_are_recycled() {
             bench.run(async |wal| wal.purge(id(1, index - 5)).await).unwrap();
         }
     }
+
+    // The log has filled many segments. At most two hold records, besides the next one and the spare file.
     let metrics = bench.wal.metrics();
     assert!(metrics.segments.load(Ordering::Relaxed) <= 2);
     assert!(metrics.disk_bytes.load(Ordering::Relaxed) <= 4 * options().segment_bytes);
@@ -240,6 +276,7 @@ fn next_segment_is_zeroed_ahead() {
         assert!(bench.disk.operations().durable_writes - before <= 3);
     }
     assert_eq!(bench.wal.metrics().stalls.load(Ordering::Relaxed), 0);
+
     // While the log is idle, each tick zeroes one step.
     for _ in 0..10 {
         bench.wal.tick(1);
@@ -251,6 +288,7 @@ fn next_segment_is_zeroed_ahead() {
     assert_eq!(bench.disk.operations(), before, "an idle log does nothing");
 }
 
+/// A write proves that the one before it is durable, so a log that writes regularly needs no marks.
 #[test]
 fn expected_write_replaces_mark() {
     let mut bench = Bench::new();
@@ -263,6 +301,8 @@ fn expected_write_replaces_mark() {
         }
         bench.syncs() - before
     };
+
+    // A mark is due after two idle ticks. The first tick after a write is not idle.
     assert_eq!([1, 2].map(|index| syncs_after(&mut bench, index, 2)), [0, 0]);
     assert_eq!(syncs_after(&mut bench, 3, 3), 1, "the expected write did not come");
 }
@@ -289,13 +329,15 @@ fn close_writes_queue_and_clean_mark() {
     bench.wal.save_committed(id(1, 1));
     bench.run(async |wal| wal.close().await).unwrap();
     assert_eq!(*bench.acknowledged.lock(), [(1, true)]);
+
     drop(bench.writer);
     let late = bench.wal.append(vec![entry(1, 2, 10)], Box::new(|_| ()));
     assert!(matches!(once(pin!(late)).unwrap(), Err(Error::Stopped)));
+
     bench.disk.crash();
     let bench = Bench::on(bench.disk, options()).unwrap();
     let opened = bench.wal.opened();
-    assert_eq!((opened.created, opened.closed_cleanly, opened.cut_sectors), (false, true, 0));
+    assert_eq!(opened, OpenReport { created: false, closed_cleanly: true, cut_sectors: 0 });
     assert_eq!(bench.wal.log_state().committed, Some(id(1, 1)));
     assert!(!bench.crash().wal.opened().created);
 }
@@ -305,6 +347,7 @@ fn failed_sync_stops_log_for_good() {
     for fail_write in [false, true] {
         let mut bench = Bench::new();
         bench.append(vec![entry(1, 1, 10)]);
+
         if fail_write {
             bench.disk.fail_write_in(0)
         } else {
@@ -315,12 +358,16 @@ fn failed_sync_stops_log_for_good() {
         bench.settle();
         assert_eq!(*bench.acknowledged.lock(), [(1, true), (2, false), (3, false)]);
         assert_eq!(bench.crashes.lock().len(), 1);
+
+        // Later calls fail, and nothing touches the disk again.
         let before = bench.disk.operations();
         assert_eq!(bench.vote(9).unwrap_err().kind(), io::ErrorKind::BrokenPipe);
         assert!(matches!(bench.queue(vec![entry(1, 4, 10)]), Err(Error::Stopped)));
         bench.wal.tick(1);
         bench.settle();
         assert_eq!(bench.disk.operations(), before);
+
+        // The failed write may have reached the disk nevertheless.
         let entries = bench.crash().entries();
         assert!(entries == [entry(1, 1, 10)] || entries.len() == 3, "whole writes only: {entries:?}");
     }
@@ -331,51 +378,66 @@ fn purgeable_keeps_retained_bytes() {
     let options = WalOptions { retain_bytes: 250, ..options() };
     let mut bench = Bench::on(FaultyDisk::new(1), options).unwrap();
     assert_eq!(bench.wal.purgeable(), None);
+
+    // Three entries of 100 bytes must stay to keep 250.
     bench.append((1..=5).map(|index| entry(1, index, 100)).collect());
     assert_eq!((bench.wal.retained_bytes(), bench.wal.purgeable()), (500, Some(id(1, 2))));
     bench.run(async |wal| wal.purge(id(1, 2)).await).unwrap();
     assert_eq!((bench.wal.retained_bytes(), bench.wal.purgeable()), (300, None));
+
     let after = |index| bench.wal.bytes_after(index);
     assert_eq!([after(0), after(2), after(3), after(5), after(9)], [300, 300, 200, 0, 0]);
+}
+
+/// Opens the log in a real directory, and runs its writer on a thread.
+fn open_on_real_disk(directory: &Path) -> (Wal, JoinHandle<()>) {
+    let disk = Arc::new(RealDisk::open(directory).unwrap());
+    let started = Instant::now();
+    let options = WalOptions { now: Some(Arc::new(move || started.elapsed())), ..options() };
+    let (wal, writer) = Wal::open(disk, options, Arc::new(|why| panic!("{why}"))).unwrap();
+    (wal, std::thread::spawn(|| writer.run()))
+}
+
+/// Appends the entries one by one without waiting for a sync, then waits until the last one is durable.
+async fn append_each(wal: &Wal, entries: &[Entry]) {
+    let (last, earlier) = entries.split_last().unwrap();
+    for entry in earlier {
+        let done: AppendCallback = Box::new(|result: io::Result<()>| result.unwrap());
+        wal.append(vec![entry.clone()], done).await.unwrap();
+    }
+
+    let (result_tx, result_rx) = oneshot::channel();
+    let done: AppendCallback = Box::new(move |result: io::Result<()>| drop(result_tx.send(result)));
+    wal.append(vec![last.clone()], done).await.unwrap();
+    result_rx.await.unwrap().unwrap();
 }
 
 #[test]
 fn log_survives_restart_on_real_disk() {
     let directory = tempfile::tempdir().unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let all: Vec<Entry> = (1..=200).map(|index| entry(1, index, 300)).collect();
-    for round in 0..2 {
-        let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
-        let started = std::time::Instant::now();
-        let options = WalOptions { now: Some(Arc::new(move || started.elapsed())), ..options() };
-        let (wal, writer) = Wal::open(disk, options, Arc::new(|why| panic!("{why}"))).unwrap();
-        let thread = std::thread::spawn(|| writer.run());
-        if round == 0 {
-            runtime.block_on(async {
-                let (tell, told) = oneshot::channel();
-                let mut tell = Some(tell);
-                for one in &all {
-                    let tell = if one == &all[199] { tell.take() } else { None };
-                    let done: AppendCallback = Box::new(move |result| {
-                        result.unwrap();
-                        tell.map(|tell| tell.send(()));
-                    });
-                    wal.append(vec![one.clone()], done).await.unwrap();
-                }
-                told.await.unwrap();
-                wal.save_vote(Vote { term: 1, node: 2, committed: true }).await.unwrap();
-            });
-            let counted: u64 = wal.metrics().sync_time.0.read().counts.iter().sum();
-            assert!((1..=202).contains(&counted));
-        } else {
-            assert_eq!(wal.read(1, 201, usize::MAX).unwrap(), all);
-            assert_eq!(wal.log_state().vote, Some(Vote { term: 1, node: 2, committed: true }));
-            assert!(wal.opened().closed_cleanly);
-        }
-        // Dropping the last handle stops the writer.
-        drop(wal);
-        thread.join().unwrap();
-    }
+    let entries: Vec<Entry> = (1..=200).map(|index| entry(1, index, 300)).collect();
+    let vote = Vote { term: 1, node: 2, committed: true };
+
+    let (wal, writer_thread) = open_on_real_disk(directory.path());
+    runtime.block_on(append_each(&wal, &entries));
+    runtime.block_on(wal.save_vote(vote)).unwrap();
+
+    // The number of syncs depends on how the writer batches. The bound is one for each entry, one for the
+    // vote, and one for the mark at the start.
+    let timed_syncs: u64 = wal.metrics().sync_time.0.read().counts.iter().sum();
+    assert!((1..=202).contains(&timed_syncs));
+
+    // Dropping the last handle stops the writer, which writes the closing mark.
+    drop(wal);
+    writer_thread.join().unwrap();
+
+    let (wal, writer_thread) = open_on_real_disk(directory.path());
+    assert_eq!(wal.read(1, 201, usize::MAX).unwrap(), entries);
+    assert_eq!(wal.log_state().vote, Some(vote));
+    assert!(wal.opened().closed_cleanly);
+    drop(wal);
+    writer_thread.join().unwrap();
 }
 
 #[test]
@@ -384,18 +446,22 @@ fn async_writer_answers_every_request() {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
         let task = tokio::spawn(writer.run_async(async || ()));
-        let (tell, told) = oneshot::channel();
+        let (is_ok_tx, is_ok_rx) = oneshot::channel();
         let done: AppendCallback = Box::new(move |result| {
-            let _ = tell.send(result.is_ok());
+            let _ = is_ok_tx.send(result.is_ok());
         });
         wal.append(vec![entry(1, 1, 10)], done).await.unwrap();
         wal.save_vote(Vote { term: 2, node: 1, committed: false }).await.unwrap();
-        assert!(told.await.unwrap());
-        let (closed, late) = (wal.close(), wal.purge(id(1, 1)));
+        assert!(is_ok_rx.await.unwrap());
+
+        // A future does nothing until it is awaited, so the purge reaches a writer that has stopped.
+        let closed = wal.close();
+        let late = wal.purge(id(1, 1));
         closed.await.unwrap();
         task.await.unwrap();
         assert_eq!(late.await.unwrap_err().kind(), io::ErrorKind::BrokenPipe);
     });
+
     disk.crash();
     let bench = Bench::on(disk, options()).unwrap();
     assert!(bench.wal.opened().closed_cleanly);

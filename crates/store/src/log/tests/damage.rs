@@ -52,6 +52,7 @@ fn flipped_bit_is_refused() {
     let bytes = bench.disk.bytes(FIRST).unwrap();
     // Every written byte, and some of the zeros after them.
     let end = (last_write(&bytes).last().unwrap() + 2) * SECTOR_BYTES;
+
     for at in 0..end {
         let mut damaged = bytes.clone();
         damaged[at] ^= 1 << (at % 8);
@@ -81,13 +82,17 @@ fn torn_write_is_cut_and_zeroed() {
     let bytes = bench.disk.bytes(FIRST).unwrap();
     let last = last_write(&bytes);
     assert!(last.len() >= 3);
-    // Every proper subset of its sectors, as if only those had reached the disk.
+
+    // Every proper subset of its sectors, as if only those had reached the disk. `present` has a bit for
+    // each.
     for present in 0..(1u32 << last.len()) - 1 {
         let mut torn = bytes.clone();
-        for (bit, sector) in last.iter().enumerate().filter(|(bit, _)| present & (1 << bit) == 0) {
-            let _ = bit;
-            zero(&mut torn, *sector);
+        for (bit, sector) in last.iter().enumerate() {
+            if present & (1 << bit) == 0 {
+                zero(&mut torn, *sector);
+            }
         }
+
         let found = reopen(&torn).unwrap();
         assert_eq!(found.wal.log_state().last, Some(id(3, 3)), "{present:b}");
         assert_eq!(found.wal.opened().cut_sectors, u64::from(present.count_ones()));
@@ -104,7 +109,10 @@ fn cut_tail_keeps_writes_before() {
     let bytes = bench.disk.bytes(FIRST).unwrap();
     let start = last_write(&bytes)[0] * SECTOR_BYTES;
     let end = start + last_write(&bytes).len() * SECTOR_BYTES;
-    let (mut cut, mut refused) = (0, 0);
+
+    // The last write is zeroed from each of its bytes on.
+    let mut cut = 0;
+    let mut refused = 0;
     for at in start..end {
         let mut torn = bytes.clone();
         torn[at..end].fill(0);
@@ -121,6 +129,7 @@ fn cut_tail_keeps_writes_before() {
             Err(error) => panic!("{error}"),
         }
     }
+
     // A power cut leaves whole sectors; a cut within a sector is damage.
     assert!(cut >= 3 && refused > 0, "cut {cut}, refused {refused}");
 }
@@ -129,23 +138,30 @@ fn cut_tail_keeps_writes_before() {
 fn lost_sector_after_mark_is_damage() {
     let mut bench = four_writes();
     let unmarked = bench.disk.bytes(FIRST).unwrap();
+
+    // The first tick after a write is not idle. The second writes the mark.
     for _ in 0..2 {
         bench.wal.tick(1);
         bench.settle();
     }
     let marked = bench.disk.bytes(FIRST).unwrap();
+
     // A start also writes a mark after the recovered records, because readers rely on them from then on.
     let restarted = reopen(&unmarked).unwrap().disk.bytes(FIRST).unwrap();
+
     for sector in last_write(&unmarked) {
-        let (mut before, mut after) = (unmarked.clone(), marked.clone());
-        zero(&mut before, sector);
-        zero(&mut after, sector);
-        assert_eq!(reopen(&before).unwrap().entries().len(), 3);
-        let mut after_start = restarted.clone();
-        zero(&mut after_start, sector);
-        assert!(matches!(reopen(&after_start), Err(Error::Corrupt { .. })));
-        let refused = reopen(&after).err().expect("a record that was acknowledged is gone");
+        let reopen_without_sector = |bytes: &[u8]| {
+            let mut damaged = bytes.to_vec();
+            zero(&mut damaged, sector);
+            reopen(&damaged)
+        };
+
+        // Without a mark, the loss looks like a torn write, which is cut off.
+        assert_eq!(reopen_without_sector(&unmarked).unwrap().entries().len(), 3);
+        assert!(matches!(reopen_without_sector(&restarted), Err(Error::Corrupt { .. })));
+        let refused = reopen_without_sector(&marked).err().expect("a record that was acknowledged is gone");
         assert!(matches!(refused, Error::Corrupt { .. }), "{refused}");
+
         // A flipped bit is damage in both cases.
         for bytes in [&unmarked, &marked] {
             let mut flipped = bytes.clone();
@@ -156,10 +172,11 @@ fn lost_sector_after_mark_is_damage() {
 }
 
 #[test]
-fn stale_bytes_never_validate() {
-    let mut bench = four_writes();
+fn stale_sector_is_refused() {
+    let bench = four_writes();
     let bytes = bench.disk.bytes(FIRST).unwrap();
     let end = last_write(&bytes).last().unwrap() + 1;
+
     // The tail of the segment has sectors of an older log, as if a recycled file had not been zeroed.
     for from in [0, 1, 3] {
         let mut stale = bytes.clone();
@@ -167,19 +184,33 @@ fn stale_bytes_never_validate() {
         stale[end * SECTOR_BYTES..(end + 1) * SECTOR_BYTES].copy_from_slice(&old);
         assert!(matches!(reopen(&stale), Err(Error::Corrupt { .. })));
     }
-    // Even with the right write number, the checksum chain does not match.
+}
+
+#[test]
+fn write_of_another_chain_is_refused() {
+    let bytes = four_writes().disk.bytes(FIRST).unwrap();
+    let end = last_write(&bytes).last().unwrap() + 1;
+
+    // The write has the right number, but its checksum chain does not continue that of the log.
     let Tag::Write { number, .. } = sectors(&bytes)[end - 1] else { panic!("a written sector") };
     let mut chain = Chain { crc: 1, seq: 50, synced_seq: 40 };
     let mut forged = WriteBuffer::new(number + 1, &chain);
     forged.push(&Record::Append(entry(3, 5, 10)), &mut chain);
+
     let mut stale = bytes.clone();
     stale[end * SECTOR_BYTES..(end + 1) * SECTOR_BYTES].copy_from_slice(forged.finish());
     assert!(matches!(reopen(&stale), Err(Error::Corrupt { .. })));
-    // A recycled segment is zero after its last write, whatever it had before.
+}
+
+#[test]
+fn recycled_segment_has_no_stale_sectors() {
+    let mut bench = four_writes();
     for index in 5..200 {
         bench.append(vec![entry(3, index, 300)]);
         bench.run(async |wal| wal.purge(id(3, index)).await).unwrap();
     }
+
+    // The newest segment is zero after its last write, whatever it had before.
     let next = bench.disk.names().into_iter().rfind(|name| name.ends_with(".seg")).unwrap();
     let tags = sectors(&bench.disk.bytes(&next).unwrap());
     let used = tags.iter().take_while(|tag| **tag != Tag::Zero).count();
@@ -197,6 +228,7 @@ fn refusal(head: Head, records: &[Record]) -> String {
     }
     let written = write.finish();
     bytes[..written.len()].copy_from_slice(written);
+
     let disk = FaultyDisk::new(1);
     disk.overwrite(&format!("wal/{:012}.seg", head.segment), &bytes);
     match Bench::on(disk, options()).err() {
@@ -243,6 +275,7 @@ fn missing_segment_is_refused() {
     let segments: Vec<String> =
         bench.disk.names().into_iter().filter(|name| name.ends_with(".seg")).collect();
     assert!(segments.len() >= 4);
+
     // All but the prepared one and the last filled one: without the latter, the log only ends earlier.
     for missing in &segments[..segments.len() - 2] {
         let disk = bench.disk.fork(1);
@@ -258,9 +291,12 @@ fn rotten_entry_is_found_on_read() {
     let mut bench = Bench::on(FaultyDisk::new(1), options).unwrap();
     bench.append(vec![entry(1, 1, 100), entry(1, 2, 100)]);
     assert_eq!(bench.entries().len(), 2);
+
+    // Every byte of the payload of entry 2 is its index xor its term.
     let bytes = bench.disk.bytes(FIRST).unwrap();
     let at = bytes.windows(50).position(|window| window == [2 ^ 1; 50]).unwrap();
     bench.disk.flip_bit(FIRST, at as u64 * 8);
+
     assert!(matches!(bench.wal.read(2, 3, 1_000), Err(Error::Corrupt { .. })));
     assert_eq!(bench.wal.read(1, 2, 1_000).unwrap().len(), 1);
 }
@@ -268,21 +304,26 @@ fn rotten_entry_is_found_on_read() {
 #[test]
 fn log_survives_power_loss_at_start() {
     for point in 0..40 {
+        // Power fails while a new log is created.
         let disk = FaultyDisk::new(point);
         disk.lose_power_in(point);
         let opened = Bench::on(disk.clone(), options());
         assert!(opened.is_ok() || disk.has_lost_power());
         disk.crash();
-        // Power fails again during the recovery of a torn write.
+
+        // Then it fails during a write of several sectors, which can tear.
         let mut bench = Bench::on(disk.clone(), options()).unwrap();
         bench.append(vec![entry(1, 1, 100)]);
         disk.lose_power_in(0);
         bench.queue(vec![entry(1, 2, 3_000)]).unwrap();
         bench.settle();
         disk.crash();
+
+        // And once more during the recovery of that write.
         disk.lose_power_in(point % 8);
         drop(Bench::on(disk.clone(), options()));
         disk.crash();
+
         let bench = Bench::on(disk, options()).unwrap();
         let last = bench.wal.log_state().last.unwrap();
         assert!(last.index == 1 || last.index == 2, "point {point}: {last}");

@@ -22,7 +22,9 @@ struct Bench {
     disk: FaultyDisk,
     wal: Wal,
     writer: Writer,
+    /// The reasons with which the log has called `crash`.
     crashes: Arc<Mutex<Vec<String>>>,
+    /// For each append that was answered: its last index, and whether it succeeded.
     acknowledged: Arc<Mutex<Vec<(u64, bool)>>>,
 }
 
@@ -34,6 +36,7 @@ fn id(term: u64, index: u64) -> LogId {
     LogId { term, index }
 }
 
+/// Returns an entry with a payload of this size, whose bytes depend on term and index.
 fn entry(term: u64, index: u64, bytes: usize) -> Entry {
     Entry { id: id(term, index), payload: Bytes::from(vec![index as u8 ^ term as u8; bytes]) }
 }

@@ -90,10 +90,14 @@ struct Model {
     steps: Vec<Step>,
     /// The last acknowledged step.
     acknowledged: Arc<Mutex<usize>>,
+    /// Calls that have not returned yet, each with its step.
     waiting: Vec<(usize, Waiting)>,
     committed: Option<LogId>,
     term: u64,
+    /// Byte of the last payload. It changes with each entry, so that a replaced entry differs from the new
+    /// one.
     fill: u8,
+    /// The scheduled fault kills only the process, and the machine stays up.
     dies_alone: bool,
 }
 
@@ -121,6 +125,7 @@ impl Model {
         self.bench.as_mut().unwrap()
     }
 
+    /// Starts a call that acknowledges the newest step when it returns.
     fn wait(&mut self, future: Waiting) {
         self.waiting.push((self.steps.len() - 1, future));
         self.collect();
@@ -141,6 +146,7 @@ impl Model {
         });
     }
 
+    /// Makes a call on the log and on the model, and checks that readers see the same in both.
     fn call(&mut self, call: &Call) {
         let mut step = self.now();
         let last = step.last().map_or(0, |id| id.index);
@@ -156,7 +162,11 @@ impl Model {
                     self.steps.push(step.clone());
                     entries.push(entry);
                 }
-                let (acknowledged, at) = (self.acknowledged.clone(), self.steps.len() - 1);
+
+                // Each entry is a step of its own, because a crash can split an append at the end of a
+                // segment.
+                let acknowledged = self.acknowledged.clone();
+                let at = self.steps.len() - 1;
                 let done: AppendCallback = Box::new(move |result| {
                     if result.is_ok() {
                         let mut acknowledged = acknowledged.lock();
@@ -174,6 +184,7 @@ impl Model {
                 self.wait(Box::pin(async move { wal.save_vote(vote).await }));
             }
             Call::Truncate { keep } => {
+                // Raft never truncates an entry that is committed or purged.
                 let floor = self.committed.max(step.purged).map_or(0, |id| id.index);
                 let after = (floor + keep).min(last);
                 step.entries.retain(|index, _| *index <= after);
@@ -219,9 +230,12 @@ impl Model {
                 self.restart(FaultyDisk::crash);
             }
         }
+
+        // A scheduled fault can have ended the process during this call.
         if self.disk.has_lost_power() || !self.bench().crashes.lock().is_empty() {
             self.restart(if self.dies_alone { FaultyDisk::kill } else { FaultyDisk::crash });
         }
+
         // Readers always see the newest step.
         assert_eq!(Step::of(self.bench()), self.now());
     }
@@ -232,12 +246,16 @@ impl Model {
         self.waiting.clear();
         end(&self.disk);
         drop(self.bench.take());
+
+        // The log must be at the last acknowledged step, or at a later one.
         let bench = Bench::on(self.disk.clone(), model_options()).expect("power loss is not damage");
         let found = Step::of(&bench);
         let acknowledged = *self.acknowledged.lock();
         let at = (acknowledged..self.steps.len())
             .find(|at| self.steps[*at] == found)
             .unwrap_or_else(|| panic!("found {found:?}, acknowledged {:?}", self.steps[acknowledged]));
+
+        // The commit hint may be out of date, but never ahead of the last commit or of the log.
         let committed = bench.wal.log_state().committed;
         assert!(
             committed <= self.committed && committed.map(|id| id.index) <= found.last().map(|id| id.index)
@@ -249,6 +267,7 @@ impl Model {
                 "the hint names an entry that is there"
             );
         }
+
         self.steps = vec![self.steps[at].clone()];
         *self.acknowledged.lock() = 0;
         self.committed = committed;

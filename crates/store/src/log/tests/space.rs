@@ -8,12 +8,15 @@ use std::time::Duration;
 use super::*;
 
 const FILE: &str = "wal/ballast";
+const RESERVE_BYTES: u64 = 1 << 20;
+/// Two segments of 16 KiB.
+const BALLAST_BYTES: usize = 32 << 10;
 
-/// Returns a log whose ballast file is complete: two segments of 16 KiB.
+/// Returns a log whose ballast file is complete.
 fn with_ballast(disk: FaultyDisk) -> Bench {
-    let mut bench = Bench::on(disk, WalOptions { reserve_bytes: 1 << 20, ..options() }).unwrap();
+    let mut bench = Bench::on(disk, WalOptions { reserve_bytes: RESERVE_BYTES, ..options() }).unwrap();
     bench.idle();
-    assert_eq!(bench.disk.bytes(FILE).map(|bytes| bytes.len()), Some(32 << 10));
+    assert_eq!(bench.disk.bytes(FILE).map(|bytes| bytes.len()), Some(BALLAST_BYTES));
     bench
 }
 
@@ -32,9 +35,9 @@ impl Bench {
 
     /// Leaves no space on the disk.
     fn fill_disk(&self) {
-        self.disk.set_capacity(
-            self.disk.names().iter().map(|name| self.disk.bytes(name).unwrap().len() as u64).sum(),
-        );
+        let file_bytes = |name: &String| self.disk.bytes(name).unwrap().len() as u64;
+        let used: u64 = self.disk.names().iter().map(file_bytes).sum();
+        self.disk.set_capacity(used);
     }
 }
 
@@ -43,15 +46,18 @@ fn ballast_is_removed_when_disk_fills() {
     let mut bench = with_ballast(FaultyDisk::new(1));
     assert!(!bench.is_low());
     bench.fill_disk();
-    // Without the ballast there is the active segment and the prepared one.
+
+    // These entries need more than the active segment and the prepared one.
     for index in 1..=60 {
         bench.append(vec![entry(1, index, 700)]);
     }
     assert_eq!(bench.disk.bytes(FILE), None);
+
+    // With enough space, an idle log grows the ballast again.
     bench.disk.set_capacity(4 << 20);
     assert!(!bench.is_low());
     bench.idle();
-    assert_eq!(bench.disk.bytes(FILE).map(|bytes| bytes.len()), Some(32 << 10));
+    assert_eq!(bench.disk.bytes(FILE).map(|bytes| bytes.len()), Some(BALLAST_BYTES));
 }
 
 #[test]
@@ -61,9 +67,12 @@ fn disk_is_low_until_ballast_fits() {
     for index in 1..=60 {
         bench.append(vec![entry(1, index, 700)]);
     }
+
+    // The ballast is gone now, so its size is added to the reserve.
     let space = bench.disk.mount().space().unwrap();
     let used = space.total - space.available;
-    for (available, is_low) in [((1 << 20) + (32 << 10) - 1, true), ((1 << 20) + (32 << 10), false)] {
+    let needed = RESERVE_BYTES + BALLAST_BYTES as u64;
+    for (available, is_low) in [(needed - 1, true), (needed, false)] {
         bench.disk.set_capacity(used + available);
         assert_eq!(bench.is_low(), is_low, "{available} bytes are free");
     }
@@ -79,6 +88,8 @@ fn log_restarts_after_full_cow_disk() {
     bench.settle();
     assert_eq!(*bench.acknowledged.lock(), [(1, false)], "a prepared segment needs space, too");
     assert_eq!(bench.crashes.lock().len(), 1);
+
+    // The writer removed the ballast before it ended the process, so the next start has space.
     bench.disk.kill();
     let mut bench = Bench::on(bench.disk, options()).unwrap();
     let next = bench.wal.log_state().last.map_or(1, |last| last.index + 1);
@@ -91,6 +102,8 @@ async fn append_waits_while_disk_is_full() {
     let disk = FaultyDisk::new(1);
     let (wal, writer) = Wal::open(disk.mount(), options(), Arc::new(|why| panic!("{why}"))).unwrap();
     tokio::spawn(writer.run_async(async || ()));
+
+    // There is no space for a second segment.
     disk.set_capacity(options().segment_bytes + 1_000);
     let (acknowledged, mut seen) = tokio::sync::watch::channel(0);
     let append = async |index| {
@@ -104,10 +117,13 @@ async fn append_waits_while_disk_is_full() {
     for index in 1..=40 {
         append(index).await;
     }
+
+    // Time is paused, so this only lets the writer do all that it can.
     tokio::time::sleep(Duration::from_secs(60)).await;
     let before = *seen.borrow();
     assert!((15..40).contains(&before), "the active segment is full: {before}");
     assert!(wal.disk_space().unwrap().is_low() && wal.metrics().prepare_failures.load(Ordering::Relaxed) > 0);
+
     disk.set_capacity(u64::MAX);
     seen.wait_for(|index| *index == 40).await.unwrap();
 }
