@@ -30,6 +30,7 @@ impl Ballast {
         let path = format!("{}/{NAME}", directory.name);
         let what = || format!("opening {path}");
         let names = directory.disk.list(&directory.name).context(what)?;
+
         let mut ballast = Ballast { directory, bytes_max, bytes: 0, file: None };
         if names.iter().any(|name| name == NAME) {
             let file = ballast.directory.disk.open(&path, OpenMode::Existing).context(what)?;
@@ -52,6 +53,9 @@ impl Ballast {
             Some(file) => file,
             None => self.directory.disk.open(&path, OpenMode::Create).context(what)?,
         };
+
+        // Random bytes, because a file system can compress or deduplicate zeros and would then reserve no
+        // space.
         let piece = noise(self.bytes, ZERO_STEP_BYTES.min(self.missing_bytes()) as usize);
         let written = file.write_durable_at(&piece, self.bytes);
         // Kept after an error too: the part that was written can still be removed.
@@ -84,7 +88,7 @@ impl Ballast {
     }
 }
 
-/// Returns pseudo-random bytes, the same for the same seed.
+/// Returns pseudo-random bytes, the same for the same seed, from a linear congruential generator.
 fn noise(seed: u64, bytes: usize) -> Vec<u8> {
     let mut state = seed ^ 0x9e37_79b9_7f4a_7c15;
     let mut next = || {

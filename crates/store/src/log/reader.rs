@@ -4,7 +4,7 @@
 //! entry is an error with file and offset, never skipped. Raft stops at this error, and the process ends.
 
 use super::record;
-use super::recovery::physical;
+use super::recovery::file_offset;
 use super::sector::{BODY_BYTES, SECTOR_BYTES, bodies};
 use super::wal::Shared;
 use super::window::{EntryPosition, above};
@@ -18,45 +18,49 @@ impl Shared {
         let mut entries = Vec::with_capacity(wanted.len());
         let mut rest = wanted;
         while let Some((_, first)) = rest.first() {
-            let together = rest
-                .iter()
-                .take_while(|(_, place)| {
-                    let end = place.span.start + u64::from(place.span.len);
-                    place.segment == first.segment
-                        && end.saturating_sub(first.span.start) <= limits::READ_BYTES_MAX as u64
-                })
-                .count()
-                .max(1);
-            let (now, later) = rest.split_at(together);
-            self.read_run(now, &mut entries)?;
+            let fits_in_read = |place: &EntryPosition| {
+                let end = place.span.start + u64::from(place.span.len);
+                place.segment == first.segment
+                    && end.saturating_sub(first.span.start) <= limits::READ_BYTES_MAX as u64
+            };
+
+            // An entry that is larger than the limit is read alone.
+            let count = rest.iter().take_while(|(_, place)| fits_in_read(place)).count().max(1);
+            let (batch, later) = rest.split_at(count);
+            self.read_batch(batch, &mut entries)?;
             rest = later;
         }
         Ok(entries)
     }
 
-    /// Reads neighbouring entries of one segment.
-    fn read_run(&self, run: &[(LogId, EntryPosition)], entries: &mut Vec<Entry>) -> Result<(), Error> {
-        let (Some((first_id, first)), Some((_, last))) = (run.first(), run.last()) else { return Ok(()) };
+    /// Reads neighbouring entries of one segment with one read, and appends them to `entries`.
+    fn read_batch(&self, batch: &[(LogId, EntryPosition)], entries: &mut Vec<Entry>) -> Result<(), Error> {
+        let (Some((first_id, first)), Some((_, last))) = (batch.first(), batch.last()) else { return Ok(()) };
         let missing = Error::Missing { index: first_id.index };
+
+        // The lock is not held during the read, so a purge can remove the segment at any time.
         let segment = self.log.lock().segments.get(&first.segment).cloned();
-        // Purged since the caller looked it up.
         let Some(file) = segment else { return Err(missing) };
+
+        // Positions count only the bodies of sectors. Whole sectors are read, and their tags are stripped.
         let body_bytes = BODY_BYTES as u64;
-        let start = first.span.start / body_bytes;
-        let end = (last.span.start + u64::from(last.span.len)).div_ceil(body_bytes);
-        let mut sectors = vec![0; (end - start) as usize * SECTOR_BYTES];
-        file.read_at(&mut sectors, start * SECTOR_BYTES as u64)
+        let first_sector = first.span.start / body_bytes;
+        let end_sector = (last.span.start + u64::from(last.span.len)).div_ceil(body_bytes);
+        let mut sectors = vec![0; (end_sector - first_sector) as usize * SECTOR_BYTES];
+        file.read_at(&mut sectors, first_sector * SECTOR_BYTES as u64)
             .context(|| format!("reading {}", self.directory.locate(first.segment)))?;
         let body = bodies(&sectors);
-        for (id, place) in run {
-            match record::read_entry(&body, (place.span.start - start * body_bytes) as usize) {
+
+        for (id, place) in batch {
+            let offset = (place.span.start - first_sector * body_bytes) as usize;
+            match record::read_entry(&body, offset) {
                 Ok(entry) if entry.id == *id => entries.push(entry),
-                // Purged since, and the segment is being zeroed for reuse.
+                // No damage: the entry was purged during the read, and its segment is being zeroed for reuse.
                 _ if !above(id.index, self.log.lock().window.purged()) => return Err(missing),
                 _ => {
                     return Err(Error::Corrupt {
                         file: self.directory.locate(place.segment),
-                        offset: physical(place.span.start),
+                        offset: file_offset(place.span.start),
                         why: format!("entry {id} is unreadable"),
                         remedy: REMEDY_REJOIN,
                     });

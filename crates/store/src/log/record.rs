@@ -19,7 +19,18 @@ use crc32c::crc32c_append;
 
 const HEADER_BYTES: usize = 32;
 /// Term and index before the payload of an entry.
-const ENTRY_PREFIX_BYTES: usize = 16;
+const ENTRY_PREFIX_BYTES: usize = ID_BYTES;
+
+/// Term and index.
+const ID_BYTES: usize = 8 + 8;
+/// Term, node, and whether the vote is committed.
+const VOTE_BYTES: usize = 8 + 8 + FLAG_BYTES;
+/// A boolean, or whether an optional field is present.
+const FLAG_BYTES: usize = 1;
+/// Checksum and two sequence numbers.
+const CHAIN_BYTES: usize = 4 + 8 + 8;
+/// Three numbers, the chain, three optional ids and an optional vote: see [`Head::put`].
+const SEGMENT_HEAD_BYTES: usize = 3 * 8 + CHAIN_BYTES + 3 * (FLAG_BYTES + ID_BYTES) + FLAG_BYTES + VOTE_BYTES;
 
 /// Neither byte is zero, so padding is never mistaken for a record.
 const MAGIC: u16 = 0x7e57;
@@ -83,15 +94,16 @@ impl Record {
     pub(crate) fn encoded_len(&self) -> usize {
         let payload = match self {
             Record::Append(entry) => return Self::bytes_of(entry),
-            Record::Vote(_) => 17,
-            Record::Committed(_) | Record::PurgeUpto(_) => 16,
-            Record::TruncateAfter(_) => 17,
-            Record::SegmentHead(_) => 24 + 20 + 17 * 3 + 18,
-            Record::Mark { .. } => 1,
+            Record::Vote(_) => VOTE_BYTES,
+            Record::Committed(_) | Record::PurgeUpto(_) => ID_BYTES,
+            Record::TruncateAfter(_) => FLAG_BYTES + ID_BYTES,
+            Record::SegmentHead(_) => SEGMENT_HEAD_BYTES,
+            Record::Mark { .. } => FLAG_BYTES,
         };
         HEADER_BYTES + payload
     }
 
+    /// Returns the number of this kind of record in the header on disk.
     fn kind(&self) -> u8 {
         match self {
             Record::Append(_) => 1,
@@ -118,6 +130,7 @@ impl Record {
         out
     }
 
+    /// Decodes a payload. The numbers of the kinds are those of [`Record::kind`].
     fn decode(kind: u8, payload: Bytes) -> Result<Record, RecordError> {
         let mut fields = Fields { bytes: &payload };
         let record = match kind {
@@ -133,6 +146,8 @@ impl Record {
             7 => Record::Mark { closed: fields.u8()? != 0 },
             _ => return Err(RecordError::Wrong("the record has an unknown kind")),
         };
+
+        // Every kind but an entry has a fixed length.
         if fields.bytes.is_empty() { Ok(record) } else { Err(RecordError::Wrong("the record is too long")) }
     }
 }
@@ -142,9 +157,11 @@ impl Head {
         out.extend_from_slice(&self.segment.to_le_bytes());
         out.extend_from_slice(&self.sectors.to_le_bytes());
         out.extend_from_slice(&self.write.to_le_bytes());
+
         out.extend_from_slice(&self.chain.crc.to_le_bytes());
         out.extend_from_slice(&self.chain.seq.to_le_bytes());
         out.extend_from_slice(&self.chain.synced_seq.to_le_bytes());
+
         for id in [self.state.purged, self.state.last, self.state.committed] {
             put_id_option(out, id);
         }
@@ -218,6 +235,7 @@ impl Fields<'_> {
         Ok(Vote { term: self.u64()?, node: self.u64()?, committed: self.u8()? != 0 })
     }
 
+    /// Reads a flag and a field. An absent field takes its bytes too, so it is read in both cases.
     fn option<T>(
         &mut self,
         take: impl Fn(&mut Self) -> Result<T, RecordError>,
@@ -281,6 +299,8 @@ pub(crate) struct Span {
 /// Reads the record at `at`, verifies it against the chain and advances the chain.
 pub(crate) fn read_record(body: &Bytes, at: usize, chain: &mut Chain) -> Result<(Record, Span), RecordError> {
     let header = Header::take(&body[at..])?;
+
+    // No field of the header is trusted before its checksum matches, above all not the length.
     let crc = crc32c_append(chain.crc, &header.bytes_before_crc());
     if crc != header.crc {
         return Err(RecordError::Wrong("checksum mismatch in a record header"));
@@ -288,10 +308,14 @@ pub(crate) fn read_record(body: &Bytes, at: usize, chain: &mut Chain) -> Result<
     if header.version != VERSION {
         return Err(RecordError::Wrong("the record has a newer format: use the binary that wrote it"));
     }
+
+    // Records are numbered without a gap. The last durable one never goes back, and is before this one.
     let follows = Some(header.seq) == chain.seq.checked_add(1);
-    if !follows || header.synced_seq < chain.synced_seq || header.synced_seq >= header.seq {
+    let is_synced_seq_valid = (chain.synced_seq..header.seq).contains(&header.synced_seq);
+    if !follows || !is_synced_seq_valid {
         return Err(RecordError::Wrong("the record is out of sequence"));
     }
+
     let record = read_payload(&header, body, at)?;
     *chain = Chain { crc, seq: header.seq, synced_seq: header.synced_seq };
     Ok((record, Span { start: at as u64, len: HEADER_BYTES as u32 + header.len }))
@@ -316,10 +340,12 @@ pub(crate) fn read_head(body: &Bytes) -> Result<Head, RecordError> {
     }
 }
 
+/// Verifies and decodes the payload of the record at `at`, whose header was read already.
 fn read_payload(header: &Header, body: &Bytes, at: usize) -> Result<Record, RecordError> {
     let start = at + HEADER_BYTES;
     let end =
         start.checked_add(header.len as usize).filter(|end| *end <= body.len()).ok_or(RecordError::Short)?;
+
     let payload = body.slice(start..end);
     if crc32c_append(0, &payload) != header.payload_crc {
         return Err(RecordError::Wrong("checksum mismatch in a record payload"));
@@ -351,11 +377,14 @@ impl WriteBuffer {
 
     /// Appends a record and returns its position in the body of this write.
     pub(crate) fn push(&mut self, record: &Record, chain: &mut Chain) -> Span {
+        // The payload stays in two parts, so that the bytes of an entry are copied only into the sectors.
         let fixed = record.fixed_payload();
         let entry = match record {
             Record::Append(entry) => &entry.payload[..],
             _ => &[],
         };
+
+        // The header's checksum covers its other fields and continues the chain, so it is computed last.
         let mut header = Header {
             kind: record.kind(),
             version: VERSION,
@@ -366,12 +395,14 @@ impl WriteBuffer {
             crc: 0,
         };
         header.crc = crc32c_append(chain.crc, &header.bytes_before_crc());
+
         let span = Span { start: self.sectors.body_bytes() as u64, len: HEADER_BYTES as u32 + header.len };
         self.sectors.put(&header.bytes_before_crc());
         self.sectors.put(&header.crc.to_le_bytes());
         self.sectors.put(&fixed);
         self.sectors.put(entry);
         debug_assert_eq!(span.len as usize, record.encoded_len());
+
         *chain = Chain { crc: header.crc, seq: header.seq, synced_seq: header.synced_seq };
         span
     }

@@ -33,10 +33,13 @@ pub(crate) enum Tag {
 }
 
 impl Tag {
+    /// Reads the tag of a whole sector.
     pub(crate) fn of(sector: &[u8]) -> Tag {
+        // The number has seven bytes, after the mark.
         let mut number = [0; 8];
         number[..7].copy_from_slice(&sector[1..8]);
         let number = u64::from_le_bytes(number);
+
         match sector[0] {
             MARK_MORE => Tag::Write { number, last: false },
             MARK_LAST => Tag::Write { number, last: true },
@@ -45,6 +48,7 @@ impl Tag {
         }
     }
 
+    /// Encodes the tag of a sector of this write. [`Sectors::finish`] changes the mark of the last one.
     fn bytes(number: u64) -> [u8; TAG_BYTES] {
         let mut tag = [0; TAG_BYTES];
         tag[0] = MARK_MORE;
@@ -80,7 +84,7 @@ impl Sectors {
         self.body_bytes
     }
 
-    /// Appends to the body.
+    /// Appends to the body, and begins each new sector with its tag.
     pub(crate) fn put(&mut self, mut piece: &[u8]) {
         self.body_bytes += piece.len();
         while !piece.is_empty() {
@@ -89,8 +93,10 @@ impl Sectors {
                 self.bytes.extend_from_slice(&Tag::bytes(self.number));
                 continue;
             }
-            let (now, rest) = piece.split_at(piece.len().min(SECTOR_BYTES - within));
-            self.bytes.extend_from_slice(now);
+
+            let free_bytes = SECTOR_BYTES - within;
+            let (fitting, rest) = piece.split_at(piece.len().min(free_bytes));
+            self.bytes.extend_from_slice(fitting);
             piece = rest;
         }
     }

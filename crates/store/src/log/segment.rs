@@ -91,8 +91,11 @@ pub(crate) struct Segments {
     active: Segment,
     /// Sectors of the active segment that are written.
     used: u64,
+    /// The segment after the active one, once it is completely zeroed.
     next: Option<Segment>,
+    /// The spare file while it is being zeroed.
     preparing: Option<SpareSegment>,
+    /// The spare file exists, whether or not its zeroing has begun.
     has_spare: bool,
 }
 
@@ -106,9 +109,8 @@ impl Segments {
         used: u64,
         next: Option<Segment>,
     ) -> Result<Segments, Error> {
-        let has_spare =
-            directory.disk.list(&directory.name).context(|| format!("listing {}", directory.name))?;
-        let has_spare = has_spare.iter().any(|name| name == SPARE);
+        let names = directory.disk.list(&directory.name).context(|| format!("listing {}", directory.name))?;
+        let has_spare = names.iter().any(|name| name == SPARE);
         directory.sync()?;
         Ok(Segments { directory, segment_bytes, sealed, active, used, next, preparing: None, has_spare })
     }
@@ -142,6 +144,7 @@ impl Segments {
         self.active.sectors - self.used
     }
 
+    /// Iterates over the sealed segments and the active one, oldest first.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Segment> {
         self.sealed.iter().chain([&self.active])
     }
@@ -150,6 +153,7 @@ impl Segments {
         self.sealed.len() as u64 + 1
     }
 
+    /// Returns the size of all files, including the next segment and the spare file.
     pub(crate) fn bytes(&self) -> u64 {
         let spare = if self.has_spare { self.segment_bytes } else { 0 };
         self.all().chain(&self.next).map(Segment::bytes).sum::<u64>() + spare
@@ -183,10 +187,12 @@ impl Segments {
     /// Returns whether preparation is behind: fewer bytes of the next segment are zeroed than twice the bytes used in the active
     /// one.
     pub(crate) fn is_behind(&self) -> bool {
+        // At twice the pace of the writes, the next segment is ready when the active one is half full.
         let zeroed = self.preparing.as_ref().map_or(0, |preparing| preparing.zeroed);
         self.next.is_none() && zeroed < self.used * SECTOR_BYTES as u64 * 2
     }
 
+    /// Returns whether the next segment is completely zeroed.
     pub(crate) fn is_ready(&self) -> bool {
         self.next.is_some()
     }
@@ -196,18 +202,24 @@ impl Segments {
         if self.next.is_some() {
             return Ok(());
         }
+
         let mut preparing = match self.preparing.take() {
             Some(preparing) => preparing,
             None => SpareSegment::start(&self.directory, self.segment_bytes)?,
         };
         self.has_spare = true;
-        let step = preparing.step(&self.directory, self.segment_bytes);
-        if let Err(Error::NoSpace { .. }) = step {
-            // Preparation continues from here once the disk has space.
-            self.preparing = Some(preparing);
-            return step.map(drop);
-        }
-        if step? {
+
+        let is_complete = match preparing.step(&self.directory, self.segment_bytes) {
+            Ok(is_complete) => is_complete,
+            Err(error @ Error::NoSpace { .. }) => {
+                // Preparation continues from here once the disk has space.
+                self.preparing = Some(preparing);
+                return Err(error);
+            }
+            Err(error) => return Err(error),
+        };
+
+        if is_complete {
             let number = self.active.number + 1;
             self.next = Some(preparing.publish(&self.directory, self.segment_bytes, number)?);
             self.has_spare = false;
@@ -224,6 +236,7 @@ impl Segments {
         while let Some(oldest) =
             self.sealed.pop_front_if(|segment| segment.index_max.is_none_or(|index| index <= purged))
         {
+            // One purged segment is recycled as the spare file.
             let path = self.directory.path(oldest.number);
             if self.has_spare {
                 self.directory.disk.remove(&path).context(|| format!("removing {path}"))?;
@@ -232,6 +245,7 @@ impl Segments {
                 self.directory.disk.rename(&path, &spare).context(|| format!("renaming {path}"))?;
                 self.has_spare = true;
             }
+
             // One at a time: a crash must not leave a gap between the segments.
             self.directory.sync()?;
             retired.push(oldest.number);
@@ -241,6 +255,7 @@ impl Segments {
 }
 
 impl SpareSegment {
+    /// Opens or creates the spare file. Zeroing begins at its start, because it can be a recycled segment.
     fn start(directory: &Directory, segment_bytes: u64) -> Result<SpareSegment, Error> {
         let path = directory.spare();
         let what = || format!("preparing {path}");
@@ -261,6 +276,7 @@ impl SpareSegment {
         Ok(self.zeroed == segment_bytes)
     }
 
+    /// Gives the zeroed file the name of a segment, durably.
     fn publish(self, directory: &Directory, segment_bytes: u64, number: u64) -> Result<Segment, Error> {
         let path = directory.path(number);
         self.file.sync().context(|| format!("syncing {}", directory.spare()))?;

@@ -56,6 +56,7 @@ impl LogState {
             Record::Vote(vote) => self.vote = Some(*vote),
             Record::Committed(id) => self.committed = Some(*id),
             Record::TruncateAfter(id) => {
+                // A truncation never goes below the purged entry, and never makes the log longer.
                 let kept = id.filter(|id| above(id.index, self.purged)).or(self.purged);
                 if self.last.is_some_and(|last| above(last.index, kept)) {
                     self.last = kept;
@@ -65,6 +66,8 @@ impl LogState {
                 if above(id.index, self.purged) {
                     self.purged = Some(*id);
                 }
+
+                // A purge up to the last entry, or beyond it, leaves an empty log.
                 if self.last.is_none_or(|last| last.index <= id.index) {
                     self.last = self.purged;
                 }

@@ -46,8 +46,10 @@ pub(super) struct Shared {
 pub(super) struct Log {
     pub(super) window: Window,
     pub(super) vote: Option<Vote>,
+    /// Term of the newest durable vote.
     pub(super) synced_term: u64,
     pub(super) committed: Option<LogId>,
+    /// Ticket of the next entry. Unlike an index, a ticket is not used again after a truncation.
     pub(super) next_ticket: u64,
     /// Open files by segment, for reading.
     pub(super) segments: BTreeMap<u64, Arc<dyn DiskFile>>,
@@ -55,7 +57,7 @@ pub(super) struct Log {
     pub(super) ticks: u32,
     /// The last sync has no mark after it.
     pub(super) wants_mark: bool,
-    /// The next segment or the ballast is not ready.
+    /// The writer needs an idle tick, because the next segment or the ballast is not ready.
     pub(super) wants_time: bool,
 }
 
@@ -108,24 +110,33 @@ impl Wal {
             .disk
             .open_dir(&directory.name)
             .context(|| format!("opening the directory {}", directory.name))?;
+
+        // A new log is recovered like any other, from one segment of zeros.
         let mut numbers = directory.numbers()?;
         let created = numbers.is_empty();
         if created {
             numbers.push(Segments::create_first(&directory, options.segment_bytes)?.number);
         }
-        let found = recovery::recover(&directory, &numbers, options.window_bytes)?;
+        let recovered = recovery::recover(&directory, &numbers, options.window_bytes)?;
+
         let opened = OpenReport {
-            created: created || found.used == 0,
-            closed_cleanly: found.closed,
-            cut_sectors: found.cut_sectors,
+            created: created || recovered.used == 0,
+            closed_cleanly: recovered.closed,
+            cut_sectors: recovered.cut_sectors,
         };
-        if found.cut_sectors > 0 {
-            tracing::warn!(sectors = found.cut_sectors, "cut an unacknowledged write off the end of the log");
+        if recovered.cut_sectors > 0 {
+            tracing::warn!(
+                sectors = recovered.cut_sectors,
+                "cut an unacknowledged write off the end of the log"
+            );
         }
+
         // The hint can be older than a later truncation, so it is never trusted beyond the last entry.
-        let last = found.state.last;
+        let last = recovered.state.last;
         let committed =
-            found.state.committed.map(|committed| last.map_or(committed, |last| committed.min(last)));
+            recovered.state.committed.map(|committed| last.map_or(committed, |last| committed.min(last)));
+
+        // The semaphores limit the appends in this channel.
         let (queue, requests) = mpsc::unbounded_channel();
         let shared = Arc::new(Shared {
             // The write of an entry must fit into a segment together with the segment head.
@@ -135,9 +146,9 @@ impl Wal {
             queue_bytes: Arc::new(Semaphore::new(options.queue_bytes_max)),
             queue_appends: Arc::new(Semaphore::new(options.queue_appends_max)),
             log: Mutex::new(Log {
-                window: found.window,
-                vote: found.state.vote,
-                synced_term: found.state.vote.map_or(0, |vote| vote.term),
+                window: recovered.window,
+                vote: recovered.state.vote,
+                synced_term: recovered.state.vote.map_or(0, |vote| vote.term),
                 committed,
                 next_ticket: 1,
                 segments: BTreeMap::new(),
@@ -148,19 +159,20 @@ impl Wal {
             directory: directory.clone(),
             options,
         });
+
         let segments = Segments::new(
             directory,
             shared.options.segment_bytes,
-            found.sealed,
-            found.active,
-            found.used,
-            found.next,
+            recovered.sealed,
+            recovered.active,
+            recovered.used,
+            recovered.next,
         )?;
         let start = writer::RecoveredState {
-            state: found.state,
-            chain: found.chain,
-            next_write: found.next_write,
-            marked: found.marked,
+            state: recovered.state,
+            chain: recovered.chain,
+            next_write: recovered.next_write,
+            marked: recovered.marked,
         };
         let writer = Writer::start(shared.clone(), requests, segments, start, crash)?;
         Ok((Wal { shared, queue }, writer))
@@ -208,6 +220,8 @@ impl Wal {
     /// not exist.
     pub fn read(&self, from: u64, to_exclusive: u64, bytes_max: usize) -> Result<Vec<Entry>, Error> {
         let found = self.shared.log.lock().window.find(from, to_exclusive, bytes_max)?;
+
+        // The lock is released, so that a read from disk does not hold up appends or the writer.
         let mut entries = Vec::with_capacity(found.len());
         let mut on_disk = Vec::new();
         for item in found {
@@ -219,6 +233,7 @@ impl Wal {
         if on_disk.is_empty() {
             return Ok(entries);
         }
+
         // Entries on disk are older than all in memory.
         let mut all = self.shared.read_from_disk(&on_disk)?;
         all.append(&mut entries);
@@ -234,7 +249,10 @@ impl Wal {
             check_size("an entry of the log", entry.payload.len() as u64, bytes_max)?;
             bytes += entry.payload.len();
         }
+
         let room = self.room_for(bytes).await?;
+
+        // The entries enter memory and the queue under one lock, so both have them in the same order.
         let mut log = self.shared.log.lock();
         log.window.check_append(&entries)?;
         self.check_running()?;
@@ -244,7 +262,8 @@ impl Wal {
             log.next_ticket += 1;
             log.window.append(entry.clone(), ticket, None);
         }
-        let done = if planted::is_active(Bug::AckBeforeSync) { early(done) } else { done };
+
+        let done = if planted::is_active(Bug::AckBeforeSync) { acknowledge_early(done) } else { done };
         self.send(&mut log, Work::Append { entries, first_ticket }, Some(done), Some(room))
     }
 
@@ -252,6 +271,7 @@ impl Wal {
     pub async fn save_vote(&self, vote: Vote) -> io::Result<()> {
         let durable = {
             let mut log = self.shared.log.lock();
+
             if let Some(present) = log.vote.filter(|present| vote.term < present.term) {
                 let why = format!("a vote in term {} after one in term {}", vote.term, present.term);
                 return Err(Error::OutOfOrder { why }.into());
@@ -260,9 +280,12 @@ impl Wal {
             log.vote = Some(vote);
             self.request(&mut log, Work::Write(Record::Vote(vote)))?
         };
+
         if !planted::is_active(Bug::VoteNotSynced) {
             durable.await?;
         }
+
+        // A concurrent call can have saved a higher term while this one waited.
         let mut log = self.shared.log.lock();
         log.synced_term = log.synced_term.max(vote.term);
         Ok(())
@@ -311,6 +334,9 @@ impl Wal {
         let mut log = self.shared.log.lock();
         let idle_ticks = log.ticks;
         log.ticks = idle_ticks.saturating_add(1);
+
+        // Each flag is cleared as its tick is queued, so ticks do not pile up behind a slow writer. The
+        // writer sets the flags again after its next batch.
         let marks = idle_ticks >= mark_after && std::mem::take(&mut log.wants_mark);
         let prepares = idle_ticks > 0 && std::mem::take(&mut log.wants_time);
         if marks || prepares {
@@ -359,13 +385,17 @@ impl Wal {
         self.shared.entry_bytes_max
     }
 
+    /// Waits until the queue has room for one more append of this size, and reserves that room.
     async fn room_for(&self, bytes: usize) -> Result<(OwnedSemaphorePermit, OwnedSemaphorePermit), Error> {
         let shared = &self.shared;
         // An append that is larger than the whole queue waits until the queue is empty.
         let bytes = bytes.min(shared.options.queue_bytes_max) as u32;
-        let one = shared.queue_appends.clone().acquire_owned().await.map_err(|_| Error::Stopped)?;
-        let bytes = shared.queue_bytes.clone().acquire_many_owned(bytes).await.map_err(|_| Error::Stopped)?;
-        Ok((one, bytes))
+
+        // The writer closes both semaphores when it stops.
+        let append_permit = shared.queue_appends.clone().acquire_owned().await.map_err(|_| Error::Stopped)?;
+        let bytes_permit =
+            shared.queue_bytes.clone().acquire_many_owned(bytes).await.map_err(|_| Error::Stopped)?;
+        Ok((append_permit, bytes_permit))
     }
 
     fn check_running(&self) -> Result<(), Error> {
@@ -378,12 +408,13 @@ impl Wal {
         log: &mut Log,
         work: Work,
     ) -> Result<impl Future<Output = io::Result<()>> + use<>, Error> {
-        let (tell, told) = oneshot::channel();
-        let done: AppendCallback = Box::new(move |result| drop(tell.send(result)));
+        let (result_tx, result_rx) = oneshot::channel();
+        let done: AppendCallback = Box::new(move |result| drop(result_tx.send(result)));
         self.send(log, work, Some(done), None)?;
-        Ok(async move { told.await.unwrap_or_else(|_| Err(Error::Stopped.into())) })
+        Ok(async move { result_rx.await.unwrap_or_else(|_| Err(Error::Stopped.into())) })
     }
 
+    /// Queues a request for the writer. `log` proves that the caller holds the lock, which fixes the order.
     fn send(
         &self,
         log: &mut Log,
@@ -399,7 +430,7 @@ impl Wal {
 }
 
 /// Implements [`Bug::AckBeforeSync`].
-fn early(done: AppendCallback) -> AppendCallback {
+fn acknowledge_early(done: AppendCallback) -> AppendCallback {
     done(Ok(()));
     Box::new(drop)
 }

@@ -51,10 +51,12 @@ pub(crate) struct Window {
     /// The last of the entries that the head of the oldest segment names but whose segments are missing. Only set during
     /// recovery: later records must purge or truncate all of them.
     hole: Option<LogId>,
+    /// Index of the entry in the first slot.
     first: u64,
     /// The running total of [`Slot::bytes_upto`] before `first`.
     bytes_before_first: u64,
     slots: VecDeque<Slot>,
+    /// Payloads of the last slots. The older ones are only on disk.
     recent: VecDeque<Bytes>,
     recent_bytes: usize,
     recent_bytes_max: usize,
@@ -99,9 +101,9 @@ impl Window {
     /// Returns the last durable entry, or the last purged one. The writer writes entries in order, so the entries that are not
     /// durable yet are the last ones.
     pub(crate) fn synced(&self) -> Option<LogId> {
-        let durable = self.slots.partition_point(|slot| slot.place.is_some()) as u64;
-        let last = durable.checked_sub(1).and_then(|at| self.id_at(self.first + at));
-        last.or(self.purged)
+        let durable_count = self.slots.partition_point(|slot| slot.place.is_some()) as u64;
+        let last_durable = durable_count.checked_sub(1).and_then(|at| self.id_at(self.first + at));
+        last_durable.or(self.purged)
     }
 
     /// Returns the first live entry.
@@ -142,8 +144,10 @@ impl Window {
             self.first = entry.id.index;
         }
         assert_eq!(entry.id.index, self.first + self.len(), "entries are appended in order");
+
         let bytes_upto = self.bytes_before(self.slots.len()) + entry.payload.len() as u64;
         self.slots.push_back(Slot { term: entry.id.term, ticket, bytes_upto, place });
+
         self.recent_bytes += entry.payload.len();
         self.recent.push_back(entry.payload);
         self.evict();
@@ -151,6 +155,8 @@ impl Window {
 
     /// Records the position of an entry that has become durable. Ignored if it has been truncated or purged since.
     pub(crate) fn place(&mut self, index: u64, ticket: u64, place: EntryPosition) {
+        // A purged index wraps around to beyond the last slot. An entry that replaced this one has another
+        // ticket.
         let at = index.wrapping_sub(self.first) as usize;
         if let Some(slot) = self.slots.get_mut(at).filter(|slot| slot.ticket == ticket) {
             slot.place = Some(place);
@@ -160,25 +166,30 @@ impl Window {
     /// Drops payloads beyond the memory limit, the oldest first. Entries that are not durable yet stay.
     pub(crate) fn evict(&mut self) {
         while self.recent_bytes > self.recent_bytes_max {
-            let oldest = self.slots.len() - self.recent.len();
-            if self.slots.get(oldest).is_none_or(|slot| slot.place.is_none()) {
+            let oldest = self.slots.get(self.evicted_count());
+            let is_durable = oldest.is_some_and(|slot| slot.place.is_some());
+            if !is_durable {
                 return;
             }
-            let payload = self.recent.pop_front().map_or(0, |payload| payload.len());
-            self.recent_bytes -= payload;
+
+            let payload_bytes = self.recent.pop_front().map_or(0, |payload| payload.len());
+            self.recent_bytes -= payload_bytes;
         }
     }
 
     /// Removes the entries after `id`, or all for `None`.
     pub(crate) fn truncate_after(&mut self, id: Option<LogId>) {
-        let end = id.map_or(0, |id| id.index.saturating_add(1));
-        while self.slots.len() as u64 > end.saturating_sub(self.first) {
+        let first_removed = id.map_or(0, |id| id.index.saturating_add(1));
+        let kept_count = first_removed.saturating_sub(self.first);
+        while self.len() > kept_count {
             self.slots.pop_back();
             if let Some(payload) = self.recent.pop_back() {
                 self.recent_bytes -= payload.len();
             }
         }
-        if self.hole.is_some_and(|hole| hole.index >= end) {
+
+        // During recovery: entries whose segments are gone are no longer missing once they are truncated.
+        if self.hole.is_some_and(|hole| hole.index >= first_removed) {
             self.hole = id.filter(|id| above(id.index, self.purged));
         }
     }
@@ -186,7 +197,8 @@ impl Window {
     /// Removes the entries up to and including `id`, which can be beyond the last one.
     pub(crate) fn purge(&mut self, id: LogId) {
         while !self.slots.is_empty() && self.first <= id.index {
-            if self.slots.len() == self.recent.len()
+            // The first slot has its payload in memory only if no slot was evicted.
+            if self.evicted_count() == 0
                 && let Some(payload) = self.recent.pop_front()
             {
                 self.recent_bytes -= payload.len();
@@ -195,9 +207,12 @@ impl Window {
             self.slots.pop_front();
             self.first += 1;
         }
+
         if above(id.index, self.purged) {
             self.purged = Some(id);
         }
+
+        // During recovery: entries whose segments are gone are no longer missing once they are purged.
         self.hole = self.hole.filter(|hole| hole.index > id.index);
     }
 
@@ -212,9 +227,10 @@ impl Window {
             if !found.is_empty() && bytes > bytes_max as u64 {
                 break;
             }
+
             let id = LogId { term: slot.term, index };
-            let oldest = self.slots.len() - self.recent.len();
-            found.push(match (at.checked_sub(oldest), slot.place) {
+            let at_in_recent = at.checked_sub(self.evicted_count());
+            found.push(match (at_in_recent, slot.place) {
                 (Some(recent), _) => EntryLocation::Here(Entry { id, payload: self.recent[recent].clone() }),
                 (None, Some(place)) => EntryLocation::OnDisk { id, place },
                 (None, None) => unreachable!("an entry that is not durable is never evicted"),
@@ -230,22 +246,33 @@ impl Window {
 
     /// Returns the payload bytes of the live entries after `index`.
     pub(crate) fn bytes_after(&self, index: u64) -> u64 {
-        let covered = index.saturating_add(1).saturating_sub(self.first).min(self.len());
-        self.slots.back().map_or(0, |last| last.bytes_upto - self.bytes_before(covered as usize))
+        let count_upto_index = index.saturating_add(1).saturating_sub(self.first).min(self.len());
+        self.slots.back().map_or(0, |last| last.bytes_upto - self.bytes_before(count_upto_index as usize))
     }
 
     /// Returns the last entry that can be purged so that at least `bytes_min` of payload stay.
     pub(crate) fn purgeable(&self, bytes_min: u64) -> Option<LogId> {
-        let keep_above = self.slots.back()?.bytes_upto.checked_sub(bytes_min)?;
-        let count = self.slots.partition_point(|slot| slot.bytes_upto <= keep_above);
-        let slot = self.slots.get(count.checked_sub(1)?)?;
-        Some(LogId { term: slot.term, index: self.first + count as u64 - 1 })
+        let total_bytes = self.slots.back()?.bytes_upto;
+        let purgeable_bytes_upto = total_bytes.checked_sub(bytes_min)?;
+
+        // The running totals never fall, so a binary search finds the entries within that total.
+        let count = self.slots.partition_point(|slot| slot.bytes_upto <= purgeable_bytes_upto);
+        let at = count.checked_sub(1)?;
+        let slot = self.slots.get(at)?;
+        Some(LogId { term: slot.term, index: self.first + at as u64 })
     }
 
     fn slot(&self, index: u64) -> Option<&Slot> {
-        self.slots.get(usize::try_from(index.checked_sub(self.first)?).ok()?)
+        let at = index.checked_sub(self.first)?;
+        self.slots.get(usize::try_from(at).ok()?)
     }
 
+    /// Returns the number of slots, from the first on, whose payload is only on disk.
+    fn evicted_count(&self) -> usize {
+        self.slots.len() - self.recent.len()
+    }
+
+    /// Returns the running total of payload bytes before the slot at this position.
     fn bytes_before(&self, at: usize) -> u64 {
         at.checked_sub(1).map_or(self.bytes_before_first, |before| self.slots[before].bytes_upto)
     }

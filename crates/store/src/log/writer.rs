@@ -50,13 +50,14 @@ pub struct Writer {
 /// Requests that are written together.
 struct Batch {
     requests: Vec<LogRequest>,
+    /// The commit hint to write with them.
     committed: Option<LogId>,
 }
 
 /// Interval between retries while the disk is full.
 const ROOM_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Upper bound for the records that a write begins and ends with.
+/// Upper bound for the records that the writer adds to a batch: segment head, commit hint and mark.
 const FRAME_BYTES: usize = 512;
 
 /// Position of an entry in the current batch.
@@ -81,16 +82,20 @@ impl Writer {
         let ballast = Ballast::open(shared.directory.clone(), shared.options.ballast_bytes())?;
         let mut writer =
             Writer { shared, queue, segments, ballast, state, chain, next_write, pending, marked, crash };
+
+        // Readers need the files for entries that are no longer in memory.
         for segment in writer.segments.all() {
             writer.shared.log.lock().segments.insert(segment.number, segment.file.clone());
         }
+
         if !writer.marked {
             writer.push(&Record::Mark { closed: false })?;
             writer.flush()?;
         }
+
         // Prepares the next segment now, while no request waits, rather than after the first batch.
-        writer.keep_ahead(false)?;
-        writer.publish();
+        writer.prepare_next_segment(false)?;
+        writer.publish_status();
         Ok(writer)
     }
 
@@ -150,6 +155,7 @@ impl Writer {
         let bytes_max = self.segments.segment_bytes() as usize / 2;
         let mut bytes = first.work.bytes();
         let mut requests = vec![first];
+
         // Requests are queued under this lock. So the commit hint is not older than any request before it in the log, nor newer
         // than one after it.
         let log = self.shared.log.lock();
@@ -160,6 +166,9 @@ impl Writer {
             bytes += more.work.bytes();
             requests.push(more);
         }
+
+        // Requests may still be queued, and the current hint can name one of their entries. So the batch
+        // keeps the hint that is on disk already.
         Batch { requests, committed: self.state.committed }
     }
 
@@ -170,13 +179,16 @@ impl Writer {
         if self.pending.sectors_with(bytes + FRAME_BYTES) <= self.segments.room() {
             return true;
         }
-        let waits = &self.shared.metrics.waits_for_space;
+
+        let is_waiting = &self.shared.metrics.waits_for_space;
         while !self.segments.is_ready() {
             match self.segments.prepare_step() {
                 Ok(()) => {}
+                // Removing the ballast file frees space for another attempt.
                 Err(Error::NoSpace { .. }) if self.ballast.release() => {}
                 Err(error @ Error::NoSpace { .. }) => {
-                    if waits.swap(1, Relaxed) == 0 {
+                    // The caller retries until there is space. Only the first failure is logged.
+                    if is_waiting.swap(1, Relaxed) == 0 {
                         tracing::error!(%error, "the disk is full: the log writes nothing until space is freed");
                     }
                     return false;
@@ -185,24 +197,22 @@ impl Writer {
                 Err(_) => return true,
             }
         }
-        waits.store(0, Relaxed);
+        is_waiting.store(0, Relaxed);
         true
     }
 
     /// Writes a batch, calls back, then does background work.
     fn step(&mut self, batch: Batch) -> ControlFlow<()> {
-        let Batch { requests: mut batch, committed } = batch;
-        let closing = batch.iter().any(|request| matches!(request.work, Work::Close));
-        if let Err(error) = self.write(&batch, committed, closing) {
-            return self.fail(batch, &error);
+        let Batch { mut requests, committed } = batch;
+        let closing = requests.iter().any(|request| matches!(request.work, Work::Close));
+        if let Err(error) = self.write(&requests, committed, closing) {
+            return self.fail(requests, &error);
         }
-        let purged = batch.iter().any(|request| matches!(request.work, Work::Write(Record::PurgeUpto(_))));
-        let idle = batch.iter().all(|request| matches!(request.work, Work::Tick { .. }));
-        let metrics = &self.shared.metrics;
-        metrics
-            .queued
-            .fetch_sub(batch.iter().filter(|request| request.done.is_some()).count() as u64, Relaxed);
-        for request in &mut batch {
+
+        // The batch is durable. Ticks have no callback, and were never counted as queued.
+        let answered = requests.iter().filter(|request| request.done.is_some()).count();
+        self.shared.metrics.queued.fetch_sub(answered as u64, Relaxed);
+        for request in &mut requests {
             if let Some(done) = request.done.take() {
                 done(Ok(()));
             }
@@ -210,7 +220,12 @@ impl Writer {
         if closing {
             return ControlFlow::Break(());
         }
-        match self.do_background_work(purged, idle) {
+
+        // Background work comes after the callbacks, so that this batch does not wait for it.
+        let has_purge =
+            requests.iter().any(|request| matches!(request.work, Work::Write(Record::PurgeUpto(_))));
+        let is_idle = requests.iter().all(|request| matches!(request.work, Work::Tick { .. }));
+        match self.do_background_work(has_purge, is_idle) {
             Ok(()) => ControlFlow::Continue(()),
             Err(error) => self.fail(Vec::new(), &error),
         }
@@ -237,6 +252,7 @@ impl Writer {
                 Work::Tick { .. } | Work::Close => {}
             }
         }
+
         // The commit hint alone is not worth a sync.
         if (has_records || closing)
             && committed != self.state.committed
@@ -244,23 +260,32 @@ impl Writer {
         {
             self.push(&Record::Committed(committed))?;
         }
-        let marks = batch.iter().any(|request| matches!(request.work, Work::Tick { marks: true }));
-        if closing || marks && !has_records && !self.marked {
+
+        // A mark proves that the write before it was synced. A write with other records proves that too.
+        let is_mark_requested =
+            batch.iter().any(|request| matches!(request.work, Work::Tick { marks: true }));
+        let needs_mark = is_mark_requested && !has_records && !self.marked;
+        if closing || needs_mark {
             self.push(&Record::Mark { closed: closing })?;
         }
+
+        // An entry with a position counts as durable, so the positions are published only after the sync.
         self.flush()?;
-        self.place(placed);
+        self.publish_positions(placed);
         Ok(())
     }
 
     /// Appends a record to the current write. Rolls over to the next segment if the record does not fit, and begins a new segment
     /// with its head.
     fn push(&mut self, record: &Record) -> Result<EntryPosition, Error> {
+        // A write never crosses into the next segment.
         if self.pending.sectors_with(record.encoded_len()) > self.segments.room() {
             self.flush()?;
             self.roll()?;
         }
-        if self.segments.used() == 0 && self.pending.is_empty() {
+
+        let begins_segment = self.segments.used() == 0 && self.pending.is_empty();
+        if begins_segment {
             let head = Head {
                 segment: self.segments.active().number,
                 sectors: self.segments.active().sectors,
@@ -270,8 +295,11 @@ impl Writer {
             };
             self.pending.push(&Record::SegmentHead(head), &mut self.chain);
         }
+
+        // The buffer counts from the start of this write, and readers from the start of the segment.
         let mut span = self.pending.push(record, &mut self.chain);
         span.start += self.segments.used() * BODY_BYTES as u64;
+
         self.state.apply(record);
         self.marked = matches!(record, Record::Mark { .. });
         let segment = self.segments.active_mut();
@@ -287,20 +315,24 @@ impl Writer {
         if self.pending.is_empty() {
             return Ok(());
         }
+
         let bytes = self.pending.finish();
-        let now = self.shared.options.now.clone();
-        let before = now.as_ref().map(|now| now());
+        let clock = self.shared.options.now.clone();
+        let started_at = clock.as_ref().map(|now| now());
         self.segments.write(bytes)?;
-        if let (Some(now), Some(before)) = (now, before) {
-            self.shared.metrics.sync_time.0.record(now().saturating_sub(before));
+
+        if let (Some(now), Some(started_at)) = (clock, started_at) {
+            self.shared.metrics.sync_time.0.record(now().saturating_sub(started_at));
         }
         self.shared.metrics.syncs.fetch_add(1, Relaxed);
         self.shared.metrics.bytes.fetch_add(bytes.len() as u64, Relaxed);
+
         self.next_write += 1;
         self.pending = WriteBuffer::new(self.next_write, &self.chain);
         Ok(())
     }
 
+    /// Activates the next segment, and makes its file available to readers.
     fn roll(&mut self) -> Result<(), Error> {
         if self.segments.roll()? {
             self.shared.metrics.stalls.fetch_add(1, Relaxed);
@@ -310,7 +342,8 @@ impl Writer {
         Ok(())
     }
 
-    fn place(&self, placed: Vec<WrittenEntry>) {
+    /// Records where the durable entries are on disk. From then on their payloads can be evicted from memory.
+    fn publish_positions(&self, placed: Vec<WrittenEntry>) {
         let mut log = self.shared.log.lock();
         for WrittenEntry { index, ticket, place } in placed {
             log.window.place(index, ticket, place);
@@ -319,28 +352,36 @@ impl Writer {
     }
 
     /// Does work that no caller waits for: removes purged segments and prepares the next one.
-    fn do_background_work(&mut self, purged: bool, idle: bool) -> Result<(), Error> {
-        if purged && let Some(purged) = self.state.purged {
+    fn do_background_work(&mut self, has_purge: bool, is_idle: bool) -> Result<(), Error> {
+        if has_purge && let Some(purged) = self.state.purged {
             for number in self.segments.retire(purged.index)? {
                 self.shared.log.lock().segments.remove(&number);
             }
         }
-        self.keep_ahead(idle)?;
-        if idle && self.segments.is_ready() {
-            self.keep_ballast()?;
+
+        // The log cannot continue without the next segment, so that gets time and space before the ballast.
+        self.prepare_next_segment(is_idle)?;
+        if is_idle && self.segments.is_ready() {
+            self.grow_ballast()?;
         }
-        self.publish();
+
+        self.publish_status();
         Ok(())
     }
 
     /// Grows the ballast file by one step, unless that would use the reserve.
-    fn keep_ballast(&mut self) -> Result<(), Error> {
+    fn grow_ballast(&mut self) -> Result<(), Error> {
         let missing = self.ballast.missing_bytes();
-        let needed = self.shared.options.reserve_bytes + missing;
-        // An error from the space query is no reason to stop: the caller warns about it.
-        if missing == 0 || self.shared.directory.disk.space().map_or(true, |space| space.available < needed) {
+        if missing == 0 {
             return Ok(());
         }
+
+        // An error from the space query is no reason to stop: the caller warns about it.
+        let Ok(space) = self.shared.directory.disk.space() else { return Ok(()) };
+        if space.available < self.shared.options.reserve_bytes + missing {
+            return Ok(());
+        }
+
         match self.ballast.grow() {
             // Another process took the space in between.
             Err(Error::NoSpace { .. }) => Ok(()),
@@ -349,10 +390,10 @@ impl Writer {
     }
 
     /// Zeroes the next segment until it is no longer behind the active one. With `has_time`, zeroes at least one step.
-    fn keep_ahead(&mut self, has_time: bool) -> Result<(), Error> {
-        let mut step = has_time && !self.segments.is_ready();
-        while step || self.segments.is_behind() {
-            step = false;
+    fn prepare_next_segment(&mut self, has_time: bool) -> Result<(), Error> {
+        let mut owes_step = has_time && !self.segments.is_ready();
+        while owes_step || self.segments.is_behind() {
+            owes_step = false;
             match self.segments.prepare_step() {
                 Ok(()) => {}
                 // Not fatal yet: the active segment still has room, and the caller sees that disk space is low.
@@ -368,11 +409,12 @@ impl Writer {
     }
 
     /// Updates the metrics and whether the writer wants a tick.
-    fn publish(&self) {
+    fn publish_status(&self) {
         let metrics = &self.shared.metrics;
         metrics.segments.store(self.segments.count(), Relaxed);
         metrics.disk_bytes.store(self.segments.bytes(), Relaxed);
         metrics.ballast_missing_bytes.store(self.ballast.missing_bytes(), Relaxed);
+
         let mut log = self.shared.log.lock();
         metrics.retained_bytes.store(log.window.bytes(), Relaxed);
         log.wants_mark = !self.marked;
@@ -386,6 +428,7 @@ impl Writer {
             // ballast.
             self.ballast.release();
         }
+
         let cause = std::error::Error::source(error).map_or_else(String::new, |source| format!(": {source}"));
         let reason = format!("the write-ahead log has failed: {error}{cause}");
         let kind = match error {
@@ -393,7 +436,9 @@ impl Writer {
             Error::Io { source, .. } => source.kind(),
             _ => io::ErrorKind::Other,
         };
-        self.stop_taking();
+
+        // The queue closes first, so that a caller who sees the error cannot queue another request.
+        self.close_queue();
         for done in batch.into_iter().filter_map(|request| request.done) {
             done(Err(io::Error::new(kind, reason.clone())));
         }
@@ -402,7 +447,8 @@ impl Writer {
         ControlFlow::Break(())
     }
 
-    fn stop_taking(&mut self) {
+    /// Refuses new requests, and fails the appends that wait for room in the queue.
+    fn close_queue(&mut self) {
         self.queue.close();
         self.shared.queue_bytes.close();
         self.shared.queue_appends.close();
@@ -410,7 +456,7 @@ impl Writer {
 
     /// Fails all requests that are still queued.
     fn fail_queued(&mut self) {
-        self.stop_taking();
+        self.close_queue();
         while let Ok(request) = self.queue.try_recv() {
             if let Some(done) = request.done {
                 done(Err(Error::Stopped.into()));
