@@ -142,8 +142,8 @@ impl IndexedRecord {
         describe: impl Fn(&Bytes) -> Option<RecordKeys>,
     ) -> Vec<IndexedRecord> {
         let places = History::places(number, records);
-        let placed = |(record, place)| Some(IndexedRecord { indexed: describe(record)?, place });
-        records.iter().zip(places).filter_map(placed).collect()
+        let index_record = |(record, place)| Some(IndexedRecord { indexed: describe(record)?, place });
+        records.iter().zip(places).filter_map(index_record).collect()
     }
 }
 
@@ -152,19 +152,24 @@ impl FileIndex {
         FileIndex { disk, changing: Mutex::default(), segments: RwLock::default() }
     }
 
-    /// Returns the segments from the one that begins with a file.
+    /// Returns the segments that begin with this history file or a later one.
     fn segments_from(&self, number: u64) -> Vec<Segment> {
-        self.segments.read().iter().flatten().filter(|it| it.first >= number).cloned().collect()
+        self.segments.read().iter().flatten().filter(|segment| segment.first >= number).cloned().collect()
     }
 
-    /// Merges the last segments if `file` completes one of [`INDEX_SEGMENT_FILES`].
+    /// Merges the last segments if the number of `file` is a multiple of a size in [`INDEX_SEGMENT_FILES`].
+    /// The new segment has the largest such size: file 64 merges files 1 to 64, and file 72 files 65 to 72.
     fn merge(&self, file: &SealedFile) -> Result<(), Error> {
-        let files = INDEX_SEGMENT_FILES.into_iter().rfind(|files| file.number.is_multiple_of(*files));
-        let Some(files) = files else { return Ok(()) };
-        let parts = self.segments_from(file.number - files + 1);
+        let size = INDEX_SEGMENT_FILES.into_iter().rfind(|size| file.number.is_multiple_of(*size));
+        let Some(size) = size else { return Ok(()) };
+
+        // Queries go on with the parts while the new segment is written.
+        let parts = self.segments_from(file.number - size + 1);
         let merged = Segment::merge(&*self.disk, &parts, file)?;
+
+        // A query holds the read lock until it ends. So after this change none reads the parts any more.
         if let Some(segments) = &mut *self.segments.write() {
-            segments.retain(|it| it.first < merged.first);
+            segments.retain(|segment| segment.first < merged.first);
             segments.push(merged);
         }
         parts.iter().try_for_each(|part| self.remove(&part.path))
@@ -183,33 +188,45 @@ impl Default for MemoryIndex {
 
 impl HistoryIndex for FileIndex {
     fn verify_after_start(&self, latest: &[SealedFile]) -> Result<u64, Error> {
-        let _turn = self.changing.lock();
+        let _changing = self.changing.lock();
+
+        // Queries fail while files are removed, and after an error here.
         *self.segments.write() = None;
+
         let what = || format!("opening {}", self.disk.locate(DIRECTORY));
         let names = self.disk.open_dir(DIRECTORY).and_then(|()| self.disk.list(DIRECTORY)).context(what)?;
         let found = names.iter().filter_map(|name| Segment::open(&*self.disk, name)).collect();
         let segments = usable(found, latest);
-        // Also the parts of an interrupted merge, and the files of an index of another format.
-        let kept: BTreeSet<&String> = segments.iter().map(|it| &it.path).collect();
-        let paths = names.iter().map(|name| format!("{DIRECTORY}/{name}"));
-        paths.filter(|path| !kept.contains(path)).try_for_each(|path| self.remove(&path))?;
+
+        // Every other file is removed, also the parts of an interrupted merge and an index of another format.
+        let kept: BTreeSet<&String> = segments.iter().map(|segment| &segment.path).collect();
+        for name in &names {
+            let path = format!("{DIRECTORY}/{name}");
+            if !kept.contains(&path) {
+                self.remove(&path)?;
+            }
+        }
         self.disk.sync_dir(DIRECTORY).context(what)?;
+
         let held = file_count(&segments);
         *self.segments.write() = Some(segments);
         Ok(held)
     }
 
     fn add(&self, file: &SealedFile, records: &[IndexedRecord]) -> Result<(), Error> {
-        let _turn = self.changing.lock();
+        let _changing = self.changing.lock();
         let held = file_count(self.segments.read().as_deref().ok_or_else(unverified)?);
         if file.number != held + 1 {
             return Err(Error::Unfit { why: format!("file {} does not follow file {held}", file.number) });
         }
+
         let segment = Segment::create(&*self.disk, file, records)?;
         self.segments.write().get_or_insert_default().push(segment);
+
         match self.merge(file) {
+            // A part cannot be read, so the caller must rebuild the index.
             Err(error @ Error::Unfit { .. }) => return Err(error),
-            // The parts answer queries as well.
+            // After any other error, such as a full disk, the index still answers every query.
             Err(error) => tracing::warn!(%error, "cannot merge segments of the history index"),
             Ok(()) => {}
         }
@@ -217,31 +234,39 @@ impl HistoryIndex for FileIndex {
     }
 
     fn query(&self, query: &IndexQuery) -> Result<IndexPage, Error> {
-        query::run(&*self.disk, self.segments.read().as_deref().ok_or_else(unverified)?, query)
+        // The lock is held for the whole query, so that a merge cannot remove a file that it reads.
+        let guard = self.segments.read();
+        let segments = guard.as_deref().ok_or_else(unverified)?;
+        query::run(&*self.disk, segments, query)
     }
 }
 
 /// Returns the widest segments that cover the files from 1 on, at most up to the last of `latest`. Returns none if a segment is of
 /// another history.
 fn usable(mut found: Vec<Segment>, latest: &[SealedFile]) -> Vec<Segment> {
-    let is_foreign =
-        |it: &Segment| latest.iter().any(|file| file.number == it.last && file.chain != it.chain);
+    // The hash chain of a file covers all files before it, so a segment is compared by its last file.
+    let is_foreign = |segment: &Segment| {
+        latest.iter().any(|file| file.number == segment.last && file.chain != segment.chain)
+    };
     if found.iter().any(is_foreign) {
         return Vec::new();
     }
-    let count = latest.last().map_or(0, |file| file.number);
-    found.sort_by_key(|it| (it.first, Reverse(it.last)));
+
+    // After an interrupted merge, a segment and its parts both exist. The widest sorts first, and is taken.
+    found.sort_by_key(|segment| (segment.first, Reverse(segment.last)));
+    let last_sealed = latest.last().map_or(0, |file| file.number);
     let mut segments = Vec::new();
     for segment in found {
-        if segment.first == file_count(&segments) + 1 && segment.last <= count {
+        if segment.first == file_count(&segments) + 1 && segment.last <= last_sealed {
             segments.push(segment);
         }
     }
     segments
 }
 
+/// Returns the number of history files that these segments cover, from file 1 on.
 fn file_count(segments: &[Segment]) -> u64 {
-    segments.last().map_or(0, |last| last.last)
+    segments.last().map_or(0, |segment| segment.last)
 }
 
 fn unverified() -> Error {

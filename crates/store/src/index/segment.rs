@@ -36,6 +36,7 @@ pub(super) struct Segment {
     pub(super) first: u64,
     pub(super) last: u64,
     pub(super) chain: u128,
+    /// Numbers of rows in these two tables.
     records: u64,
     postings: u64,
     pub(super) least_id: u64,
@@ -57,14 +58,21 @@ impl Segment {
     /// Reads the head of a file in the directory. Returns `None` for anything but a complete segment of this version.
     pub(super) fn open(disk: &dyn Disk, name: &str) -> Option<Segment> {
         let (first, last) = name.strip_suffix(".seg")?.split_once('-')?;
-        let (first, last, path) = (first.parse().ok()?, last.parse().ok()?, format!("{DIRECTORY}/{name}"));
-        let head = HEAD.reader(disk, &path).row(0).ok()??;
+        let first = first.parse().ok()?;
+        let last = last.parse().ok()?;
+        let path = format!("{DIRECTORY}/{name}");
+
+        // `VERSION` is a constant, so the pattern matches only a head of this version.
+        let head = HEAD.reader(disk, &path).row(0).ok().flatten()?;
         let [VERSION, high, low, records, postings, least_id, greatest_id, least_ms, greatest_ms] = head
         else {
             return None;
         };
-        let (chain, zone) = (u128::from(high) << 64 | u128::from(low), Zone::of(least_ms, greatest_ms));
+        let chain = u128::from(high) << 64 | u128::from(low);
+        let zone = Zone::of(least_ms, greatest_ms);
         let segment = Segment { path, first, last, chain, records, postings, least_id, greatest_id, zone };
+
+        // The zones are the last table, so a complete file ends with them.
         let bytes = disk.open(&segment.path, OpenMode::Existing).and_then(|file| file.len()).ok()?;
         (bytes == segment.zones().end()).then_some(segment)
     }
@@ -76,13 +84,17 @@ impl Segment {
         indexed: &[IndexedRecord],
     ) -> Result<Segment, Error> {
         let mut records: Vec<_> = indexed.iter().map(record_row).collect();
+        records.sort_unstable();
+
+        // One posting for each term of each record.
         let keys = indexed.iter().map(|record| &record.indexed);
         let mut postings: Vec<_> =
             keys.flat_map(|keys| keys.terms.iter().map(|term| [hash(term), keys.id])).collect();
-        records.sort_unstable();
         postings.sort_unstable();
+
         let segment = Segment::new(file.number, file, records.len() as u64, postings.len() as u64);
-        let (mut records, mut postings) = (records.into_iter(), postings.into_iter());
+        let mut records = records.into_iter();
+        let mut postings = postings.into_iter();
         segment.write(disk, &mut || Ok(records.next()), &mut || Ok(postings.next()))
     }
 
@@ -90,8 +102,10 @@ impl Segment {
     pub(super) fn merge(disk: &dyn Disk, parts: &[Segment], file: &SealedFile) -> Result<Segment, Error> {
         let mut records = merged(parts.iter().map(|part| part.records().reader(disk, &part.path)))?;
         let mut postings = merged(parts.iter().map(|part| part.postings().reader(disk, &part.path)))?;
-        let sum = |count: fn(&Segment) -> u64| parts.iter().map(count).sum();
-        let segment = Segment::new(parts[0].first, file, sum(|it| it.records), sum(|it| it.postings));
+
+        let record_count: u64 = parts.iter().map(|part| part.records).sum();
+        let posting_count: u64 = parts.iter().map(|part| part.postings).sum();
+        let segment = Segment::new(parts[0].first, file, record_count, posting_count);
         segment.write(disk, &mut records, &mut postings)
     }
 
@@ -107,15 +121,19 @@ impl Segment {
         Table { offset: self.postings().end(), rows: self.records.div_ceil(ZONE_RECORDS) }
     }
 
+    /// Creates the head of a segment over the history files from `first` to `file`. Its ranges of ids and
+    /// times are empty until the records are written.
     fn new(first: u64, file: &SealedFile, records: u64, postings: u64) -> Segment {
         let SealedFile { number: last, chain, .. } = *file;
-        let (path, zone) = (format!("{DIRECTORY}/{first:012}-{last:012}.seg"), Zone::EMPTY);
+        let path = format!("{DIRECTORY}/{first:012}-{last:012}.seg");
+        let zone = Zone::EMPTY;
         Segment { path, first, last, chain, records, postings, least_id: u64::MAX, greatest_id: 0, zone }
     }
 
+    /// Writes the segment to a temporary file, and gives it its name once it is complete and durable.
     fn write(mut self, disk: &dyn Disk, records: Rows<5>, postings: Rows<2>) -> Result<Segment, Error> {
         if let Err(error) = self.write_tables(disk, records, postings) {
-            // The log may need its space.
+            // The disk may be full, and the log may need the space of the unfinished file.
             let _ = disk.remove(TEMPORARY);
             return Err(error);
         }
@@ -124,18 +142,27 @@ impl Segment {
     }
 
     fn write_tables(&mut self, disk: &dyn Disk, records: Rows<5>, postings: Rows<2>) -> Result<(), Error> {
-        let (path, what) = (self.path.clone(), || format!("writing {}", disk.locate(TEMPORARY)));
+        // The checksums of the pages include the final name, although the file does not have it yet.
+        let path = self.path.clone();
+        let what = || format!("writing {}", disk.locate(TEMPORARY));
         let file = disk.open(TEMPORARY, OpenMode::Truncate).context(what)?;
-        let (mut table, mut zones) = (self.records().writer(&*file, &path), Vec::new());
+
+        // The records come sorted by id. The zones and the ranges for the head are collected on the way.
+        let mut table = self.records().writer(&*file, &path);
+        let mut zones: Vec<(u64, Zone)> = Vec::new();
         for number in 0.. {
             let Some(row @ [id, time_ms, ..]) = records()? else { break };
             table.push(row).context(what)?;
+
             if number % ZONE_RECORDS == 0 {
                 zones.push((id, Zone::EMPTY));
             }
-            zones[(number / ZONE_RECORDS) as usize].1.widen(time_ms.cast_signed());
+            let (_, zone) = &mut zones[(number / ZONE_RECORDS) as usize];
+            zone.widen(time_ms.cast_signed());
+
             self.zone.widen(time_ms.cast_signed());
-            (self.least_id, self.greatest_id) = (self.least_id.min(id), id);
+            self.least_id = self.least_id.min(id);
+            self.greatest_id = id;
         }
         table.finish().context(what)?;
 
@@ -151,28 +178,36 @@ impl Segment {
         }
         table.finish().context(what)?;
 
+        // The head is first in the file, but its ranges are known only now.
         let mut table = HEAD.writer(&*file, &path);
-        table.push(self.head()).and_then(|()| table.finish()).and_then(|()| file.sync()).context(what)
+        table.push(self.head()).context(what)?;
+        table.finish().context(what)?;
+        file.sync().context(what)
     }
 
     fn head(&self) -> [u64; 9] {
         let Segment { chain, records, postings, least_id, greatest_id, zone, .. } = *self;
-        let (least, greatest) = (zone.least_ms.cast_unsigned(), zone.greatest_ms.cast_unsigned());
-        let (high, low) = ((chain >> 64) as u64, chain as u64);
-        [VERSION, high, low, records, postings, least_id, greatest_id, least, greatest]
+        let high = (chain >> 64) as u64;
+        let low = chain as u64;
+        let least_ms = zone.least_ms.cast_unsigned();
+        let greatest_ms = zone.greatest_ms.cast_unsigned();
+        [VERSION, high, low, records, postings, least_id, greatest_id, least_ms, greatest_ms]
     }
 }
 
 impl Zone {
     const EMPTY: Zone = Zone { least_ms: i64::MAX, greatest_ms: i64::MIN };
 
+    /// Decodes a zone from a table, which stores signed times as unsigned words.
     pub(super) fn of(least_ms: u64, greatest_ms: u64) -> Zone {
         Zone { least_ms: least_ms.cast_signed(), greatest_ms: greatest_ms.cast_signed() }
     }
 
     /// Returns whether one of the records can be in the range.
     pub(super) fn may_match(self, times: &Range<i64>) -> bool {
-        times.start == NO_TIME || self.least_ms < times.end && self.greatest_ms >= times.start
+        // A zone does not show whether it has records without a time, so a query for those skips no zone.
+        let overlaps = self.least_ms < times.end && self.greatest_ms >= times.start;
+        times.start == NO_TIME || overlaps
     }
 
     fn widen(&mut self, time_ms: i64) {
@@ -187,32 +222,47 @@ pub(super) fn hash(term: &Term) -> u64 {
     xxh3_64_with_seed(&term.value, term.dimension.into())
 }
 
+/// Encodes a row of the records. Two pairs of 32-bit numbers share one word each.
 fn record_row(record: &IndexedRecord) -> [u64; 5] {
     let IndexedRecord { indexed, place: RecordPosition { file, record, offset, bytes, checksum } } = record;
     assert!(*file >> 32 == 0 && *offset >> 32 == 0, "there are fewer than 2^32 files, of at most 128 MiB");
-    let (number, extent) = (file << 32 | u64::from(*record), offset << 32 | u64::from(*bytes));
-    [indexed.id, indexed.time_ms.cast_unsigned(), number, extent, *checksum]
+
+    let file_and_record = file << 32 | u64::from(*record);
+    let offset_and_length = offset << 32 | u64::from(*bytes);
+    [indexed.id, indexed.time_ms.cast_unsigned(), file_and_record, offset_and_length, *checksum]
 }
 
 /// Decodes a row of the records.
-pub(super) fn hit([id, time_ms, number, extent, checksum]: [u64; 5]) -> IndexHit {
-    let (file, record, offset, bytes) = (number >> 32, number as u32, extent >> 32, extent as u32);
-    let place = RecordPosition { file, record, offset, bytes, checksum };
+pub(super) fn hit([id, time_ms, file_and_record, offset_and_length, checksum]: [u64; 5]) -> IndexHit {
+    let place = RecordPosition {
+        file: file_and_record >> 32,
+        record: file_and_record as u32,
+        offset: offset_and_length >> 32,
+        bytes: offset_and_length as u32,
+        checksum,
+    };
     IndexHit { id, time_ms: time_ms.cast_signed(), place }
 }
 
-/// Returns the rows of several tables in one order.
+/// Merges sorted tables (k-way merge). Returns a function that yields their rows in ascending order.
 fn merged<'a, const N: usize>(
     readers: impl Iterator<Item = Reader<'a, N>>,
 ) -> Result<impl FnMut() -> Result<Option<[u64; N]>, Error>, Error> {
     let mut readers: Vec<_> = readers.collect();
-    let mut next = BinaryHeap::new();
+
+    // A min-heap with the next row of each table, the table that it is from, and its number there.
+    let mut heap = BinaryHeap::new();
     for (source, reader) in readers.iter_mut().enumerate() {
-        next.extend(reader.row(0)?.map(|row| Reverse((row, source, 0))));
+        if let Some(row) = reader.row(0)? {
+            heap.push(Reverse((row, source, 0_u64)));
+        }
     }
+
     Ok(move || {
-        let Some(Reverse((row, source, number))) = next.pop() else { return Ok(None) };
-        next.extend(readers[source].row(number + 1)?.map(|row| Reverse((row, source, number + 1))));
+        let Some(Reverse((row, source, number))) = heap.pop() else { return Ok(None) };
+        if let Some(following) = readers[source].row(number + 1)? {
+            heap.push(Reverse((following, source, number + 1)));
+        }
         Ok(Some(row))
     })
 }

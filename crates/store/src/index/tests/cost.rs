@@ -60,17 +60,23 @@ fn query_cost_follows_its_hits() {
         assert_eq!(answer.hits.len(), hits, "{query:?}");
         assert!(answer.entries <= entries_max, "{} entries for {query:?}", answer.entries);
     }
+}
+
+#[test]
+fn entry_limit_ends_long_pages() {
+    let index = index();
 
     // Two long lists without a common id: the limit on entries ends the page, and the next one continues there.
     let alternating = with_terms(&[(3, "filled"), (3, "canceled")]);
     let answer = index.query(&alternating).unwrap();
     assert_eq!(answer.hits, []);
     assert!(answer.next.is_some() && answer.entries > INDEX_ENTRIES_PER_QUERY_MAX - 20);
-    let (hits, pages, entries) = ask(&index, &alternating);
+    let (hits, pages, entries) = query_all_pages(&index, &alternating);
     assert_eq!(hits, []);
     assert!(pages <= entries.div_ceil(INDEX_ENTRIES_PER_QUERY_MAX) && entries <= 160_000, "{entries}");
+
     // All records, in no more pages than the limit requires.
-    let (hits, pages, _) = ask(&index, &IndexQuery::default());
+    let (hits, pages, _) = query_all_pages(&index, &IndexQuery::default());
     assert_eq!(hits.len() as u64, RECORDS);
     assert!(pages <= 25, "{pages}");
 }

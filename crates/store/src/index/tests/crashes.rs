@@ -39,6 +39,7 @@ fn index_is_completed_after_power_cut() {
         let _ = start(&disk, 9);
         let was_cut = disk.has_lost_power();
         disk.crash();
+
         let (index, held) = start(&disk, 9).unwrap();
         assert!(held >= 6, "point {point}");
         assert_eq!(count(&index), 9 * RECORDS, "point {point}");
@@ -53,6 +54,8 @@ fn index_is_completed_after_power_cut() {
 fn files_beyond_the_state_are_dropped() {
     let disk = FaultyDisk::new(1);
     start(&disk, 10).unwrap();
+
+    // Files 1 to 8 are one segment, which is dropped as a whole if the state has only 7.
     for (files, expected) in [(10, 10), (9, 9), (7, 0)] {
         let (index, held) = start(&disk, files).unwrap();
         assert_eq!((held, count(&index)), (expected, files * RECORDS));
@@ -96,6 +99,8 @@ fn failed_merge_leaves_its_parts() {
     let disk = FaultyDisk::new(1);
     let (index, _) = start(&disk, 7).unwrap();
     let segment_bytes = disk.bytes(&index.segments_from(1)[0].path).unwrap().len() as u64;
+
+    // There is space for an eighth segment, but not for the merged copy of all eight.
     disk.set_capacity(12 * segment_bytes);
     try_add(&index, 8).unwrap();
     assert_eq!((count(&index), index.disk.list(DIRECTORY).unwrap().len()), (8 * RECORDS, 8));

@@ -45,7 +45,7 @@ fn add(index: &dyn HistoryIndex, number: u64, records: &[Bytes]) -> SealedFile {
 }
 
 /// Reads all pages of a query. Returns the hits, the number of pages and the number of entries read.
-fn ask(index: &dyn HistoryIndex, query: &IndexQuery) -> (Vec<IndexHit>, usize, usize) {
+fn query_all_pages(index: &dyn HistoryIndex, query: &IndexQuery) -> (Vec<IndexHit>, usize, usize) {
     let (mut hits, mut pages, mut entries) = (Vec::new(), 0, 0);
     let mut query = query.clone();
     loop {
@@ -62,7 +62,7 @@ fn ask(index: &dyn HistoryIndex, query: &IndexQuery) -> (Vec<IndexHit>, usize, u
 }
 
 fn ids(index: &dyn HistoryIndex, query: &IndexQuery) -> Vec<u64> {
-    ask(index, query).0.iter().map(|hit| hit.id).collect()
+    query_all_pages(index, query).0.iter().map(|hit| hit.id).collect()
 }
 
 fn with_terms(terms: &[(u8, &str)]) -> IndexQuery {
@@ -102,8 +102,10 @@ fn query_returns_matches_by_descending_id() {
             assert_eq!(ids(index, &query), expected, "{query:?}");
             assert_eq!(ids(index, &IndexQuery { limit: 1, ..query }), expected, "page by page");
         }
+
         let page = index.query(&IndexQuery { limit: 0, before: Some(7), ..with_terms(&[]) }).unwrap();
         assert_eq!((page.hits, page.next, page.entries), (vec![], Some(7), 0));
+
         let found = index.find(7).unwrap().unwrap();
         assert_eq!((found.time_ms, found.place.file, found.place.record), (110, 1, 2));
         assert_eq!(index.find(8).unwrap(), None);
@@ -116,6 +118,7 @@ fn only_the_next_file_is_added() {
     let file = |number| SealedFile { number, records: 0, chain: 1 };
     assert!(matches!(index.add(&file(1), &[]), Err(Error::Unfit { .. })), "it is not verified");
     assert!(matches!(index.query(&with_terms(&[])), Err(Error::Unfit { .. })));
+
     index.verify_after_start(&[]).unwrap();
     index.add(&file(1), &[]).unwrap();
     for number in [1, 3] {
@@ -129,6 +132,8 @@ fn only_the_next_file_is_added() {
 fn segments_merge_at_their_sizes() {
     let index = MemoryIndex::default();
     index.verify_after_start(&[]).unwrap();
+
+    // The number of files added, and the number of segments then. 63 files are 7 segments of 8 and 7 of 1.
     let expected = [(7, 7), (8, 1), (63, 14), (64, 1), (511, 21), (512, 1), (1024, 2)];
     for number in 1..=1024 {
         add(&index, number, &[format!("order-{number} {number} 1=a").into()]);
@@ -147,6 +152,7 @@ fn queries_are_answered_while_files_are_added() {
     with_both(|index| {
         index.verify_after_start(&[]).unwrap();
         std::thread::scope(|scope| {
+            // The eighth file causes a merge, which replaces segments while queries read them.
             let adding =
                 scope.spawn(|| (1..=9).map(|number| add(index, number, &file(number))).collect::<Vec<_>>());
             while !adding.is_finished() {
@@ -154,7 +160,7 @@ fn queries_are_answered_while_files_are_added() {
                 assert!(found.is_sorted_by(|greater, id| greater > id), "each once, in order: {found:?}");
             }
         });
-        assert_eq!(ids(index, &with_terms(&[(1, "a")])).len(), 2700);
+        assert_eq!(ids(index, &with_terms(&[(1, "a")])).len(), 9 * 300);
     });
 }
 

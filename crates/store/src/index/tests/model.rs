@@ -7,6 +7,7 @@ use super::*;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
+/// Returns ids that are dense, sparse, or far above 32 bits.
 fn id() -> impl Strategy<Value = u64> {
     prop_oneof![0..500_u64, (0..12_u64).prop_map(|n| n * 250), (0..12_u64).prop_map(|n| n << 35)]
 }
@@ -21,6 +22,7 @@ fn indexed() -> impl Strategy<Value = RecordKeys> {
     })
 }
 
+/// Returns numbered history files. No id occurs twice.
 fn files() -> impl Strategy<Value = Vec<(u64, Vec<RecordKeys>)>> {
     proptest::collection::vec(proptest::collection::vec(indexed(), 0..40), 1..20).prop_map(|mut files| {
         let mut ids = BTreeSet::new();
@@ -45,10 +47,16 @@ fn query() -> impl Strategy<Value = IndexQuery> {
 
 /// Returns each record by its id, with its position.
 fn model(files: &[(u64, Vec<RecordKeys>)]) -> BTreeMap<u64, (u64, u32, &RecordKeys)> {
-    let records = files.iter().flat_map(|(file, records)| (0..).zip(records).map(|(at, it)| (*file, at, it)));
-    records.map(|placed| (placed.2.id, placed)).collect()
+    let mut by_id = BTreeMap::new();
+    for (file, records) in files {
+        for (number, keys) in (0_u32..).zip(records) {
+            by_id.insert(keys.id, (*file, number, keys));
+        }
+    }
+    by_id
 }
 
+/// Adds the files to the index, and compares each query and the lookup of each id with a full scan.
 fn check(index: &dyn HistoryIndex, files: &[(u64, Vec<RecordKeys>)], queries: &[IndexQuery]) {
     index.verify_after_start(&[]).unwrap();
     let mut sealed = Vec::new();
@@ -56,23 +64,27 @@ fn check(index: &dyn HistoryIndex, files: &[(u64, Vec<RecordKeys>)], queries: &[
         sealed.push(add(index, *number, &records.iter().map(encode).collect::<Vec<_>>()));
     }
     assert_eq!(index.verify_after_start(&sealed).unwrap(), sealed.len() as u64);
+
     let known = model(files);
     for query in queries {
-        let holds = |id: &u64, record: &RecordKeys| {
+        let matches_query = |id: &u64, record: &RecordKeys| {
             query.before.is_none_or(|before| *id < before)
                 && *id >= query.from
                 && query.times.contains(&record.time_ms)
                 && query.terms.iter().all(|term| record.terms.contains(term))
         };
-        let expected: Vec<_> = known.iter().rev().filter(|(id, (_, _, record))| holds(id, record)).collect();
-        let (hits, ..) = ask(index, query);
+        let expected: Vec<_> =
+            known.iter().rev().filter(|(id, (_, _, record))| matches_query(id, record)).collect();
+
+        let (hits, ..) = query_all_pages(index, query);
         let found: Vec<_> = hits.iter().map(|hit| (hit.id, hit.place.file, hit.place.record)).collect();
         let wanted: Vec<_> = expected.iter().map(|(id, (file, record, _))| (**id, *file, *record)).collect();
         assert_eq!(found, wanted, "{query:?}");
     }
-    for (id, (file, record, said)) in known {
+
+    for (id, (file, record, keys)) in known {
         let found = index.find(id).unwrap().unwrap();
-        assert_eq!((found.place.file, found.place.record, found.time_ms), (file, record, said.time_ms));
+        assert_eq!((found.place.file, found.place.record, found.time_ms), (file, record, keys.time_ms));
     }
 }
 
