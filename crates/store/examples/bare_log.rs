@@ -33,7 +33,7 @@ const PAYLOAD_BYTES_MAX: u64 = 3000;
 const BATCH_MAX: u64 = 8;
 
 /// Maximum number of appends that are not durable yet.
-const UNDER_WAY_MAX: usize = 16;
+const IN_FLIGHT_MAX: usize = 16;
 
 /// Entries that a purge keeps, and the maximum that a truncation removes.
 const KEPT: u64 = 200;
@@ -43,15 +43,15 @@ const TRUNCATED_MAX: u64 = 8;
 const READ_BYTES_MAX: usize = 1 << 20;
 
 /// Random numbers from a seed (SplitMix64).
-struct Chance(u64);
+struct Rng(u64);
 
 struct Load {
     wal: Wal,
-    chance: Chance,
+    rng: Rng,
     /// Number of the last operation.
     number: u64,
     term: u64,
-    under_way: Arc<Semaphore>,
+    in_flight: Arc<Semaphore>,
 }
 
 fn main() {
@@ -62,12 +62,14 @@ fn main() {
         eprintln!("usage: bare_log DIRECTORY SEED");
         exit(1);
     };
+
     let (wal, writer) = open(&directory).unwrap_or_else(|error| end(&error));
-    let found = tell(&wal).unwrap_or_else(|error| end(&error));
+    let highest_term = report_log(&wal).unwrap_or_else(|error| end(&error));
     std::thread::spawn(move || writer.run());
+
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime can be built");
-    let under_way = Arc::new(Semaphore::new(UNDER_WAY_MAX));
-    let load = Load { wal, chance: Chance(seed), number: 0, term: found + 1, under_way };
+    let in_flight = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
+    let load = Load { wal, rng: Rng(seed), number: 0, term: highest_term + 1, in_flight };
     runtime.block_on(load.run());
 }
 
@@ -78,12 +80,15 @@ fn open(directory: &str) -> Result<(Wal, Writer), Error> {
 }
 
 /// Reads and reports the whole log, and returns its highest term.
-fn tell(wal: &Wal) -> Result<u64, Error> {
+fn report_log(wal: &Wal) -> Result<u64, Error> {
     let state = wal.log_state();
-    let (purged, last) = (state.purged.unwrap_or_default(), state.last.unwrap_or_default());
+    let purged = state.purged.unwrap_or_default();
+    let last = state.last.unwrap_or_default();
     let vote = state.vote.unwrap_or_default().term;
-    say(&format!("purged {}", purged.index));
-    say(&format!("vote {vote}"));
+    print_line(&format!("purged {}", purged.index));
+    print_line(&format!("vote {vote}"));
+
+    // Consecutive entries of one term are reported in one line. `run` has their first id and last index.
     let mut next = purged.index + 1;
     let mut run: Option<(LogId, u64)> = None;
     while next <= last.index {
@@ -95,51 +100,53 @@ fn tell(wal: &Wal) -> Result<u64, Error> {
             run = match run {
                 Some((first, _)) if first.term == entry.id.term => Some((first, next)),
                 other => {
-                    tell_run(other);
+                    report_run(other);
                     Some((entry.id, next))
                 }
             };
             next += 1;
         }
     }
-    tell_run(run);
-    say(&format!("opened {}", wal.opened().cut_sectors));
+    report_run(run);
+
+    print_line(&format!("opened {}", wal.opened().cut_sectors));
     Ok(vote.max(last.term))
 }
 
-fn tell_run(run: Option<(LogId, u64)>) {
+fn report_run(run: Option<(LogId, u64)>) {
     if let Some((first, last)) = run {
-        say(&format!("run {} {} {last}", first.term, first.index));
+        print_line(&format!("run {} {} {last}", first.term, first.index));
     }
 }
 
 /// Prints a line with one write, so that it stays whole if another thread ends the process. Ends the process if the reader is
 /// gone.
-fn say(line: &str) {
+fn print_line(line: &str) {
     let line = format!("{line}\n");
     if std::io::stdout().write_all(line.as_bytes()).is_err() {
         exit(1);
     }
 }
 
+/// Ends the process after an error at the start, and reports whether the log or the disk is at fault.
 fn end(error: &Error) -> ! {
     let is_damage = matches!(error, Error::Corrupt { .. } | Error::Foreign { .. });
     if is_damage {
-        say(&format!("refused {error}"));
+        print_line(&format!("refused {error}"));
         exit(2);
     }
     fail(error)
 }
 
 fn fail(why: &dyn Display) -> ! {
-    say(&format!("failed {why}"));
+    print_line(&format!("failed {why}"));
     exit(3);
 }
 
 impl Load {
     async fn run(mut self) {
         loop {
-            let done = match self.chance.below(100) {
+            let done = match self.rng.below(100) {
                 0..=89 => self.append().await,
                 90..=92 => self.vote().await,
                 93..=95 => self.truncate().await,
@@ -156,43 +163,48 @@ impl Load {
     }
 
     async fn append(&mut self) -> std::io::Result<()> {
-        let under_way = self.under_way.clone().acquire_owned().await.expect("the semaphore is never closed");
+        let in_flight = self.in_flight.clone().acquire_owned().await.expect("the semaphore is never closed");
         let first = self.wal.log_state().last.unwrap_or_default().index + 1;
         let mut entries = Vec::new();
-        for index in first..=first + self.chance.below(BATCH_MAX) {
+        for index in first..=first + self.rng.below(BATCH_MAX) {
             let id = LogId { term: self.term, index };
-            self.send(&format!("append {} {index}", self.term));
+            self.report_sent(&format!("append {} {index}", self.term));
             entries.push(Entry { id, payload: payload(id) });
         }
+
+        // The callback holds the permit, so the append counts as in flight until it is durable.
         let number = self.number;
         let done: AppendCallback = Box::new(move |result| {
             if result.is_ok() {
-                say(&format!("done {number}"));
+                print_line(&format!("done {number}"));
             }
-            drop(under_way);
+            drop(in_flight);
         });
         Ok(self.wal.append(entries, done).await?)
     }
 
     async fn vote(&mut self) -> std::io::Result<()> {
         self.term += 1;
-        self.send(&format!("vote {}", self.term));
+        self.report_sent(&format!("vote {}", self.term));
         self.wal.save_vote(Vote { term: self.term, node: 1, committed: false }).await?;
-        self.say_done();
+        self.report_done();
         Ok(())
     }
 
     /// Truncates the log and raises the term, like a follower after a change of leader.
     async fn truncate(&mut self) -> std::io::Result<()> {
         let Some(last) = self.wal.log_state().last else { return Ok(()) };
-        let kept = last.index.saturating_sub(self.chance.below(TRUNCATED_MAX));
-        let Some(id) = self.wal.first().filter(|first| first.index <= kept).and(self.wal.id_at(kept)) else {
+        let kept = last.index.saturating_sub(self.rng.below(TRUNCATED_MAX));
+        if self.wal.first().is_none_or(|first| first.index > kept) {
             return Ok(());
-        };
+        }
+        let Some(id) = self.wal.id_at(kept) else { return Ok(()) };
+
+        // With a new term, the entries that replace the truncated ones get ids that were never used.
         self.term += 1;
-        self.send(&format!("truncate {kept}"));
+        self.report_sent(&format!("truncate {kept}"));
         self.wal.truncate_after(Some(id)).await?;
-        self.say_done();
+        self.report_done();
         Ok(())
     }
 
@@ -204,35 +216,36 @@ impl Load {
         if id.index < first.index {
             return Ok(());
         }
-        self.send(&format!("purge {}", id.index));
+        self.report_sent(&format!("purge {}", id.index));
         self.wal.purge(id).await?;
-        self.say_done();
+        self.report_done();
         Ok(())
     }
 
     /// Reports an operation before it begins, so that every entry found later has been reported.
-    fn send(&mut self, operation: &str) {
+    fn report_sent(&mut self, operation: &str) {
         self.number += 1;
-        say(&format!("sent {} {operation}", self.number));
+        print_line(&format!("sent {} {operation}", self.number));
     }
 
-    fn say_done(&self) {
-        say(&format!("done {}", self.number));
+    fn report_done(&self) {
+        print_line(&format!("done {}", self.number));
     }
 }
 
+/// Returns the payload of an entry: random bytes of a random length, seeded with its id.
 fn payload(id: LogId) -> Bytes {
-    let mut chance = Chance(id.term << 40 ^ id.index);
-    let length = chance.below(PAYLOAD_BYTES_MAX) as usize;
+    let mut rng = Rng(id.term << 40 ^ id.index);
+    let length = rng.below(PAYLOAD_BYTES_MAX) as usize;
     let mut bytes = Vec::with_capacity(length + 8);
     while bytes.len() < length {
-        bytes.extend_from_slice(&chance.draw().to_le_bytes());
+        bytes.extend_from_slice(&rng.draw().to_le_bytes());
     }
     bytes.truncate(length);
     bytes.into()
 }
 
-impl Chance {
+impl Rng {
     fn draw(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;

@@ -42,6 +42,7 @@ impl BlockWriter {
     pub fn create(disk: &dyn Disk, path: &str, id: LogId) -> Result<BlockWriter, Error> {
         let located = disk.locate(path);
         let file = disk.open(path, OpenMode::Truncate).context(|| format!("creating {located}"))?;
+
         let head = encode_head(id);
         let chain = crc32c(&head);
         let mut writer = BlockWriter { located, file, offset: 0, block_count: 0, raw_bytes: 0, chain };
@@ -54,12 +55,15 @@ impl BlockWriter {
         check_size("a snapshot block", raw.len() as u64, SNAPSHOT_BLOCK_BYTES_MAX as u64)?;
         let stored =
             zstd::bulk::compress(raw, ZSTD_LEVEL).context(|| "compressing a snapshot block".to_owned())?;
+
+        // The checksum covers both lengths and the compressed bytes, and continues that of the block before.
         let mut block = Vec::with_capacity(BLOCK_HEAD_BYTES as usize + stored.len());
         block.extend_from_slice(&(raw.len() as u32).to_le_bytes());
         block.extend_from_slice(&(stored.len() as u32).to_le_bytes());
         self.chain = crc32c_append(crc32c_append(self.chain, &block), &stored);
         block.extend_from_slice(&self.chain.to_le_bytes());
         block.extend_from_slice(&stored);
+
         self.block_count += 1;
         self.raw_bytes += raw.len() as u64;
         self.put(&block)
@@ -128,9 +132,12 @@ impl BlockFile {
         if len < HEAD_BYTES + TRAILER_BYTES {
             return Err(corrupt(len, "the file is too short"));
         }
+
+        // A higher version counts as a newer format only if the checksum matches. Otherwise it is damage.
         let mut head = [0; HEAD_BYTES as usize];
         file.read_at(&mut head, 0).context(what)?;
-        if head[..8] == *MAGIC_HEAD && u32_at(&head, 8) > VERSION && crc_holds(&head) {
+        let version = u32_at(&head, MAGIC_HEAD.len());
+        if head.starts_with(MAGIC_HEAD) && version > VERSION && ends_with_valid_crc(&head) {
             return Err(Error::Foreign {
                 file: located.clone(),
                 why: "it has a newer format: use the binary that wrote it".to_owned(),
@@ -139,12 +146,15 @@ impl BlockFile {
         if head != encode_head(id)[..] {
             return Err(corrupt(0, "the head is damaged, or belongs to another snapshot"));
         }
+
+        // The trailer has the length of the metadata, which must fit between head and trailer.
         let trailer_at = len - TRAILER_BYTES;
-        let mut end = [0; TRAILER_BYTES as usize];
-        file.read_at(&mut end, trailer_at).context(what)?;
-        let trailer = Trailer::decode(&end)
+        let mut encoded_trailer = [0; TRAILER_BYTES as usize];
+        file.read_at(&mut encoded_trailer, trailer_at).context(what)?;
+        let trailer = Trailer::decode(&encoded_trailer)
             .filter(|trailer| u64::from(trailer.meta_bytes) <= trailer_at - HEAD_BYTES)
             .ok_or_else(|| corrupt(trailer_at, "the trailer is damaged"))?;
+
         let meta_at = trailer_at - u64::from(trailer.meta_bytes);
         let mut meta = vec![0; trailer.meta_bytes as usize];
         file.read_at(&mut meta, meta_at).context(what)?;
@@ -169,7 +179,9 @@ impl BlockFile {
 
     /// Returns the checksum of the trailer, which covers everything in the file through the checksums in it.
     pub fn checksum(&self) -> u32 {
-        u32_at(&self.trailer.encode(), (TRAILER_BYTES - 12) as usize)
+        // The checksum is the last field before the magic.
+        let crc_at = TRAILER_BYTES as usize - MAGIC_END.len() - size_of::<u32>();
+        u32_at(&self.trailer.encode(), crc_at)
     }
 
     /// Returns whether the file has no blocks.
@@ -190,12 +202,12 @@ impl BlockFile {
     /// Iterates over the blocks in order and verifies each. The last item is an error if blocks are missing or added.
     pub fn blocks(&self) -> Blocks {
         Blocks {
-            from: self.clone(),
+            source: self.clone(),
             offset: HEAD_BYTES,
             chain: crc32c(&encode_head(self.id)),
             count: 0,
             raw_bytes: 0,
-            is_over: false,
+            is_finished: false,
         }
     }
 
@@ -204,6 +216,7 @@ impl BlockFile {
         self.blocks().try_for_each(|block| block.map(drop))
     }
 
+    /// Returns the offset after the last block, where the metadata begins.
     fn blocks_end(&self) -> u64 {
         self.len - TRAILER_BYTES - u64::from(self.trailer.meta_bytes)
     }
@@ -211,57 +224,68 @@ impl BlockFile {
 
 /// Iterator over the blocks of a file. It ends after the first error.
 pub struct Blocks {
-    from: BlockFile,
+    source: BlockFile,
     offset: u64,
     chain: u32,
     count: u64,
     raw_bytes: u64,
-    is_over: bool,
+    is_finished: bool,
 }
 
 impl Iterator for Blocks {
     type Item = Result<Bytes, Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.is_over {
+        if self.is_finished {
             return None;
         }
-        let block = if self.offset == self.from.blocks_end() {
-            self.is_over = true;
-            self.check_totals().err().map(Err)
-        } else {
-            Some(self.read_block())
-        };
-        self.is_over |= matches!(block, Some(Err(_)));
-        block
+
+        // The chain cannot show that the last blocks are missing. Only the totals in the trailer do.
+        if self.offset == self.source.blocks_end() {
+            self.is_finished = true;
+            return self.check_totals().err().map(Err);
+        }
+
+        let block = self.read_block();
+        self.is_finished = block.is_err();
+        Some(block)
     }
 }
 
 impl Blocks {
+    /// Reads, verifies and decompresses the next block.
     fn read_block(&mut self) -> Result<Bytes, Error> {
-        let what = || format!("reading {}", self.from.located);
-        let corrupt = |why| corrupt(&self.from.located, self.offset, why);
-        let left = self.from.blocks_end() - self.offset;
+        let what = || format!("reading {}", self.source.located);
+        let corrupt = |why| corrupt(&self.source.located, self.offset, why);
+
+        let left = self.source.blocks_end() - self.offset;
         if left < BLOCK_HEAD_BYTES {
             return Err(corrupt("a block is truncated"));
         }
         let mut head = [0; BLOCK_HEAD_BYTES as usize];
-        self.from.file.read_at(&mut head, self.offset).context(what)?;
+        self.source.file.read_at(&mut head, self.offset).context(what)?;
+
+        // The lengths are not verified yet, so they are limited before anything is allocated for them.
         let raw_bytes = u32_at(&head, 0) as usize;
         let stored_bytes = u32_at(&head, 4);
         if raw_bytes > SNAPSHOT_BLOCK_BYTES_MAX || u64::from(stored_bytes) > left - BLOCK_HEAD_BYTES {
             return Err(corrupt("a block has invalid lengths"));
         }
+
+        // The head is raw length, stored length and checksum. The checksum covers the first two and the
+        // compressed bytes.
         let mut stored = vec![0; stored_bytes as usize];
-        self.from.file.read_at(&mut stored, self.offset + BLOCK_HEAD_BYTES).context(what)?;
+        self.source.file.read_at(&mut stored, self.offset + BLOCK_HEAD_BYTES).context(what)?;
         let chain = crc32c_append(crc32c_append(self.chain, &head[..8]), &stored);
         if chain != u32_at(&head, 8) {
             return Err(corrupt("checksum mismatch in a block"));
         }
+
         let raw = zstd::bulk::decompress(&stored, raw_bytes)
             .ok()
             .filter(|raw| raw.len() == raw_bytes)
             .ok_or_else(|| corrupt("a block does not decompress"))?;
+
         self.chain = chain;
         self.offset += BLOCK_HEAD_BYTES + u64::from(stored_bytes);
         self.count += 1;
@@ -270,10 +294,11 @@ impl Blocks {
     }
 
     fn check_totals(&self) -> Result<(), Error> {
-        let trailer = &self.from.trailer;
-        if (self.count, self.raw_bytes, self.chain) != (trailer.block_count, trailer.raw_bytes, trailer.chain)
-        {
-            return Err(corrupt(&self.from.located, self.offset, "blocks are missing or added"));
+        let trailer = &self.source.trailer;
+        let read = (self.count, self.raw_bytes, self.chain);
+        let recorded = (trailer.block_count, trailer.raw_bytes, trailer.chain);
+        if read != recorded {
+            return Err(corrupt(&self.source.located, self.offset, "blocks are missing or added"));
         }
         Ok(())
     }
@@ -301,9 +326,11 @@ impl Trailer {
         out
     }
 
+    /// Decodes the fields in the order of [`Trailer::encode`]. Returns `None` if the magic or the checksum is
+    /// wrong.
     fn decode(bytes: &[u8; TRAILER_BYTES as usize]) -> Option<Trailer> {
         let (checked, magic) = bytes.split_at(bytes.len() - MAGIC_END.len());
-        (magic == MAGIC_END && crc_holds(checked)).then(|| Trailer {
+        (magic == MAGIC_END && ends_with_valid_crc(checked)).then(|| Trailer {
             meta_bytes: u32_at(bytes, 0),
             block_count: u64_at(bytes, 4),
             raw_bytes: u64_at(bytes, 12),
@@ -324,7 +351,7 @@ fn encode_head(id: LogId) -> Vec<u8> {
 }
 
 /// Returns whether the last four bytes are the checksum of the bytes before.
-fn crc_holds(bytes: &[u8]) -> bool {
+fn ends_with_valid_crc(bytes: &[u8]) -> bool {
     let (checked, crc) = bytes.split_at(bytes.len() - 4);
     crc32c(checked) == u32_at(crc, 0)
 }

@@ -37,7 +37,8 @@ enum Handle {
     #[default]
     Unopened,
     Open(Blocks),
-    Unable,
+    /// The file system or the kernel does not support direct I/O. It is not tried again.
+    Unsupported,
 }
 
 impl DirectIo {
@@ -46,13 +47,15 @@ impl DirectIo {
     pub(crate) fn write(&self, file: &File, bytes: &[u8], offset: u64) -> io::Result<usize> {
         let mut handle = self.0.lock();
         if matches!(*handle, Handle::Unopened) {
-            *handle = Blocks::open(file).map_or(Handle::Unable, Handle::Open);
+            *handle = Blocks::open(file).map_or(Handle::Unsupported, Handle::Open);
         }
         let Handle::Open(blocks) = &mut *handle else { return Ok(0) };
+
         match blocks.write(file, bytes, offset) {
+            // These errors mean that this kind of write is not supported, not that the disk has failed.
             Err(errno @ (Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP)) => {
-                tell_once(errno);
-                *handle = Handle::Unable;
+                log_unsupported_once(errno);
+                *handle = Handle::Unsupported;
                 Ok(0)
             }
             written => Ok(written?),
@@ -79,60 +82,78 @@ struct Blocks {
 impl Blocks {
     /// Opens the file by its descriptor, because it can have been renamed.
     fn open(file: &File) -> Option<Blocks> {
-        if !is_known(file) {
+        if !has_supported_file_system(file) {
             return None;
         }
+
         let flags = OFlags::DIRECT.bits().try_into().ok()?;
         let path = format!("/proc/self/fd/{}", file.as_raw_fd());
         let direct = OpenOptions::new().write(true).custom_flags(flags).open(path).ok()?;
         Some(Blocks { file: direct, block_bytes: physical_block(file), last: None })
     }
 
+    /// Durably writes the whole blocks that contain `bytes`, and returns how many of `bytes` were written.
+    /// The bytes around them are read through `file`, the ordinary handle.
     fn write(&mut self, file: &File, bytes: &[u8], offset: u64) -> Result<usize, Errno> {
         let covered = self.cover(bytes.len(), offset);
         let length = (covered.end - covered.start) as usize;
-        let mut room = vec![0; length + self.block_bytes];
-        let aligned = room.as_ptr().align_offset(self.block_bytes);
-        let blocks = &mut room[aligned..][..length];
-        let before = (offset - covered.start) as usize;
-        let surrounded = self.surround(file, blocks, covered.start, before..before + bytes.len());
+
+        // Direct I/O needs an aligned address in memory too. With one spare block, the buffer contains one.
+        let mut buffer = vec![0; length + self.block_bytes];
+        let aligned_at = buffer.as_ptr().align_offset(self.block_bytes);
+        let blocks = &mut buffer[aligned_at..][..length];
+
+        let bytes_before = (offset - covered.start) as usize;
+        let surrounded = self.surround(file, blocks, covered.start, bytes_before..bytes_before + bytes.len());
+        // The cached block can become stale now, whether this write or the caller's fallback changes it.
         self.last = None;
         if surrounded.is_err() {
             // The last block extends beyond the end of the file.
             return Ok(0);
         }
-        blocks[before..][..bytes.len()].copy_from_slice(bytes);
+        blocks[bytes_before..][..bytes.len()].copy_from_slice(bytes);
+
         let written = loop {
             match pwritev2(&self.file, &[io::IoSlice::new(blocks)], covered.start, ReadWriteFlags::DSYNC) {
                 Err(Errno::INTR) => {}
                 written => break written?,
             }
         };
+
         if written == length && length > 0 {
             let last = length - self.block_bytes;
             self.last = Some((covered.start + last as u64, blocks[last..].to_vec()));
         }
-        Ok(written.saturating_sub(before).min(bytes.len()))
+
+        // The repeated bytes before and after the new ones do not count.
+        Ok(written.saturating_sub(bytes_before).min(bytes.len()))
     }
 
     /// Returns the range of whole blocks that contains these bytes.
     fn cover(&self, length: usize, offset: u64) -> Range<u64> {
         let block_bytes = self.block_bytes as u64;
-        offset / block_bytes * block_bytes..(offset + length as u64).next_multiple_of(block_bytes)
+        let start = offset / block_bytes * block_bytes;
+        let end = (offset + length as u64).next_multiple_of(block_bytes);
+        start..end
     }
 
     /// Fills the first and the last block from the file if the new bytes do not cover them completely.
     fn surround(&self, file: &File, blocks: &mut [u8], start: u64, new: Range<usize>) -> io::Result<()> {
-        let last = blocks.len().saturating_sub(self.block_bytes);
-        if new.start > 0 {
+        let reads_first = new.start > 0;
+        if reads_first {
             self.read(file, &mut blocks[..self.block_bytes], start)?;
         }
-        if new.end < blocks.len() && (last > 0 || new.start == 0) {
-            self.read(file, &mut blocks[last..], start + last as u64)?;
+
+        // A single block is both the first and the last, and is read only once.
+        let last_at = blocks.len().saturating_sub(self.block_bytes);
+        let is_last_read = reads_first && last_at == 0;
+        if new.end < blocks.len() && !is_last_read {
+            self.read(file, &mut blocks[last_at..], start + last_at as u64)?;
         }
         Ok(())
     }
 
+    /// Reads one block, from the cached last block if it is that one.
     fn read(&self, file: &File, block: &mut [u8], offset: u64) -> io::Result<()> {
         match &self.last {
             Some((at, bytes)) if *at == offset => {
@@ -146,24 +167,28 @@ impl Blocks {
 
 /// Returns the unit that the device writes atomically, even if power fails. That is what Linux reports as `physical_block_size`.
 fn physical_block(file: &File) -> usize {
-    let read = |device: u64| {
-        let device = format!("/sys/dev/block/{}:{}", major(device), minor(device));
-        // A partition has no queue of its own: that of its disk is one directory above.
-        let read = |queue| std::fs::read_to_string(format!("{device}/{queue}/physical_block_size")).ok();
-        read("queue").or_else(|| read("../queue"))?.trim().parse().ok()
-    };
-    let bytes = file.metadata().ok().and_then(|metadata| read(metadata.dev()));
+    let reported = file.metadata().ok().and_then(|metadata| reported_block_bytes(metadata.dev()));
     let is_plausible = |bytes: &usize| bytes.is_power_of_two() && (512..=BLOCK_BYTES_MAX).contains(bytes);
-    bytes.filter(is_plausible).unwrap_or(BLOCK_BYTES)
+    reported.filter(is_plausible).unwrap_or(BLOCK_BYTES)
 }
 
-fn is_known(file: &File) -> bool {
+/// Reads the physical block size of a device from sysfs.
+fn reported_block_bytes(device: u64) -> Option<usize> {
+    let device = format!("/sys/dev/block/{}:{}", major(device), minor(device));
+    let read = |queue: &str| std::fs::read_to_string(format!("{device}/{queue}/physical_block_size")).ok();
+
+    // A partition has no queue of its own: that of its disk is one directory above.
+    let text = read("queue").or_else(|| read("../queue"))?;
+    text.trim().parse().ok()
+}
+
+fn has_supported_file_system(file: &File) -> bool {
     fstatfs(file).is_ok_and(|stat| FILE_SYSTEMS.contains(&stat.f_type))
 }
 
-fn tell_once(errno: Errno) {
-    static TOLD: Once = Once::new();
-    TOLD.call_once(
+fn log_unsupported_once(errno: Errno) {
+    static LOGGED: Once = Once::new();
+    LOGGED.call_once(
         || tracing::info!(%errno, "this disk does not support direct I/O; writes go through the page cache"),
     );
 }
@@ -195,6 +220,8 @@ mod tests {
         let mut expected: Vec<u8> = (0..32 << 10).map(|at| (at / 512) as u8).collect();
         file.write_all_at(&expected, 0).unwrap();
         let direct = DirectIo::default();
+
+        // Each write has a byte value of its own. They begin and end inside blocks and at their borders.
         let mut byte = 100;
         for (offset, length) in [
             (512, 1024),
@@ -208,7 +235,11 @@ mod tests {
         ] {
             byte += 1;
             let written = direct.write(&file, &vec![byte; length], offset as u64).unwrap();
-            assert_eq!(written, if is_known(&file) { length } else { 0 }, "{length} at {offset}");
+            assert_eq!(
+                written,
+                if has_supported_file_system(&file) { length } else { 0 },
+                "{length} at {offset}"
+            );
             expected[offset..][..written].fill(byte);
             let mut found = vec![0; expected.len()];
             file.read_exact_at(&mut found, 0).unwrap();
@@ -222,9 +253,12 @@ mod tests {
         file.write_all_at(&[1; 4096], 0).unwrap();
         let direct = DirectIo::default();
         direct.write(&file, &[2; 512], 0).unwrap();
+
+        // This write changes the block that `direct` has cached. The next direct write must not undo it.
         file.write_all_at(&[3; 512], 1024).unwrap();
         direct.forget();
         direct.write(&file, &[4; 512], 512).unwrap();
+
         let mut found = [0; 512];
         file.read_exact_at(&mut found, 1024).unwrap();
         assert_eq!(found, [3; 512]);
@@ -241,7 +275,7 @@ mod tests {
     #[test]
     fn unsupported_file_is_not_retried() {
         let file = tempfile::tempfile().unwrap();
-        let direct = DirectIo(Mutex::new(Handle::Unable));
+        let direct = DirectIo(Mutex::new(Handle::Unsupported));
         assert_eq!(direct.write(&file, &[1; 512], 0).unwrap(), 0);
     }
 }

@@ -46,14 +46,14 @@ type Hook = Arc<dyn Fn(Operation) + Send + Sync>;
 /// Control handle of a faulty disk: schedules faults and crashes. The code under test gets [`FaultyDisk::mount`].
 #[derive(Clone)]
 pub struct FaultyDisk {
-    world: Arc<Mutex<DiskState>>,
+    state: Arc<Mutex<DiskState>>,
 }
 
 impl FaultyDisk {
     /// Creates an empty disk without faults.
     pub fn new(seed: u64) -> FaultyDisk {
         FaultyDisk {
-            world: Arc::new(Mutex::new(DiskState {
+            state: Arc::new(Mutex::new(DiskState {
                 random: Random(seed),
                 boot: 0,
                 powered: true,
@@ -61,7 +61,7 @@ impl FaultyDisk {
                 fail_write_in: None,
                 fail_sync_in: None,
                 capacity: u64::MAX,
-                copies: false,
+                is_copy_on_write: false,
                 hook: None,
                 operations: Operations::default(),
                 files: BTreeMap::new(),
@@ -74,72 +74,72 @@ impl FaultyDisk {
 
     /// Returns the disk for the current process. After a crash it must be mounted again: old handles return errors.
     pub fn mount(&self) -> Arc<dyn Disk> {
-        Arc::new(Mount { world: self.world.clone(), boot: self.world.lock().boot })
+        Arc::new(Mount { state: self.state.clone(), boot: self.state.lock().boot })
     }
 
     /// Simulates a power loss and a restart: unsynced sectors and names are lost or kept at random. Clears scheduled faults.
     pub fn crash(&self) {
-        self.world.lock().crash();
+        self.state.lock().crash();
     }
 
     /// Simulates the death of the process only: everything written stays, and old handles return errors.
     pub fn kill(&self) {
-        let mut world = self.world.lock();
-        world.boot += 1;
-        world.forget_faults();
+        let mut state = self.state.lock();
+        state.boot += 1;
+        state.forget_faults();
     }
 
     /// Schedules a power loss during the `operations`-th change from now (0: the next one). That change takes effect in part. It
     /// and all later calls return errors until [`FaultyDisk::crash`], or [`FaultyDisk::kill`] to simulate the death of the
     /// process only.
     pub fn lose_power_in(&self, operations: u64) {
-        self.world.lock().power_lost_in = Some(operations);
+        self.state.lock().power_lost_in = Some(operations);
     }
 
     /// Returns whether the power loss of [`FaultyDisk::lose_power_in`] has happened.
     pub fn has_lost_power(&self) -> bool {
-        !self.world.lock().powered
+        !self.state.lock().powered
     }
 
     /// Schedules an EIO for the `writes`-th write from now (0: the next). The content of its range is then unknown.
     pub fn fail_write_in(&self, writes: u64) {
-        self.world.lock().fail_write_in = Some(writes);
+        self.state.lock().fail_write_in = Some(writes);
     }
 
     /// Schedules an EIO for the `syncs`-th sync from now (0: the next), of a file, of a directory or by a durable write.
     pub fn fail_sync_in(&self, syncs: u64) {
-        self.world.lock().fail_sync_in = Some(syncs);
+        self.state.lock().fail_sync_in = Some(syncs);
     }
 
     /// Sets the capacity of the disk. Writes that would exceed it return ENOSPC.
     pub fn set_capacity(&self, bytes: u64) {
-        self.world.lock().capacity = bytes;
+        self.state.lock().capacity = bytes;
     }
 
     /// Makes overwrites need new space too from now on, as on Btrfs, ZFS and thin volumes.
     pub fn copy_on_write(&self) {
-        self.world.lock().copies = true;
+        self.state.lock().is_copy_on_write = true;
     }
 
     /// Calls `hook` before each operation. There a simulation advances its clock, and a test delays a sync.
     pub fn on_operation(&self, hook: impl Fn(Operation) + Send + Sync + 'static) {
-        self.world.lock().hook = Some(Arc::new(hook));
+        self.state.lock().hook = Some(Arc::new(hook));
     }
 
     /// Returns the number of operations so far.
     pub fn operations(&self) -> Operations {
-        self.world.lock().operations
+        self.state.lock().operations
     }
 
     /// Returns all file names, sorted.
     pub fn names(&self) -> Vec<String> {
-        self.world.lock().names.keys().cloned().collect()
+        self.state.lock().names.keys().cloned().collect()
     }
 
     /// Returns the current bytes of a file, or `None` if it does not exist.
     pub fn bytes(&self, path: &str) -> Option<Vec<u8>> {
-        let world = self.world.lock();
-        let file = world.file(path)?.lock();
+        let state = self.state.lock();
+        let file = state.file(path)?.lock();
         let mut bytes = vec![0; file.len as usize];
         file.read(&mut bytes, 0);
         Some(bytes)
@@ -147,13 +147,13 @@ impl FaultyDisk {
 
     /// Replaces the bytes of a file durably, to damage it or to bring in another one.
     pub fn overwrite(&self, path: &str, bytes: &[u8]) {
-        let mut world = self.world.lock();
+        let mut state = self.state.lock();
         let content = Content { durable: bytes.to_vec(), len: bytes.len() as u64, unsynced: BTreeMap::new() };
-        match world.file(path) {
+        match state.file(path) {
             Some(file) => *file.lock() = content,
             None => {
-                world.create(path, content);
-                world.make_names_durable(|_| true);
+                state.create(path, content);
+                state.make_names_durable(|_| true);
             }
         }
     }
@@ -167,18 +167,18 @@ impl FaultyDisk {
 
     /// Copies the disk with its durable and unsynced bytes, but without faults, to try several crashes from one point.
     pub fn fork(&self, seed: u64) -> FaultyDisk {
-        let world = self.world.lock();
+        let state = self.state.lock();
         let copy = FaultyDisk::new(seed);
         {
-            let mut other = copy.world.lock();
-            other.files = world
+            let mut other = copy.state.lock();
+            other.files = state
                 .files
                 .iter()
                 .map(|(number, file)| (*number, Arc::new(Mutex::new(file.lock().clone()))))
                 .collect();
-            other.names = world.names.clone();
-            other.names_durable = world.names_durable.clone();
-            other.changes = world.changes.clone();
+            other.names = state.names.clone();
+            other.names_durable = state.names_durable.clone();
+            other.changes = state.changes.clone();
         }
         copy
     }
@@ -192,15 +192,19 @@ struct DiskState {
     /// Number of restarts. Handles of an earlier one return errors.
     boot: u64,
     powered: bool,
+    /// Countdowns of the scheduled faults, in operations of their kind.
     power_lost_in: Option<u64>,
     fail_write_in: Option<u64>,
     fail_sync_in: Option<u64>,
     capacity: u64,
-    copies: bool,
+    /// Overwrites need new space too.
+    is_copy_on_write: bool,
     hook: Option<Hook>,
     operations: Operations,
     files: BTreeMap<FileNumber, Arc<Mutex<Content>>>,
+    /// The names that a process sees.
     names: BTreeMap<String, FileNumber>,
+    /// The names without the unsynced `changes`.
     names_durable: BTreeMap<String, FileNumber>,
     /// Creations, renames and removals since the last sync of their directory, the oldest first.
     changes: Vec<NameChange>,
@@ -265,32 +269,41 @@ impl DiskState {
         number
     }
 
+    /// Makes a change of names visible at once, but not durable.
     fn change(&mut self, change: NameChange) {
         change.clone().apply(&mut self.names);
         self.changes.push(change);
     }
 
+    /// Makes the changes of names durable whose path `in_directory` accepts.
     fn make_names_durable(&mut self, in_directory: impl Fn(&str) -> bool) {
         let (synced, kept) = std::mem::take(&mut self.changes)
             .into_iter()
             .partition::<Vec<_>, _>(|change| in_directory(change.path()));
         self.changes = kept;
-        synced.into_iter().for_each(|change| change.apply(&mut self.names_durable));
+        for change in synced {
+            change.apply(&mut self.names_durable);
+        }
     }
 
+    /// Returns the bytes of all files that have a name.
     fn used(&self) -> u64 {
         self.names.values().map(|number| self.files[number].lock().len).sum()
     }
 
     /// Counts down the scheduled faults, and returns the outcome of an operation.
-    fn fate(&mut self, writes: bool, syncs: bool) -> OperationResult {
-        if due(&mut self.power_lost_in) {
+    fn next_result(&mut self, operation: Operation) -> OperationResult {
+        if count_down(&mut self.power_lost_in) {
             self.powered = false;
             return OperationResult::PowerLost;
         }
+
+        let writes = matches!(operation, Operation::Write | Operation::WriteDurable);
+        let syncs = matches!(operation, Operation::WriteDurable | Operation::Sync | Operation::SyncDir);
+
         // Both countdowns must run, even if the other fault is due.
-        let write_fails = writes && due(&mut self.fail_write_in);
-        let sync_fails = syncs && due(&mut self.fail_sync_in);
+        let write_fails = writes && count_down(&mut self.fail_write_in);
+        let sync_fails = syncs && count_down(&mut self.fail_sync_in);
         if write_fails || sync_fails { OperationResult::Fails } else { OperationResult::Works }
     }
 
@@ -305,7 +318,9 @@ impl DiskState {
     fn crash(&mut self) {
         self.boot += 1;
         self.forget_faults();
-        // All, nothing or any mixture is kept: each finds other bugs.
+
+        // Each unsynced sector survives with the same probability, in sixteenths. All, nothing or any mixture
+        // is kept: each finds other bugs.
         let kept_of_16 = [0, 1, 8, 15, 16][self.random.below(5) as usize];
         for file in self.files.values() {
             let mut file = file.lock();
@@ -315,23 +330,30 @@ impl DiskState {
                 }
             }
             file.unsynced.clear();
+
+            // A change of the length that was not synced survives in half of the cases.
             if file.len != file.durable.len() as u64 && self.random.below(2) == 0 {
                 let len = file.len as usize;
                 file.durable.resize(len, 0);
             }
             file.len = file.durable.len() as u64;
         }
+
+        // Changes of names survive in their order, up to a random point, as in a journal.
         let survivors = self.random.below(self.changes.len() as u64 + 1) as usize;
         for change in std::mem::take(&mut self.changes).into_iter().take(survivors) {
             change.apply(&mut self.names_durable);
         }
         self.names = self.names_durable.clone();
+
+        // No handle survives a crash, so a file without a name is gone.
         let named = self.names.values().copied().collect::<std::collections::BTreeSet<_>>();
         self.files.retain(|number, _| named.contains(number));
     }
 }
 
-fn due(countdown: &mut Option<u64>) -> bool {
+/// Counts one operation, and returns whether the fault is due. It is due only once.
+fn count_down(countdown: &mut Option<u64>) -> bool {
     match countdown {
         Some(0) => {
             *countdown = None;
@@ -383,6 +405,8 @@ mod tests {
             assert!(file.sync().is_err(), "a handle from before the crash is dead");
             seen.insert((bytes[0], bytes[SECTOR]));
         }
+
+        // Each of the two sectors has its old or its new content, in every combination.
         assert_eq!(seen.into_iter().collect::<Vec<_>>(), [(1, 1), (1, 2), (2, 1), (2, 2)]);
     }
 
@@ -406,12 +430,15 @@ mod tests {
         let disk = FaultyDisk::new(7);
         let mount = disk.mount();
         let file = mount.open("a", OpenMode::Create).unwrap();
+
         disk.fail_sync_in(1);
         file.sync().unwrap();
         assert!(file.write_durable_at(b"x", 0).is_err());
         file.sync().unwrap();
+
         disk.set_capacity(100);
         assert_eq!(file.write_at(&[0; 101], 0).unwrap_err().kind(), io::ErrorKind::StorageFull);
+
         disk.lose_power_in(0);
         assert!(file.write_at(b"y", 0).is_err());
         assert!(disk.has_lost_power() && file.len().is_err());

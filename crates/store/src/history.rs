@@ -51,9 +51,12 @@ impl SealedFile {
     /// Parses the head at the start of a file, without verifying it. Returns `None` if there are too few bytes.
     pub fn of_head(bytes: &[u8]) -> Option<SealedFile> {
         let head = bytes.get(..HEAD_BYTES)?;
-        let number = |at: usize| u64::from_le_bytes(head[at..at + 8].try_into().expect("eight bytes"));
+
+        // Magic and version take the first 12 bytes.
+        let number = u64::from_le_bytes(head[12..20].try_into().expect("eight bytes"));
         let chain = u128::from_le_bytes(head[20..36].try_into().expect("sixteen bytes"));
-        Some(SealedFile { number: number(12), records: number(36), chain })
+        let records = u64::from_le_bytes(head[36..44].try_into().expect("eight bytes"));
+        Some(SealedFile { number, records, chain })
     }
 }
 
@@ -92,12 +95,14 @@ impl History {
         let body_bytes = records.iter().map(|record| LENGTH_BYTES + record.len()).sum::<usize>();
         let size = HEAD_BYTES + body_bytes + CHECKSUM_BYTES;
         check_size(WHAT, size as u64, HISTORY_FILE_BYTES_MAX as u64)?;
+
         let mut out = Vec::with_capacity(size);
-        out.extend_from_slice(&head(&SealedFile { number, records: records.len() as u64, chain }));
+        out.extend_from_slice(&encode_head(&SealedFile { number, records: records.len() as u64, chain }));
         for record in records {
             out.extend_from_slice(&(record.len() as u32).to_le_bytes());
             out.extend_from_slice(record);
         }
+
         let checksum = xxh3_128(&out);
         out.extend_from_slice(&checksum.to_le_bytes());
         Ok(out)
@@ -109,6 +114,7 @@ impl History {
         if self.has(&sealed)? {
             return Ok(sealed);
         }
+
         let bytes = History::encode(number, chain, records)?;
         let temporary = format!("{DIRECTORY}/{number:012}{TEMPORARY}");
         let what = || format!("writing {}", self.disk.locate(&temporary));
@@ -116,6 +122,8 @@ impl History {
         file.write_at(&bytes, 0).context(what)?;
         file.sync().context(what)?;
         publish(&*self.disk, DIRECTORY, &temporary, &path(number))?;
+
+        // The new file has replaced a damaged one, if there was any.
         self.damaged.lock().remove(&number);
         Ok(sealed)
     }
@@ -126,6 +134,8 @@ impl History {
         let what = || format!("reading {located}");
         let file = self.disk.open(&path(sealed.number), OpenMode::Existing).context(what)?;
         let bytes = Bytes::from(read_all(&*file).context(what)?);
+
+        // A damaged file counts as missing from now on, so that it is fetched from another node.
         let records = decode(&located, sealed, &bytes);
         if matches!(records, Err(Error::Corrupt { .. })) {
             self.damaged.lock().insert(sealed.number);
@@ -147,29 +157,38 @@ impl History {
         let missing =
             || Error::Io { what: format!("reading {located}"), source: io::ErrorKind::NotFound.into() };
         let head = self.raw(number, 0, HEAD_BYTES)?.ok_or_else(missing)?;
-        SealedFile::of_head(&head).filter(|sealed| sealed.number == number).ok_or_else(|| {
-            self.damaged.lock().insert(number);
-            corrupt(&located, 0, "its head is not that of this file")
-        })
+
+        match SealedFile::of_head(&head) {
+            Some(sealed) if sealed.number == number => Ok(sealed),
+            _ => {
+                self.damaged.lock().insert(number);
+                Err(corrupt(&located, 0, "its head is not that of this file"))
+            }
+        }
     }
 
     /// Returns the numbers below `end` of the files that are not here, or in which a read has found damage. Opens no file.
     pub fn absent(&self, end: u64) -> Result<Vec<u64>, Error> {
         let names = self.disk.list(DIRECTORY).context(|| format!("listing the directory {DIRECTORY}"))?;
-        let here: BTreeSet<u64> =
-            names.iter().filter_map(|it| it.strip_suffix(SUFFIX)?.parse().ok()).collect();
+        let present: BTreeSet<u64> =
+            names.iter().filter_map(|name| name.strip_suffix(SUFFIX)?.parse().ok()).collect();
         let damaged = self.damaged.lock();
-        Ok((1..end).filter(|number| !here.contains(number) || damaged.contains(number)).collect())
+        Ok((1..end).filter(|number| !present.contains(number) || damaged.contains(number)).collect())
     }
 
     /// Returns the positions at which [`History::encode`] writes the records. Pure.
     pub fn places(number: u64, records: &[Bytes]) -> impl Iterator<Item = RecordPosition> {
-        let mut offset = HEAD_BYTES as u64;
-        records.iter().zip(0..).map(move |(bytes, record)| {
-            let begin = offset + LENGTH_BYTES as u64;
-            offset = begin + bytes.len() as u64;
-            let (checksum, bytes) = (xxh3_64(bytes), bytes.len() as u32);
-            RecordPosition { file: number, record, offset: begin, bytes, checksum }
+        let mut previous_end = HEAD_BYTES as u64;
+        records.iter().zip(0..).map(move |(content, record)| {
+            let offset = previous_end + LENGTH_BYTES as u64;
+            previous_end = offset + content.len() as u64;
+            RecordPosition {
+                file: number,
+                record,
+                offset,
+                bytes: content.len() as u32,
+                checksum: xxh3_64(content),
+            }
         })
     }
 
@@ -183,6 +202,8 @@ impl History {
         if let Some(record) = record_at(&*file, place).context(|| format!("reading {located}"))? {
             return Ok(record);
         }
+
+        // Either the file or the position is wrong. Only the checksum of the whole file can decide which.
         let whole = self.read(sealed).map_err(|error| match error {
             // The checksum covers the whole file and cannot locate the damage; this record can.
             Error::Corrupt { file, why, remedy, .. } => {
@@ -191,6 +212,7 @@ impl History {
             }
             error => error,
         })?;
+
         let why =
             format!("{located} is sound, and has {} records; none of them is at {place:?}", whole.len());
         Err(Error::Unfit { why })
@@ -226,6 +248,8 @@ impl History {
 
     /// Starts or resumes the import of a file.
     pub fn import(&self, sealed: SealedFile) -> Result<Import, Error> {
+        // The chain is in the name, so that an import never resumes the bytes of another file with this
+        // number.
         let partial = format!("{DIRECTORY}/{:012}-{:032x}{PARTIAL}", sealed.number, sealed.chain);
         let what = || format!("importing {}", self.disk.locate(&partial));
         let file = self.disk.open(&partial, OpenMode::Create).context(what)?;
@@ -238,16 +262,19 @@ impl History {
         if self.damaged.lock().contains(&sealed.number) {
             return Ok(false);
         }
+
         let what = || format!("reading {}", self.disk.locate(&path(sealed.number)));
         let Some(file) = self.open_file(sealed.number)? else { return Ok(false) };
         if file.len().context(what)? < (HEAD_BYTES + CHECKSUM_BYTES) as u64 {
             return Ok(false);
         }
+
         let mut found = [0; HEAD_BYTES];
         file.read_at(&mut found, 0).context(what)?;
-        Ok(found[..] == head(sealed)[..])
+        Ok(found[..] == encode_head(sealed)[..])
     }
 
+    /// Opens a sealed file, or returns `None` if it does not exist.
     fn open_file(&self, number: u64) -> Result<Option<Arc<dyn DiskFile>>, Error> {
         let path = path(number);
         match self.disk.open(&path, OpenMode::Existing) {
@@ -281,21 +308,25 @@ impl Import {
         Ok(())
     }
 
-    /// Verifies the file and publishes it durably. `give_chain` returns whether the records result in the expected chain. If the
+    /// Verifies the file and publishes it durably. `matches_chain` returns whether the records result in the
+    /// expected chain. If the
     /// file is wrong, it is removed, and the import must start again.
-    pub fn finish(self, give_chain: impl FnOnce(&[Bytes]) -> bool) -> Result<(), Error> {
+    pub fn finish(self, matches_chain: impl FnOnce(&[Bytes]) -> bool) -> Result<(), Error> {
         let disk = &self.history.disk;
         let located = disk.locate(&self.partial);
         let what = || format!("importing {located}");
         let bytes = Bytes::from(read_all(&*self.file).context(what)?);
+
+        // A wrong file is removed, because the next import would otherwise resume after its bytes.
         let checked = decode(&located, &self.sealed, &bytes).and_then(|records| {
             let why = "the records do not match the hash chain";
-            if give_chain(&records) { Ok(()) } else { Err(corrupt(&located, HEAD_BYTES as u64, why)) }
+            if matches_chain(&records) { Ok(()) } else { Err(corrupt(&located, HEAD_BYTES as u64, why)) }
         });
         if let Err(error) = checked {
             disk.remove(&self.partial).context(what)?;
             return Err(error);
         }
+
         self.file.sync().context(what)?;
         publish(&**disk, DIRECTORY, &self.partial, &path(self.sealed.number))?;
         self.history.damaged.lock().remove(&self.sealed.number);
@@ -305,20 +336,24 @@ impl Import {
 
 /// Returns the record at a position, or `None` if its length or checksum does not match.
 fn record_at(file: &dyn DiskFile, place: &RecordPosition) -> io::Result<Option<Bytes>> {
-    let begin = place.offset.checked_sub(LENGTH_BYTES as u64);
-    let end = place.offset.checked_add(u64::from(place.bytes));
-    let (Some(begin), Some(end)) = (begin, end) else { return Ok(None) };
+    // The position comes from the index and can be wrong, so it is checked before anything is allocated.
+    let Some(length_at) = place.offset.checked_sub(LENGTH_BYTES as u64) else { return Ok(None) };
+    let Some(end) = place.offset.checked_add(u64::from(place.bytes)) else { return Ok(None) };
     if end > file.len()? {
         return Ok(None);
     }
+
+    // One read fetches the length field and the record after it.
     let mut found = vec![0; LENGTH_BYTES + place.bytes as usize];
-    file.read_at(&mut found, begin)?;
+    file.read_at(&mut found, length_at)?;
     let mut length = Bytes::from(found);
     let record = length.split_off(LENGTH_BYTES);
-    Ok((length[..] == place.bytes.to_le_bytes() && xxh3_64(&record) == place.checksum).then_some(record))
+
+    let is_expected = length[..] == place.bytes.to_le_bytes() && xxh3_64(&record) == place.checksum;
+    Ok(is_expected.then_some(record))
 }
 
-fn head(sealed: &SealedFile) -> Vec<u8> {
+fn encode_head(sealed: &SealedFile) -> Vec<u8> {
     let mut head = Vec::with_capacity(HEAD_BYTES);
     head.extend_from_slice(MAGIC);
     head.extend_from_slice(&VERSION.to_le_bytes());
@@ -328,6 +363,7 @@ fn head(sealed: &SealedFile) -> Vec<u8> {
     head
 }
 
+/// Verifies the bytes of a whole file against its checksum and its description, and returns its records.
 fn decode(located: &str, sealed: &SealedFile, bytes: &Bytes) -> Result<Vec<Bytes>, Error> {
     if bytes.len() < HEAD_BYTES + CHECKSUM_BYTES {
         return Err(corrupt(located, bytes.len() as u64, "the file is too short"));
@@ -336,6 +372,7 @@ fn decode(located: &str, sealed: &SealedFile, bytes: &Bytes) -> Result<Vec<Bytes
     if xxh3_128(&bytes[..end]).to_le_bytes() != bytes[end..] {
         return Err(corrupt(located, end as u64, "checksum mismatch"));
     }
+
     // The bytes are undamaged, but their format can be unknown to this binary.
     let mut version = [0; 4];
     version.copy_from_slice(&bytes[8..12]);
@@ -343,26 +380,36 @@ fn decode(located: &str, sealed: &SealedFile, bytes: &Bytes) -> Result<Vec<Bytes
         let why = "it is not a history file, or has a newer format".to_owned();
         return Err(Error::Foreign { file: located.to_owned(), why });
     }
-    if bytes[..HEAD_BYTES] != head(sealed)[..] {
+    if bytes[..HEAD_BYTES] != encode_head(sealed)[..] {
         return Err(corrupt(located, 0, "it belongs to another history"));
     }
-    let mut records = Vec::new();
-    let mut at = HEAD_BYTES;
-    while at < end {
-        let mut length = [0; LENGTH_BYTES];
-        let body = at + LENGTH_BYTES;
-        if body > end {
-            return Err(corrupt(located, at as u64, "a record is truncated"));
-        }
-        length.copy_from_slice(&bytes[at..body]);
-        at = body + u32::from_le_bytes(length) as usize;
-        if at > end {
-            return Err(corrupt(located, body as u64, "a record is truncated"));
-        }
-        records.push(bytes.slice(body..at));
-    }
+
+    let records = split_records(located, bytes, end)?;
     if records.len() as u64 != sealed.records {
         return Err(corrupt(located, end as u64, "the number of records is wrong"));
+    }
+    Ok(records)
+}
+
+/// Returns the records between the head and the offset `end`. Each has its length before it.
+fn split_records(located: &str, bytes: &Bytes, end: usize) -> Result<Vec<Bytes>, Error> {
+    let mut records = Vec::new();
+    let mut length_at = HEAD_BYTES;
+    while length_at < end {
+        let record_start = length_at + LENGTH_BYTES;
+        if record_start > end {
+            return Err(corrupt(located, length_at as u64, "a record is truncated"));
+        }
+
+        let mut length = [0; LENGTH_BYTES];
+        length.copy_from_slice(&bytes[length_at..record_start]);
+        let record_end = record_start + u32::from_le_bytes(length) as usize;
+        if record_end > end {
+            return Err(corrupt(located, record_start as u64, "a record is truncated"));
+        }
+
+        records.push(bytes.slice(record_start..record_end));
+        length_at = record_end;
     }
     Ok(records)
 }
@@ -395,6 +442,7 @@ mod tests {
         assert_eq!(here.read(&sealed).unwrap(), records());
         assert_eq!(here.seal(1, 7, &records()).unwrap(), sealed);
         assert_eq!(here.missing(&[sealed]).unwrap(), []);
+
         // A file with the same number and another chain is another file.
         let another = SealedFile { chain: 8, ..sealed };
         assert_eq!(here.missing(&[another]).unwrap(), [another]);
@@ -433,6 +481,7 @@ mod tests {
             places.iter().map(|place| (place.record, place.offset, place.bytes)).collect::<Vec<_>>(),
             [(0, 48, 14), (1, 66, 0), (2, 70, 17)]
         );
+
         // Damage elsewhere is not noticed, because only this record is read.
         disk.flip_bit(&path(3), 8 * 50);
         assert!(history.verify(&sealed).is_err());
@@ -442,12 +491,14 @@ mod tests {
     }
 
     #[test]
-    fn wrong_place_is_not_damage() {
+    fn damaged_record_is_reported_with_offset() {
         let disk = FaultyDisk::new(1);
         let history = History::open(disk.mount()).unwrap();
         let sealed = history.seal(3, 7, &records()).unwrap();
         let place = History::places(3, &records()).nth(2).unwrap();
-        for bit in 8 * (place.offset - 4)..8 * (place.offset + u64::from(place.bytes)) {
+
+        // Every bit of the record, and of the length field before it.
+        for bit in 8 * (place.offset - LENGTH_BYTES as u64)..8 * (place.offset + u64::from(place.bytes)) {
             disk.flip_bit(&path(3), bit);
             let error = history.read_record(&sealed, &place).unwrap_err();
             let Error::Corrupt { file, offset, why, .. } = error else { panic!("bit {bit}: {error}") };
@@ -458,6 +509,19 @@ mod tests {
             assert_eq!(offset, place.offset);
             disk.flip_bit(&path(3), bit);
         }
+
+        // A truncated file is damaged, even if the position is right. The record begins at byte 70.
+        let bytes = disk.bytes(&path(3)).unwrap();
+        disk.overwrite(&path(3), &bytes[..70]);
+        assert!(matches!(history.read_record(&sealed, &place), Err(Error::Corrupt { offset: 70, .. })));
+    }
+
+    #[test]
+    fn wrong_place_is_not_damage() {
+        let history = History::open(FaultyDisk::new(1).mount()).unwrap();
+        let sealed = history.seal(3, 7, &records()).unwrap();
+        let place = History::places(3, &records()).nth(2).unwrap();
+
         for wrong in [
             RecordPosition { offset: place.offset - 1, ..place },
             RecordPosition { offset: 0, ..place },
@@ -469,14 +533,10 @@ mod tests {
             let error = history.read_record(&sealed, &wrong).unwrap_err();
             assert!(matches!(error, Error::Unfit { .. }), "{wrong:?}: {error}");
         }
-        // A truncated file is damaged, even if the position is right.
-        let bytes = disk.bytes(&path(3)).unwrap();
-        disk.overwrite(&path(3), &bytes[..70]);
-        assert!(matches!(history.read_record(&sealed, &place), Err(Error::Corrupt { offset: 70, .. })));
     }
 
     #[test]
-    fn import_resumes_and_rejects_wrong_bytes() {
+    fn import_resumes_after_restart() {
         let (disk, peer) = (FaultyDisk::new(1), FaultyDisk::new(2));
         let here = History::open(disk.mount()).unwrap();
         let there = History::open(peer.mount()).unwrap();
@@ -497,18 +557,26 @@ mod tests {
         import.finish(|found| found == records()).unwrap();
         assert_eq!(here.read(&sealed).unwrap(), records());
         assert_eq!(here.missing(&[sealed]).unwrap(), []);
+    }
 
-        // A file is removed if it arrives damaged, truncated, from another history, or with records that do not match its chain.
+    #[test]
+    fn import_of_wrong_bytes_is_removed() {
+        let here = History::open(FaultyDisk::new(1).mount()).unwrap();
+        let wanted = SealedFile { number: 2, records: 3, chain: 6 };
         let whole = History::encode(2, 6, &records()).unwrap();
-        let other = SealedFile { number: 2, records: 3, chain: 6 };
+        let damaged = vec![1; whole.len()];
+        let truncated = whole[..50].to_vec();
         let foreign = History::encode(2, 7, &records()).unwrap();
-        let wrong = [&vec![1; whole.len()], &whole[..50].to_vec(), &foreign, &whole];
-        for (bytes, gives_chain) in wrong.into_iter().zip([true, true, true, false]) {
-            let mut import = here.import(other).unwrap();
+
+        // In the last case the file is sound, but its records do not result in its chain.
+        for (bytes, matches_chain) in
+            [(&damaged, true), (&truncated, true), (&foreign, true), (&whole, false)]
+        {
+            let mut import = here.import(wanted).unwrap();
             assert_eq!(import.offset(), 0);
             import.write(bytes).unwrap();
-            assert!(matches!(import.finish(|_| gives_chain), Err(Error::Corrupt { .. })));
-            assert_eq!(here.missing(&[other]).unwrap(), [other]);
+            assert!(matches!(import.finish(|_| matches_chain), Err(Error::Corrupt { .. })));
+            assert_eq!(here.missing(&[wanted]).unwrap(), [wanted]);
         }
     }
 
@@ -519,9 +587,11 @@ mod tests {
         let there = History::open(peer.mount()).unwrap();
         let sealed = here.seal(1, 7, &records()).unwrap();
         there.seal(1, 7, &records()).unwrap();
+
         disk.flip_bit(&path(1), 8 * 50);
         here.read(&sealed).unwrap_err();
         assert_eq!(here.missing(&[sealed]).unwrap(), [sealed], "its head is sound, and its body is not");
+
         let mut import = here.import(sealed).unwrap();
         import.write(&there.raw(1, 0, 1000).unwrap().unwrap()).unwrap();
         import.finish(|_| true).unwrap();
@@ -537,6 +607,7 @@ mod tests {
             disk.lose_power_in(point);
             let done = History::open(disk.mount()).and_then(|history| history.seal(1, 0, &records())).is_ok();
             disk.crash();
+
             let history = History::open(disk.mount()).unwrap();
             let missing = !history.missing(&[sealed]).unwrap().is_empty();
             assert!(!(done && missing), "point {point}");

@@ -8,7 +8,8 @@ use crate::error::{Error, IoErrorContext, REMEDY_REJOIN};
 use crc32c::crc32c;
 use std::fmt;
 use std::io;
-use std::str::FromStr;
+use std::iter::Skip;
+use std::str::{FromStr, Lines};
 
 const FILE: &str = "IDENTITY";
 const TEMPORARY: &str = "IDENTITY.tmp";
@@ -98,12 +99,16 @@ fn parse(bytes: &[u8]) -> Result<Identity, (u64, Fault)> {
     if !bytes.starts_with(TITLE.as_bytes()) {
         return Err((0, Fault::Foreign("it is not the identity file of a node".to_owned())));
     }
+
+    // The last line has the checksum of all lines before it.
     let text = std::str::from_utf8(bytes).map_err(|error| damaged(error.valid_up_to(), "it is not UTF-8"))?;
     let crc_at = text.rfind("crc ").ok_or_else(|| damaged(bytes.len(), "it has no checksum"))?;
     let (body, crc) = text.split_at(crc_at);
     if crc != format!("crc {:08x}\n", crc32c(body.as_bytes())) {
         return Err(damaged(crc_at, "checksum mismatch"));
     }
+
+    // The format comes first after the title, because another one can have other lines.
     let mut lines = body.lines().skip(1);
     let format: u32 = field(&mut lines, "format").ok_or_else(|| damaged(0, "it has no format"))?;
     if format != FORMAT_VERSION {
@@ -112,17 +117,21 @@ fn parse(bytes: &[u8]) -> Result<Identity, (u64, Fault)> {
         );
         return Err((0, Fault::Foreign(why)));
     }
-    let identity = (|| {
-        Some(Identity {
-            node_id: field(&mut lines, "node")?,
-            cluster_id: field::<Hex>(&mut lines, "cluster")?.0,
-            incarnation: field::<Hex>(&mut lines, "incarnation")?.0,
-        })
-    })();
-    identity.ok_or_else(|| damaged(0, "a line is missing or malformed"))
+
+    parse_ids(&mut lines).ok_or_else(|| damaged(0, "a line is missing or malformed"))
 }
 
-fn field<T: FromStr>(lines: &mut std::iter::Skip<std::str::Lines<'_>>, name: &str) -> Option<T> {
+/// Parses the lines after the format.
+fn parse_ids(lines: &mut Skip<Lines<'_>>) -> Option<Identity> {
+    Some(Identity {
+        node_id: field(lines, "node")?,
+        cluster_id: field::<Hex>(lines, "cluster")?.0,
+        incarnation: field::<Hex>(lines, "incarnation")?.0,
+    })
+}
+
+/// Parses the next line as `<name> <value>`.
+fn field<T: FromStr>(lines: &mut Skip<Lines<'_>>, name: &str) -> Option<T> {
     lines.next()?.strip_prefix(name)?.strip_prefix(' ')?.parse().ok()
 }
 
@@ -139,6 +148,7 @@ impl FromStr for Hex {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
+        // `from_str_radix` alone would also accept fewer digits and a leading `+`.
         let is_hex = text.len() == 32 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
         let number = u128::from_str_radix(text, 16).map_err(drop)?;
         if is_hex { Ok(Hex(number.to_be_bytes())) } else { Err(()) }
@@ -196,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn damaged_and_foreign_files_are_refused() {
+    fn flipped_bit_is_refused() {
         let disk = FaultyDisk::new(1);
         ALICE.create(&*disk.mount()).unwrap();
         for bit in 0..ALICE.to_text().len() as u64 * 8 {
@@ -205,9 +215,15 @@ mod tests {
             assert!(matches!(refused, Error::Corrupt { .. } | Error::Foreign { .. }), "bit {bit}");
             disk.flip_bit(FILE, bit);
         }
+    }
+
+    #[test]
+    fn newer_format_is_refused() {
+        let disk = FaultyDisk::new(1);
         let newer = ALICE.to_text().replace("format 1", "format 2");
         let body = &newer[..newer.rfind("crc").unwrap()];
         disk.overwrite(FILE, format!("{body}crc {:08x}\n", crc32c(body.as_bytes())).as_bytes());
+
         let refused = Identity::open(&*disk.mount()).unwrap_err().to_string();
         assert!(refused.contains("format is 2"), "{refused}");
     }

@@ -16,6 +16,8 @@ use std::sync::Arc;
 /// Name of the lock file. Its content has no meaning.
 const LOCK_FILE: &str = "LOCK";
 
+const ROOT_UID: u32 = 0;
+
 /// Copy-on-write file systems by their `statfs` number: Btrfs, ZFS and bcachefs.
 #[cfg(target_os = "linux")]
 const COPY_ON_WRITE: [rustix::fs::FsWord; 3] = [0x9123_683E, 0x2FC1_2FC1, 0xCA45_1A4E];
@@ -40,6 +42,7 @@ impl RealDisk {
             .write(true)
             .open(root.join(LOCK_FILE))
             .context(|| format!("opening the lock file in {}", root.display()))?;
+
         match lock.try_lock() {
             Ok(()) => Ok(RealDisk { root, lock: Some(lock) }),
             Err(TryLockError::WouldBlock) => Err(Error::Locked { directory: root.display().to_string() }),
@@ -56,7 +59,7 @@ impl RealDisk {
         RealDisk { root: root.as_ref().to_path_buf(), lock: None }
     }
 
-    /// Whether a process has opened this data directory. `None` if this user cannot find out.
+    /// Returns whether a process has opened this data directory. `None` if this user cannot find out.
     pub fn is_in_use(root: &Path) -> Option<bool> {
         match File::open(root.join(LOCK_FILE)) {
             Ok(lock) => Some(lock.try_lock_shared().is_err()),
@@ -68,11 +71,15 @@ impl RealDisk {
         self.lock.is_none()
     }
 
-    /// Gives the owner of a shared directory what root has created in it, so that the owner's next run can read it.
+    /// In a shared directory, gives a path that root has created to the owner of the directory, so that the
+    /// owner's next run can read it.
     fn keep_owner(&self, path: &str) -> io::Result<()> {
-        let (path, owner) = (self.root.join(path), fs::metadata(&self.root)?);
-        let is_foreign = self.is_shared() && owner.uid() != 0 && fs::metadata(&path)?.uid() == 0;
-        if is_foreign { chown(path, Some(owner.uid()), Some(owner.gid())) } else { Ok(()) }
+        let path = self.root.join(path);
+        let directory = fs::metadata(&self.root)?;
+        if self.is_shared() && directory.uid() != ROOT_UID && fs::metadata(&path)?.uid() == ROOT_UID {
+            chown(path, Some(directory.uid()), Some(directory.gid()))?;
+        }
+        Ok(())
     }
 
     /// Returns the root directory.
@@ -93,6 +100,7 @@ impl RealDisk {
     }
 }
 
+/// Returns the sorted names of the entries in a directory whose type is wanted.
 fn names_in(directory: &Path, is_wanted: fn(&fs::FileType) -> bool) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(directory)? {
@@ -110,17 +118,20 @@ fn names_in(directory: &Path, is_wanted: fn(&fs::FileType) -> bool) -> io::Resul
 
 impl Disk for RealDisk {
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
+        // In a shared directory a finished file never changes, so it is opened read-only.
+        let may_create = mode != OpenMode::Existing;
         let mut options = OpenOptions::new();
         options
             .read(true)
-            .write(!self.is_shared() || mode != OpenMode::Existing)
-            .create(mode != OpenMode::Existing)
+            .write(may_create || !self.is_shared())
+            .create(may_create)
             .truncate(mode == OpenMode::Truncate);
         if self.is_shared() {
             options.mode(0o600);
         }
+
         let file = options.open(self.root.join(path))?;
-        if mode != OpenMode::Existing {
+        if may_create {
             self.keep_owner(path)?;
         }
         Ok(Arc::new(RealFile::new(file)))
@@ -138,6 +149,8 @@ impl Disk for RealDisk {
         let mode = if self.is_shared() { 0o700 } else { 0o777 };
         DirBuilder::new().recursive(true).mode(mode).create(self.root.join(directory))?;
         self.keep_owner(directory)?;
+
+        // A process that died may have left names that are visible but not durable.
         self.sync_dir("")?;
         self.sync_dir(directory)
     }
@@ -199,6 +212,7 @@ impl DiskFile for RealFile {
     #[cfg(target_os = "linux")]
     fn write_durable_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let written = self.direct.write(&self.file, bytes, offset)?;
+        // Any bytes that direct I/O did not write go through the page cache.
         write_dsync(&self.file, &bytes[written..], offset + written as u64)
     }
 

@@ -46,13 +46,16 @@ impl SledCache {
     /// Writes the marker durably, then opens the directory. If the marker existed, an earlier start did not reach
     /// [`SledCache::confirm`], and the directory is moved aside first.
     pub(crate) fn open(path: &Path, what: &'static str) -> Result<SledCache, Error> {
-        let mut guarded = SledCache { path: path.to_path_buf(), what, db: None, moved_aside: None };
-        if guarded.marker().exists() {
-            guarded.move_aside()?;
+        let mut cache = SledCache { path: path.to_path_buf(), what, db: None, moved_aside: None };
+        if cache.marker().exists() {
+            cache.move_aside()?;
         }
-        guarded.mark()?;
-        guarded.db = Some(open_sled(&guarded.path)?);
-        Ok(guarded)
+
+        // sled can panic on a damaged directory. The marker must be durable by then, or every start would
+        // panic.
+        cache.mark()?;
+        cache.db = Some(open_sled(&cache.path)?);
+        Ok(cache)
     }
 
     /// Returns the new path of the directory that this start has moved aside, if any.
@@ -115,30 +118,33 @@ impl SledCache {
         })
     }
 
-    /// Applies changes and metadata in one transaction.
+    /// Applies changes and metadata in one transaction. The changes must be sorted by tree.
     pub(crate) fn transact(&self, chunk: &[Change<'_>], meta: &[Meta<'_>]) -> Result<(), Error> {
+        // sled needs all trees of a transaction in advance: those of the changes, then that of the metadata.
         let mut names: Vec<&str> = chunk.iter().map(|change| change.tree).collect();
         names.dedup();
         let mut trees = names.iter().map(|name| self.tree(name)).collect::<Result<Vec<_>, _>>()?;
         trees.push(self.tree(META)?);
+
         let result = trees.transaction(|trees| {
             // sled can run this more than once. It is idempotent, because it only sets values.
-            let (own, domains) = trees.split_last().expect("the crate's own tree is always there");
+            let (meta_tree, data_trees) = trees.split_last().expect("the crate's own tree is always there");
             for change in chunk {
                 let at = names.binary_search(&change.tree).expect("every name of the chunk is in the list");
                 match change.value {
-                    Some(value) => domains[at].insert(change.key, value)?,
-                    None => domains[at].remove(change.key)?,
+                    Some(value) => data_trees[at].insert(change.key, value)?,
+                    None => data_trees[at].remove(change.key)?,
                 };
             }
             for (key, value) in meta {
                 match value {
-                    Some(value) => own.insert(*key, value.as_slice())?,
-                    None => own.remove(*key)?,
+                    Some(value) => meta_tree.insert(*key, value.as_slice())?,
+                    None => meta_tree.remove(*key)?,
                 };
             }
             Ok::<(), ConflictableTransactionError<()>>(())
         });
+
         let result = result.map_err(|error| match error {
             TransactionError::Storage(error) => error,
             TransactionError::Abort(()) => sled::Error::Unsupported("the transaction never aborts".into()),
@@ -169,12 +175,14 @@ impl SledCache {
         if !self.path.exists() {
             return Ok(());
         }
+
         let aside = sibling(&self.path, "bad");
         if let Err(error) = remove_all(&aside) {
             tracing::error!(%error, "cannot remove {}; removing this copy of {} instead, which the last start did not confirm", aside.display(), self.what);
             remove_all(&self.path).context(|| format!("removing {}", self.path.display()))?;
             return sync_parent(&self.path);
         }
+
         fs::rename(&self.path, &aside).context(|| format!("moving {} aside", self.path.display()))?;
         sync_parent(&self.path)?;
         tracing::error!(moved_to = %aside.display(), "{} was not confirmed by the last start; rebuilding it", self.what);
@@ -183,7 +191,7 @@ impl SledCache {
     }
 }
 
-/// sled's threads keep its file lock for a moment after a close, so an open waits for that lock.
+/// Opens sled, and retries while its file is locked: its threads keep the lock for a moment after a close.
 fn open_sled(path: &Path) -> Result<sled::Db, Error> {
     let config = sled::Config::new()
         .path(path)
@@ -191,6 +199,7 @@ fn open_sled(path: &Path) -> Result<sled::Db, Error> {
         .cache_capacity(CACHE_BYTES)
         .flush_every_ms(Some(FLUSH_EVERY_MS))
         .use_compression(false);
+
     for _ in 0..LOCK_RETRIES_MAX {
         match config.open() {
             Err(error) if error.to_string().contains("could not acquire lock") => {
@@ -210,6 +219,7 @@ fn sibling(path: &Path, suffix: &str) -> PathBuf {
     path.with_file_name(name)
 }
 
+/// Returns the directory that contains the path: `.` for a bare name, whose parent is the empty path.
 fn parent(path: &Path) -> &Path {
     match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,

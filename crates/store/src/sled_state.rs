@@ -42,21 +42,18 @@ impl StateStore for SledState {
     fn load(&mut self) -> Result<Option<StoredVersion>, Error> {
         let meta = self.sled.tree(META)?;
         let get = |key| self.sled.mark_on_error("reading", meta.get(key));
-        let (schema, unfinished) = (get(SCHEMA)?, get(UNFINISHED)?);
+
+        // Another layout cannot be read, and an unfinished write has left a mixture of two states.
+        let schema = get(SCHEMA)?;
+        let unfinished = get(UNFINISHED)?;
         if schema.as_deref() != Some(SCHEMA_VERSION) || unfinished.is_some() {
             return Ok(None);
         }
-        let (last_applied, digest) = (get(LAST_APPLIED)?, get(DIGEST)?);
-        Ok((|| {
-            let (term, index) = last_applied.as_ref()?.split_first_chunk::<8>()?;
-            Some(StoredVersion {
-                last_applied: LogId {
-                    term: u64::from_be_bytes(*term),
-                    index: u64::from_be_bytes(index.try_into().ok()?),
-                },
-                digest: u128::from_be_bytes(digest?.as_ref().try_into().ok()?),
-            })
-        })())
+
+        match (get(LAST_APPLIED)?, get(DIGEST)?) {
+            (Some(last_applied), Some(digest)) => Ok(decode_version(&last_applied, &digest)),
+            _ => Ok(None),
+        }
     }
 
     fn confirm(&mut self) -> Result<(), Error> {
@@ -65,26 +62,24 @@ impl StateStore for SledState {
 
     fn write(&mut self, changes: &Changes, stored: StoredVersion) -> Result<(), Error> {
         changes.check()?;
-        let all = changes.list();
+
         let id = stored.last_applied;
-        let done = [
+        let final_meta = [
             (SCHEMA, Some(SCHEMA_VERSION.to_vec())),
             (LAST_APPLIED, Some([id.term.to_be_bytes(), id.index.to_be_bytes()].concat())),
             (DIGEST, Some(stored.digest.to_be_bytes().to_vec())),
             (UNFINISHED, None),
         ];
-        let mut chunks = all.chunks(STATE_KEYS_PER_TRANSACTION_MAX).peekable();
-        if chunks.peek().is_none() {
-            return self.sled.transact(&[], &done);
+
+        // A large write takes several transactions. All but the last mark the content as unfinished, so that
+        // a start after a crash in between does not load it. The last one runs even without changes.
+        let all = changes.list();
+        let mut chunks = all.chunks(STATE_KEYS_PER_TRANSACTION_MAX);
+        let last_chunk = chunks.next_back().unwrap_or_default();
+        for chunk in chunks {
+            self.sled.transact(chunk, &[(UNFINISHED, Some(Vec::new()))])?;
         }
-        while let Some(chunk) = chunks.next() {
-            if chunks.peek().is_some() {
-                self.sled.transact(chunk, &[(UNFINISHED, Some(Vec::new()))])?;
-            } else {
-                self.sled.transact(chunk, &done)?;
-            }
-        }
-        Ok(())
+        self.sled.transact(last_chunk, &final_meta)
     }
 
     fn scan(&self, tree: &str, each: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), Error> {
@@ -98,6 +93,15 @@ impl StateStore for SledState {
     fn flush(&mut self) -> Result<(), Error> {
         self.sled.flush()
     }
+}
+
+/// Decodes the values of [`LAST_APPLIED`] and [`DIGEST`]. Returns `None` if one has the wrong length.
+fn decode_version(last_applied: &[u8], digest: &[u8]) -> Option<StoredVersion> {
+    let (term, index) = last_applied.split_first_chunk::<8>()?;
+    let term = u64::from_be_bytes(*term);
+    let index = u64::from_be_bytes(index.try_into().ok()?);
+    let digest = u128::from_be_bytes(digest.try_into().ok()?);
+    Some(StoredVersion { last_applied: LogId { term, index }, digest })
 }
 
 #[cfg(test)]
@@ -130,12 +134,16 @@ mod tests {
         assert_eq!(store.load().unwrap(), Some(AT_9));
         assert_eq!(scan(store, "leases"), [(b"b".to_vec(), b"2".to_vec())]);
         assert_eq!(scan(store, "orders"), [(b"c".to_vec(), b"3".to_vec())]);
+
+        // A write without changes still moves the position.
         let at_10 = StoredVersion { last_applied: LogId { term: 2, index: 10 }, ..AT_9 };
         store.write(&Changes::default(), at_10).unwrap();
         assert_eq!(store.load().unwrap(), Some(at_10));
+
         let mut large = Changes::default();
         large.put("orders", b"k".as_slice(), vec![0; STATE_VALUE_BYTES_MAX + 1]);
         assert!(matches!(store.write(&large, AT_9), Err(Error::TooLarge { .. })));
+
         store.rebuild().unwrap();
         assert_eq!(store.load().unwrap(), None);
         assert_eq!(scan(store, "orders"), []);
@@ -188,6 +196,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("sled");
         drop(SledState::open(&path).unwrap());
+
+        // The first start did not confirm. A file where the old copy would be cannot be removed as a
+        // directory.
         fs::write(directory.path().join("sled.bad"), "no directory").unwrap();
         let mut store = SledState::open(&path).unwrap();
         assert_eq!(store.moved_aside(), None);
@@ -208,6 +219,7 @@ mod tests {
         store.write(&changes, AT_9).unwrap();
         assert_eq!(store.load().unwrap(), Some(AT_9));
         assert_eq!(scan(&store, "keys").len(), changes.len());
+
         // The same state as after a stop between two transactions.
         store.sled.transact(&[], &[(UNFINISHED, Some(Vec::new()))]).unwrap();
         assert_eq!(store.load().unwrap(), None);

@@ -46,6 +46,7 @@ impl Snapshots {
     pub fn create(&self, id: LogId) -> Result<SnapshotWriter, Error> {
         let writer = self.writers.fetch_add(1, Ordering::Relaxed);
         let temporary = format!("{DIRECTORY}/{id}.{writer}{TEMPORARY}");
+
         // If the removal fails, the next start removes the file.
         let blocks = BlockWriter::create(&*self.disk, &temporary, id)
             .inspect_err(|_| drop(self.disk.remove(&temporary)))?;
@@ -91,8 +92,13 @@ impl Snapshots {
     /// Removes all but the `kept` latest and the one just made.
     fn prune(&self, kept: usize, made: Option<LogId>) -> Result<(), Error> {
         let ids = self.ids()?;
-        let old = ids.iter().rev().skip(kept).filter(|id| Some(**id) != made);
-        old.copied().try_for_each(|id| self.discard(id))
+        for &id in ids.iter().rev().skip(kept) {
+            // Concurrent writers can have finished newer ones, and the writer of `made` has yet to open it.
+            if Some(id) != made {
+                self.discard(id)?;
+            }
+        }
+        Ok(())
     }
 
     fn remove(&self, path: &str) -> Result<(), Error> {
@@ -125,6 +131,8 @@ impl SnapshotWriter {
     /// Completes the file and publishes it durably, then prunes old snapshots.
     pub fn finish(mut self, meta: &[u8]) -> Result<Snapshot, Error> {
         self.blocks.end(meta)?;
+
+        // Held until the snapshot is open, so that a concurrent writer cannot prune it before.
         let finishing = self.snapshots.finishing.clone();
         let _finishing = finishing.lock();
         if planted::is_active(Bug::PurgeBeforeSnapshot) {
@@ -135,6 +143,7 @@ impl SnapshotWriter {
             publish(&*self.snapshots.disk, DIRECTORY, &self.temporary, &path(self.id))?;
         }
         self.is_published = true;
+
         self.snapshots.prune(SNAPSHOTS_KEPT, Some(self.id))?;
         self.snapshots.get(self.id)
     }
@@ -198,6 +207,8 @@ mod tests {
                 assert!(snapshots.latest().unwrap().is_some());
             }
         };
+
+        // Each writer prunes when it finishes, and must not remove a file that another one is about to open.
         std::thread::scope(|scope| (0..3).for_each(|_| drop(scope.spawn(finish_many))));
         let kept = snapshots.ids().unwrap();
         assert!(kept.ends_with(&[id(899), id(900)]), "{kept:?}");
@@ -244,11 +255,14 @@ mod tests {
             disk.fail_sync_in(seed % 2);
             assert!(writer.finish(b"").is_err());
             disk.kill();
+
+            // A restarted process relies on the snapshots that it sees, so a later power loss must keep them.
             let seen = Snapshots::open(disk.mount()).unwrap().ids().unwrap();
             found += usize::from(seen.contains(&id(6)));
             disk.crash();
             assert_eq!(Snapshots::open(disk.mount()).unwrap().ids().unwrap(), seen, "seed {seed}");
         }
+        // The snapshot has its name in the runs in which only the sync of the directory failed: every second.
         assert_eq!(found, 16);
     }
 
@@ -268,7 +282,9 @@ mod tests {
 
     #[test]
     fn crash_leaves_old_or_new_snapshot() {
-        let (mut old, mut new) = (0, 0);
+        // Power fails at each disk operation in turn, until the snapshot is finished before that.
+        let mut old = 0;
+        let mut new = 0;
         for point in 0.. {
             let disk = FaultyDisk::new(point);
             write(&disk, 5).unwrap();
@@ -276,9 +292,11 @@ mod tests {
             let finished = write(&disk, 6).is_ok();
             let power_lost = disk.has_lost_power();
             disk.crash();
+
             let latest = Snapshots::open(disk.mount()).unwrap().latest().unwrap().unwrap();
             assert!(!finished || latest.id == id(6), "point {point}");
             assert_eq!(read(&latest), content(latest.id.index), "point {point}");
+
             if latest.id == id(5) {
                 old += 1
             } else {

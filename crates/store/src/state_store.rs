@@ -65,6 +65,7 @@ impl Changes {
     }
 
     fn set(&mut self, tree: &str, key: Vec<u8>, value: Option<Vec<u8>>) {
+        // Not `entry`, which would allocate the name of the tree for every key.
         match self.trees.get_mut(tree) {
             Some(changes) => drop(changes.insert(key, value)),
             None => drop(self.trees.insert(tree.to_owned(), BTreeMap::from([(key, value)]))),
@@ -122,7 +123,10 @@ impl Trees {
 
     /// Calls `each` with every key and value of a tree in the order of keys.
     pub(crate) fn scan(&self, tree: &str, each: &mut dyn FnMut(&[u8], &[u8])) {
-        self.tree(tree).into_iter().flatten().for_each(|(key, value)| each(key, value));
+        let Some(rows) = self.tree(tree) else { return };
+        for (key, value) in rows {
+            each(key, value);
+        }
     }
 }
 

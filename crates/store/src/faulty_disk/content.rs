@@ -16,10 +16,12 @@ pub(super) struct Content {
 }
 
 impl Content {
+    /// Returns the current bytes of a sector. Those beyond the end of the durable bytes are zeros.
     fn sector(&self, number: u64) -> [u8; SECTOR] {
         if let Some(sector) = self.unsynced.get(&number) {
             return *sector;
         }
+
         let mut sector = [0; SECTOR];
         let start = (number as usize * SECTOR).min(self.durable.len());
         let end = (start + SECTOR).min(self.durable.len());
@@ -51,6 +53,7 @@ impl Content {
         self.len = len;
     }
 
+    /// Makes one sector durable, if it is unsynced.
     pub(super) fn persist(&mut self, number: u64) {
         let Some(sector) = self.unsynced.remove(&number) else { return };
         let start = number as usize * SECTOR;
@@ -60,6 +63,7 @@ impl Content {
         self.durable[start..start + SECTOR].copy_from_slice(&sector);
     }
 
+    /// Makes all sectors and the length durable.
     pub(super) fn persist_all(&mut self) {
         while let Some((number, _)) = self.unsynced.first_key_value() {
             self.persist(*number);
@@ -67,6 +71,7 @@ impl Content {
         self.durable.resize(self.len as usize, 0);
     }
 
+    /// Makes the sectors that a range touches durable, and the length of the file.
     pub(super) fn persist_range(&mut self, offset: u64, len: usize) {
         for_each_sector(offset, len, |number, _, _| self.persist(number));
         self.durable.resize(self.len as usize, 0);

@@ -11,43 +11,43 @@ use std::io;
 use std::sync::Arc;
 
 pub(super) struct Mount {
-    pub(super) world: Arc<Mutex<DiskState>>,
+    pub(super) state: Arc<Mutex<DiskState>>,
     pub(super) boot: u64,
 }
 
 impl Disk for Mount {
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
-        let mut world = enter(&self.world, self.boot, Operation::Read)?;
-        let content = match world.file(path) {
+        let mut state = enter(&self.state, self.boot, Operation::Read)?;
+        let content = match state.file(path) {
             Some(file) => file.clone(),
             None if mode == OpenMode::Existing => return Err(io::ErrorKind::NotFound.into()),
             None => {
-                let number = world.create(path, Content::default());
-                world.files[&number].clone()
+                let number = state.create(path, Content::default());
+                state.files[&number].clone()
             }
         };
         if mode == OpenMode::Truncate {
             content.lock().set_len(0);
         }
-        Ok(Arc::new(OpenFile { world: self.world.clone(), boot: self.boot, content }))
+        Ok(Arc::new(OpenFile { state: self.state.clone(), boot: self.boot, content }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let mut world = enter(&self.world, self.boot, Operation::Rename)?;
-        let fate = world.fate(false, false);
-        let file = *world.names.get(from).ok_or(io::ErrorKind::NotFound)?;
-        world.change(NameChange::Rename { from: from.to_owned(), path: to.to_owned(), file });
-        settle_names(fate)
+        let mut state = enter(&self.state, self.boot, Operation::Rename)?;
+        let result = state.next_result(Operation::Rename);
+        let file = *state.names.get(from).ok_or(io::ErrorKind::NotFound)?;
+        state.change(NameChange::Rename { from: from.to_owned(), path: to.to_owned(), file });
+        to_io_result(result)
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        let mut world = enter(&self.world, self.boot, Operation::Remove)?;
-        let fate = world.fate(false, false);
-        if !world.names.contains_key(path) {
+        let mut state = enter(&self.state, self.boot, Operation::Remove)?;
+        let result = state.next_result(Operation::Remove);
+        if !state.names.contains_key(path) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        world.change(NameChange::Unbind { path: path.to_owned() });
-        settle_names(fate)
+        state.change(NameChange::Unbind { path: path.to_owned() });
+        to_io_result(result)
     }
 
     fn open_dir(&self, directory: &str) -> io::Result<()> {
@@ -56,8 +56,8 @@ impl Disk for Mount {
     }
 
     fn list(&self, directory: &str) -> io::Result<Vec<String>> {
-        let world = enter(&self.world, self.boot, Operation::Read)?;
-        Ok(world
+        let state = enter(&self.state, self.boot, Operation::Read)?;
+        Ok(state
             .names
             .keys()
             .filter(|path| directory_of(path) == directory)
@@ -66,25 +66,27 @@ impl Disk for Mount {
     }
 
     fn list_directories(&self) -> io::Result<Vec<String>> {
-        let world = enter(&self.world, self.boot, Operation::Read)?;
+        let state = enter(&self.state, self.boot, Operation::Read)?;
+
+        // A directory exists only in the paths of its files. They are sorted, so equal names are adjacent.
         let mut names =
-            Vec::from_iter(world.names.keys().filter_map(|path| Some(path.split_once('/')?.0.to_owned())));
+            Vec::from_iter(state.names.keys().filter_map(|path| Some(path.split_once('/')?.0.to_owned())));
         names.dedup();
         Ok(names)
     }
 
     fn sync_dir(&self, directory: &str) -> io::Result<()> {
-        let mut world = enter(&self.world, self.boot, Operation::SyncDir)?;
-        let fate = world.fate(false, true);
-        if matches!(fate, OperationResult::Works) {
-            world.make_names_durable(|path| directory_of(path) == directory);
+        let mut state = enter(&self.state, self.boot, Operation::SyncDir)?;
+        let result = state.next_result(Operation::SyncDir);
+        if matches!(result, OperationResult::Works) {
+            state.make_names_durable(|path| directory_of(path) == directory);
         }
-        settle_names(fate)
+        to_io_result(result)
     }
 
     fn space(&self) -> io::Result<Space> {
-        let world = enter(&self.world, self.boot, Operation::Read)?;
-        Ok(Space { available: world.capacity.saturating_sub(world.used()), total: world.capacity })
+        let state = enter(&self.state, self.boot, Operation::Read)?;
+        Ok(Space { available: state.capacity.saturating_sub(state.used()), total: state.capacity })
     }
 
     fn locate(&self, path: &str) -> String {
@@ -97,16 +99,17 @@ fn directory_of(path: &str) -> &str {
 }
 
 struct OpenFile {
-    world: Arc<Mutex<DiskState>>,
+    state: Arc<Mutex<DiskState>>,
     boot: u64,
     content: Arc<Mutex<Content>>,
 }
 
 impl OpenFile {
-    fn check_room(&self, world: &DiskState, len: u64, written: usize) -> io::Result<()> {
+    /// Fails if the disk has no space to write `written` bytes and to extend the file to `len`.
+    fn check_room(&self, state: &DiskState, len: u64, written: usize) -> io::Result<()> {
         let grows_by = len.saturating_sub(self.content.lock().len);
-        let taken = if world.copies { grows_by.max(written as u64) } else { grows_by };
-        if taken > 0 && world.used().saturating_add(taken) > world.capacity {
+        let taken = if state.is_copy_on_write { grows_by.max(written as u64) } else { grows_by };
+        if taken > 0 && state.used().saturating_add(taken) > state.capacity {
             return Err(io::ErrorKind::StorageFull.into());
         }
         Ok(())
@@ -115,7 +118,7 @@ impl OpenFile {
 
 impl DiskFile for OpenFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        let _world = enter(&self.world, self.boot, Operation::Read)?;
+        let _world = enter(&self.state, self.boot, Operation::Read)?;
         let content = self.content.lock();
         if offset + buffer.len() as u64 > content.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -125,71 +128,75 @@ impl DiskFile for OpenFile {
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let mut world = enter(&self.world, self.boot, Operation::Write)?;
-        self.check_room(&world, offset + bytes.len() as u64, bytes.len())?;
-        let fate = world.fate(true, false);
+        let mut state = enter(&self.state, self.boot, Operation::Write)?;
+        self.check_room(&state, offset + bytes.len() as u64, bytes.len())?;
+        let result = state.next_result(Operation::Write);
         self.content.lock().write(bytes, offset);
-        settle_names(fate)
+        to_io_result(result)
     }
 
     fn write_durable_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let mut world = enter(&self.world, self.boot, Operation::WriteDurable)?;
-        self.check_room(&world, offset + bytes.len() as u64, bytes.len())?;
-        let fate = world.fate(true, true);
+        let mut state = enter(&self.state, self.boot, Operation::WriteDurable)?;
+        self.check_room(&state, offset + bytes.len() as u64, bytes.len())?;
+        let result = state.next_result(Operation::WriteDurable);
+
+        // After a fault the bytes are written but not synced, so the next crash decides which sectors stay.
         let mut content = self.content.lock();
         content.write(bytes, offset);
-        if matches!(fate, OperationResult::Works) {
+        if matches!(result, OperationResult::Works) {
             content.persist_range(offset, bytes.len());
         }
-        settle_names(fate)
+        to_io_result(result)
     }
 
     fn sync(&self) -> io::Result<()> {
-        let mut world = enter(&self.world, self.boot, Operation::Sync)?;
-        let fate = world.fate(false, true);
-        if matches!(fate, OperationResult::Works) {
+        let mut state = enter(&self.state, self.boot, Operation::Sync)?;
+        let result = state.next_result(Operation::Sync);
+        if matches!(result, OperationResult::Works) {
             self.content.lock().persist_all();
         }
-        settle_names(fate)
+        to_io_result(result)
     }
 
     fn len(&self) -> io::Result<u64> {
-        let _world = enter(&self.world, self.boot, Operation::Read)?;
+        let _world = enter(&self.state, self.boot, Operation::Read)?;
         Ok(self.content.lock().len)
     }
 
     fn set_len(&self, bytes: u64) -> io::Result<()> {
-        let mut world = enter(&self.world, self.boot, Operation::Write)?;
-        self.check_room(&world, bytes, 0)?;
-        let fate = world.fate(true, false);
+        let mut state = enter(&self.state, self.boot, Operation::Write)?;
+        self.check_room(&state, bytes, 0)?;
+        let result = state.next_result(Operation::Write);
         self.content.lock().set_len(bytes);
-        settle_names(fate)
+        to_io_result(result)
     }
 }
 
 /// Begins an operation: calls the hook without holding the lock, then checks that no crash has happened since the mount.
-fn enter(world: &Mutex<DiskState>, boot: u64, operation: Operation) -> io::Result<MutexGuard<'_, DiskState>> {
-    let hook = world.lock().hook.clone();
+fn enter(state: &Mutex<DiskState>, boot: u64, operation: Operation) -> io::Result<MutexGuard<'_, DiskState>> {
+    let hook = state.lock().hook.clone();
     if let Some(hook) = hook {
         hook(operation);
     }
-    let mut world = world.lock();
-    if world.boot != boot || !world.powered {
+
+    let mut state = state.lock();
+    if state.boot != boot || !state.powered {
         return Err(power_lost());
     }
+
     match operation {
-        Operation::Read => world.operations.reads += 1,
-        Operation::Write => world.operations.writes += 1,
-        Operation::WriteDurable => world.operations.durable_writes += 1,
-        Operation::Sync | Operation::SyncDir => world.operations.syncs += 1,
+        Operation::Read => state.operations.reads += 1,
+        Operation::Write => state.operations.writes += 1,
+        Operation::WriteDurable => state.operations.durable_writes += 1,
+        Operation::Sync | Operation::SyncDir => state.operations.syncs += 1,
         Operation::Rename | Operation::Remove => {}
     }
-    Ok(world)
+    Ok(state)
 }
 
 /// Returns the result of an operation. After a power loss, the crash decides whether it took effect.
-fn settle_names(fate: OperationResult) -> io::Result<()> {
-    match fate {
+fn to_io_result(result: OperationResult) -> io::Result<()> {
+    match result {
         OperationResult::Works => Ok(()),
         OperationResult::PowerLost => Err(power_lost()),
         OperationResult::Fails => Err(input_output_error()),
