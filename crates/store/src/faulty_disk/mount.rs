@@ -118,7 +118,7 @@ impl OpenFile {
 
 impl DiskFile for OpenFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        let _world = enter(&self.state, self.boot, Operation::Read)?;
+        let _state = enter(&self.state, self.boot, Operation::Read)?;
         let content = self.content.lock();
         if offset + buffer.len() as u64 > content.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -159,7 +159,7 @@ impl DiskFile for OpenFile {
     }
 
     fn len(&self) -> io::Result<u64> {
-        let _world = enter(&self.state, self.boot, Operation::Read)?;
+        let _state = enter(&self.state, self.boot, Operation::Read)?;
         Ok(self.content.lock().len)
     }
 
