@@ -25,7 +25,7 @@ const NODE_USER: &str = "tenure";
 
 /// A permission, as a bit in the last digit of the file mode.
 #[derive(Clone, Copy)]
-enum Right {
+enum Permission {
     Read = 4,
     Write = 2,
     Search = 1,
@@ -35,9 +35,11 @@ impl Config {
     /// Fails if the data directory cannot be written, or if its file system is smaller than `log.reserve`.
     pub fn check_data(&self) -> Result<(), String> {
         let data = &self.node.data;
-        let nearest = existing(data);
-        // Another user than the owner may check the file for the node's user.
-        let is_own = nearest.metadata().is_ok_and(|it| it.uid() == geteuid().as_raw());
+        let nearest = nearest_existing(data);
+
+        // This check may run as another user than the node. So missing access proves something only if this
+        // user owns the directory.
+        let is_own = nearest.metadata().is_ok_and(|metadata| metadata.uid() == geteuid().as_raw());
         if !nearest.is_dir()
             || (is_own && access(&nearest, Access::WRITE_OK | Access::EXEC_OK) == Err(Errno::ACCESS))
         {
@@ -45,14 +47,17 @@ impl Config {
                 "node.data = {data:?} cannot be written: {nearest:?} is no writable directory"
             ));
         }
+
         // The start of the node reports a path that cannot be examined.
-        let Ok(place) = statvfs(nearest) else { return Ok(()) };
-        if place.f_flag.contains(StatVfsMountFlags::RDONLY) {
+        let Ok(disk) = statvfs(nearest) else { return Ok(()) };
+        if disk.f_flag.contains(StatVfsMountFlags::RDONLY) {
             return Err(format!(
                 "node.data = {data:?} is on a read-only file system; mount it read-write or use another directory"
             ));
         }
-        let total = Size(place.f_blocks.saturating_mul(place.f_frsize) >> 20 << 20);
+
+        // Rounded down to whole MiB, so that the message shows it in a large unit.
+        let total = Size(disk.f_blocks.saturating_mul(disk.f_frsize) >> 20 << 20);
         if self.log.reserve.0 >= total.0 {
             return Err(format!(
                 "log.reserve is {}, but the disk of node.data = {data:?} has only {total}: the node would reject all new data; lower it or use a larger disk",
@@ -75,7 +80,7 @@ impl Config {
     /// Whether systemd provides one of the files of TLS only when it starts the node.
     pub fn has_tls_credentials(&self) -> bool {
         let files = self.tls.files().into_iter().chain(self.tls.peer_files());
-        files.flat_map(|it| [it.certificate, it.key, it.authority]).any(|file| is_provided_later(&file))
+        files.flat_map(|set| [set.certificate, set.key, set.authority]).any(|file| is_provided_later(&file))
     }
 
     /// Returns a warning for each file that the node's user may not be able to read or write, and for each secret that every user
@@ -83,10 +88,10 @@ impl Config {
     pub fn access_warnings(&self, file: &Path) -> Vec<String> {
         let node_user = geteuid().is_root().then(User::of_node);
         let mut warnings: Vec<String> =
-            warning("the file", file, node_user.as_ref(), false).into_iter().collect();
+            file_warning("the file", file, node_user.as_ref(), false).into_iter().collect();
         for (name, path) in self.secret_files() {
             if !path.starts_with(CREDENTIALS) {
-                warnings.extend(warning(&name, &path, node_user.as_ref(), true));
+                warnings.extend(file_warning(&name, &path, node_user.as_ref(), true));
             }
         }
         warnings.extend(self.data_warning(node_user.as_ref()));
@@ -117,21 +122,25 @@ impl Config {
         files
     }
 
+    /// Returns a warning if `node_user` under systemd, or this user, cannot write the data directory.
     fn data_warning(&self, node_user: Option<&User>) -> Option<String> {
         let data = &self.node.data;
+        // systemd creates its state directory, and gives it to the node's user, when it starts the node.
         let is_prepared_by_systemd = data.starts_with(STATE_DIRECTORY);
         if is_prepared_by_systemd && (node_user.is_some() || !data.exists()) {
             return None;
         }
-        let place = existing(data);
-        let may_write = |user: &User| user.has(Right::Write, &place) && unit_allows(data);
+
+        let directory = nearest_existing(data);
+        let may_write = |user: &User| user.has(Permission::Write, &directory) && unit_allows(data);
         if node_user.is_some_and(|user| !may_write(user)) {
             return Some(format!(
                 "node.data = {data:?} is not writable by the node under systemd, where it runs as {NODE_USER}: {}",
                 self.data_advice()
             ));
         }
-        let is_allowed = access(&place, Access::WRITE_OK | Access::EXEC_OK).is_ok();
+
+        let is_allowed = access(&directory, Access::WRITE_OK | Access::EXEC_OK).is_ok();
         (!is_allowed).then(|| {
             format!("node.data = {data:?} is not writable by this user; run the node as a user who can write to it")
         })
@@ -150,28 +159,30 @@ impl Config {
     }
 }
 
+/// Whether a file is a credential of systemd that does not exist yet.
 fn is_provided_later(file: &Path) -> bool {
     file.starts_with(CREDENTIALS) && !file.exists()
 }
 
 /// Returns a warning if the node cannot read a file, or if it is a secret that everybody can read.
-fn warning(name: &str, path: &Path, node_user: Option<&User>, is_secret: bool) -> Option<String> {
+fn file_warning(name: &str, path: &Path, node_user: Option<&User>, is_secret: bool) -> Option<String> {
     if let Err(error) = std::fs::File::open(path) {
         return Some(format!("{name} = {path:?} cannot be read: {error}"));
     }
+
     let file = path.display();
-    if node_user.is_some_and(|user| !user.has(Right::Read, path)) {
+    if node_user.is_some_and(|user| !user.has(Permission::Read, path)) {
         return Some(format!(
             "{name} = {path:?} is not readable by the user {NODE_USER}, who runs the node under systemd: \
              `chgrp {NODE_USER} {file} && chmod 640 {file}`, or load it with LoadCredential= (docs/install.md)"
         ));
     }
-    (is_secret && User::UNKNOWN.has(Right::Read, path))
+    (is_secret && User::UNKNOWN.has(Permission::Read, path))
         .then(|| format!("{name} = {path:?} is readable by every user of this machine: `chmod 640 {file}`"))
 }
 
 /// Returns the path, or its nearest parent directory that exists.
-fn existing(path: &Path) -> PathBuf {
+fn nearest_existing(path: &Path) -> PathBuf {
     let found = path.ancestors().find(|path| path.exists() || path.is_symlink());
     found.map_or_else(|| PathBuf::from("."), Path::to_owned)
 }
@@ -181,23 +192,23 @@ fn unit_allows(data: &Path) -> bool {
     let read = |path: PathBuf| std::fs::read_to_string(path).unwrap_or_default();
     let drop_ins = std::fs::read_dir("/etc/systemd/system/tenure.service.d").into_iter().flatten().flatten();
     !Path::new("/lib/systemd/system/tenure.service").exists()
-        || drop_ins.map(|file| read(file.path())).any(|text| names_writable(&text, data))
+        || drop_ins.map(|file| read(file.path())).any(|text| lists_as_writable(&text, data))
 }
 
 /// Whether a line `ReadWritePaths=` of a drop-in contains the directory or one above it.
-fn names_writable(drop_in: &str, data: &Path) -> bool {
+fn lists_as_writable(drop_in: &str, data: &Path) -> bool {
     let lines = drop_in.lines().filter_map(|line| line.trim().strip_prefix("ReadWritePaths="));
     lines.flat_map(str::split_whitespace).any(|path| data.starts_with(path.trim_start_matches(['-', '+'])))
 }
 
-/// A user, whose rights to files are computed without being that user.
+/// A user whose access to files is computed from their modes, without running as that user.
 struct User {
     uid: u32,
     groups: Vec<u32>,
 }
 
 impl User {
-    /// A user who owns nothing and is in no group: it has only the rights of everybody.
+    /// A user who owns nothing and is in no group: it has only the permissions of all users.
     const UNKNOWN: Self = Self { uid: u32::MAX, groups: Vec::new() };
 
     /// Returns the user who runs the node under systemd. Before that user is created, it is [`User::UNKNOWN`].
@@ -206,34 +217,49 @@ impl User {
         Self::parse(&read("/etc/passwd"), &read("/etc/group"))
     }
 
+    /// Finds the node's user in the texts of `/etc/passwd` and `/etc/group`.
     fn parse(passwd: &str, group: &str) -> Self {
         let fields = |line: &str| line.split(':').map(str::to_owned).collect::<Vec<_>>();
+
+        // A line of `/etc/passwd` is `NAME:PASSWORD:UID:GID:…`.
         let user = passwd.lines().map(fields).find(|user| user[0] == NODE_USER);
-        let number = |at: usize| user.as_ref().and_then(|user| user.get(at)?.parse().ok());
+        let number = |index: usize| -> Option<u32> { user.as_ref()?.get(index)?.parse().ok() };
+        let uid = number(2).unwrap_or(u32::MAX);
+        let primary_group = number(3);
+
+        // A line of `/etc/group` is `NAME:PASSWORD:GID:MEMBER,…`.
         let is_member = |group: &Vec<String>| {
             group.get(3).is_some_and(|members| members.split(',').any(|member| member == NODE_USER))
         };
-        let others = group.lines().map(fields).filter(is_member).filter_map(|group| group[2].parse().ok());
-        Self { uid: number(2).unwrap_or(u32::MAX), groups: number(3).into_iter().chain(others).collect() }
+        let other_groups =
+            group.lines().map(fields).filter(is_member).filter_map(|group| group[2].parse().ok());
+
+        Self { uid, groups: primary_group.into_iter().chain(other_groups).collect() }
     }
 
-    /// Whether the user has a right to this file, and may search every directory above it.
-    fn has(&self, right: Right, path: &Path) -> bool {
+    /// Whether the user has a permission on this file, and may search every directory above it.
+    fn has(&self, permission: Permission, path: &Path) -> bool {
         let Ok(path) = path.canonicalize() else { return false };
-        let is_granted = |path: &Path, right: Right| {
-            std::fs::metadata(path).is_ok_and(|it| self.is_granted(it.uid(), it.gid(), it.mode(), right))
+        let is_granted = |path: &Path, permission: Permission| {
+            std::fs::metadata(path).is_ok_and(|metadata| {
+                self.is_granted(metadata.uid(), metadata.gid(), metadata.mode(), permission)
+            })
         };
-        is_granted(&path, right) && path.ancestors().skip(1).all(|above| is_granted(above, Right::Search))
+        is_granted(&path, permission)
+            && path.ancestors().skip(1).all(|above| is_granted(above, Permission::Search))
     }
 
     /// Applies the first class that fits, as the kernel does: owner, group, others.
-    fn is_granted(&self, owner: u32, group: u32, mode: u32, right: Right) -> bool {
-        let shift = match () {
-            () if owner == self.uid => 6,
-            () if self.groups.contains(&group) => 3,
-            () => 0,
+    fn is_granted(&self, owner: u32, group: u32, mode: u32, permission: Permission) -> bool {
+        // The mode has three bits for each class, with those of the owner highest.
+        let class_bits = if owner == self.uid {
+            mode >> 6
+        } else if self.groups.contains(&group) {
+            mode >> 3
+        } else {
+            mode
         };
-        mode >> shift & right as u32 != 0
+        class_bits & (permission as u32) != 0
     }
 }
 
@@ -244,19 +270,19 @@ mod tests {
     #[test]
     fn rights_follow_owner_group_and_others() {
         let user = User { uid: 990, groups: vec![990, 44] };
-        for (owner, group, mode, right, expected) in [
-            (0, 0, 0o600, Right::Read, false),
-            (0, 0, 0o644, Right::Read, true),
-            (0, 990, 0o640, Right::Read, true),
-            (0, 44, 0o640, Right::Read, true),
-            (0, 990, 0o604, Right::Read, false),
-            (990, 0, 0o600, Right::Read, true),
-            (0, 0, 0o755, Right::Write, false),
-            (0, 0, 0o1777, Right::Write, true),
-            (0, 990, 0o2750, Right::Search, true),
-            (0, 0, 0o700, Right::Search, false),
+        for (owner, group, mode, permission, expected) in [
+            (0, 0, 0o600, Permission::Read, false),
+            (0, 0, 0o644, Permission::Read, true),
+            (0, 990, 0o640, Permission::Read, true),
+            (0, 44, 0o640, Permission::Read, true),
+            (0, 990, 0o604, Permission::Read, false),
+            (990, 0, 0o600, Permission::Read, true),
+            (0, 0, 0o755, Permission::Write, false),
+            (0, 0, 0o1777, Permission::Write, true),
+            (0, 990, 0o2750, Permission::Search, true),
+            (0, 0, 0o700, Permission::Search, false),
         ] {
-            assert_eq!(user.is_granted(owner, group, mode, right), expected, "{owner}:{group} {mode:o}");
+            assert_eq!(user.is_granted(owner, group, mode, permission), expected, "{owner}:{group} {mode:o}");
         }
     }
 
@@ -267,14 +293,14 @@ mod tests {
         let user = User::parse(passwd, "tenure:x:991:\nssl-cert:x:110:postgres,tenure\nadm:x:4:root\n");
         assert_eq!((user.uid, user.groups), (990, vec![991, 110]));
         let missing = User::parse("root:x:0:0::/:/bin/sh\n", "");
-        assert!(!missing.is_granted(0, 0, 0o640, Right::Read));
+        assert!(!missing.is_granted(0, 0, 0o640, Permission::Read));
     }
 
     #[test]
     fn drop_in_allows_directories_below_its_paths() {
         let drop_in = "[Service]\nReadWritePaths=/srv -/mnt/nvme\n";
         for (data, expected) in [("/mnt/nvme/tenure", true), ("/srv", true), ("/mnt/nvme2", false)] {
-            assert_eq!(names_writable(drop_in, Path::new(data)), expected, "{data}");
+            assert_eq!(lists_as_writable(drop_in, Path::new(data)), expected, "{data}");
         }
     }
 }

@@ -17,36 +17,44 @@ pub(super) fn default_sentinel_address(redis: &str) -> String {
 }
 
 impl Config {
+    /// Returns the first wrong address as an error.
     pub(super) fn check_addresses(&self) -> Result<(), String> {
+        // Name, IP address and port of each listener so far.
         let mut taken = Vec::new();
-        for door in Listener::ALL {
-            let listen = self.listen(door);
-            let name = door.name();
+        for listener in Listener::ALL {
+            let listen = self.listen(listener);
+            let name = listener.name();
             let port = port(&listen).ok_or_else(|| format!("listen.{name}: {listen:?} is not HOST:PORT"))?;
-            let advertise = self.advertise(door);
+            let advertise = self.advertise(listener);
             if self::port(&advertise).is_none() {
                 return Err(format!("advertise.{name}: {advertise:?} is not HOST:PORT"));
             }
+
             // `check_hosts` reports an unknown host.
             let Some(ip) = host_ip(&listen) else { continue };
-            let is_same = |(_, other_ip, other_port): &&(&str, IpAddr, u16)| {
+
+            // A listener on 0.0.0.0 or [::] takes its port on every address.
+            let collides = |(_, other_ip, other_port): &&(&str, IpAddr, u16)| {
                 port == *other_port && (ip == *other_ip || ip.is_unspecified() || other_ip.is_unspecified())
             };
-            if let Some((other, ..)) = taken.iter().find(is_same) {
+            if let Some((other, ..)) = taken.iter().find(collides) {
                 return Err(format!(
                     "listen.{name} = {listen:?} is the port of listen.{other}; give each listener its own port"
                 ));
             }
             taken.push((name, ip, port));
+
+            // Without a setting of its own, a listener on 0.0.0.0 would advertise that address.
             let advertised = host_ip(&advertise);
             if advertised.is_some_and(|ip| ip.is_unspecified()) {
                 return Err(format!(
                     "advertise.{} would be {advertise:?}, which is not an address to connect to; set it to this machine's address",
-                    door.name()
+                    listener.name()
                 ));
             }
+
             if !ip.is_loopback() && !self.node.insecure {
-                self.check_guard(door).map_err(|guard| {
+                self.check_guard(listener).map_err(|guard| {
                     format!(
                         "listen.{name} = {listen:?} is open to the network without {guard}; listen on 127.0.0.1, or set \
                          node.insecure = true on a network that nobody else is on"
@@ -54,8 +62,15 @@ impl Config {
                 })?;
             }
         }
+        self.check_sentinel_address()
+    }
+
+    /// Fails if Redis is advertised to the network and the Sentinel on loopback, unless `advertise.sentinel`
+    /// asks for that.
+    fn check_sentinel_address(&self) -> Result<(), String> {
         let is_loopback = |address: &str| host_ip(address).is_some_and(|ip| ip.is_loopback());
-        let (sentinel, redis) = (self.advertise(Listener::Sentinel), self.advertise(Listener::Redis));
+        let sentinel = self.advertise(Listener::Sentinel);
+        let redis = self.advertise(Listener::Redis);
         if self.advertise.sentinel.is_none() && is_loopback(&sentinel) && !is_loopback(&redis) {
             return Err(format!(
                 "advertise.sentinel would be {sentinel:?}, which clients of {redis:?} on other machines cannot reach; listen \
@@ -66,10 +81,10 @@ impl Config {
     }
 
     /// Returns the missing setting as an error if anybody on the network could use this listener.
-    fn check_guard(&self, door: Listener) -> Result<(), &'static str> {
-        let is_encrypted = self.tls.mode(door) == Mode::Required;
+    fn check_guard(&self, listener: Listener) -> Result<(), &'static str> {
+        let is_encrypted = self.tls.mode(listener) == Mode::Required;
         let needs_certificate = is_encrypted && self.tls.client_certificates == ClientCertificates::Required;
-        let (is_guarded, guard) = match door {
+        let (is_guarded, guard) = match listener {
             Listener::Redis => {
                 (self.redis.password_file.is_some() || needs_certificate, "redis.password_file")
             }
@@ -85,10 +100,10 @@ impl Config {
 
     /// Checks that the hosts of all listeners resolve on this machine.
     pub(super) fn check_hosts(&self) -> Result<(), String> {
-        for door in Listener::ALL {
-            let listen = self.listen(door);
+        for listener in Listener::ALL {
+            let listen = self.listen(listener);
             if host_ip(&listen).is_none() {
-                let name = door.name();
+                let name = listener.name();
                 return Err(format!(
                     "listen.{name}: the host of {listen:?} does not resolve on this machine"
                 ));

@@ -72,9 +72,11 @@ impl Config {
         Ok(FirstAdmins(admins))
     }
 
-    /// Returns every host name of this node that its file has.
+    /// Returns the host names under which a browser may reach this node: those of all listeners, and
+    /// `access.browser_hosts`.
     pub fn browser_hosts(&self) -> Vec<String> {
-        let addresses = Listener::ALL.into_iter().flat_map(|it| [self.listen(it), self.advertise(it)]);
+        let addresses =
+            Listener::ALL.into_iter().flat_map(|listener| [self.listen(listener), self.advertise(listener)]);
         addresses.chain(self.access.browser_hosts.clone()).map(|address| host(&address).to_owned()).collect()
     }
 }

@@ -73,20 +73,20 @@ pub enum Secret {
 
 /// Returns the text of an error in the config file. It never quotes a line that may have a secret in place of its location.
 pub(super) fn without_secret(file: &str, error: &toml::de::Error) -> String {
-    let line = error.span().map(|span| file.bytes().take(span.start).filter(|it| *it == b'\n').count());
-    let sets =
-        |text: &str, key: &str| text.split('=').rev().skip(1).any(|name| name.trim_end().ends_with(key));
-    let quoted = line.and_then(|it| file.lines().nth(it)).unwrap_or_default();
-    match line.zip(["api_key", "secret", "proxy_login", "headers"].into_iter().find(|key| sets(quoted, key)))
-    {
-        Some((line, key)) => format!(
+    // The parser's own message quotes the wrong line. `line` counts from 0.
+    let Some(span) = error.span() else { return error.to_string() };
+    let line = file.bytes().take(span.start).filter(|byte| *byte == b'\n').count();
+    let quoted = file.lines().nth(line).unwrap_or_default();
+
+    // An inline table sets several keys in one line, so the name before each `=` counts.
+    let is_set = |key: &str| quoted.split('=').rev().skip(1).any(|name| name.trim_end().ends_with(key));
+    match ["api_key", "secret", "proxy_login", "headers"].into_iter().find(|key| is_set(key)) {
+        Some(key) => format!(
             "line {} is wrong, and is not shown because it sets {key}: name where the secret is, as in {key} = {{ file = \"PATH\" }}, \
              or with env or credential",
             line + 1
         ),
-        None => {
-            line.and_then(|line| super::notify::hidden_error(file, line)).unwrap_or_else(|| error.to_string())
-        }
+        None => super::notify::hidden_error(file, line).unwrap_or_else(|| error.to_string()),
     }
 }
 
@@ -112,7 +112,9 @@ impl Venue {
     /// Returns the addresses of the exchange. The error begins with the name of the setting.
     pub fn endpoints(&self) -> Result<Endpoints, String> {
         let primary = self.endpoint("url", &self.url)?;
-        let other = |setting: &str, url: &str| {
+
+        // All URLs must lead to the same exchange: the real one, or the same test network.
+        let secondary = |setting: &str, url: &str| {
             let endpoint = self.endpoint(setting, url)?;
             if self.kind.test_network(&endpoint.host) != self.kind.test_network(&primary.host) {
                 return Err(format!(
@@ -121,9 +123,10 @@ impl Venue {
             }
             Ok(endpoint)
         };
-        let fallbacks = self.fallback_urls.iter().map(|url| other("fallback_urls", url));
+
+        let fallbacks = self.fallback_urls.iter().map(|url| secondary("fallback_urls", url));
         let fallbacks = fallbacks.collect::<Result<_, _>>()?;
-        let events = self.events_url.as_ref().map(|url| other(EVENTS_URL, url)).transpose()?;
+        let events = self.events_url.as_ref().map(|url| secondary(EVENTS_URL, url)).transpose()?;
         Ok(Endpoints { primary, fallbacks, events })
     }
 
@@ -132,7 +135,9 @@ impl Venue {
         parse_proxy(self.proxy.as_deref(), self.proxy_login.as_ref())
     }
 
+    /// Parses one URL of the venue, and checks it against `kind` and `live`.
     fn endpoint(&self, setting: &str, url: &str) -> Result<Endpoint, String> {
+        // `Endpoint` knows only HTTP, so the `ws://` or `wss://` of the event stream is parsed as that.
         let (endpoint, scheme) = match url.strip_prefix("ws").filter(|_| setting == EVENTS_URL) {
             Some(rest) => (
                 format!("http{rest}")
@@ -143,6 +148,7 @@ impl Venue {
             None => (url.parse::<Endpoint>().map_err(|error| error.to_string()), "https"),
         };
         let endpoint = endpoint.map_err(|error| format!("{setting} = {url:?} {error}"))?;
+
         if !is_loopback(&endpoint) && !endpoint.is_encrypted {
             return Err(format!("{setting} = {url:?} is not encrypted; use {scheme}://"));
         }
@@ -153,6 +159,7 @@ impl Venue {
             ));
         }
 
+        // Any host that is not known as a test exchange counts as a real one.
         let is_real = !is_loopback(&endpoint) && self.kind.test_network(&endpoint.host).is_none();
         match (is_real, self.live) {
             (true, false) => Err(format!(

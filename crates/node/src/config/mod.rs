@@ -324,6 +324,8 @@ impl Config {
         if self.node.id == 0 {
             return Err("node.id is 0; ids begin at 1".into());
         }
+
+        // Only the profile `wan` computes its timeouts from the round trip.
         if self.raft.profile == Profile::Wan && self.raft.round_trip.0.is_zero() {
             return Err(
                 "raft.profile = \"wan\" needs raft.round_trip: the round-trip time between the two nodes farthest apart"
@@ -336,11 +338,13 @@ impl Config {
                     .into(),
             );
         }
+
         if let Some(memory) = self.node.memory.filter(|memory| memory.0 < MEMORY_MIN.0) {
             return Err(format!(
                 "node.memory is {memory}; it must be at least {MEMORY_MIN}, and a desk needs 1GiB"
             ));
         }
+
         if self.raft.snapshot_entries == 0 {
             return Err("raft.snapshot_entries is 0; it must be at least 1 (default 50000)".into());
         }
@@ -350,14 +354,16 @@ impl Config {
                 self.raft.snapshot_bytes
             ));
         }
+
         // Redis allows the same characters: with any other, clients could not ask for the master.
-        let named = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
-        if self.sentinel.master.is_empty() || !self.sentinel.master.chars().all(named) {
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
+        if self.sentinel.master.is_empty() || !self.sentinel.master.chars().all(is_allowed) {
             return Err(format!(
                 "sentinel.master is {:?}; it may contain only letters, digits and \".-_\"",
                 self.sentinel.master
             ));
         }
+
         if self.log.segment.0 < SEGMENT_MIN.0 {
             return Err(format!(
                 "log.segment is {}; it must be at least {SEGMENT_MIN}, so that every log entry fits",
@@ -367,6 +373,7 @@ impl Config {
         if self.log.retain.0 < 2 * self.log.segment.0 {
             return Err("log.retain must be at least twice log.segment".into());
         }
+
         if !redis::knows_events(&self.redis.notify_keyspace_events) {
             return Err(
                 "redis.notify_keyspace_events has an unknown letter; allowed are Ag$lshzxeKEtmdn".into()
@@ -381,6 +388,8 @@ impl Config {
                 self.node.data
             ));
         }
+
+        // The sections that have a file of their own.
         self.first_admins()?;
         exchange::check(&self.venues, &self.accounts)?;
         notify::check(&self.notify)?;
@@ -389,33 +398,39 @@ impl Config {
         self.check_addresses()
     }
 
-    pub fn listen(&self, door: Listener) -> String {
-        let default = || match door {
+    /// Returns the `HOST:PORT` on which a listener binds.
+    pub fn listen(&self, listener: Listener) -> String {
+        let default = || match listener {
             Listener::Sentinel => default_sentinel_address(&self.listen(Listener::Redis)),
-            _ => format!("127.0.0.1:{}", door.default_port()),
+            _ => format!("127.0.0.1:{}", listener.default_port()),
         };
-        door.of(&self.listen).cloned().unwrap_or_else(default)
+        listener.of(&self.listen).cloned().unwrap_or_else(default)
     }
 
-    pub fn advertise(&self, door: Listener) -> String {
-        let default = || match door {
+    /// Returns the `HOST:PORT` at which others reach a listener: by default the one on which it binds.
+    pub fn advertise(&self, listener: Listener) -> String {
+        let default = || match listener {
+            // A Sentinel that follows the Redis listener's host also follows its advertised host.
             Listener::Sentinel if self.listen.sentinel.is_none() => {
                 default_sentinel_address(&self.advertise(Listener::Redis))
             }
-            _ => self.listen(door),
+            _ => self.listen(listener),
         };
-        door.of(&self.advertise).cloned().unwrap_or_else(default)
+        listener.of(&self.advertise).cloned().unwrap_or_else(default)
     }
 
     /// Whether all listeners are on loopback, so that only this machine can connect.
     pub fn is_on_loopback(&self) -> bool {
-        Listener::ALL.into_iter().all(|door| host_ip(&self.listen(door)).is_some_and(|ip| ip.is_loopback()))
+        Listener::ALL
+            .into_iter()
+            .all(|listener| host_ip(&self.listen(listener)).is_some_and(|ip| ip.is_loopback()))
     }
 
     pub fn name(&self) -> String {
         self.node.name.clone().unwrap_or_else(|| format!("node{}", self.node.id))
     }
 
+    /// Returns the name and the advertised addresses of this node.
     pub fn contact(&self) -> Contact {
         Contact {
             name: self.name(),
@@ -492,8 +507,9 @@ mod tests {
 
     #[test]
     fn sentinel_defaults_to_redis_host() {
-        let contact =
-            |more: &str| Config::parse(&format!("{LEAST}insecure = true\n{more}")).map(|it| it.contact());
+        let contact = |more: &str| {
+            Config::parse(&format!("{LEAST}insecure = true\n{more}")).map(|config| config.contact())
+        };
         assert_eq!(contact("[listen]\nredis = \"10.0.0.1:7\"").unwrap().sentinel, "10.0.0.1:26379");
         let behind = "[listen]\nredis = \"0.0.0.0:7\"\n[advertise]\nredis = \"10.0.0.9:8\"";
         assert_eq!(contact(behind).unwrap().sentinel, "10.0.0.9:26379");
@@ -501,8 +517,8 @@ mod tests {
         assert_eq!(contact(elsewhere).unwrap().sentinel, "10.0.0.2:9");
         let lost = "[listen]\nredis = \"10.0.0.1:7\"\nsentinel = \"127.0.0.1:26379\"";
         assert!(contact(lost).unwrap_err().contains("advertise.sentinel"));
-        let told = format!("{lost}\n[advertise]\nsentinel = \"10.0.0.1:26379\"");
-        assert_eq!(contact(&told).unwrap().sentinel, "10.0.0.1:26379");
+        let advertised = format!("{lost}\n[advertise]\nsentinel = \"10.0.0.1:26379\"");
+        assert_eq!(contact(&advertised).unwrap().sentinel, "10.0.0.1:26379");
         let closed = format!("{lost}\n[advertise]\nsentinel = \"127.0.0.1:26379\"");
         assert_eq!(contact(&closed).unwrap().sentinel, "127.0.0.1:26379");
     }

@@ -27,7 +27,7 @@ pub struct Receiver {
 }
 
 impl Receiver {
-    /// Reads the URL. The error has nothing of it.
+    /// Reads the URL. The error never quotes it.
     pub fn target(&self) -> Result<Target, String> {
         Target::parse(self.kind.parse()?, &self.url.read()?)
     }
@@ -46,12 +46,12 @@ impl Receiver {
         let kind: Kind = self.kind.parse().map_err(|why| format!("kind is unknown: {why}"))?;
         self.proxy()?;
 
-        // An error about a missing file would show its name.
-        let place = match &self.url {
+        // A URL in place of its location would be shown by the error about a missing file.
+        let location = match &self.url {
             Secret::File(path) => path.to_string_lossy(),
             Secret::Credential(name) | Secret::Env(name) => name.into(),
         };
-        if place.contains("://") {
+        if location.contains("://") {
             return Err("url has the URL itself; write that into a file, and name the file here".into());
         }
 
@@ -90,6 +90,8 @@ pub(super) fn check(receivers: &BTreeMap<String, Receiver>) -> Result<(), String
 pub(super) fn hidden_error(file: &str, line: usize) -> Option<String> {
     let lines = Vec::from_iter(file.lines().take(line + 1).map(str::trim_start));
     let header = lines.iter().rfind(|line| line.starts_with('['));
+
+    // The line belongs to `[notify]` by the header of its table, or by a dotted key of its own.
     let is_of_notify = |line: &&str| line.trim_start_matches(['[', ' ']).starts_with("notify");
     header.into_iter().chain(lines.last()).any(is_of_notify).then(|| {
         format!(

@@ -38,6 +38,7 @@ impl Config {
         Ok(())
     }
 
+    /// Returns every setting that is a path.
     fn paths(&mut self) -> Vec<&mut PathBuf> {
         let mut paths = vec![&mut self.node.data];
         paths.extend(&mut self.redis.password_file);

@@ -2,7 +2,6 @@
 //! override it (`otlp/settings.rs`).
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use serde::Deserialize;
 
@@ -28,27 +27,29 @@ pub struct Telemetry {
 }
 
 impl Telemetry {
+    /// Returns the first wrong setting as an error.
     pub(super) fn check(&self) -> Result<(), String> {
-        self.endpoint
-            .as_deref()
-            .map(Address::parse)
-            .transpose()
-            .map_err(|why| format!("telemetry.endpoint {why}"))?;
-        self.protocol
-            .as_deref()
-            .map(Protocol::parse)
-            .transpose()
-            .map_err(|why| format!("telemetry.protocol {why}"))?;
-        if let Some(sample) = self.sample.filter(|it| !(0.0..=1.0).contains(it)) {
+        if let Some(endpoint) = &self.endpoint {
+            Address::parse(endpoint).map_err(|why| format!("telemetry.endpoint {why}"))?;
+        }
+        if let Some(protocol) = &self.protocol {
+            Protocol::parse(protocol).map_err(|why| format!("telemetry.protocol {why}"))?;
+        }
+
+        if let Some(sample) = self.sample
+            && !(0.0..=1.0).contains(&sample)
+        {
             return Err(format!(
                 "telemetry.sample is {sample}; it must be from 0 to 1, such as 0.01 for 1 %"
             ));
         }
-        match self.metrics_interval.map_or(Duration::MAX, |it| it.0) {
-            interval if interval < METRICS_INTERVAL_MIN => Err(format!(
+        if let Some(Span(interval)) = self.metrics_interval
+            && interval < METRICS_INTERVAL_MIN
+        {
+            return Err(format!(
                 "telemetry.metrics_interval is {interval:?}; it must be at least {METRICS_INTERVAL_MIN:?}"
-            )),
-            _ => Ok(()),
+            ));
         }
+        Ok(())
     }
 }

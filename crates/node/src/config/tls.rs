@@ -69,8 +69,8 @@ struct PeerFiles {
 
 impl Tls {
     /// Returns the mode of a listener.
-    pub fn mode(&self, door: Listener) -> Mode {
-        let own = match door {
+    pub fn mode(&self, listener: Listener) -> Mode {
+        let own = match listener {
             Listener::Api => self.api,
             Listener::Peer => self.peer,
             Listener::Redis => self.redis,
@@ -81,6 +81,7 @@ impl Tls {
             Some(TlsMode::Off) => Mode::Off,
             Some(TlsMode::Optional) => Mode::Optional,
             Some(TlsMode::Required) => Mode::Required,
+            // Without any mode, a certificate alone turns TLS on.
             None if self.certificate.is_some() => Mode::Required,
             None => Mode::Off,
         }
@@ -93,12 +94,14 @@ impl Tls {
 
     /// Returns the files for clients; `None` if no listener uses TLS.
     pub fn files(&self) -> Option<Files> {
-        if Listener::ALL.into_iter().all(|door| self.mode(door) == Mode::Off) {
+        if Listener::ALL.into_iter().all(|listener| self.mode(listener) == Mode::Off) {
             return None;
         }
-        let (certificate, key, authority) =
-            (self.certificate.clone()?, self.key.clone()?, self.authority.clone()?);
-        Some(Files { certificate, key, authority })
+        Some(Files {
+            certificate: self.certificate.clone()?,
+            key: self.key.clone()?,
+            authority: self.authority.clone()?,
+        })
     }
 
     /// Returns the files for the connections between the nodes, if they are others.
@@ -123,14 +126,18 @@ impl Tls {
         paths
     }
 
+    /// Fails if TLS is wanted and one of its three files is not set.
     pub(super) fn check(&self) -> Result<(), String> {
         let files = [("certificate", &self.certificate), ("key", &self.key), ("authority", &self.authority)];
         let missing = files.iter().find(|(_, file)| file.is_none());
-        let is_named = self.peers.is_some() || files.iter().any(|(_, file)| file.is_some());
-        let is_used = self.mode.is_none() && is_named
-            || Listener::ALL.into_iter().any(|door| self.mode(door) != Mode::Off);
+
+        // A file without a general mode shows that TLS is wanted, even if the certificate itself is missing.
+        let names_a_file = self.peers.is_some() || files.iter().any(|(_, file)| file.is_some());
+        let is_implied = self.mode.is_none() && names_a_file;
+        let is_on = Listener::ALL.into_iter().any(|listener| self.mode(listener) != Mode::Off);
+
         match missing {
-            Some((name, _)) if is_used => {
+            Some((name, _)) if is_implied || is_on => {
                 Err(format!("tls.{name} is missing; `tenure cert issue` makes the files that [tls] needs"))
             }
             _ => Ok(()),
@@ -153,7 +160,7 @@ mod tests {
     #[test]
     fn files_alone_require_tls_everywhere() {
         let tls = parse(FILES).unwrap();
-        assert!(Listener::ALL.into_iter().all(|door| tls.mode(door) == Mode::Required));
+        assert!(Listener::ALL.into_iter().all(|listener| tls.mode(listener) == Mode::Required));
         assert!(tls.files().is_some() && tls.peer_files().is_none());
     }
 
