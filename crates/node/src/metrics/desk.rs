@@ -39,57 +39,84 @@ pub(super) struct DeskData {
 }
 
 impl DeskData {
+    /// Reads the values of the desk from this node's state. `sight` selects the accounts whose positions the
+    /// caller may see.
     pub(super) fn read(replica: &Replica, status: &Status, sight: &Sight) -> Self {
+        // This locks the state by itself, so it must come before the lock below.
         let figures =
             if status.role == Role::Leader { positions::read(replica, sight) } else { BTreeMap::new() };
         let mut counts = replica.metrics().activity.lock().clone();
+
         let state = replica.local();
-        let (trading, now) = (state.trading(), state.now());
+        let trading = state.trading();
+        let now = state.now();
         let configuration = &trading.configuration;
+
+        // An account without activity gets zeros, and one that has left the desk is dropped.
         let counted = |id: &AccountId| (id.clone(), counts.accounts.get(id).copied().unwrap_or_default());
-        counts.accounts = configuration.accounts().map(|it| counted(&it.id)).collect();
-        let findings = |id| trading.balances.get(id).map_or(0, |it| it.findings.len() as u64);
-        let unclosed: BTreeSet<_> = trading.unclosed_breakers().map(|it| it.0).collect();
+        counts.accounts = configuration.accounts().map(|account| counted(&account.id)).collect();
+
+        // The values of a strategy.
         let is_held = |lease: &domain::LeaseName| matches!(state.lease(&lease.key(), now), Ok(Some(_)));
         let standbys = |strategy| api::standby::count(&state, replica.standbys(), strategy) as u64;
-        // A node that reaches no leader takes no orders, whatever its last state says.
-        let serves = !status.cut_off && status.commit_pause.is_none();
-        let trades = |verdict: &Verdict| serves && verdict.state() != TradingState::Stopped;
-        let is_available =
-            |it| serves && state.present_stops(it, status.term).iter().all(|stop| stop.cause.is_planned());
         let unclaimed = |id: &StrategyId| {
             state.unclaimed_orders().filter(|(_, position)| position.holder.strategy() == Some(id)).count()
                 as u64
         };
         let state_bytes = |lease| state.lease_states().sizes().get(lease).map_or(0, |bytes| *bytes as u64);
+
+        // The values of an account. A node that reaches no leader takes no orders, whatever its state shows.
+        let serves = !status.cut_off && status.commit_pause.is_none();
+        let trades = |verdict: &Verdict| serves && verdict.state() != TradingState::Stopped;
+        let is_available = |account| {
+            serves && state.present_stops(account, status.term).iter().all(|stop| stop.cause.is_planned())
+        };
+        let findings = |id| trading.balances.get(id).map_or(0, |balances| balances.findings.len() as u64);
+
+        let unclosed: BTreeSet<_> = trading.unclosed_breakers().map(|breaker| breaker.0).collect();
         let verdicts = diagnosis::verdict::of_state(&state, status.term);
         Self {
             counts,
-            standbys: configuration.strategies().map(|it| (it.id.clone(), standbys(it))).collect(),
+            standbys: configuration
+                .strategies()
+                .map(|strategy| (strategy.id.clone(), standbys(strategy)))
+                .collect(),
             working: state
                 .bot_gaps()
                 .0
                 .iter()
-                .map(|(id, it)| (id.clone(), it.ongoing().is_none().into()))
+                .map(|(id, gaps)| (id.clone(), gaps.ongoing().is_none().into()))
                 .collect(),
-            unclaimed: configuration.strategies().map(|it| (it.id.clone(), unclaimed(&it.id))).collect(),
+            unclaimed: configuration
+                .strategies()
+                .map(|strategy| (strategy.id.clone(), unclaimed(&strategy.id)))
+                .collect(),
             state_bytes: configuration
                 .strategies()
-                .map(|it| (it.id.clone(), state_bytes(&it.lease)))
+                .map(|strategy| (strategy.id.clone(), state_bytes(&strategy.lease)))
                 .collect(),
-            trading: verdicts.iter().map(|it| (it.account.clone(), trades(it).into())).collect(),
-            available: configuration.accounts().map(|it| (it.id.clone(), is_available(it).into())).collect(),
+            trading: verdicts
+                .iter()
+                .map(|verdict| (verdict.account.clone(), trades(verdict).into()))
+                .collect(),
+            available: configuration
+                .accounts()
+                .map(|account| (account.id.clone(), is_available(account).into()))
+                .collect(),
             gateways: state.gateway_accounts(TermAndTime { term: status.term, now }),
             findings: configuration
                 .accounts()
-                .filter(|it| it.is_followed())
-                .map(|it| (it.id.clone(), findings(&it.id)))
+                .filter(|account| account.is_followed())
+                .map(|account| (account.id.clone(), findings(&account.id)))
                 .collect(),
             breakers: configuration
                 .venues()
-                .map(|it| (it.id.clone(), unclosed.contains(&it.id).into()))
+                .map(|venue| (venue.id.clone(), unclosed.contains(&venue.id).into()))
                 .collect(),
-            held: configuration.strategies().map(|it| (it.id.clone(), is_held(&it.lease).into())).collect(),
+            held: configuration
+                .strategies()
+                .map(|strategy| (strategy.id.clone(), is_held(&strategy.lease).into()))
+                .collect(),
             figures,
         }
     }
@@ -358,14 +385,17 @@ pub(super) const VENUES: &[Instrument] = &[
     ),
 ];
 
+/// Returns one sample for each gateway account.
 fn by_gateway(seen: &ScrapeData<'_>, value: fn(&GatewayAccount) -> usize) -> Samples {
-    labelled("account", seen.desk.gateways.iter().map(|it| (&it.id, value(it) as u64)))
+    labelled("account", seen.desk.gateways.iter().map(|account| (&account.id, value(account) as u64)))
 }
 
+/// Returns the samples of each account that has figures, with the label `account` added.
 fn by_figures(seen: &ScrapeData<'_>, samples: fn(&AccountFigures) -> Samples) -> Samples {
     nested("account", seen.desk.figures.iter().map(|(account, figures)| (account, samples(figures))))
 }
 
+/// Returns one sample for each exchange, from this node's route to it.
 fn by_way(seen: &ScrapeData<'_>, value: fn(&wire::v1::Way) -> u32) -> Samples {
     labelled("venue", seen.local.ways.iter().map(|way| (&way.venue, value(way).into())))
 }

@@ -25,6 +25,7 @@ pub(crate) enum Values {
     Histogram(Samples<Distribution>),
 }
 
+/// Definition of a metric: its name, its help text, and the function that reads its values.
 pub(super) struct Instrument {
     name: &'static str,
     help: &'static str,
@@ -56,12 +57,16 @@ pub(super) const fn histogram(
 }
 
 impl Instrument {
+    /// Returns the present values, sorted by their labels; `None` if the metric has no sample now.
     pub(super) fn read(&self, seen: &ScrapeData<'_>) -> Option<Family> {
         fn sorted<T>(mut samples: Samples<T>) -> Option<Samples<T>> {
-            samples.iter_mut().for_each(|(labels, _)| labels.sort());
+            for (labels, _) in &mut samples {
+                labels.sort();
+            }
             samples.sort_by(|a, b| a.0.cmp(&b.0));
             (!samples.is_empty()).then_some(samples)
         }
+
         let values = match self.reader {
             Reader::Counter(read) => Values::Counter(sorted(read(seen))?),
             Reader::Gauge(read) => Values::Gauge(sorted(read(seen))?),
@@ -71,6 +76,7 @@ impl Instrument {
     }
 }
 
+/// Returns one sample without labels.
 pub(super) fn one(value: u64) -> Samples {
     optional(Some(value as f64))
 }
@@ -83,6 +89,7 @@ pub(super) fn atomic(value: &AtomicU64) -> Samples {
     one(value.load(Relaxed))
 }
 
+/// Returns one sample without labels, or none if the value is unknown.
 pub(super) fn optional<T>(value: Option<T>) -> Samples<T> {
     value.map(|value| (Vec::new(), value)).into_iter().collect()
 }
@@ -107,7 +114,9 @@ pub(super) fn nested<L: ToString>(
 ) -> Samples {
     let mut all = Vec::new();
     for (label, mut samples) in groups {
-        samples.iter_mut().for_each(|(labels, _)| labels.push((key, label.to_string())));
+        for (labels, _) in &mut samples {
+            labels.push((key, label.to_string()));
+        }
         all.append(&mut samples);
     }
     all

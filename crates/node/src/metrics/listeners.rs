@@ -30,8 +30,12 @@ pub(super) const CONNECTIONS: &[Instrument] = &[
     ),
 ];
 
+/// Returns one sample for each listener.
 fn by_listener(seen: &ScrapeData<'_>, count: fn(&Admission) -> u64) -> Samples {
-    labelled("listener", seen.sources.admissions.iter().map(|it| (it.listener, count(it))))
+    labelled(
+        "listener",
+        seen.sources.admissions.iter().map(|admission| (admission.listener, count(admission))),
+    )
 }
 
 /// The label `door` names the port: `redis` or `sentinel`. `CONFIG RESETSTAT` resets these counters.
@@ -191,11 +195,13 @@ pub(super) const REQUESTS: &[Instrument] = &[
     ),
 ];
 
+/// Returns the request counters of each protocol, with its value of the label `protocol`.
 fn protocols<'a>(seen: &ScrapeData<'a>) -> [(&'static str, &'a Requests); 3] {
     let sources = seen.sources;
     [("grpc", &sources.grpc), ("http", &sources.http.api), ("redis", &sources.doors.redis.requests)]
 }
 
+/// Returns the number of requests with each outcome, also where it is zero.
 pub(super) fn by_result(requests: &Requests) -> Samples {
     labelled("result", Outcome::ALL.map(|outcome| (outcome.name(), requests.count(outcome))))
 }

@@ -14,10 +14,13 @@ pub(super) fn disk_used(directory: &Path) -> Option<f64> {
 /// Returns the higher share of the machine and of the control group. Cached files count as free.
 pub(super) fn memory_used() -> Option<f64> {
     let file = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
+
+    // The line `0::PATH` names the control group, in version 2.
     let groups = file("/proc/self/cgroup");
     let group = groups.lines().find_map(|line| line.strip_prefix("0::")).unwrap_or_default();
     let [current, stat, max] =
         ["current", "stat", "max"].map(|name| file(&format!("/sys/fs/cgroup{group}/memory.{name}")));
+
     [of_machine(&file("/proc/meminfo")), of_group(&current, &stat, &max)]
         .into_iter()
         .flatten()
@@ -29,8 +32,13 @@ fn of_machine(meminfo: &str) -> Option<f64> {
     share(total - word(meminfo, "MemAvailable:", 0)?, total)
 }
 
+/// Returns the used share of a control group's limit, from its files `memory.current`, `memory.stat` and
+/// `memory.max`. Returns `None` for a group without a limit, whose `memory.max` is no number.
 fn of_group(current: &str, stat: &str, max: &str) -> Option<f64> {
-    share(word(current, "", 0)? - word(stat, "file ", 0)?, word(max, "", 0)?)
+    let charged = word(current, "", 0)?;
+    let cached_files = word(stat, "file ", 0)?;
+    let limit = word(max, "", 0)?;
+    share(charged - cached_files, limit)
 }
 
 fn share(used: f64, total: f64) -> Option<f64> {

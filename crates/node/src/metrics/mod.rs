@@ -121,13 +121,15 @@ impl Metrics {
             wal: self.replica.log_metrics(),
             process: Process::read(),
         };
+
         let mut families: Vec<_> =
-            CATALOGUE.iter().copied().flatten().filter_map(|it| it.read(&seen)).collect();
+            CATALOGUE.iter().copied().flatten().filter_map(|instrument| instrument.read(&seen)).collect();
         families.sort_by_key(|family| family.name);
         families
     }
 }
 
+/// Whether this node leads, and has applied the record of its own take-over in this term.
 fn is_active(status: &Status, tenure: Option<&Tenure>) -> bool {
     status.role == Role::Leader
         && tenure.is_some_and(|tenure| tenure.term == status.term && tenure.node == status.node)

@@ -39,27 +39,33 @@ pub(super) struct AccountFigures {
 
 /// Returns the figures of each account of the desk that is in sight.
 pub(super) fn read(replica: &Replica, sight: &Sight) -> BTreeMap<AccountId, AccountFigures> {
+    // The block ends the first lock of the state.
     let (mut figures, mut symbols): (BTreeMap<_, AccountFigures>, Vec<_>) = {
         let state = replica.local();
-        let accounts = state.trading().configuration.accounts().filter(|it| sight.has_account(&it.id));
+        let accounts =
+            state.trading().configuration.accounts().filter(|account| sight.has_account(&account.id));
         (
-            accounts.map(|it| (it.id.clone(), AccountFigures::new(&state, &it.id))).collect(),
+            accounts.map(|account| (account.id.clone(), AccountFigures::new(&state, &account.id))).collect(),
             Vec::from_iter(state.desk().traded_symbols()),
         )
     };
     symbols.retain(|(account, _)| figures.contains_key(account));
-    for part in symbols.chunks(SYMBOLS_PER_LOCK_MAX) {
+
+    // Each batch locks the state anew, so that the log can be applied in between.
+    for batch in symbols.chunks(SYMBOLS_PER_LOCK_MAX) {
         let state = replica.local();
         let is_wanted = |account: &_, symbol: &_| {
-            part.binary_search_by(|it| (&it.0, &it.1).cmp(&(account, symbol))).is_ok()
+            batch.binary_search_by(|pair| (&pair.0, &pair.1).cmp(&(account, symbol))).is_ok()
         };
         for position in state.desk().positions(is_wanted) {
             let instrument = state.trading().configuration.instrument_of(&position.account, &position.symbol);
             figures.entry(position.account.clone()).or_default().add(position, instrument);
         }
     }
+
+    // Only the first positions get a series: the greatest in value, and the nearest to liquidation.
     for account in figures.values_mut() {
-        account.open.sort_by(|a, b| b.2.total_cmp(&a.2));
+        account.open.sort_by(|(_, _, value), (_, _, other_value)| other_value.total_cmp(value));
         account.leveraged.sort_by_key(|(_, margin)| margin.liquidation_distance_bps.unwrap_or(u32::MAX));
     }
     figures
@@ -75,6 +81,7 @@ impl AccountFigures {
         self.open.len() as u64
     }
 
+    /// Returns the quantities of the open positions with the greatest value.
     pub(super) fn largest(&self) -> impl Iterator<Item = (&PositionName, f64)> {
         self.open.iter().take(POSITION_SERIES_MAX).map(|(name, quantity, _)| (name, *quantity))
     }
@@ -93,6 +100,7 @@ impl AccountFigures {
         self.margins.iter().map(move |(asset, margin)| (asset, float(figure(margin).into())))
     }
 
+    /// Adds one row of the desk's positions: that of a whole account, or that of one of its strategies.
     fn add(&mut self, position: Position, instrument: Option<&Instrument>) {
         for usage in &position.limits {
             let share = float(usage.used) / float(usage.allowed.into());
@@ -100,6 +108,7 @@ impl AccountFigures {
             // A limit of zero is used up by anything.
             *greatest = greatest.max(if share.is_infinite() { share.signum() } else { share });
         }
+
         // The row of the whole account contains those of its strategies.
         if position.strategy.is_some() {
             return;
@@ -114,8 +123,8 @@ impl AccountFigures {
         let name = (position.symbol, position.position_side);
         self.leveraged.extend(position.margin.map(|margin| (name.clone(), margin)));
         if !position.quantity.is_zero() {
-            let (quantity, price) =
-                (float(position.quantity), position.value.map_or(0.0, |it| float(it.price.into())));
+            let quantity = float(position.quantity);
+            let price = position.value.map_or(0.0, |value| float(value.price.into()));
             self.open.push((name, quantity, (quantity * price).abs()));
         }
     }
@@ -130,6 +139,7 @@ pub(super) fn by_position<'a>(values: impl Iterator<Item = (&'a PositionName, f6
     nested("symbol", values.map(|((symbol, side), value)| (symbol, of_side(*side, value))))
 }
 
+/// Converts an exact amount to the nearest `f64`.
 pub(super) fn float(amount: Total) -> f64 {
     amount.to_string().parse().unwrap_or_default()
 }

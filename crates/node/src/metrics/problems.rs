@@ -23,11 +23,11 @@ const DIAGNOSIS_AGE_MAX: Duration = Duration::from_secs(300);
 pub(crate) struct Problems {
     cluster: Cluster,
     runtime: Handle,
-    last: Mutex<Last>,
+    last: Mutex<LastDiagnosis>,
 }
 
 #[derive(Default)]
-struct Last {
+struct LastDiagnosis {
     began: Option<Instant>,
     counts: BTreeMap<String, u64>,
 }
@@ -51,10 +51,13 @@ impl Problems {
         last.counts.clone()
     }
 
+    /// Makes a diagnosis, and stores the number of its problems by code. After a failure the old ones stay.
     async fn diagnose(self: Arc<Self>) {
         let Ok(answer) = self.cluster.diagnose(tonic::Request::new(DiagnoseRequest::default())).await else {
             return;
         };
+
+        // Every code starts at zero, so that its series exists without a problem too.
         let codes = Code::ALL.iter().map(|code| code.as_str()).chain([NoteKind::RulesDiffer.code()]);
         let mut counts: BTreeMap<String, u64> = codes.map(|code| (code.to_owned(), 0)).collect();
         for problem in answer.into_inner().diagnosis.unwrap_or_default().problems {
@@ -63,7 +66,7 @@ impl Problems {
         self.last().counts = counts;
     }
 
-    fn last(&self) -> MutexGuard<'_, Last> {
+    fn last(&self) -> MutexGuard<'_, LastDiagnosis> {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -49,7 +49,10 @@ impl Process {
 /// Returns the values that `INFO` reports. Clients send it when they connect, so this must not list the open files.
 pub(crate) fn process_usage() -> Option<redis::ProcessUsage> {
     let file = |path| std::fs::read_to_string(path).ok();
-    let (status, stat) = (file("/proc/self/status")?, file("/proc/self/stat")?);
+    let status = file("/proc/self/status")?;
+    let stat = file("/proc/self/stat")?;
+
+    // `/proc` gives sizes in KiB.
     let bytes = |text: &str, name| Some(word(text, name, 0)? as u64 * 1024);
     let time = |field| Duration::try_from_secs_f64(stat_seconds(&stat, field)?).ok();
 
@@ -62,10 +65,10 @@ pub(crate) fn process_usage() -> Option<redis::ProcessUsage> {
     })
 }
 
-/// Returns the number at position `place` after `name`, on the line that begins with `name`.
-pub(super) fn word(text: &str, name: &str, place: usize) -> Option<f64> {
+/// Returns the number at `position` after `name`, on the line that begins with `name`.
+pub(super) fn word(text: &str, name: &str, position: usize) -> Option<f64> {
     let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
-    rest.split_whitespace().nth(place)?.parse().ok()
+    rest.split_whitespace().nth(position)?.parse().ok()
 }
 
 /// Returns the start time, which the kernel counts from its boot.
@@ -76,6 +79,7 @@ fn start_time(process: &str, system: &str) -> Option<f64> {
 /// Returns a time in `/proc/self/stat`. The second field is the program's name in parentheses, which may contain any character.
 fn stat_seconds(stat: &str, field: usize) -> Option<f64> {
     let (_, after_name) = stat.rsplit_once(')')?;
+    // Fields are numbered from 1, so the first after the name is field 3.
     let ticks: f64 = after_name.split_whitespace().nth(field - 3)?.parse().ok()?;
     Some(ticks / USER_HZ)
 }

@@ -2,8 +2,11 @@
 
 use std::fmt::Display;
 
+use observe::Distribution;
+
 use super::{Family, Labels, Values};
 
+/// Returns the text of a scrape.
 pub(super) fn encode(families: &[Family]) -> String {
     let mut text = String::new();
     for Family { name, help, values } in families {
@@ -13,8 +16,10 @@ pub(super) fn encode(families: &[Family]) -> String {
             Values::Histogram(_) => "histogram",
         };
         text += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
+
         match values {
             Values::Counter(samples) | Values::Gauge(samples) => {
+                // Rust would write `inf`.
                 text.extend(samples.iter().map(|(labels, value)| match *value {
                     f64::INFINITY => series(name, "", labels, "+Inf"),
                     value => series(name, "", labels, value),
@@ -22,15 +27,7 @@ pub(super) fn encode(families: &[Family]) -> String {
             }
             Values::Histogram(samples) => {
                 for (labels, distribution) in samples {
-                    let bounds = distribution.bounds.iter().map(f64::to_string).chain(["+Inf".to_owned()]);
-                    let mut count = 0;
-                    for (bound, in_bucket) in bounds.zip(&distribution.counts) {
-                        count += in_bucket;
-                        text +=
-                            &series(name, "_bucket", &[labels.clone(), vec![("le", bound)]].concat(), count);
-                    }
-                    text += &series(name, "_sum", labels, distribution.sum);
-                    text += &series(name, "_count", labels, count);
+                    append_histogram(&mut text, name, labels, distribution);
                 }
             }
         }
@@ -38,6 +35,22 @@ pub(super) fn encode(families: &[Family]) -> String {
     text
 }
 
+/// Appends the buckets, the sum and the count of one distribution.
+fn append_histogram(text: &mut String, name: &str, labels: &Labels, distribution: &Distribution) {
+    // A bucket of Prometheus is cumulative: it counts all values up to its bound `le`. The last has no bound.
+    let bounds = distribution.bounds.iter().map(f64::to_string).chain(["+Inf".to_owned()]);
+    let mut count = 0;
+    for (bound, in_bucket) in bounds.zip(&distribution.counts) {
+        count += in_bucket;
+        let bucket_labels = [labels.clone(), vec![("le", bound)]].concat();
+        text.push_str(&series(name, "_bucket", &bucket_labels, count));
+    }
+
+    text.push_str(&series(name, "_sum", labels, distribution.sum));
+    text.push_str(&series(name, "_count", labels, count));
+}
+
+/// Returns the line of one sample, with its label values escaped.
 fn series(name: &str, suffix: &str, labels: &Labels, value: impl Display) -> String {
     let escaped = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
     let labels: Vec<_> = labels.iter().map(|(key, text)| format!("{key}=\"{}\"", escaped(text))).collect();
@@ -49,8 +62,6 @@ fn series(name: &str, suffix: &str, labels: &Labels, value: impl Display) -> Str
 
 #[cfg(test)]
 mod tests {
-    use observe::Distribution;
-
     use super::*;
 
     #[test]

@@ -34,15 +34,18 @@ impl QuorumWatch {
         watch
     }
 
-    /// Returns infinity before the first quorum round, so that a node that crashes again and again never looks healthy.
+    /// Returns the time since the last quorum round. Before the first it is infinite, so that a node that
+    /// crashes again and again never looks healthy.
     pub(super) fn age_seconds(&self) -> Option<f64> {
         self.replica.quorum_age().map(|age| age.as_secs_f64()).or(self.started.map(|_| f64::INFINITY))
     }
 
+    /// Returns the time since the last quorum round, or since the start if there was none.
     fn age(&self) -> Option<Duration> {
         self.replica.quorum_age().or(self.started.map(|started| started.elapsed()))
     }
 
+    /// Returns the total time without a quorum.
     pub(super) fn lost(&self) -> Duration {
         Duration::from_millis(self.lost_ms.load(Relaxed))
     }
@@ -55,7 +58,11 @@ impl QuorumWatch {
             if age > PROBE_GAP_MAX {
                 self.lost_ms.fetch_add(CHECK_INTERVAL.as_millis() as u64, Relaxed);
             }
-            match (std::mem::replace(&mut is_reported, age > LEADER_WAIT), is_reported) {
+
+            // Only the changes are logged.
+            let was_reported = is_reported;
+            is_reported = age > LEADER_WAIT;
+            match (was_reported, is_reported) {
                 (false, true) => tracing::error!(
                     since_ms = age.as_millis() as u64,
                     "no quorum: this node serves no leases and no orders; run tenure status"

@@ -61,6 +61,7 @@ pub(super) enum Source {
 }
 
 impl Target {
+    /// Prepares TLS if the address needs it: with the configured CA, or else with those of this machine.
     pub(super) fn new(settings: Settings) -> Result<Self, String> {
         let roots = || {
             let Some(file) = &settings.authority else { return Ok(machine_roots()) };
@@ -71,10 +72,12 @@ impl Target {
                 _ => Ok(roots),
             }
         };
+
         let tls = settings.address.endpoint.is_encrypted.then(roots).transpose()?.map(tls_client);
         Ok(Self { settings, tls })
     }
 
+    /// Sends one protobuf message over HTTP/1.1.
     pub(super) async fn send_http(&self, message: Bytes) -> Result<(), Failure> {
         let (head, body) = self.post(message).await.map_err(Failure::unanswered)?;
         if !head.status.is_success() {
@@ -83,8 +86,12 @@ impl Target {
         check_rejections(body.to_bytes())
     }
 
+    /// Sends one protobuf message as a unary gRPC call.
     pub(super) async fn send_grpc(&self, message: &[u8]) -> Result<(), Failure> {
-        let (head, body) = self.call(message).await.map_err(Failure::unanswered)?;
+        let (head, body) = self.post_grpc(message).await.map_err(Failure::unanswered)?;
+
+        // gRPC has its status in the trailers, or in the headers of an answer without a body. An answer with
+        // neither is no gRPC, so its HTTP status decides.
         match Status::from_header_map(body.trailers().unwrap_or(&head.headers)) {
             None => Err(Failure::of_http(&head)),
             Some(status) if status.code() != Code::Ok => Err(Failure::of_grpc(&status)),
@@ -99,10 +106,10 @@ impl Target {
 
         let (mut sender, connection) = http1::handshake(self.connect(b"http/1.1").await?).await?;
         tokio::spawn(connection);
-        read(sender.send_request(request).await?).await
+        read_answer(sender.send_request(request).await?).await
     }
 
-    async fn call(&self, message: &[u8]) -> Result<(Parts, Collected<Bytes>)> {
+    async fn post_grpc(&self, message: &[u8]) -> Result<(Parts, Collected<Bytes>)> {
         let service = match self.settings.signal {
             Signal::Traces => "trace.v1.TraceService",
             Signal::Metrics => "metrics.v1.MetricsService",
@@ -111,6 +118,8 @@ impl Target {
         let endpoint = &self.settings.address.endpoint;
         let request =
             Request::post(format!("{scheme}://{endpoint}/opentelemetry.proto.collector.{service}/Export"));
+
+        // The prefix of a gRPC message: 0 for uncompressed, then its length in four bytes.
         let frame = [&[0][..], &u32::try_from(message.len())?.to_be_bytes(), message].concat();
         let request = self
             .request(request.header(CONTENT_TYPE, "application/grpc").header(TE, "trailers"), frame.into())?;
@@ -118,20 +127,22 @@ impl Target {
         let (mut sender, connection) =
             http2::handshake(TokioExecutor::new(), self.connect(b"h2").await?).await?;
         tokio::spawn(connection);
-        read(sender.send_request(request).await?).await
+        read_answer(sender.send_request(request).await?).await
     }
 
+    /// Completes a request with its body and the configured headers.
     fn request(&self, request: hyper::http::request::Builder, body: Bytes) -> Result<Request<Full<Bytes>>> {
         let mut request = request.body(Full::new(body))?;
         request.headers_mut().extend(self.settings.headers.clone());
         Ok(request)
     }
 
-    async fn connect(&self, application: &[u8]) -> Result<TokioIo<Box<dyn Socket>>> {
+    /// Opens a connection. With TLS it offers only `alpn_protocol`.
+    async fn connect(&self, alpn_protocol: &[u8]) -> Result<TokioIo<Box<dyn Socket>>> {
         let endpoint = &self.settings.address.endpoint;
         let socket = dial(endpoint).await?;
         let Some(mut tls) = self.tls.clone() else { return Ok(TokioIo::new(Box::new(socket))) };
-        tls.alpn_protocols = vec![application.to_vec()];
+        tls.alpn_protocols = vec![alpn_protocol.to_vec()];
         let socket = TlsConnector::from(Arc::new(tls))
             .connect(ServerName::try_from(endpoint.host.clone())?, socket)
             .await?;
@@ -144,6 +155,7 @@ impl Failure {
         Self { cause: format!("{error:#}"), retry_after: Some(Duration::ZERO), source: Source::Unknown }
     }
 
+    /// Classifies an HTTP status. OTLP allows a retry only after 429, 502, 503 and 504.
     fn of_http(head: &Parts) -> Self {
         let pause = Some(retry_after(&head.headers, SystemTime::now()).unwrap_or_default());
         let (retry_after, source) = match head.status {
@@ -154,6 +166,7 @@ impl Failure {
         Self { cause: format!("the collector answered {}", head.status), retry_after, source }
     }
 
+    /// Classifies a gRPC status, by the OTLP specification's list of codes that allow a retry.
     fn of_grpc(status: &Status) -> Self {
         let pause = status.get_details_retry_info().map(|info| info.retry_delay.unwrap_or_default());
         let retry_after = match status.code() {
@@ -175,7 +188,7 @@ impl Failure {
 }
 
 /// Reads an answer. The body of an HTTP error is left unread: its status decides, however long a proxy's page is.
-async fn read(response: Response<Incoming>) -> Result<(Parts, Collected<Bytes>)> {
+async fn read_answer(response: Response<Incoming>) -> Result<(Parts, Collected<Bytes>)> {
     let (head, body) = response.into_parts();
     if !head.status.is_success() {
         return Ok((head, Collected::default()));

@@ -24,6 +24,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 static FAILURES: AtomicU64 = AtomicU64::new(0);
 
+/// Returns the number of messages that were dropped since the start of the process.
 pub(crate) fn failures() -> u64 {
     FAILURES.load(Relaxed)
 }
@@ -61,13 +62,15 @@ impl Collector {
 
         let signal = self.target.settings.signal.name();
         let address = &self.target.settings.address.endpoint;
-        match (self.is_failing.swap(sent.is_err(), Relaxed), sent) {
+        let was_failing = self.is_failing.swap(sent.is_err(), Relaxed);
+        match (was_failing, sent) {
             (false, Err(error)) => tracing::warn!(signal, %address, error, "exports to the collector fail"),
             (true, Ok(())) => tracing::info!(signal, %address, "the collector accepts exports again"),
             _ => {}
         }
     }
 
+    /// Sends a message, and retries with backoff until it is accepted or refused, or the timeout passes.
     async fn deliver(&self, message: Bytes) -> Result<(), String> {
         let mut last_cause = "no answer".to_owned();
         let attempts = async {
@@ -105,6 +108,7 @@ impl Collector {
         sent.map_err(|http| Failure { cause: format!("{}; {}", grpc.cause, http.cause), ..http })
     }
 
+    /// Sends the message once in one protocol. If the collector itself answers, that protocol stays in use.
     async fn attempt_over(&self, protocol: Protocol, message: &Bytes) -> Result<(), Failure> {
         let (name, sent) = match protocol {
             Protocol::Grpc => ("gRPC", self.target.send_grpc(message).await),

@@ -1,6 +1,7 @@
 //! Exports the metrics of `/metrics` at intervals, under the same names, with cumulative values.
 //!
-//! The collector has no login at this node. Under enforced rights it therefore gets no positions, profit or use of limits.
+//! The collector has no login at this node. While permissions are enforced, it therefore gets no positions,
+//! profit or use of limits.
 
 use std::time::{Duration, SystemTime};
 
@@ -20,13 +21,16 @@ use opentelemetry_sdk::Resource;
 use super::collector::Collector;
 use crate::metrics::{Family, Labels, Metrics, Values};
 
-/// Runs for the life of the process.
+/// Sends all metrics to the collector after each `interval`. Never returns.
 pub(super) fn export(metrics: &Metrics, collector: &Collector, resource: &Resource, interval: Duration) {
     let start_ns = now_ns();
     loop {
         std::thread::sleep(interval);
-        let (families, now_ns) = (metrics.read(&Caller::default()), now_ns());
+
+        let families = metrics.read(&Caller::default());
+        let now_ns = now_ns();
         let metrics = families.into_iter().map(|family| metric(family, start_ns, now_ns)).collect();
+
         let scope = Some(common::InstrumentationScope { name: "tenure".into(), ..Default::default() });
         let scope_metrics = vec![ScopeMetrics { scope, metrics, ..Default::default() }];
         let all = ResourceMetrics { resource: Some(resource.into()), scope_metrics, ..Default::default() };
@@ -34,6 +38,7 @@ pub(super) fn export(metrics: &Metrics, collector: &Collector, resource: &Resour
     }
 }
 
+/// Converts a metric to OTLP. Its values count from the first time, and were read at the second.
 fn metric(Family { name, help, values }: Family, start_time_unix_nano: u64, time_unix_nano: u64) -> Metric {
     let aggregation_temporality = AggregationTemporality::Cumulative.into();
     let number = |(labels, value)| NumberDataPoint {
@@ -53,6 +58,7 @@ fn metric(Family { name, help, values }: Family, start_time_unix_nano: u64, time
         explicit_bounds: distribution.bounds,
         ..Default::default()
     };
+
     let data = match values {
         Values::Gauge(samples) => {
             Data::Gauge(Gauge { data_points: samples.into_iter().map(number).collect() })

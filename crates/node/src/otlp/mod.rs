@@ -39,19 +39,24 @@ const FLUSH_TIMEOUT: Duration = Duration::from_millis(200);
 pub(crate) struct Exporters(Option<SdkTracerProvider>);
 
 impl Exporters {
-    /// Call it on the runtime that Raft runs on.
+    /// Starts the export of each signal that has a collector. Call it on the runtime that Raft runs on.
     pub(crate) fn start(config: &Config, replica: &Replica, metrics: Arc<Metrics>) -> std::io::Result<Self> {
         if let Some(collector) = open(Signal::Metrics, config) {
-            let (resource, interval) = (resource(config), settings::metrics_interval(&config.telemetry));
+            let resource = resource(config);
+            let interval = settings::metrics_interval(&config.telemetry);
             let export = move || metrics::export(&metrics, &collector, &resource, interval);
             std::thread::Builder::new().name("metrics export".into()).spawn(export)?;
         }
+
         let Some(collector) = open(Signal::Traces, config) else { return Ok(Self(None)) };
+
+        // `telemetry.sample` applies only if the standard variable is not set.
         let sampler = match config.telemetry.sample.filter(|_| variable("OTEL_TRACES_SAMPLER").is_none()) {
             Some(share) => Box::new(Sampler::ParentBased(Box::new(Sampler::TraceIdRatioBased(share)))),
             // The SDK reads the variable.
             None => opentelemetry_sdk::trace::Config::default().sampler,
         };
+
         let spans = Spans { collector, resource: resource(config) };
         let provider = SdkTracerProvider::builder()
             .with_resource(resource(config))
@@ -60,6 +65,7 @@ impl Exporters {
                 BatchSpanProcessor::builder(spans).with_batch_config(settings::batches()).build(),
             )
             .build();
+
         observe::install_tracer(BoxedTracer::new(Box::new(provider.tracer("tenure"))));
         tokio::spawn(take_over::trace_each(replica.clone(), provider.tracer("tenure")));
         Ok(Self(Some(provider)))
@@ -72,11 +78,17 @@ impl Exporters {
     }
 }
 
-/// Returns the reason why the settings of the node's file would send nothing. The service can have other variables than the caller.
+/// Returns the reason why the settings of the config file would send nothing. Environment variables are
+/// ignored, because the service can have others than the caller.
 pub(crate) fn check(config: &Config) -> Result<(), String> {
-    Settings::read(Signal::Traces, &config.telemetry, &|_| None)?.map(Collector::new).transpose().map(drop)
+    let no_variables = |_: &str| -> Option<String> { None };
+    match Settings::read(Signal::Traces, &config.telemetry, &no_variables)? {
+        Some(settings) => Collector::new(settings).map(drop),
+        None => Ok(()),
+    }
 }
 
+/// Returns the collector of a signal; `None` if it has none, or if its settings are wrong, which is logged.
 fn open(signal: Signal, config: &Config) -> Option<Collector> {
     let settings = Settings::read(signal, &config.telemetry, &variable).transpose()?;
     let log =
@@ -84,6 +96,7 @@ fn open(signal: Signal, config: &Config) -> Option<Collector> {
     settings.and_then(Collector::new).inspect_err(log).ok()
 }
 
+/// Returns the attributes that identify this node. Later sources override earlier ones, so the variables win.
 fn resource(config: &Config) -> Resource {
     let own = [
         ("service.instance.id", config.node.id.to_string()),
@@ -97,6 +110,7 @@ fn resource(config: &Config) -> Resource {
         .build()
 }
 
+/// Passes the SDK's batches of spans to the collector.
 #[derive(Debug)]
 struct Spans {
     collector: Collector,

@@ -1,4 +1,4 @@
-//! Where and how one signal is exported: the standard variables `OTEL_*` over the node's file.
+//! Where and how one signal is exported: the standard variables `OTEL_*` override the config file.
 //!
 //! An error names the setting, and never repeats an address or a header, which can contain a password.
 
@@ -60,12 +60,13 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    /// Returns `None` if the signal is not exported.
+    /// Returns the settings of a signal; `None` if it is not exported. `variable` reads the environment.
     pub(super) fn read(
         signal: Signal,
         file: &Telemetry,
         variable: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Option<Self>, String> {
+        // The variable for this signal overrides the common one, and both override the file.
         let upper = signal.name().to_uppercase();
         let own = |name: &str| variable(&format!("OTEL_EXPORTER_OTLP_{upper}_{name}"));
         let common = |name: &str| variable(&format!("OTEL_EXPORTER_OTLP_{name}"));
@@ -73,16 +74,18 @@ impl Settings {
         let wrong = |name: &'static str| move |why: String| format!("OTEL_EXPORTER_OTLP_{name} {why}");
 
         let exporter = format!("OTEL_{upper}_EXPORTER");
-        let exporters = variable(&exporter).map_or_else(|| "otlp".to_owned(), |it| it.to_lowercase());
-        let is_disabled = variable("OTEL_SDK_DISABLED").is_some_and(|it| it.eq_ignore_ascii_case("true"))
-            || exporters == "none";
-        let Some(mut url) = setting("ENDPOINT").or_else(|| file.endpoint.clone()).filter(|_| !is_disabled)
-        else {
+        let exporters = variable(&exporter).map_or_else(|| "otlp".to_owned(), |list| list.to_lowercase());
+        let is_disabled =
+            variable("OTEL_SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        if is_disabled || exporters == "none" {
             return Ok(None);
-        };
+        }
+
+        let Some(mut url) = setting("ENDPOINT").or_else(|| file.endpoint.clone()) else { return Ok(None) };
         if !exporters.contains("otlp") {
             return Err(format!("{exporter} is {exporters:?}; it must be \"otlp\" or \"none\""));
         }
+
         let protocol = setting("PROTOCOL").or_else(|| file.protocol.clone());
         let mut protocol = protocol.as_deref().map(Protocol::parse).transpose().map_err(wrong("PROTOCOL"))?;
 
@@ -93,6 +96,7 @@ impl Settings {
             protocol = Some(Protocol::Grpc);
         }
 
+        // By the specification, the endpoint for one signal is used as it is. A common one is a base URL.
         let mut address = Address::parse(&url).map_err(wrong("ENDPOINT"))?;
         if own("ENDPOINT").is_none() {
             address.path = format!("{}/v1/{}", address.path.trim_end_matches('/'), signal.name());
@@ -101,10 +105,11 @@ impl Settings {
         let headers = match (setting("HEADERS"), &file.headers) {
             (None, Some(secret)) => secret
                 .read()
-                .and_then(|it| headers(&it))
+                .and_then(|text| headers(&text))
                 .map_err(|why| format!("telemetry.headers: {why}"))?,
             (text, _) => headers(&text.unwrap_or_default()).map_err(wrong("HEADERS"))?,
         };
+
         Ok(Some(Self {
             signal,
             address,
@@ -116,9 +121,10 @@ impl Settings {
     }
 }
 
+/// Returns the time between two exports of the metrics: from the environment, the file, or the default.
 pub(super) fn metrics_interval(file: &Telemetry) -> Duration {
     const NAME: &str = "OTEL_METRIC_EXPORT_INTERVAL";
-    let given = milliseconds(NAME, variable(NAME)).or(file.metrics_interval.map(|it| it.0));
+    let given = milliseconds(NAME, variable(NAME)).or(file.metrics_interval.map(|span| span.0));
     given.unwrap_or(METRICS_INTERVAL).max(METRICS_INTERVAL_MIN)
 }
 
@@ -147,7 +153,8 @@ fn milliseconds(name: &str, text: Option<String>) -> Option<Duration> {
     number(name, text, MILLISECONDS_MAX).map(Duration::from_millis)
 }
 
-/// Warns of a text that is no number from 1 to `max`. The default applies then, as the specification demands.
+/// Parses the value of a variable. For one that is no number from 1 to `max` it warns and returns `None`: the
+/// default applies then, as the specification demands.
 fn number(name: &str, text: Option<String>, max: u64) -> Option<u64> {
     let text = text?;
     let number = text.parse().ok().filter(|number| (1..=max).contains(number));
@@ -159,6 +166,7 @@ fn number(name: &str, text: Option<String>, max: u64) -> Option<u64> {
     number
 }
 
+/// Parses `NAME=VALUE,…` with percent-encoded values. They are marked as sensitive, so `Debug` hides them.
 fn headers(text: &str) -> Result<HeaderMap, String> {
     let header = |pair: &str| {
         let (name, value) = pair.split_once('=')?;
@@ -205,7 +213,8 @@ mod tests {
 
     fn read(variables: &[(&str, &str)]) -> Result<Option<Settings>, String> {
         let file = Telemetry { endpoint: Some("http://file:4318/base/".into()), ..Telemetry::default() };
-        let variable = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
+        let variable =
+            |name: &str| variables.iter().find(|pair| pair.0 == name).map(|pair| pair.1.to_owned());
         Settings::read(Signal::Traces, &file, &variable)
     }
 

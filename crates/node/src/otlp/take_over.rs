@@ -41,9 +41,12 @@ impl ShouldSample for AlwaysSampled {
     }
 }
 
+/// Traces each term in which this node leads. Never returns.
 pub(super) async fn trace_each(replica: Replica, tracer: SdkTracer) {
-    let (mut role_watch, mut traced_term) = (replica.watch_role(), 0);
+    let mut role_watch = replica.watch_role();
+    let mut traced_term = 0;
     loop {
+        // Only the leader has a timestamp.
         match replica.stamp().map(|stamp| stamp.term).filter(|term| *term > traced_term) {
             Some(term) => {
                 traced_term = term;
@@ -54,15 +57,24 @@ pub(super) async fn trace_each(replica: Replica, tracer: SdkTracer) {
     }
 }
 
+/// Makes the trace of one take-over. Returns `None` without a trace if this node ceases to lead before its
+/// state has the record of that take-over.
 async fn trace(replica: &Replica, tracer: &SdkTracer, term: u64) -> Option<()> {
     let leads = || replica.stamp().is_some_and(|stamp| stamp.term == term);
+
+    // The record arrives through the log, some time after the election.
     let tenure = loop {
-        if let Some(tenure) = replica.local().tenure().filter(|it| it.term == term) {
+        if let Some(tenure) = replica.local().tenure().filter(|tenure| tenure.term == term) {
             break tenure.clone();
         }
-        leads().then_some(())?;
+        if !leads() {
+            return None;
+        }
         sleep(POLL_INTERVAL).await;
     };
+
+    // The times in the record count from the last sign of the old leader. `wall_ms` is the wall-clock time at
+    // `active_ms`.
     let Tenure { cause, detected_ms, elected_ms, applied_ms, active_ms, wall_ms, .. } = tenure;
     let began = SystemTime::UNIX_EPOCH
         + Duration::from_millis(u64::try_from(wall_ms).ok()?.saturating_sub(active_ms));
@@ -81,23 +93,29 @@ async fn trace(replica: &Replica, tracer: &SdkTracer, term: u64) -> Option<()> {
         start(name, from_ms, &parent).end_with_timestamp(at(to_ms));
     }
 
+    // Each gateway account gets a span, which lasts until it takes orders.
     let accounts = || {
         let state = replica.local();
         state.gateway_accounts(TermAndTime { term, now: state.now() })
     };
     let mut closed: BTreeMap<_, _> =
-        accounts().into_iter().map(|it| (it.id, start("reconcile", applied_ms, &parent))).collect();
-    closed
-        .iter_mut()
-        .for_each(|(account, span)| span.set_attribute(KeyValue::new("tenure.account", account.to_string())));
+        accounts().into_iter().map(|account| (account.id, start("reconcile", applied_ms, &parent))).collect();
+    for (account, span) in &mut closed {
+        span.set_attribute(KeyValue::new("tenure.account", account.to_string()));
+    }
+
+    // A span ends when it is dropped: here, as soon as its account is reconciled.
     let opening = async {
         while !closed.is_empty() && leads() {
-            accounts().iter().filter(|it| it.is_reconciled).for_each(|it| drop(closed.remove(&it.id)));
+            for account in accounts().iter().filter(|account| account.is_reconciled) {
+                closed.remove(&account.id);
+            }
             sleep(POLL_INTERVAL).await;
         }
     };
-    // The spans that are left show the accounts that did not open.
     let _ = timeout(TAKE_OVER_MAX, opening).await;
+
+    // The spans that are left show the accounts that did not open.
     for span in closed.values_mut() {
         span.set_status(Status::error("the account did not open"));
         root.set_status(Status::error("an account did not open"));
