@@ -17,10 +17,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-/// Connections beyond the limit of a listener that receive the error of its protocol at the same time.
+/// Maximum number of connections beyond the limit that a listener keeps open to send them an error.
 pub(crate) const REFUSALS_MAX: usize = 16;
 
-/// Time that a connection beyond the limit waits for its turn among those. It is then closed without an error message.
+/// Time that a connection beyond the limit waits for one of the [`REFUSALS_MAX`] slots. It is then closed
+/// without an error message.
 const REFUSAL_WAIT: Duration = Duration::from_secs(1);
 
 /// Interval at which a listener at its limit logs that.
@@ -33,6 +34,7 @@ pub(crate) struct Admission {
     slots: Arc<Semaphore>,
     /// `None`: the protocol has no error for a connection beyond the limit.
     refusals: Option<Arc<Semaphore>>,
+    /// Whether the last connection beyond the limit got no slot for its refusal.
     are_refusals_stalled: AtomicBool,
     queue: Mutex<Queue>,
     /// Connections without a request that were closed for a new one.
@@ -44,18 +46,23 @@ pub(crate) struct Admission {
 struct Queue {
     /// Connections in the order of their arrival. Those with a request leave it when they reach its front.
     waiting: BTreeMap<u64, Arc<Eviction>>,
+    /// Number of admitted connections so far: the key of the newest.
     arrivals: u64,
+    /// Time of the last warning about the limit.
     warned: Option<Instant>,
 }
 
+/// State through which the listener closes one connection.
 #[derive(Default)]
 struct Eviction {
+    /// Set at the first request. The connection is then safe from eviction.
     requested: Requested,
+    /// Whether the connection must close.
     is_due: AtomicBool,
     task: AtomicWaker,
 }
 
-/// The right of a connection to its descriptor.
+/// Permit of a connection to hold a file descriptor. Dropping it frees the slot.
 pub(crate) struct Ticket {
     admission: Arc<Admission>,
     /// `None`: it is beyond the limit.
@@ -86,26 +93,33 @@ impl Admission {
         })
     }
 
+    /// Returns the number of open connections within the limit.
     pub(crate) fn open(&self) -> usize {
         self.max - self.slots.available_permits()
     }
 
-    /// Returns the ticket of a new connection, after an evicted one has closed. `None`: close it.
+    /// Returns the ticket of a new connection; `None` if the caller must close it. At the limit it evicts an
+    /// idle connection, and waits until that has closed.
     pub(crate) async fn admit(self: &Arc<Self>) -> Option<Ticket> {
-        let (admission, eviction) = (self.clone(), Arc::<Eviction>::default());
+        let admission = self.clone();
+        let eviction = Arc::<Eviction>::default();
+
         let slot = match self.slots.clone().try_acquire_owned() {
             Ok(slot) => slot,
             Err(_) if self.evict() => self.slots.clone().acquire_owned().await.ok()?,
+            // Every connection has sent a request. The new one stays open only to receive an error.
             Err(_) => {
                 self.refused.fetch_add(1, Ordering::Relaxed);
                 return Some(Ticket {
                     admission,
                     arrival: None,
                     eviction,
-                    _slot: self.turn_for_refusal().await?,
+                    _slot: self.refusal_slot().await?,
                 });
             }
         };
+
+        // Until its first request, the new connection can be evicted itself.
         let mut queue = self.queue();
         queue.arrivals += 1;
         let arrival = queue.arrivals;
@@ -113,15 +127,18 @@ impl Admission {
         Some(Ticket { admission, arrival: Some(arrival), eviction, _slot: slot })
     }
 
-    /// Silent clients can hold all turns for the time of a TLS handshake. The listener then waits only once.
-    async fn turn_for_refusal(&self) -> Option<OwnedSemaphorePermit> {
-        let turns = self.refusals.clone()?;
-        let turn = match self.are_refusals_stalled.load(Ordering::Relaxed) {
-            true => turns.try_acquire_owned().ok(),
-            false => timeout(REFUSAL_WAIT, turns.acquire_owned()).await.ok().and_then(Result::ok),
+    /// Returns a slot in which a connection beyond the limit can receive its error.
+    async fn refusal_slot(&self) -> Option<OwnedSemaphorePermit> {
+        let refusals = self.refusals.clone()?;
+
+        // Silent clients can hold all slots for the time of a TLS handshake, and the listener accepts nothing
+        // while it waits here. So after one timeout it does not wait again until a slot was free.
+        let slot = match self.are_refusals_stalled.load(Ordering::Relaxed) {
+            true => refusals.try_acquire_owned().ok(),
+            false => timeout(REFUSAL_WAIT, refusals.acquire_owned()).await.ok().and_then(Result::ok),
         };
-        self.are_refusals_stalled.store(turn.is_none(), Ordering::Relaxed);
-        turn
+        self.are_refusals_stalled.store(slot.is_none(), Ordering::Relaxed);
+        slot
     }
 
     /// Closes the oldest connection without a request. Returns false if there is none.
@@ -129,15 +146,20 @@ impl Admission {
         let mut queue = self.queue();
         if queue.warned.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
             queue.warned = Some(Instant::now());
-            let (listener, limit) = (self.listener, self.max);
             tracing::warn!(
-                listener,
-                limit,
+                listener = self.listener,
+                limit = self.max,
                 "connection limit reached; closing those without a request, then new ones"
             );
         }
+
+        // A connection that has sent a request can never be evicted, so it leaves the queue on the way.
         let mut oldest_first = std::iter::from_fn(|| queue.waiting.pop_first());
-        let Some((_, idle)) = oldest_first.find(|(_, it)| !it.requested.is_set()) else { return false };
+        let Some((_, idle)) = oldest_first.find(|(_, connection)| !connection.requested.is_set()) else {
+            return false;
+        };
+
+        // The connection's own task closes it: its next read or write fails.
         idle.is_due.store(true, Ordering::Release);
         idle.task.wake();
         self.evicted.fetch_add(1, Ordering::Relaxed);
@@ -155,11 +177,14 @@ impl Ticket {
         self.arrival.map(|_| self.eviction.requested.clone())
     }
 
+    /// Returns `Ready` once the connection is evicted.
     pub(crate) fn poll_evicted(&self, context: &Context<'_>) -> Poll<()> {
+        // Register first, so that an eviction between these two lines still wakes the task.
         self.eviction.task.register(context.waker());
         if self.eviction.is_due.load(Ordering::Acquire) { Poll::Ready(()) } else { Poll::Pending }
     }
 
+    /// Wraps the stream of the connection, which then holds this ticket.
     pub(crate) fn attach<S>(self, stream: S) -> Admitted<S> {
         Admitted { stream, ticket: self }
     }
@@ -174,6 +199,7 @@ impl Drop for Ticket {
 }
 
 impl<S: Unpin> Admitted<S> {
+    /// Runs an operation on the stream, or fails if the connection is evicted.
     fn poll<T>(
         &mut self,
         context: &mut Context<'_>,
@@ -227,7 +253,8 @@ mod tests {
 
     /// Returns the client's end of a connection whose server reads until it fails.
     async fn connect(admission: &Arc<Admission>, has_request: bool) -> Option<DuplexStream> {
-        let (ticket, (client, server)) = (admission.admit().await?, duplex(1));
+        let ticket = admission.admit().await?;
+        let (client, server) = duplex(1);
         if has_request {
             ticket.requested()?.set();
         }
@@ -243,13 +270,19 @@ mod tests {
     async fn oldest_idle_connection_is_evicted() {
         let admission = Admission::new("test", 3, false);
         let mut busy = connect(&admission, true).await;
-        let (mut older, mut newer) = (connect(&admission, false).await, connect(&admission, false).await);
+        let mut older = connect(&admission, false).await;
+        let mut newer = connect(&admission, false).await;
+
         let _fourth = connect(&admission, true).await.unwrap();
         assert!(is_closed(&mut older).await && !is_closed(&mut newer).await && !is_closed(&mut busy).await);
+
+        // The fifth evicts the last idle connection, so the sixth is refused.
         let _fifth = connect(&admission, true).await.unwrap();
         assert!(connect(&admission, true).await.is_none(), "all have sent a request");
-        let counts = [&admission.evicted, &admission.refused].map(|count| count.load(Ordering::Relaxed));
-        assert_eq!((admission.open(), counts), (3, [2, 1]));
+
+        assert_eq!(admission.open(), 3);
+        assert_eq!(admission.evicted.load(Ordering::Relaxed), 2);
+        assert_eq!(admission.refused.load(Ordering::Relaxed), 1);
     }
 
     #[tokio::test(start_paused = true)]

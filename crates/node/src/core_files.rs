@@ -4,16 +4,18 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// The kernel then passes no core to a program like systemd-coredump either. With a limit of 0 it would.
-const NONE: u64 = 1;
+/// Size limit, in bytes, that allows no core file. With 1 the kernel passes no core to a program like
+/// systemd-coredump either; with 0 it would.
+const NO_CORE_BYTES: u64 = 1;
 
+/// Lowers the soft limit of core files. A failure is only logged.
 pub(crate) fn forbid() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Core);
     // An administrator's 0 cannot be raised.
     if maximum == Some(0) {
         return;
     }
-    if let Err(error) = setrlimit(Resource::Core, Rlimit { current: Some(NONE), maximum }) {
+    if let Err(error) = setrlimit(Resource::Core, Rlimit { current: Some(NO_CORE_BYTES), maximum }) {
         tracing::warn!(%error, "core files cannot be forbidden: one would hold passwords and keys");
     }
 }

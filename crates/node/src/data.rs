@@ -20,7 +20,7 @@ use crate::host;
 
 /// Recovers the replica. Call it on the runtime that Raft is to run on.
 pub(crate) async fn recover(config: &Config, dialer: Dialer) -> Result<Replica> {
-    let started = async { anyhow::Ok(Replica::start(start(config, dialer)?).await?) };
+    let started = async { anyhow::Ok(Replica::start(prepare_start(config, dialer)?).await?) };
     let replica = started.await.map_err(|error| unwritable(config, error))?;
 
     if !config.access.first_admins.is_empty() && !replica.access().borrow().enforced {
@@ -31,12 +31,14 @@ pub(crate) async fn recover(config: &Config, dialer: Dialer) -> Result<Replica> 
     Ok(replica)
 }
 
-fn start(config: &Config, dialer: Dialer) -> Result<Start> {
+/// Creates and opens the data directory, and returns everything that the replica needs to start.
+fn prepare_start(config: &Config, dialer: Dialer) -> Result<Start> {
     let data = &config.node.data;
     // Only the node's user may read the log: it contains every lease with its token.
     let mut directory = std::fs::DirBuilder::new();
     directory.recursive(true).mode(0o700);
     directory.create(data).with_context(|| format!("node.data = {data:?} cannot be created"))?;
+
     let disk = Arc::new(RealDisk::open(data)?);
     if disk.copies_on_write() {
         tracing::warn!(
@@ -44,8 +46,10 @@ fn start(config: &Config, dialer: Dialer) -> Result<Start> {
         );
     }
 
-    // A setting cannot give the node more than it has.
-    let memory_limit = config.node.memory.map_or(u64::MAX, |size| size.0).min(crate::memory_limit::find());
+    // `node.memory` can only lower the limit that the system sets.
+    let configured_memory = config.node.memory.map_or(u64::MAX, |size| size.0);
+    let memory_limit = configured_memory.min(crate::memory_limit::find());
+
     let options = Options {
         timeouts: config.timeouts(),
         snapshot_entries: config.raft.snapshot_entries,
@@ -68,6 +72,7 @@ fn start(config: &Config, dialer: Dialer) -> Result<Start> {
     })
 }
 
+/// Returns the options of the write-ahead log, with a clock that starts now.
 pub fn log_options(config: &Config) -> WalOptions {
     let origin = std::time::Instant::now();
     WalOptions {
@@ -99,7 +104,9 @@ fn unwritable(config: &Config, error: anyhow::Error) -> anyhow::Error {
     if !error.chain().filter_map(|cause| cause.downcast_ref()).any(is_refusal) {
         return error;
     }
-    let (data, user) = (&config.node.data, rustix::process::geteuid().as_raw());
+
+    let data = &config.node.data;
+    let user = rustix::process::geteuid().as_raw();
     let message = format!("node.data = {data:?} is not writable by user {user}: {error:#}");
     Misconfigured { message, next: config.data_advice() }.into()
 }

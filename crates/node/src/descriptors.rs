@@ -68,6 +68,7 @@ impl ConnectionLimits {
         Ok(limits)
     }
 
+    /// Returns the maximum number of connections of a listener.
     pub(crate) fn of(self, listener: Listener) -> usize {
         match listener {
             Listener::Api => self.api,
@@ -78,6 +79,7 @@ impl ConnectionLimits {
         }
     }
 
+    /// Divides a limit of `files` descriptors among the listeners. Fails if it is too low for a node.
     fn within(files: u64) -> Result<Self, String> {
         let shared = usize::try_from(files).unwrap_or(usize::MAX).saturating_sub(RESERVE);
         if shared < SHARED_MIN {
@@ -86,9 +88,16 @@ impl ConnectionLimits {
                 "the limit of open files is {files}, and this node needs at least {least}; raise it (LimitNOFILE, ulimit -Hn)"
             ));
         }
-        let redis = CLIENTS_MAX.min(shared - shared / SENTINEL_SHARE);
-        let sentinel = CLIENTS_MAX.min((shared / SENTINEL_SHARE).max((shared - redis) / 2));
-        Ok(Self { redis, sentinel, api: CLIENTS_MAX.min(shared - redis - sentinel + API_CONNECTIONS_MIN) })
+
+        // Redis comes first, and leaves only the Sentinel's minimum.
+        let sentinel_min = shared / SENTINEL_SHARE;
+        let redis = CLIENTS_MAX.min(shared - sentinel_min);
+
+        // The Sentinel and gRPC halve what Redis does not need. gRPC also has its part of the reserve.
+        let after_redis = shared - redis;
+        let sentinel = CLIENTS_MAX.min(sentinel_min.max(after_redis / 2));
+        let api = CLIENTS_MAX.min(after_redis - sentinel + API_CONNECTIONS_MIN);
+        Ok(Self { redis, sentinel, api })
     }
 }
 
@@ -102,10 +111,14 @@ pub(crate) fn check_hard_limit() -> Result<(), String> {
 /// Raises the soft limit of open files to `wanted`, or to the hard limit if that is lower. Returns the resulting limit.
 fn raise(wanted: u64) -> Result<u64> {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let (current, possible) = (current.unwrap_or(u64::MAX), wanted.min(maximum.unwrap_or(u64::MAX)));
+
+    // A limit of `None` is unlimited.
+    let current = current.unwrap_or(u64::MAX);
+    let possible = wanted.min(maximum.unwrap_or(u64::MAX));
     if current >= possible {
         return Ok(current);
     }
+
     setrlimit(Resource::Nofile, Rlimit { current: Some(possible), maximum })
         .with_context(|| format!("the limit of open files cannot be raised from {current} to {possible}"))?;
     Ok(possible)
@@ -117,7 +130,9 @@ mod tests {
 
     #[test]
     fn clients_share_remaining_descriptors() {
-        let within = |files| ConnectionLimits::within(files).map(|it| [it.redis, it.sentinel, it.api]).ok();
+        let within = |files| {
+            ConnectionLimits::within(files).map(|limits| [limits.redis, limits.sentinel, limits.api]).ok()
+        };
         assert_eq!(within(u64::MAX), Some([10_000; 3]));
         assert_eq!(within(32_048), Some([10_000; 3]));
         assert_eq!(within(20_000), Some([10_000, 3976, 4360]));

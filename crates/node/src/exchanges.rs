@@ -1,5 +1,5 @@
-//! Connections to exchanges, and the gateway accounts with their API keys, as the node's file configures them. The controller
-//! sends orders through them.
+//! Connections to exchanges, and the gateway accounts with their API keys, as the config file has them. The
+//! controller sends orders through them.
 //!
 //! The file is read at the start and at each SIGHUP. A reload adds venues and accounts, and finds new keys. It must never change or
 //! remove what an account uses: the outcome of an order in flight can only be learned at the exchange that it went to.
@@ -95,6 +95,7 @@ impl Exchanges {
         Some(self.opened().accounts.get(account)?.settings.clone())
     }
 
+    /// Returns the key of an account; `None` unless this node has the account at this venue.
     pub fn key_in_use(&self, venue: &VenueId, account: &AccountId) -> Option<KeySlot> {
         self.opened().accounts.get(account).filter(|open| open.venue == *venue).map(|open| open.key.clone())
     }
@@ -120,7 +121,8 @@ impl Exchanges {
 }
 
 impl Opened {
-    /// Takes from these tables what is safe while orders are in flight. Returns the keys that differ from those in use.
+    /// Applies those edits of the tables that are safe while orders are in flight, and records the others in
+    /// `pending_edits`. Returns the keys that differ from those in use.
     fn load(
         &mut self,
         venues: &exchange::Venues,
@@ -136,11 +138,13 @@ impl Opened {
                     open.settings = settings.clone();
                     new_keys.extend(open.new_key(&id).map(|key| (id, key)));
                 }
+                // The account was moved to another venue. It keeps the old one until a restart.
                 Some(_) => {}
                 None => self.add_account(id, settings, venues)?,
             }
         }
 
+        // Several accounts can share an edited venue, which is listed once.
         self.pending_edits.clear();
         for (id, open) in &self.accounts {
             let venue_in_use = &self.venues[&open.venue].settings;
@@ -163,6 +167,7 @@ impl Opened {
         Ok(())
     }
 
+    /// Opens a new account. It is skipped if its venue has an edit that needs a restart.
     fn add_account(
         &mut self,
         id: AccountId,
@@ -177,6 +182,7 @@ impl Opened {
             return Ok(());
         }
 
+        // Without a readable key the account gets an empty slot, which a later reload can fill.
         let key = key_or_log(id.as_str(), settings).map(KeySlot::from).unwrap_or_default();
         let transport = open.transport.clone();
         self.accounts.insert(id, OpenAccount { venue, settings: settings.clone(), transport, key });
@@ -237,6 +243,7 @@ pub fn network_behind(proxy: Endpoint, login: Option<exchange::Secret>) -> Arc<d
     Arc::new(Network::new(Some(Proxy { endpoint: proxy, login })))
 }
 
+/// Reads the API key of an account, and logs an error if that fails.
 fn key_or_log(name: &str, account: &exchange::Account) -> Option<ApiKey> {
     let log = |error: &String| {
         tracing::error!(account = name, error, "the API key cannot be read; correct it and send SIGHUP")
@@ -248,15 +255,16 @@ fn key_or_log(name: &str, account: &exchange::Account) -> Option<ApiKey> {
 pub fn key(account: &exchange::Account) -> Result<ApiKey, String> {
     let read =
         |name: &str, secret: &exchange::Secret| secret.read().map_err(|error| format!("{name}: {error}"));
-    let (id, secret) = (read("api_key", &account.api_key)?, read("secret", &account.secret)?);
+    let id = read("api_key", &account.api_key)?;
+    let secret = read("secret", &account.secret)?;
     ApiKey::new(&id, &secret).map_err(|error| error.to_string())
 }
 
 /// Returns the milliseconds since boot, including time in suspend: an exchange's clock continues then, too.
 fn steady_ms() -> u64 {
     let now = clock_gettime(ClockId::Boottime);
-    let part = |part: i64| u64::try_from(part).expect("the clock counts from boot");
-    part(now.tv_sec) * 1_000 + part(now.tv_nsec) / 1_000_000
+    let unsigned = |value: i64| u64::try_from(value).expect("the clock counts from boot");
+    unsigned(now.tv_sec) * 1_000 + unsigned(now.tv_nsec) / 1_000_000
 }
 
 /// TCP connections, and TLS with the certificates that this machine trusts.
@@ -279,7 +287,8 @@ impl Network {
 
 impl Connect for Network {
     fn connect(&self, to: Endpoint) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
-        let (tls, proxy) = (self.tls.clone(), self.proxy.clone());
+        let tls = self.tls.clone();
+        let proxy = self.proxy.clone();
         Box::pin(async move {
             let socket = match proxy {
                 None => dial(&to).await?,
@@ -291,6 +300,8 @@ impl Connect for Network {
             if !to.is_encrypted {
                 return Ok(Box::new(socket) as Box<dyn Socket>);
             }
+
+            // TLS runs inside the tunnel of a proxy, so the certificate is always that of the target.
             let name = ServerName::try_from(to.host).map_err(io::Error::other)?;
             Ok(Box::new(tls.connect(name, socket).await?) as Box<dyn Socket>)
         })
@@ -298,6 +309,7 @@ impl Connect for Network {
 }
 
 impl Proxy {
+    /// Opens a tunnel to `to` through this proxy. The login is read anew for each connection.
     async fn dial(&self, to: &Endpoint) -> io::Result<TcpStream> {
         let login = self.login.as_ref().map(exchange::Secret::read).transpose().map_err(io::Error::other)?;
         let mut socket = dial(&self.endpoint).await?;

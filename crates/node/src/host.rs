@@ -6,7 +6,7 @@
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -29,7 +29,7 @@ use crate::logging;
 /// monotonic clocks are ahead. A node that listens beyond loopback refuses to start with it: every lease would expire early.
 pub const TEST_STOPWATCH: &str = "TENURE_TEST_STOPWATCH";
 
-const TEST_STOPWATCH_LOOK: Duration = Duration::from_millis(50);
+const TEST_STOPWATCH_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The last value read from [`TEST_STOPWATCH`], in nanoseconds. It only grows.
 static TEST_AHEAD_NS: AtomicU64 = AtomicU64::new(0);
@@ -40,8 +40,8 @@ pub struct SystemClock;
 impl Clock for SystemClock {
     fn monotonic_ns(&self) -> u64 {
         let now = clock_gettime(ClockId::MonotonicRaw);
-        let part = |part: i64| u64::try_from(part).expect("the monotonic clock counts from boot");
-        part(now.tv_sec) * 1_000_000_000 + part(now.tv_nsec) + TEST_AHEAD_NS.load(Ordering::Relaxed)
+        let unsigned = |value: i64| u64::try_from(value).expect("the monotonic clock counts from boot");
+        unsigned(now.tv_sec) * 1_000_000_000 + unsigned(now.tv_nsec) + TEST_AHEAD_NS.load(Ordering::Relaxed)
     }
 
     fn wall_ns(&self) -> i64 {
@@ -56,8 +56,9 @@ pub fn follow_test_stopwatch(file: PathBuf) -> io::Result<()> {
     let follow = move || {
         loop {
             let ms = std::fs::read_to_string(&file).ok().and_then(|text| text.trim().parse::<u64>().ok());
+            // A missing or half-written file must not set a monotonic clock back.
             TEST_AHEAD_NS.fetch_max(ms.unwrap_or(0).saturating_mul(1_000_000), Ordering::Relaxed);
-            std::thread::sleep(TEST_STOPWATCH_LOOK);
+            std::thread::sleep(TEST_STOPWATCH_POLL_INTERVAL);
         }
     };
     std::thread::Builder::new().name("test stopwatch".into()).spawn(follow).map(drop)
@@ -74,23 +75,32 @@ pub fn crash_test(is_on_loopback: bool) -> io::Result<Observer> {
     if !is_on_loopback {
         return Err(io::Error::other(format!("{TEST_CRASH} is only for tests on one machine; unset it")));
     }
-    Ok(Arc::new(move |step| {
-        let wanted = std::fs::read_to_string(&file).unwrap_or_default();
-        let (name, hangs) = wanted.strip_prefix("hang ").map_or((&*wanted, false), |name| (name, true));
-        // Of several nodes only one succeeds in removing it.
-        if name.trim() == step.name() && std::fs::remove_file(&file).is_ok() {
-            if hangs {
-                loop {
-                    std::thread::park();
-                }
-            } else if step == Step::Sent {
-                // Abort in another task, so that the first bytes are sent before.
-                tokio::spawn(async { std::process::abort() });
-            } else {
-                std::process::abort();
-            }
+    Ok(Arc::new(move |step| crash_if_requested(&file, step)))
+}
+
+/// Aborts or hangs if the file of [`TEST_CRASH`] names this step.
+fn crash_if_requested(file: &Path, step: Step) {
+    let request = std::fs::read_to_string(file).unwrap_or_default();
+    let (name, hangs) = match request.strip_prefix("hang ") {
+        Some(name) => (name, true),
+        None => (request.as_str(), false),
+    };
+
+    // Of several nodes only one succeeds in removing the file.
+    if name.trim() != step.name() || std::fs::remove_file(file).is_err() {
+        return;
+    }
+
+    if hangs {
+        loop {
+            std::thread::park();
         }
-    }))
+    } else if step == Step::Sent {
+        // Abort in another task, so that the first bytes are sent before.
+        tokio::spawn(async { std::process::abort() });
+    } else {
+        std::process::abort();
+    }
 }
 
 /// Waits for SIGTERM or SIGINT.
@@ -187,14 +197,19 @@ pub(crate) fn crash_on_panic() {
 pub fn end_with_parent(parent: u32) -> io::Result<()> {
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
     // The parent may have exited before the call above.
-    let now = rustix::process::getppid().map(|pid| pid.as_raw_nonzero().get().unsigned_abs());
-    if now == Some(parent) { Ok(()) } else { Err(io::Error::other("the parent process has already exited")) }
+    let current_parent = rustix::process::getppid().map(|pid| pid.as_raw_nonzero().get().unsigned_abs());
+    if current_parent == Some(parent) {
+        Ok(())
+    } else {
+        Err(io::Error::other("the parent process has already exited"))
+    }
 }
 
 /// Idle time before the first TCP keepalive probe, as in Redis. A client whose machine vanished is disconnected after this time
 /// and three probes. Until then it would still receive elements that it waits for.
 const CLIENT_IDLE_MAX: Duration = Duration::from_secs(300);
 
+/// Turns TCP keepalive on: three probes, spread over another [`CLIENT_IDLE_MAX`].
 fn keep_alive(socket: &TcpStream) -> io::Result<()> {
     sockopt::set_socket_keepalive(socket, true)?;
     sockopt::set_tcp_keepidle(socket, CLIENT_IDLE_MAX)?;

@@ -17,14 +17,18 @@ use tokio::net::TcpListener;
 use crate::admission::{Admission, Admitted, Ticket};
 use crate::host;
 
+/// Stream of established connections, each with its ticket of the connection limit.
 pub(crate) struct Incoming(BoxStream<'static, (tls::Accepted, Ticket)>);
 
 impl Incoming {
     pub(crate) fn new(listener: TcpListener, admission: Arc<Admission>, acceptor: Acceptor) -> Self {
+        // The limit comes first, so that connections in a handshake count against it too.
         let admitted = host::accept(listener).filter_map(move |socket| {
             let admission = admission.clone();
             async move { socket.ok().zip(admission.admit().await) }
         });
+
+        // A connection that is still in its handshake has sent no request, so it can be evicted.
         let handshakes = admitted.map(move |(socket, ticket)| {
             let acceptor = acceptor.clone();
             async move {
@@ -35,14 +39,16 @@ impl Incoming {
                 Some((accepted, ticket))
             }
         });
-        // The tickets limit their number.
+
+        // Handshakes run concurrently, so that a slow client delays no other. The tickets limit their number.
         Self(handshakes.buffer_unordered(usize::MAX).filter_map(ready).boxed())
     }
 
     /// Returns the connections for a server of gRPC or HTTP.
     pub(crate) fn for_http(self) -> impl Stream<Item = io::Result<Accepted>> + Send + Unpin {
         self.0.map(|(accepted, ticket)| {
-            let (is_encrypted, requested) = (accepted.is_encrypted(), ticket.requested().unwrap_or_default());
+            let is_encrypted = accepted.is_encrypted();
+            let requested = ticket.requested().unwrap_or_default();
             let tls::Accepted { stream, peer, owner, .. } = accepted;
             let remote =
                 Remote { address: Some(peer), identity: owner.map(identity), is_encrypted, requested };
@@ -55,7 +61,8 @@ impl Incoming {
         self,
     ) -> impl Stream<Item = io::Result<redis::Accepted<Admitted<tls::Stream>>>> + Send + Unpin {
         self.0.map(|(tls::Accepted { stream, peer, local, owner }, ticket)| {
-            let (identity, requested) = (owner.map(identity), ticket.requested());
+            let identity = owner.map(identity);
+            let requested = ticket.requested();
             Ok(redis::Accepted { stream: ticket.attach(stream), peer, local, identity, requested })
         })
     }

@@ -51,7 +51,7 @@ use self::self_checks::SelfChecks;
 use self::servers::{Passwords, Servers};
 use self::systemd::Recovering;
 
-/// An error that only a change of the node's file, its certificates or its data directory can mend. A restart cannot.
+/// An error that a restart cannot fix: the config file, the certificates or the data directory must change.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct Misconfigured {
@@ -62,10 +62,13 @@ pub struct Misconfigured {
 
 /// Runs until SIGTERM or SIGINT, then drains.
 pub fn run(file: &Path) -> Result<()> {
+    // This may replace the process, so it comes before everything else.
     memory_limit::spare_addresses()?;
+
     let config = Config::load(file).map_err(misconfigured)?;
     logging::name_node(config.node.id);
     logging::set(config.node.log.as_deref());
+
     if let Some(stopwatch) = std::env::var_os(host::TEST_STOPWATCH) {
         anyhow::ensure!(
             config.is_on_loopback(),
@@ -74,11 +77,14 @@ pub fn run(file: &Path) -> Result<()> {
         );
         host::follow_test_stopwatch(stopwatch.into())?;
     }
+
     logging::queue_lines()?;
     host::crash_on_panic();
     systemd::start()?;
+
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let served = runtime.block_on(serve(config, file));
+
     // Do not wait for file operations of the runtime: nobody needs their results now.
     runtime.shutdown_background();
     systemd::flush();
@@ -97,7 +103,7 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     // Bind first: a port that is in use must be reported before the log is opened.
     let sockets = Sockets::bind(&config)?;
     let passwords = Passwords::read(&config).map_err(misconfigured)?;
-    let security = Security::open(&config).map_err(unusable)?;
+    let security = Security::open(&config).map_err(misconfigured_certificates)?;
 
     let recovering = Recovering::begin()?;
     let replica = data::recover(&config, security.dialer()).await?;
@@ -161,7 +167,7 @@ fn misconfigured(error: ConfigError) -> anyhow::Error {
 }
 
 /// Turns wrong certificates into an error after which the supervisor does not restart.
-fn unusable(error: tls::Error) -> anyhow::Error {
+fn misconfigured_certificates(error: tls::Error) -> anyhow::Error {
     let message = format!("{:#}", anyhow::Error::from(error));
     Misconfigured { message, next: "tenure cert status FILE".into() }.into()
 }

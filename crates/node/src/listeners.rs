@@ -3,6 +3,7 @@
 //! A port that is in use ends the process, and the supervisor tries again.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::ToSocketAddrs;
 
 use anyhow::{Context, Result};
@@ -33,6 +34,7 @@ pub(crate) struct Listeners {
 }
 
 impl Sockets {
+    /// Binds the ports of all listeners.
     pub(crate) fn bind(config: &Config) -> Result<Self> {
         let bound = Listener::ALL.map(|listener| bind(config, listener).map(|socket| (listener, socket)));
         Ok(Self(bound.into_iter().collect::<Result<_>>()?))
@@ -43,10 +45,12 @@ impl Sockets {
         let main_runtime = Handle::current();
         let redis_runtime = start_runtime(Listener::Redis.name())?;
         let http_runtime = start_runtime(Listener::Http.name())?;
+
         let mut listen = |listener: Listener, runtime: &Handle| {
             let socket = self.0.remove(&listener).expect("each listener is bound, and taken once");
+            // A listener belongs to the runtime in which it is created.
             let _entered = runtime.enter();
-            socket.listen(BACKLOG).with_context(|| taken(config, listener))
+            socket.listen(BACKLOG).with_context(|| bind_failure(config, listener))
         };
         Ok(Listeners {
             peer: listen(Listener::Peer, &main_runtime)?,
@@ -72,18 +76,21 @@ pub(super) fn start_runtime(name: &str) -> Result<Handle> {
 
 /// Binds the port. Connections are refused until the socket listens.
 pub(crate) fn bind(config: &Config, listener: Listener) -> Result<TcpSocket> {
-    let bound = (|| {
-        let address =
-            config.listen(listener).to_socket_addrs()?.next().ok_or(std::io::ErrorKind::NotFound)?;
-        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-        socket.set_reuseaddr(true)?;
-        socket.bind(address)?;
-        std::io::Result::Ok(socket)
-    })();
-    bound.with_context(|| taken(config, listener))
+    bind_address(&config.listen(listener)).with_context(|| bind_failure(config, listener))
 }
 
-fn taken(config: &Config, listener: Listener) -> String {
+/// Binds a socket to the first IP address of `address`.
+fn bind_address(address: &str) -> io::Result<TcpSocket> {
+    let address = address.to_socket_addrs()?.next().ok_or(io::ErrorKind::NotFound)?;
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+
+    // A restart must not wait until the connections of the previous process have left TIME_WAIT.
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    Ok(socket)
+}
+
+fn bind_failure(config: &Config, listener: Listener) -> String {
     format!(
         "listen.{} = {:?} cannot be bound; is another node running, or is it the address of another machine?",
         listener.name(),

@@ -1,4 +1,5 @@
-//! A Unix socket that serves gRPC to root and to the node's own user, without TLS: the way in when all certificates have expired.
+//! A Unix socket that serves gRPC to root and to the node's own user, without TLS.
+//! It still works when all certificates have expired.
 //!
 //! It is opened with the other listeners. `tenure --endpoints unix:PATH …` connects to it. Without it the node runs all the same,
 //! and logs why.
@@ -34,7 +35,7 @@ impl Drop for Socket {
 }
 
 /// Pause after a connection that could not be accepted.
-const PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Opens the socket in the directory that systemd made for the service (`RuntimeDirectory=`), or else in the data directory. Both
 /// are closed to other users.
@@ -51,18 +52,22 @@ pub(crate) fn open(data: &Path) -> BoxStream<'static, io::Result<Accepted>> {
 }
 
 fn bind(path: &Path) -> io::Result<UnixListener> {
-    // The socket of a node that was killed. No other node can run: this one has locked the data directory.
+    // A node that was killed leaves its socket behind. No other node can be using it: this one has locked the
+    // data directory.
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
+
     let listener = UnixListener::bind(path)?;
     fs::set_permissions(path, Permissions::from_mode(0o600))?;
     Ok(listener)
 }
 
+/// Returns the connections of the socket, within their own limit. An error is logged and ends nothing.
 fn accept(socket: Socket) -> impl Stream<Item = io::Result<Accepted>> + Send {
-    unfold((socket, Admission::new("admin", ADMIN_CONNECTIONS_MAX, false)), async |(socket, admission)| {
+    let admission = Admission::new("admin", ADMIN_CONNECTIONS_MAX, false);
+    unfold((socket, admission), async |(socket, admission)| {
         loop {
             match socket.listener.accept().await {
                 Ok((connection, _)) => {
@@ -74,7 +79,7 @@ fn accept(socket: Socket) -> impl Stream<Item = io::Result<Accepted>> + Send {
                 }
                 Err(error) => {
                     tracing::warn!(%error, "a connection to the socket for root could not be accepted");
-                    sleep(PAUSE).await;
+                    sleep(ACCEPT_RETRY_PAUSE).await;
                 }
             }
         }

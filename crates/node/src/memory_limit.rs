@@ -22,6 +22,7 @@ pub(crate) fn spare_addresses() -> io::Result<()> {
     if getrlimit(Resource::As).current.is_none() || env::var_os(ARENAS_MAX).is_some() {
         return Ok(());
     }
+    // `exec` returns only if it fails.
     Err(Command::new(env::current_exe()?).args(env::args_os().skip(1)).env(ARENAS_MAX, "1").exec())
 }
 
@@ -40,6 +41,7 @@ pub(crate) fn find() -> u64 {
     of_groups.chain(of_process).chain([of_machine]).flatten().min().unwrap_or(u64::MAX)
 }
 
+/// Returns the machine's memory in bytes, from the text of `/proc/meminfo`.
 fn total_in(meminfo: &str) -> Option<u64> {
     let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     let kibibytes: u64 = total.trim().strip_suffix(" kB")?.parse().ok()?;
@@ -51,6 +53,7 @@ fn total_in(meminfo: &str) -> Option<u64> {
 fn limit_files(groups: &str) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for line in groups.lines() {
+        // A line is `ID:CONTROLLERS:PATH`. Version 2 has the id 0 and no controllers; version 1 names them.
         let (hierarchy, group, names) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
             ["0", "", group] => ("", group, &["memory.max", "memory.high"][..]),
             [_, "memory", group] => ("memory", group, &["memory.limit_in_bytes"][..]),

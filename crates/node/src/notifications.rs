@@ -26,11 +26,12 @@ use crate::{config, exchanges, host};
 
 pub(crate) struct Notifications {
     pub notifier: Arc<Notifier>,
-    surroundings: Arc<Surroundings>,
+    notifier_host: Arc<NotifierHost>,
     runtime: Handle,
 }
 
-struct Surroundings {
+/// The node's implementation of [`notify::Host`].
+struct NotifierHost {
     replica: Replica,
     /// Set at the start. The diagnosis includes the notifier's own warnings, so it cannot exist before the notifier.
     cluster: OnceLock<Cluster>,
@@ -47,20 +48,21 @@ impl Notifications {
             Ledger::default()
         });
 
-        let surroundings = Arc::new(Surroundings {
+        let notifier_host = Arc::new(NotifierHost {
             replica: replica.clone(),
             cluster: OnceLock::new(),
             new_strategies: Mutex::default(),
             data,
         });
-        let notifier = Arc::new(Notifier::new(config.node.id, config.name(), ledger, surroundings.clone()));
+        let notifier = Arc::new(Notifier::new(config.node.id, config.name(), ledger, notifier_host.clone()));
         notifier.configure(settings(config));
-        Ok(Arc::new(Self { notifier, surroundings, runtime: start_runtime("notifications")? }))
+        Ok(Arc::new(Self { notifier, notifier_host, runtime: start_runtime("notifications")? }))
     }
 
+    /// Begins to answer the other nodes, and to send notifications.
     pub(crate) fn start(self: &Arc<Self>, cluster: Cluster) {
-        let _ = self.surroundings.cluster.set(cluster);
-        self.surroundings.replica.answer_incidents(&(self.clone() as Arc<dyn IncidentSource>));
+        let _ = self.notifier_host.cluster.set(cluster);
+        self.notifier_host.replica.answer_incidents(&(self.clone() as Arc<dyn IncidentSource>));
 
         let notifier = self.notifier.clone();
         self.runtime.spawn(async move { notifier.run().await });
@@ -68,11 +70,12 @@ impl Notifications {
 
     /// Reads the receivers and their URLs again, in the background.
     pub(crate) fn reload(&self, config: &Config) {
-        let (notifier, config) = (self.notifier.clone(), config.clone());
+        let notifier = self.notifier.clone();
+        let config = config.clone();
         self.runtime.spawn(async move { notifier.configure(settings(&config)) });
     }
 
-    /// Sends test messages. They go on if the caller leaves.
+    /// Sends test messages. Their delivery continues if the caller is canceled.
     pub(crate) async fn test(&self, receiver: String) -> Vec<v1::NotificationTest> {
         let notifier = self.notifier.clone();
         self.runtime.spawn(async move { notifier.test(&receiver).await }).await.unwrap_or_default()
@@ -86,7 +89,8 @@ impl Notifications {
 }
 
 impl IncidentSource for Notifications {
-    /// The thread of Raft only passes the bytes on.
+    /// Answers the incidents of another node; an empty answer means that there is none. The thread of Raft
+    /// only passes the bytes on: they are parsed on the thread of the notifier.
     fn share(&self, incidents: Vec<u8>) -> BoxFuture<'_, Vec<u8>> {
         let notifier = self.notifier.clone();
         let answering = self.runtime.spawn(async move {
@@ -97,7 +101,7 @@ impl IncidentSource for Notifications {
     }
 }
 
-impl notify::Host for Surroundings {
+impl notify::Host for NotifierHost {
     fn diagnose(&self) -> BoxFuture<'_, v1::Diagnosis> {
         Box::pin(async {
             let Some(cluster) = self.cluster.get() else { return v1::Diagnosis::default() };
@@ -139,6 +143,7 @@ impl notify::Host for Surroundings {
     }
 }
 
+/// Reads the ledger from the data directory. A node without one begins with an empty ledger.
 fn load(data: &Path) -> Result<Ledger> {
     match Note::Incidents.read(&RealDisk::shared(data))? {
         Some(text) => Ok(serde_json::from_str(&text)?),
@@ -151,6 +156,7 @@ fn settings(config: &Config) -> Settings {
     Settings { cluster: config.node.cluster.clone(), receivers: receivers.collect() }
 }
 
+/// Builds a receiver from its settings. An unusable URL is logged, and stays in the receiver as an error.
 fn receiver(name: &str, settings: &config::notify::Receiver) -> notify::Receiver {
     let target = settings.target().inspect_err(|error| {
         tracing::error!(

@@ -24,12 +24,13 @@ pub(crate) async fn dial(to: &Endpoint) -> io::Result<TcpStream> {
     Ok(socket)
 }
 
-/// Returns the authorities that this machine trusts.
+/// Returns the CAs that this machine trusts. It warns if there is none.
 pub(crate) fn machine_roots() -> RootCertStore {
     let found = rustls_native_certs::load_native_certs();
     for error in &found.errors {
         tracing::warn!(%error, "a trusted certificate of this machine cannot be read");
     }
+
     let mut roots = RootCertStore::empty();
     let (trusted, _) = roots.add_parsable_certificates(found.certs);
     if trusted == 0 {
@@ -42,6 +43,7 @@ pub(crate) fn machine_roots() -> RootCertStore {
     roots
 }
 
+/// Returns the settings of a TLS client that trusts `roots` and shows no certificate of its own.
 pub(crate) fn tls_client(roots: RootCertStore) -> ClientConfig {
     #[expect(
         deprecated,

@@ -19,7 +19,9 @@ const GATHER_PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) struct Outbox {
     queue: Mutex<Queue>,
+    /// Signalled when a message enters an empty queue.
     filled: Condvar,
+    /// Signalled when the last message has been delivered.
     emptied: Condvar,
 }
 
@@ -47,7 +49,10 @@ impl Outbox {
                 let filled = self.filled.wait_while(self.queue(), |queue| queue.messages.is_empty());
                 let message =
                     filled.unwrap_or_else(PoisonError::into_inner).messages.pop_front().unwrap_or_default();
+
+                // The lock is free during the delivery, which may block for any time.
                 let is_lost = deliver(&message).is_err();
+
                 let mut queue = self.queue();
                 queue.bytes -= message.len();
                 queue.dropped += u64::from(is_lost);
@@ -61,12 +66,15 @@ impl Outbox {
         std::thread::Builder::new().name(name.into()).spawn(run).map(drop)
     }
 
+    /// Queues a message, or drops it if the queue is full. It never waits for the receiver.
     pub(crate) fn send(&self, message: String) {
         let mut queue = self.queue();
         if queue.bytes + message.len() > QUEUED_BYTES_MAX {
             queue.dropped += 1;
             return;
         }
+
+        // The thread waits only while the queue is empty. It wakes once this lock is released.
         if queue.messages.is_empty() {
             self.filled.notify_one();
         }
@@ -79,6 +87,7 @@ impl Outbox {
         drop(self.emptied.wait_timeout_while(self.queue(), FLUSH_TIMEOUT, |queue| queue.bytes > 0));
     }
 
+    /// Returns the number of messages that did not fit or could not be delivered.
     pub(crate) fn dropped(&self) -> u64 {
         self.queue().dropped
     }
@@ -99,11 +108,14 @@ mod tests {
         static OUTBOX: Outbox = Outbox::new();
         let (deliver, received) = sync_channel(0);
         OUTBOX.start("test", move |message| deliver.send(message.len()).map_err(io::Error::other)).unwrap();
+
+        // The receiver takes nothing yet, so only the first message and one more byte fit.
         for bytes in [QUEUED_BYTES_MAX - 1, 2, 1, 1] {
             OUTBOX.send("x".repeat(bytes));
         }
         OUTBOX.flush();
         assert_eq!(OUTBOX.dropped(), 2);
+
         assert_eq!(Vec::from_iter(received.iter().take(2)), [QUEUED_BYTES_MAX - 1, 1]);
     }
 }

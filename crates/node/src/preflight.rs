@@ -15,29 +15,35 @@ use crate::{descriptors, listeners, logging, otlp};
 pub fn check_start(config: &Config) -> Result<Vec<String>, String> {
     check_files(config)?;
     descriptors::check_hard_limit()?;
-    let in_use = RealDisk::is_in_use(&config.node.data);
+    let is_data_in_use = RealDisk::is_in_use(&config.node.data);
+
+    // These mistakes do not keep the node from starting.
     let mut warnings = Vec::from_iter(config.node.log.as_deref().and_then(logging::misspelt_level));
-    warnings.extend(
-        otlp::check(config).err().map(|why| format!("nothing would be sent to the collector: {why}")),
-    );
-    for (name, receiver) in &config.notify {
-        warnings
-            .extend(receiver.warning().map(|why| format!("nothing would be sent to notify.{name}: {why}")));
+    if let Err(why) = otlp::check(config) {
+        warnings.push(format!("nothing would be sent to the collector: {why}"));
     }
+    for (name, receiver) in &config.notify {
+        if let Some(why) = receiver.warning() {
+            warnings.push(format!("nothing would be sent to notify.{name}: {why}"));
+        }
+    }
+
     let mut has_port_in_use = false;
     for listener in Listener::ALL {
         let Err(error) = listeners::bind(config, listener) else { continue };
         let message = format!("{error:#}");
         match error.downcast_ref().map(std::io::Error::kind) {
-            Some(ErrorKind::AddrInUse) if in_use != Some(false) => has_port_in_use = true,
+            // If the data directory may be in use, the port probably belongs to this very node.
+            Some(ErrorKind::AddrInUse) if is_data_in_use != Some(false) => has_port_in_use = true,
             // `tenure dev` has the default ports, too.
             Some(ErrorKind::AddrInUse) if listener.of(&config.listen).is_none() => warnings.push(message),
-            // The service can have the right to ports below 1024.
+            // The service may have the permission for ports below 1024 that this user lacks.
             Some(ErrorKind::PermissionDenied) => warnings.push(message),
             _ => return Err(message),
         }
     }
-    if in_use == Some(true) && !has_port_in_use {
+
+    if is_data_in_use == Some(true) && !has_port_in_use {
         warnings.push(format!(
             "node.data = {:?} is in use by a node at other addresses; stop it first",
             config.node.data
@@ -55,6 +61,8 @@ pub(crate) fn check_restart(file: &Path, running: &Config, is_member: bool) -> R
             file.display()
         ));
     }
+
+    // A member that has lost its data cannot rejoin under the same id.
     match check_files(&config)? {
         None if is_member => Err(format!("node.data = {:?} has lost its files", config.node.data)),
         _ => Ok(()),
@@ -63,23 +71,35 @@ pub(crate) fn check_restart(file: &Path, running: &Config, is_member: bool) -> R
 
 /// Returns the first setting that differs, of those on which the other nodes or clients depend.
 fn changed_setting(old: &Config, new: &Config) -> Option<String> {
-    let of_listeners = Listener::ALL.into_iter().flat_map(|it| {
-        let listen = (format!("listen.{}", it.name()), old.listen(it) != new.listen(it));
-        [listen, (format!("advertise.{}", it.name()), old.advertise(it) != new.advertise(it))]
-    });
-    let others = [
-        ("node.id".into(), old.node.id != new.node.id),
-        ("node.data".into(), old.node.data != new.node.data),
-        ("[tls]".into(), old.tls != new.tls),
-    ];
-    others.into_iter().chain(of_listeners).find_map(|(setting, differs)| differs.then_some(setting))
+    if old.node.id != new.node.id {
+        return Some("node.id".into());
+    }
+    if old.node.data != new.node.data {
+        return Some("node.data".into());
+    }
+    if old.tls != new.tls {
+        return Some("[tls]".into());
+    }
+
+    for listener in Listener::ALL {
+        if old.listen(listener) != new.listen(listener) {
+            return Some(format!("listen.{}", listener.name()));
+        }
+        if old.advertise(listener) != new.advertise(listener) {
+            return Some(format!("advertise.{}", listener.name()));
+        }
+    }
+    None
 }
 
-/// Returns the identity in the data directory, if there is one that this user can read.
+/// Checks the data directory and the passwords. Returns the identity in that directory, if there is one that
+/// this user can read.
 fn check_files(config: &Config) -> Result<Option<Identity>, String> {
     config.check_data()?;
     config.check_passwords().map_err(describe)?;
-    let (id, data) = (config.node.id, &config.node.data);
+
+    let id = config.node.id;
+    let data = &config.node.data;
     match Identity::read(&RealDisk::shared(data)) {
         Ok(Some(Identity { node_id, .. })) if node_id != id => Err(format!(
             "node.id is {id}, but node.data = {data:?} belongs to node {node_id}; correct one of them"

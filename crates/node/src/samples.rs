@@ -26,7 +26,8 @@ pub(crate) fn start(replica: &Replica, data: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Blocks its thread for the file: a slow disk costs samples, and nothing else.
+/// Loads the file, then takes samples for ever and saves them every [`SAVE_INTERVAL`]. It blocks its thread
+/// for the file: a slow disk costs samples, and nothing else.
 async fn run(replica: Replica, file: PathBuf) {
     match load(replica.samples(), &file) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -68,6 +69,7 @@ fn load(samples: &Samples, file: &Path) -> io::Result<()> {
     }
 }
 
+/// Replaces the file through a rename, so that a failed write leaves the old one.
 fn save(samples: &Samples, file: &Path) -> io::Result<()> {
     let draft = file.with_extension("new");
     let saved = fs::write(&draft, samples.to_file()).and_then(|()| fs::rename(&draft, file));

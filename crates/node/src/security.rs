@@ -27,44 +27,53 @@ pub struct Security {
 }
 
 impl Security {
+    /// Loads and verifies the certificates that the config file names. Without any, TLS is off.
     pub fn open(config: &Config) -> Result<Self, tls::Error> {
         let settings = config.tls.clone();
         let Some(files) = settings.files() else { return Ok(Self::default()) };
+
+        // With TLS between the nodes, a certificate must name this node: the separate one for peers if there
+        // is one, and else the one for clients.
         let node = (settings.mode(Listener::Peer) != Mode::Off).then_some(config.node.id);
         let peers =
             settings.peer_files().map(|files| Keyring::open(files, Purpose { node, ..Purpose::default() }));
         let peers = peers.transpose()?;
+
         let purpose = Purpose {
             node: node.filter(|_| peers.is_none()),
             hosts: hosts_for_clients(config),
             needs_client_certificates: settings.client_certificates == ClientCertificates::Required,
         };
         let clients = Arc::new(Keyring::open(files, purpose)?);
-        let is_open = |door: &Listener| {
-            let is_optional = settings.mode(*door) == Mode::Optional;
-            is_optional && !host_ip(&config.listen(*door)).is_some_and(|ip| ip.is_loopback())
+
+        let is_half_open = |listener: &Listener| {
+            let is_optional = settings.mode(*listener) == Mode::Optional;
+            is_optional && !host_ip(&config.listen(*listener)).is_some_and(|ip| ip.is_loopback())
         };
-        let half_open = Listener::ALL.into_iter().filter(is_open).collect();
-        let (clients, peers) = (Some(clients), peers.map(Arc::new));
-        Ok(Self { settings, clients, peers, half_open, operator: None })
+        let half_open = Listener::ALL.into_iter().filter(is_half_open).collect();
+
+        Ok(Self { settings, clients: Some(clients), peers: peers.map(Arc::new), half_open, operator: None })
     }
 
     /// Returns the acceptor of a listener. Handshakes run on `runtime`, except those that must not wait for many others: of the other
     /// nodes, and of health checks.
     pub fn acceptor(&self, listener: Listener, runtime: &Handle) -> Acceptor {
         let keyring = if listener == Listener::Peer { self.for_peers() } else { self.clients.clone() };
-        let waits = !matches!(listener, Listener::Peer | Listener::Http);
-        keyring.map_or_else(Acceptor::plain, |keyring| {
-            let (protocol, mode) = (protocol(listener), self.settings.mode(listener));
-            Acceptor::new(listener.name(), protocol, mode, keyring, waits.then(|| runtime.clone()))
-        })
+        let Some(keyring) = keyring else { return Acceptor::plain() };
+
+        let is_urgent = matches!(listener, Listener::Peer | Listener::Http);
+        let handshake_runtime = if is_urgent { None } else { Some(runtime.clone()) };
+        let mode = self.settings.mode(listener);
+        Acceptor::new(listener.name(), protocol(listener), mode, keyring, handshake_runtime)
     }
 
+    /// Returns the dialer for connections to the other nodes.
     pub fn dialer(&self) -> Dialer {
         let mode = self.settings.mode(Listener::Peer);
         self.for_peers().map_or_else(Dialer::plain, |keyring| Dialer::new(mode, keyring))
     }
 
+    /// Returns the separate certificates for the nodes, or else those for clients.
     fn for_peers(&self) -> Option<Arc<Keyring>> {
         self.peers.clone().or_else(|| self.clients.clone())
     }
@@ -79,14 +88,14 @@ impl Security {
         is_optional.then(|| Self { settings: self.settings.clone().with_secured_peers(), ..self.clone() })
     }
 
-    /// Connects to a listener of another node as this node's own file says: with or without TLS.
-    pub async fn connect(&self, door: Listener, node: u64, address: &str) -> io::Result<tls::Stream> {
-        let client = self.clients.as_ref().filter(|_| self.settings.mode(door) != Mode::Off);
+    /// Connects to a listener of another node, with TLS if this node's config file has it for that listener.
+    pub async fn connect(&self, listener: Listener, node: u64, address: &str) -> io::Result<tls::Stream> {
+        let client = self.clients.as_ref().filter(|_| self.settings.mode(listener) != Mode::Off);
         match client {
-            _ if door == Listener::Peer => self.dialer().connect(node, address).await,
+            _ if listener == Listener::Peer => self.dialer().connect(node, address).await,
             Some(keyring) => {
                 let client = self.operator.clone().unwrap_or_else(|| tls::Client::of(keyring));
-                client.connect(protocol(door), address).await
+                client.connect(protocol(listener), address).await
             }
             None => Dialer::plain().connect(node, address).await,
         }
@@ -99,7 +108,7 @@ impl Security {
 
     /// Returns the listeners beyond loopback that also serve clients without TLS.
     pub fn half_open(&self) -> impl Iterator<Item = &'static str> {
-        self.half_open.iter().map(|door| door.name())
+        self.half_open.iter().map(|listener| listener.name())
     }
 
     /// Returns the causes for which peers or clients refuse the certificates in use.
@@ -132,14 +141,20 @@ fn hosts_for_clients(config: &Config) -> Vec<String> {
         |listener| host(&config.advertise(listener)).parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
     let is_used = |listener: &Listener| {
         let is_secured = *listener != Listener::Peer && config.tls.mode(*listener) != Mode::Off;
+        // A loopback address counts only if gRPC is on loopback too, so that the whole node is local.
         is_secured && (!is_local(*listener) || is_local(Listener::Api))
     };
-    let hosts = Listener::ALL.into_iter().filter(is_used).map(|it| host(&config.advertise(it)).to_owned());
+    let hosts = Listener::ALL
+        .into_iter()
+        .filter(is_used)
+        .map(|listener| host(&config.advertise(listener)).to_owned());
+
+    // Sorted, and each host once.
     BTreeSet::from_iter(hosts).into_iter().collect()
 }
 
-fn protocol(door: Listener) -> Protocol {
-    match door {
+fn protocol(listener: Listener) -> Protocol {
+    match listener {
         Listener::Api => Protocol::Grpc,
         Listener::Peer => Protocol::Peer,
         Listener::Redis | Listener::Sentinel => Protocol::Redis,

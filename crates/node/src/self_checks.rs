@@ -37,6 +37,7 @@ pub(crate) struct SelfChecks {
 #[derive(PartialEq)]
 struct Fault {
     what: String,
+    /// Id of the node to which a connection failed.
     peer: Option<u64>,
     is_of_tls: bool,
 }
@@ -50,38 +51,51 @@ impl From<String> for Fault {
 impl SelfChecks {
     /// Starts the checks of a node that was started with `config` from `file`.
     pub(crate) fn watch(file: PathBuf, config: &Config, security: &Security, replica: &Replica) -> Arc<Self> {
-        let (found, check_now) = (Mutex::default(), watch::Sender::new(()));
-        let faults = Arc::new(Self { security: security.clone(), found, check_now });
+        let checks = Arc::new(Self {
+            security: security.clone(),
+            found: Mutex::default(),
+            check_now: watch::Sender::new(()),
+        });
+
+        // This check also loads certificates whose files were replaced.
         let certificates = security.clone();
-        faults.repeat(Kind::Certificate, move |_| {
+        checks.repeat(Kind::Certificate, move |_| {
             let security = certificates.clone();
             in_background(move || security.reload())
         });
-        let (peers, dialer) = (replica.clone(), Arc::new(security.dialer()));
-        faults.repeat(Kind::Peer, move |only| probe_peers(peers.clone(), dialer.clone(), only));
-        // A pipe can be read only once.
+
+        let peers = replica.clone();
+        let dialer = Arc::new(security.dialer());
+        checks.repeat(Kind::Peer, move |only| probe_peers(peers.clone(), dialer.clone(), only));
+
+        // The config file may be a pipe, which can be read only once.
         if file.is_file() {
-            let (started, replica) = (Arc::new((file, config.clone())), replica.clone());
-            faults.repeat(Kind::File, move |_| {
-                let (started, is_member) = (started.clone(), replica.cluster_id().is_some());
+            let started_with = Arc::new((file, config.clone()));
+            let replica = replica.clone();
+            checks.repeat(Kind::File, move |_| {
+                let started_with = started_with.clone();
+                let is_member = replica.cluster_id().is_some();
                 in_background(move || {
-                    Vec::from_iter(preflight::check_restart(&started.0, &started.1, is_member).err())
+                    let (file, running) = &*started_with;
+                    Vec::from_iter(preflight::check_restart(file, running, is_member).err())
                 })
             });
         }
-        faults
+        checks
     }
 
+    /// Returns the faults of the last checks, each with the age of its check.
     pub(crate) fn list(&self) -> Vec<v1::LatentFault> {
         let mut listed = Vec::new();
         for (kind, (began, faults)) in self.found().iter() {
-            let (kind, age_ms) = ((*kind).into(), began.elapsed().as_millis().try_into().unwrap_or(u64::MAX));
-            listed.extend(faults.iter().map(|it| v1::LatentFault {
+            let kind = (*kind).into();
+            let age_ms = began.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
+            listed.extend(faults.iter().map(|fault| v1::LatentFault {
                 kind,
-                what: it.what.clone(),
-                peer: it.peer,
+                what: fault.what.clone(),
+                peer: fault.peer,
                 age_ms,
-                tls: it.is_of_tls,
+                tls: fault.is_of_tls,
             }));
         }
         listed
@@ -94,37 +108,48 @@ impl SelfChecks {
 
     /// Loads the certificates from their files, and returns their faults as an error.
     pub(crate) fn reload_certificates(&self) -> Result<(), String> {
-        let (began, faults) = (Instant::now(), self.security.reload());
+        let began = Instant::now();
+        let faults = self.security.reload();
         let result = if faults.is_empty() { Ok(()) } else { Err(faults.join("; ")) };
         self.record(Kind::Certificate, began, faults.into_iter().map(Fault::from).collect());
         self.check_now();
         result
     }
 
-    /// Repeats a check for ever. For a recheck it receives the peers with a fault.
+    /// Repeats a check for ever: in full every [`CHECK_INTERVAL`] and on request, and as a recheck every
+    /// [`RECHECK_INTERVAL`] while it finds faults. `check` receives `None` for a full check, and the peers
+    /// with a fault for a recheck.
     fn repeat<F>(self: &Arc<Self>, kind: Kind, check: impl Fn(Option<Vec<u64>>) -> F + Send + 'static)
     where
         F: Future<Output = Vec<Fault>> + Send,
     {
-        let (this, mut requested) = (self.clone(), self.check_now.subscribe());
+        let this = self.clone();
+        let mut requested = self.check_now.subscribe();
         tokio::spawn(async move {
-            let (mut only, mut due) = (None, Instant::now());
+            let mut peers_to_recheck = None;
+            let mut full_check_due = Instant::now();
             loop {
+                // Rechecks do not postpone the next full check.
                 let began = Instant::now();
-                if only.is_none() {
-                    due = began + CHECK_INTERVAL;
+                if peers_to_recheck.is_none() {
+                    full_check_due = began + CHECK_INTERVAL;
                 }
-                let checking = check(only);
+
+                let checking = check(peers_to_recheck);
                 let faults = checking.await;
-                let failed = Vec::from_iter(faults.iter().filter_map(|fault| fault.peer));
-                let pause = if faults.is_empty() { due - Instant::now() } else { RECHECK_INTERVAL };
+                let failed_peers = Vec::from_iter(faults.iter().filter_map(|fault| fault.peer));
+                let pause =
+                    if faults.is_empty() { full_check_due - Instant::now() } else { RECHECK_INTERVAL };
                 this.record(kind, began, faults);
+
                 let is_requested = timeout(pause, requested.changed()).await.is_ok();
-                only = (!is_requested && Instant::now() < due).then_some(failed);
+                let is_recheck = !is_requested && Instant::now() < full_check_due;
+                peers_to_recheck = is_recheck.then_some(failed_peers);
             }
         });
     }
 
+    /// Stores the result of a check, and logs the faults that the previous one did not have.
     fn record(&self, kind: Kind, began: Instant, faults: Vec<Fault>) {
         let mut found = self.found();
         let known = found.remove(&kind).map(|(_, known)| known).unwrap_or_default();
@@ -159,7 +184,10 @@ async fn probe_peers(replica: Replica, dialer: Arc<tls::Dialer>, only: Option<Ve
         let is_of_tls = error.kind() == ErrorKind::InvalidData;
         Some(Fault { what: format!("{peer}: {error}"), peer: Some(id.0), is_of_tls })
     };
+
     let mut others = replica.members();
-    others.retain(|it| it.id != replica.node() && only.as_ref().is_none_or(|only| only.contains(&it.id.0)));
+    others.retain(|member| {
+        member.id != replica.node() && only.as_ref().is_none_or(|only| only.contains(&member.id.0))
+    });
     join_all(others.into_iter().map(probe)).await.into_iter().flatten().collect()
 }

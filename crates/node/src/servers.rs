@@ -64,7 +64,7 @@ pub(crate) struct Servers {
     notifications: Arc<Notifications>,
     redis: redis::Server<Replica>,
     sentinel: redis::Server<Replica>,
-    /// The ends of the servers for clients.
+    /// Futures that complete when the servers for clients have stopped.
     clients_served: Vec<BoxFuture<'static, ()>>,
     peers_served: BoxFuture<'static, ()>,
     stop_clients: watch::Sender<bool>,
@@ -82,9 +82,11 @@ impl Servers {
         security: &Security,
         self_checks: &Arc<SelfChecks>,
     ) -> Result<Self> {
+        // The controller sends orders from this thread, and reconciles on a thread of its own.
         let spawn = host::spawn(Handle::current());
         let steps = Arc::new(OrderSteps::default());
-        let (counted, crash_test) = (steps.clone(), host::crash_test(config.is_on_loopback())?);
+        let counted = steps.clone();
+        let crash_test = host::crash_test(config.is_on_loopback())?;
         let observer = Arc::new(move |step| {
             counted.count(step);
             crash_test(step);
@@ -95,6 +97,8 @@ impl Servers {
             Controller::start(replica.clone(), spawn, background, exchanges.accounts(), observer);
         let api_keys = Keys::watch(controller.clone());
 
+        // Each listener gets a connection limit, which the metrics read later. Only the Redis protocol has an
+        // error for a connection beyond it.
         let mut admissions = Vec::new();
         let mut incoming = |listener: Listener, socket| {
             let has_refusal = matches!(listener, Listener::Redis | Listener::Sentinel);
@@ -102,6 +106,8 @@ impl Servers {
             admissions.push(admission.clone());
             Incoming::new(socket, admission, security.acceptor(listener, &listeners.handshake_runtime))
         };
+
+        // Peers have a stop signal of their own: a drain needs them until the last client is answered.
         let (stop_clients, stopped) = watch::channel(false);
         let (stop_peers, peers_stopped) = watch::channel(false);
         let peers = {
@@ -110,15 +116,18 @@ impl Servers {
             tokio::spawn(async move { replica.serve_peers(incoming, until(peers_stopped)).await })
         };
 
+        // Redis and Sentinel share one thread.
         let environment = host::environment(Handle::current(), Dialer::plain());
         let gate = Gate::new(&replica, &environment, config.access.without_login.clone());
-        let [keys, master] = redis_options(config, passwords, limits, gate.clone());
+        let [for_redis, for_sentinel] = redis_options(config, passwords, limits, gate.clone());
         let runtime = &listeners.redis_runtime;
-        let (redis, redis_served) =
-            serve_redis(keys, incoming(Listener::Redis, listeners.redis), &replica, runtime);
+        let redis_clients = incoming(Listener::Redis, listeners.redis);
+        let (redis, redis_served) = serve_redis(for_redis, redis_clients, &replica, runtime);
         let sentinel_clients = incoming(Listener::Sentinel, listeners.sentinel);
-        let (sentinel, sentinel_served) = serve_redis(master, sentinel_clients, &replica, runtime);
+        let (sentinel, sentinel_served) = serve_redis(for_sentinel, sentinel_clients, &replica, runtime);
 
+        // The notifier needs the diagnosis, and the diagnosis includes the notifier's warnings. So the
+        // notifier is opened before `ThisNode`, and started after it.
         let wall_ms: api::cluster::WallClock = Arc::new(host::wall_ms);
         let notifications = Notifications::open(config, &replica)?;
         let local = Arc::new(ThisNode {
@@ -132,6 +141,8 @@ impl Servers {
             redis: redis.metrics(),
         });
         notifications.start(api::cluster::Cluster::new(replica.clone(), wall_ms.clone(), local.clone()));
+
+        // gRPC over TCP passes the access gate.
         let grpc = Arc::new(Requests::default());
         let api = tokio::spawn(api::serve_guarded(
             gate.clone(),
@@ -143,6 +154,7 @@ impl Servers {
             until(stopped.clone()),
         ));
 
+        // The Unix socket does not: only root and the node's own user can open it.
         let local_api = tokio::spawn(api::serve(
             replica.clone(),
             wall_ms.clone(),
@@ -151,6 +163,7 @@ impl Servers {
             until(stopped.clone()),
         ));
 
+        // This must precede the metrics, which take the list of all connection limits.
         let http_clients = incoming(Listener::Http, listeners.http).for_http();
 
         let cluster = api::cluster::Cluster::new(replica.clone(), wall_ms.clone(), local.clone());
@@ -171,6 +184,7 @@ impl Servers {
             problems: Problems::new(cluster, listeners.http_runtime.clone()),
         });
         let exporters = Exporters::start(config, &replica, metrics.clone())?;
+
         let http = listeners.http_runtime.spawn(http::serve(
             replica.clone(),
             services_of_http(api::Services::new(&gate, &replica, &wall_ms, local)),
@@ -183,6 +197,7 @@ impl Servers {
             http_clients,
             until(stopped),
         ));
+
         Ok(Self {
             replica,
             controller,
@@ -204,7 +219,8 @@ impl Servers {
         self.notifications.reload(config);
 
         // Reading keys and the machine's CAs must not delay Raft, which runs on this thread.
-        let (exchanges, reloaded) = (self.exchanges.clone(), config.clone());
+        let exchanges = self.exchanges.clone();
+        let reloaded = config.clone();
         let new_keys = spawn_blocking(move || exchanges.reload(&reloaded)).await??;
 
         self.controller.add_accounts(self.exchanges.accounts());
@@ -217,22 +233,27 @@ impl Servers {
     pub(crate) async fn drain(self) {
         let stopping = async {
             tokio::join!(self.replica.drain(), self.notifications.stop());
+
+            // A client that keeps its connection open must not hold up the stop.
             let _ = self.stop_clients.send(true);
-            let clients = async {
+            let clients_closed = async {
                 tokio::join!(self.redis.drain(), self.sentinel.drain());
                 join_all(self.clients_served).await;
             };
             let clients = async {
-                if timeout(STOP_GRACE, clients).await.is_err() {
+                if timeout(STOP_GRACE, clients_closed).await.is_err() {
                     tracing::warn!("closed connections that clients had left open");
                 }
             };
             tokio::join!(clients, self.controller.finish());
+
+            // Raft stops last: the answers to clients and the controller's last reports need it.
             self.replica.shutdown().await;
             let _ = self.stop_peers.send(true);
             let _ = timeout(STOP_GRACE, self.peers_served).await;
             self.exporters.finish();
         };
+
         match timeout(STOP_TIMEOUT, stopping).await {
             Ok(()) => tracing::info!("stopped"),
             Err(_) => {
@@ -255,7 +276,7 @@ fn services_of_http(services: api::Services) -> http::Services {
     }
 }
 
-/// Waits for the end of a server, whatever its result: a drain cannot mend it.
+/// Waits for the end of a server, whatever its result: a drain cannot fix a failure.
 fn ended<T: Send + 'static>(task: tokio::task::JoinHandle<T>) -> BoxFuture<'static, ()> {
     Box::pin(async move { drop(task.await) })
 }
@@ -267,6 +288,7 @@ fn redis_options(
     limits: ConnectionLimits,
     gate: Gate,
 ) -> [redis::Options; 2] {
+    // Redis reports a run id of 40 hexadecimal digits, new at each start.
     let run_id = format!("{:040x}", rand::random::<u128>());
     let keys = redis::Options {
         password: passwords.redis,
@@ -296,29 +318,32 @@ fn port(config: &Config, listener: Listener) -> u16 {
     port.unwrap_or_else(|| listener.default_port())
 }
 
-/// Serves a listener of the Redis protocol.
+/// Serves a listener of the Redis protocol on `runtime`. Returns the server, and a future for its end.
 fn serve_redis(
     options: redis::Options,
     incoming: Incoming,
     replica: &Replica,
     runtime: &Handle,
 ) -> (redis::Server<Replica>, BoxFuture<'static, ()>) {
-    let (beside, started) = (runtime.clone(), std::time::Instant::now());
+    let blocking_runtime = runtime.clone();
+    let started = std::time::Instant::now();
     let environment = redis::Environment {
         wall_ms: Arc::new(host::wall_ms),
         spawn: Arc::new(|task| drop(tokio::spawn(task))),
-        aside: Arc::new(move |work| drop(beside.spawn_blocking(work))),
+        aside: Arc::new(move |work| drop(blocking_runtime.spawn_blocking(work))),
         clock: Arc::new(host::thread_time),
         monotonic: Arc::new(move || started.elapsed()),
         sleep: Arc::new(|time| Box::pin(tokio::time::sleep(time))),
         process: Arc::new(process_usage),
     };
+
     let server = redis::Server::new(replica.clone(), environment, options);
     let serving = server.clone();
     let served = async move { serving.serve(incoming.for_redis()).await };
     (server, ended(runtime.spawn(served)))
 }
 
+/// Waits until the stop signal is set.
 async fn until(mut stopped: watch::Receiver<bool>) {
     // A dropped sender means that the process is exiting anyway.
     let _ = stopped.wait_for(|stopped| *stopped).await;

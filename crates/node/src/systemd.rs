@@ -13,10 +13,11 @@ use sd_notify::NotifyState;
 
 use crate::outbox::Outbox;
 
-/// Pause between two looks at the progress of a recovery.
+/// Interval at which the progress of a recovery is checked.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Bytes that a recovery must read or write between two looks to count as progress. Log lines and the look itself need less.
+/// Bytes that a recovery must read or write between two checks to count as progress. Log lines and the check
+/// itself need less.
 const PROGRESS_BYTES_MIN: u64 = 64 << 10;
 
 /// Time that a recovery gets from its last progress on. It must cover the phases that only compute, such as decoding a snapshot.
@@ -63,6 +64,8 @@ impl Recovering {
             return Ok(Self(None));
         }
         notify(&[NotifyState::Status("recovering its data")]);
+
+        // Nothing is ever sent on this channel: dropping its sender ends the thread.
         let (running, ended) = mpsc::channel();
         let watch = move || {
             let mut progress = Progress { bytes: transferred_bytes() };
@@ -88,12 +91,13 @@ impl Drop for Recovering {
     }
 }
 
-/// Bytes that the recovery had transferred at its last progress.
+/// Bytes that the recovery had transferred at the last check.
 struct Progress {
     bytes: u64,
 }
 
 impl Progress {
+    /// Records the current count, and returns whether it has grown enough since the last call.
     fn has_advanced(&mut self, bytes: u64) -> bool {
         let has_advanced = bytes >= self.bytes.saturating_add(PROGRESS_BYTES_MIN);
         // Small transfers do not add up: a recovery that only logs makes no progress.
@@ -107,7 +111,7 @@ fn transferred_bytes() -> u64 {
     let counters = std::fs::read_to_string("/proc/self/io").unwrap_or_default();
     let counter = |line: &str| -> Option<u64> {
         let (name, count) = line.split_once(": ")?;
-        matches!(name, "rchar" | "wchar").then(|| count.parse().ok())?
+        if matches!(name, "rchar" | "wchar") { count.parse().ok() } else { None }
     };
     counters.lines().filter_map(counter).sum()
 }
@@ -142,6 +146,7 @@ pub(crate) fn stopping() {
     notify(&[NotifyState::Stopping, NotifyState::Status("draining")]);
 }
 
+/// Returns the role of a node in one line. A fault, or the lack of a cluster, takes its place.
 fn describe(status: &Status) -> String {
     let Status { node, term, .. } = status;
     if let Some(fault) = &status.fault {
@@ -150,6 +155,7 @@ fn describe(status: &Status) -> String {
     if status.cluster_id.is_none() {
         return "waiting for tenure init".into();
     }
+
     let role = match status.leader {
         Some(leader) if leader == *node && status.connected => format!("leader, term {term}"),
         Some(leader) if leader != *node && status.connected => {
@@ -161,7 +167,7 @@ fn describe(status: &Status) -> String {
     if status.draining { format!("draining, {role}") } else { role }
 }
 
-/// Sends signs of life to systemd's watchdog (`WatchdogSec=`).
+/// Sends heartbeats to systemd's watchdog (`WatchdogSec=`).
 pub(crate) struct Heartbeat {
     /// None: the watchdog is off.
     interval: Option<Duration>,
@@ -170,11 +176,11 @@ pub(crate) struct Heartbeat {
 
 impl Heartbeat {
     pub(crate) fn from_environment() -> Self {
-        // Three signs fit into the timeout, so that one that comes late does no harm.
+        // Three heartbeats fit into the timeout, so that one that comes late does no harm.
         Self { interval: sd_notify::watchdog_enabled().map(|timeout| timeout / 3), sent: None }
     }
 
-    /// Sends a sign if the last one is old enough. Call it only while the main thread works.
+    /// Sends a heartbeat if the last one is old enough. Call it only while the main thread works.
     pub(crate) fn beat(&mut self) {
         let Some(interval) = self.interval else { return };
         if self.sent.is_none_or(|sent| sent.elapsed() >= interval) {

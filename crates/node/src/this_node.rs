@@ -1,4 +1,5 @@
-//! [`ThisNode`]: knowledge and acts of this node that are not in the log: clocks of the exchanges, API keys and certificates.
+//! [`ThisNode`]: the state and the operations of this node that are not in the log, such as the clocks of the
+//! exchanges, API keys and certificates.
 
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
@@ -43,7 +44,7 @@ impl LocalNode for ThisNode {
                 .chain(restart)
                 .chain(self.notifications.notifier.notes())
                 .collect(),
-            certificates: self.security.certificates().into_iter().map(to_wire).collect(),
+            certificates: self.security.certificates().into_iter().map(certificate_to_wire).collect(),
             optional_tls: self.security.half_open().collect(),
             latent_faults: self.self_checks.list(),
         }
@@ -122,21 +123,20 @@ fn restart_note(edits: &[String]) -> Option<v1::TradingNote> {
 fn reachability_to_wire(
     ReachabilityStatus { venue, endpoint, fault, weight, slow_round_trip }: ReachabilityStatus,
 ) -> v1::Way {
-    let (venue, address, tls) = (venue.to_string(), endpoint.to_string(), endpoint.is_encrypted);
     v1::Way {
-        venue,
-        address,
+        venue: venue.to_string(),
+        address: endpoint.to_string(),
         fault,
         weight_used: weight.used,
         weight_per_minute: weight.weight_per_minute,
-        tls,
+        tls: endpoint.is_encrypted,
         slow_round_trip_ms: slow_round_trip.map(|time| time.as_millis() as u64),
     }
 }
 
-fn to_wire(certificate: CertificateInfo) -> v1::Certificate {
+fn certificate_to_wire(certificate: CertificateInfo) -> v1::Certificate {
     let CertificateInfo { file, subject, ends_at } = certificate;
-    let ends = ends_at.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let ends_unix_ms = i64::try_from(ends.as_millis()).unwrap_or(i64::MAX);
+    let since_epoch = ends_at.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let ends_unix_ms = i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX);
     v1::Certificate { file: file.display().to_string(), subject, ends_unix_ms }
 }

@@ -1,7 +1,8 @@
 //! Watchdog: aborts the process when its main thread hangs for 20 s. Raft runs on that thread, and the other threads would still
 //! report a healthy node. The supervisor then restarts it. The watchdog starts once the node has recovered its data.
 //!
-//! While the main thread works, systemd's watchdog gets signs of life as well. It covers a process that does not run at all.
+//! While the main thread works, systemd's watchdog gets heartbeats as well. It covers a process that does not
+//! run at all.
 
 use std::io;
 use std::sync::Arc;
@@ -12,9 +13,10 @@ use crate::host;
 use crate::systemd::Heartbeat;
 
 /// Interval at which the main thread increments its counter.
-const SIGN_INTERVAL: Duration = Duration::from_millis(250);
+const TICK_INTERVAL: Duration = Duration::from_millis(250);
 
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval at which the watchdog's thread reads that counter.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Consecutive checks without a new count before the process is aborted. Checks are counted instead of time, because a suspended
 /// process makes no checks either.
@@ -22,21 +24,24 @@ const LOOKS_MAX: u32 = 20;
 
 /// Starts the watchdog for the runtime of this thread.
 pub(crate) fn start() -> io::Result<()> {
-    let signs = Arc::new(AtomicU64::new(0));
-    let given = signs.clone();
+    // This task runs on the main thread, so the counter stops when that thread hangs.
+    let ticks = Arc::new(AtomicU64::new(0));
+    let main_ticks = ticks.clone();
     tokio::spawn(async move {
         loop {
-            given.fetch_add(1, Ordering::Relaxed);
-            tokio::time::sleep(SIGN_INTERVAL).await;
+            main_ticks.fetch_add(1, Ordering::Relaxed);
+            tokio::time::sleep(TICK_INTERVAL).await;
         }
     });
+
     let watch = move || {
-        let (mut looks, mut heartbeat) = (HangDetector::default(), Heartbeat::from_environment());
-        while !looks.look(signs.load(Ordering::Relaxed)) {
-            if looks.in_vain == 0 {
+        let mut detector = HangDetector::default();
+        let mut heartbeat = Heartbeat::from_environment();
+        while !detector.check(ticks.load(Ordering::Relaxed)) {
+            if detector.stalled_checks == 0 {
                 heartbeat.beat();
             }
-            std::thread::sleep(LOOK_INTERVAL);
+            std::thread::sleep(CHECK_INTERVAL);
         }
         host::crash(&format!("the main thread hangs for {LOOKS_MAX} s"));
     };
@@ -45,16 +50,17 @@ pub(crate) fn start() -> io::Result<()> {
 
 #[derive(Default)]
 struct HangDetector {
-    last_sign: u64,
-    in_vain: u32,
+    last_count: u64,
+    /// Number of checks in a row that found the counter unchanged.
+    stalled_checks: u32,
 }
 
 impl HangDetector {
     /// Compares the counter with the last check. Returns true when the main thread hangs.
-    fn look(&mut self, sign: u64) -> bool {
-        self.in_vain = if sign == self.last_sign { self.in_vain + 1 } else { 0 };
-        self.last_sign = sign;
-        self.in_vain >= LOOKS_MAX
+    fn check(&mut self, count: u64) -> bool {
+        self.stalled_checks = if count == self.last_count { self.stalled_checks + 1 } else { 0 };
+        self.last_count = count;
+        self.stalled_checks >= LOOKS_MAX
     }
 }
 
@@ -64,14 +70,14 @@ mod tests {
 
     #[test]
     fn new_count_resets_watchdog() {
-        let mut looks = HangDetector::default();
+        let mut detector = HangDetector::default();
         for _ in 1..LOOKS_MAX {
-            assert!(!looks.look(0));
+            assert!(!detector.check(0));
         }
-        assert!(!looks.look(1), "a sign");
+        assert!(!detector.check(1), "a sign");
         for _ in 1..LOOKS_MAX {
-            assert!(!looks.look(1));
+            assert!(!detector.check(1));
         }
-        assert!(looks.look(1));
+        assert!(detector.check(1));
     }
 }

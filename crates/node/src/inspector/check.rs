@@ -31,12 +31,12 @@ const WEIGHT_PERCENT_MAX: u64 = 80;
 /// Differences of settings that a finding names. `tenure venue configure` lists all.
 const DIFFERENCES_NAMED_MAX: usize = 5;
 
-const MEND_WAY: &str = "check the URL, and the DNS, firewall and proxy of this machine";
+const FIX_ROUTE: &str = "check the URL, and the DNS, firewall and proxy of this machine";
 const REPLACE_KEY: &str = "correct the key and send SIGHUP";
 const WAIT: &str = "run this again after the pause; `tenure breaker list` shows its end";
 
-/// Result of a check: what was found, for people.
-type Verdict = Result<String, Fault>;
+/// Result of one check: a message for the operator, or a fault.
+type CheckResult = Result<String, Fault>;
 
 struct Fault {
     level: FindingLevel,
@@ -47,30 +47,40 @@ struct Fault {
 struct Check<'a> {
     inspector: &'a Inspector,
     visit: Visit,
-    /// The exchange's numbers of the accounts that were checked.
+    /// The accounts checked so far, by their numbers at the exchange. Two accounts must not share one.
     numbers: BTreeMap<AccountNumber, AccountId>,
 }
 
+/// Runs all checks of one venue, and of those of its accounts that the caller may see.
 pub(super) async fn venue(
     inspector: &Inspector,
     venue: VenueId,
     is_visible: &AccountFilter,
 ) -> Result<Vec<VenueFinding>, Status> {
-    let finding = |check: &str, subject: &str, verdict: Verdict| {
-        let (level, message, next) = match verdict {
+    let finding = |check: &str, subject: &str, result: CheckResult| {
+        let (level, message, next) = match result {
             Ok(message) => (FindingLevel::Ok, message, String::new()),
             Err(Fault { level, cause, remedy }) => (level, cause, remedy),
         };
-        let (node, check, subject) = (inspector.node.clone(), check.into(), subject.into());
-        VenueFinding { node, check, subject, level: level.into(), message, next }
+        VenueFinding {
+            node: inspector.node.clone(),
+            check: check.into(),
+            subject: subject.into(),
+            level: level.into(),
+            message,
+            next,
+        }
     };
     let mut check =
         Check { inspector, visit: Visit::begin(inspector, venue.clone())?, numbers: BTreeMap::new() };
+
+    // All other checks need a route that works.
     let (routes, transport) = check.routes().await?;
     let mut findings: Vec<_> =
         routes.into_iter().map(|route| finding("way", venue.as_str(), route)).collect();
     let Some(transport) = transport else { return Ok(findings) };
     findings.push(finding("clock", venue.as_str(), clock(&*transport)));
+
     for id in check.accounts().into_iter().filter(is_visible) {
         let key = inspector.exchanges.key_in_use(&venue, &id).unwrap_or_default();
         let account = transport.account(id.clone(), key);
@@ -81,13 +91,14 @@ pub(super) async fn venue(
             continue;
         }
 
+        // The event stream and the settings need a key that works.
         let key = check.key(&id, &*account).await;
         let works = key.is_ok();
         findings.push(finding("key", id.as_str(), key));
         if works {
             findings.push(finding("events", id.as_str(), check.events(&*account).await));
             let settings = check.settings(&id, &*account).await;
-            findings.extend(settings.map(|verdict| finding("settings", id.as_str(), verdict)));
+            findings.extend(settings.map(|result| finding("settings", id.as_str(), result)));
         }
     }
     Ok(findings)
@@ -95,25 +106,32 @@ pub(super) async fn venue(
 
 impl Check<'_> {
     /// Tries each URL. Also returns the exchange at the first one that answers.
-    async fn routes(&self) -> Result<(Vec<Verdict>, Option<Arc<dyn Venue>>), Status> {
+    async fn routes(&self) -> Result<(Vec<CheckResult>, Option<Arc<dyn Venue>>), Status> {
         let all = &self.visit.endpoints;
-        let (mut verdicts, mut working) = (Vec::new(), None);
+        let mut results = Vec::new();
+        let mut working = None;
         for endpoint in [&all.primary].into_iter().chain(&all.fallbacks) {
+            // Without fallbacks, so that no other URL answers in its place.
             let alone =
                 Endpoints { primary: endpoint.clone(), fallbacks: Vec::new(), events: all.events.clone() };
             let transport = self.visit.transport(alone)?;
-            let verdict = self.route(endpoint, &*transport).await;
-            working = working.or(verdict.is_ok().then_some(transport));
-            verdicts.push(verdict);
+            let result = self.route(endpoint, &*transport).await;
+            working = working.or(result.is_ok().then_some(transport));
+            results.push(result);
         }
+
+        // One route is enough for trading, so the faults of the others are only warnings.
         if working.is_some() && self.visit.pause().is_none() {
-            verdicts.iter_mut().filter_map(|it| it.as_mut().err()).for_each(|fault| fault.level = Warning);
+            for fault in results.iter_mut().filter_map(|result| result.as_mut().err()) {
+                fault.level = Warning;
+            }
         }
-        Ok((verdicts, working))
+        Ok((results, working))
     }
 
-    async fn route(&self, endpoint: &Endpoint, transport: &dyn Venue) -> Verdict {
-        let failed = |error| self.failed(Critical, format!("{endpoint}: {error}"), MEND_WAY);
+    /// Measures the round trip to one URL.
+    async fn route(&self, endpoint: &Endpoint, transport: &dyn Venue) -> CheckResult {
+        let failed = |error| self.failed(Critical, format!("{endpoint}: {error}"), FIX_ROUTE);
         // The first request also pays for DNS, TCP and TLS.
         transport.measure_clock(Purpose::Query).await.map_err(failed)?;
         let started = Instant::now();
@@ -121,7 +139,7 @@ impl Check<'_> {
         Ok(format!("{endpoint} answers in {} ms", started.elapsed().as_millis()))
     }
 
-    /// Returns the accounts of the venue that the node's file has, or must have.
+    /// Returns the accounts of the venue: those of the config file, and the gateway accounts of the desk.
     fn accounts(&self) -> BTreeSet<AccountId> {
         let in_file =
             self.inspector.exchanges.accounts().into_iter().map(|(id, account)| (id, account.venue));
@@ -129,7 +147,7 @@ impl Check<'_> {
         all.filter(|(_, venue)| *venue == self.visit.venue).map(|(id, _)| id).collect()
     }
 
-    /// Fails if the desk has the account in another market than the node's file.
+    /// Fails if the desk has the account in another market than the config file.
     fn market(&self, id: &AccountId) -> Result<(), Fault> {
         let Some(state) = self.inspector.replica.as_ref().map(|replica| replica.local()) else {
             return Ok(());
@@ -137,11 +155,13 @@ impl Check<'_> {
         let Some(account) = state.trading().configuration.account(id) else { return Ok(()) };
 
         // The cluster does not use the key of a direct account that it does not watch.
-        let (venue, kind) = (&self.visit.venue, self.visit.settings.kind);
+        let kind = self.visit.settings.kind;
         let is_used = account.mode == AccountMode::Gateway || account.watch;
         if !is_used || account.market() == kind.market() {
             return Ok(());
         }
+
+        let venue = &self.visit.venue;
         let has = if account.futures.is_some() { "has a" } else { "has no" };
         Err(critical(
             format!("the account {has} position_mode in the desk, and the node's file has {venue} as {kind}"),
@@ -149,11 +169,13 @@ impl Check<'_> {
         ))
     }
 
-    async fn key(&mut self, id: &AccountId, account: &dyn Exchange) -> Verdict {
+    /// Checks that the key of an account can read and trade, and belongs to the right exchange account.
+    async fn key(&mut self, id: &AccountId, account: &dyn Exchange) -> CheckResult {
         if !account.has_key() {
             return Err(self.missing_key(id));
         }
-        leave_weight(account.weight_budget())?;
+        check_spare_weight(account.weight_budget())?;
+
         let permission = match account.market() {
             Market::Spot => "Spot",
             Market::Linear => "futures",
@@ -165,13 +187,18 @@ impl Check<'_> {
             Signal::Unauthorized => critical(format!("the key {what}: {error}"), &allow),
             _ => self.failed(Critical, format!("the key was not checked: {error}"), "run this again"),
         };
+
         let number = account.holdings().await.map_err(|error| failed("is refused", error))?.number;
         let symbol: Symbol = TEST_SYMBOL.parse().expect("it is a valid name");
         account.check_key(&symbol).await.map_err(|error| failed("can read, but not trade", error))?;
 
+        // The number must be the one in the log, if that has one, and no other account must have it.
         let owner = format!("the key belongs to account {number} of the exchange");
-        let logged =
-            self.inspector.replica.as_ref().and_then(|it| it.local().trading().ledgers.number(id).cloned());
+        let logged = self
+            .inspector
+            .replica
+            .as_ref()
+            .and_then(|replica| replica.local().trading().ledgers.number(id).cloned());
         if let Some(logged) = logged.filter(|logged| *logged != number) {
             return Err(critical(format!("{owner}, and not to {logged}"), REPLACE_KEY));
         }
@@ -181,6 +208,7 @@ impl Check<'_> {
         }
     }
 
+    /// Returns why this node has no key for an account.
     fn missing_key(&self, id: &AccountId) -> Fault {
         let venue = self.visit.venue.as_str();
         let settings = self.inspector.exchanges.account_settings(id).filter(|account| account.venue == venue);
@@ -196,14 +224,15 @@ impl Check<'_> {
         }
     }
 
-    async fn events(&self, account: &dyn Exchange) -> Verdict {
+    /// Checks that the event stream of an account can be subscribed to.
+    async fn events(&self, account: &dyn Exchange) -> CheckResult {
         let remedy = "fills are seen late, by polling: let the firewall pass WebSockets, or set events_url";
         let subscribed = account.events().await.map(|_| "subscribed".into());
         subscribed.map_err(|error| self.failed(Warning, error.message, remedy))
     }
 
     /// Compares the settings of a futures account with the desk; `None` for a Spot account, which has none.
-    async fn settings(&self, id: &AccountId, account: &dyn Exchange) -> Option<Verdict> {
+    async fn settings(&self, id: &AccountId, account: &dyn Exchange) -> Option<CheckResult> {
         let actual = match account.settings().await {
             Ok(actual) => actual?,
             Err(error) => {
@@ -226,6 +255,7 @@ impl Check<'_> {
         if differences.is_empty() {
             return Some(Ok(format!("{mode} mode, leverages and margin types are those of the desk")));
         }
+
         let first = differences.iter().take(DIFFERENCES_NAMED_MAX);
         let mut named = Vec::from_iter(first.map(ToString::to_string));
         if differences.len() > named.len() {
@@ -235,16 +265,18 @@ impl Check<'_> {
         Some(Err(critical(format!("only reducing orders pass: {}", named.join("; ")), &remedy)))
     }
 
-    /// Returns the fault of a request that failed. During a pause, that is its cause.
+    /// Returns the fault of a request that failed. During a pause, the pause is reported as its cause.
     fn failed(&self, level: FindingLevel, cause: String, remedy: &str) -> Fault {
-        self.visit
-            .pause()
-            .map_or(Fault { level, cause, remedy: remedy.into() }, |pause| critical(pause, WAIT))
+        match self.visit.pause() {
+            Some(pause) => critical(pause, WAIT),
+            None => Fault { level, cause, remedy: remedy.into() },
+        }
     }
 }
 
-/// Orders carry the exchange's time, so a wrong clock does not stop them.
-fn clock(transport: &dyn Venue) -> Verdict {
+/// Compares this machine's clock with the exchange's. A difference is only a warning: orders carry the
+/// exchange's time.
+fn clock(transport: &dyn Venue) -> CheckResult {
     let now_ms = transport
         .now_ms()
         .ok_or_else(|| critical("the exchange's time is unknown".into(), "run this again"))?;
@@ -256,7 +288,8 @@ fn clock(transport: &dyn Venue) -> Verdict {
     Ok(found)
 }
 
-fn leave_weight(WeightBudget { weight_per_minute, used, .. }: WeightBudget) -> Result<(), Fault> {
+/// Fails if this address has used [`WEIGHT_PERCENT_MAX`] of its request weight: trading needs the rest.
+fn check_spare_weight(WeightBudget { weight_per_minute, used, .. }: WeightBudget) -> Result<(), Fault> {
     if u64::from(used) * 100 < u64::from(weight_per_minute) * WEIGHT_PERCENT_MAX {
         return Ok(());
     }
@@ -277,7 +310,8 @@ mod tests {
     #[test]
     fn last_fifth_of_weight_stays_unused() {
         let window = std::time::Duration::from_secs(60);
-        let is_checked = |used| leave_weight(WeightBudget { weight_per_minute: 6_000, used, window }).is_ok();
+        let is_checked =
+            |used| check_spare_weight(WeightBudget { weight_per_minute: 6_000, used, window }).is_ok();
         assert_eq!([4_799, 4_800].map(is_checked), [true, false]);
     }
 }

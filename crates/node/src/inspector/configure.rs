@@ -1,6 +1,6 @@
 //! `VenueService/Configure` at the exchange: compares the settings of a futures account, and sets the confirmed ones.
 //!
-//! It must never send a value other than the desk's, nor end a difference that the operator has not seen.
+//! It must never send a value other than the desk's, nor change a setting that the operator has not seen.
 
 use std::collections::BTreeSet;
 
@@ -23,6 +23,8 @@ struct InUse {
     orders: BTreeSet<Symbol>,
 }
 
+/// Returns each setting that differs from the desk, with its result. Only the differences in `confirmed` are
+/// changed at the exchange.
 pub(super) async fn run(
     inspector: &Inspector,
     account: &FuturesAccount,
@@ -32,9 +34,10 @@ pub(super) async fn run(
     let visit = Visit::begin(inspector, venue.clone())?;
     let (_, exchange) = visit.account(inspector, id)?;
 
-    let unread = |error: ReadError| visit.refusal(format!("cannot read the settings of {id}: {error}"));
-    exchange.measure_clock().await.map_err(unread)?;
-    let actual = exchange.settings().await.map_err(unread)?.ok_or_else(|| {
+    // Signed requests need the exchange's time, which this new connection does not have yet.
+    let read_failure = |error: ReadError| visit.refusal(format!("cannot read the settings of {id}: {error}"));
+    exchange.measure_clock().await.map_err(read_failure)?;
+    let actual = exchange.settings().await.map_err(read_failure)?.ok_or_else(|| {
         let (node, kind) = (&inspector.node, visit.settings.kind);
         Reason::UnknownName.status(format!("the config file of {node} has {venue} as {kind}, not as futures"))
     })?;
@@ -79,7 +82,7 @@ async fn send(
         Outcome::Refused(rejection) => rejection,
     };
 
-    // Without these reads the exchange's own words must do.
+    // Positions and open orders can explain the refusal. If they cannot be read, they are left out.
     if in_use.is_none() {
         *in_use = Some(InUse::read(exchange).await.unwrap_or_default());
     }
@@ -122,8 +125,8 @@ impl InUse {
     fn describe(&self, only: Option<&Symbol>) -> Option<String> {
         let mut parts = Vec::new();
         for (what, symbols) in [("a position", &self.positions), ("open orders", &self.orders)] {
-            let meant = symbols.iter().filter(|symbol| only.is_none_or(|only| only == *symbol));
-            let names = Vec::from_iter(meant.map(Symbol::as_str));
+            let selected = symbols.iter().filter(|symbol| only.is_none_or(|only| only == *symbol));
+            let names = Vec::from_iter(selected.map(Symbol::as_str));
             if !names.is_empty() {
                 parts.push(format!("{what} in {}", names.join(", ")));
             }

@@ -39,7 +39,7 @@ use crate::exchanges::Exchanges;
 /// Timeout of an inspection. It covers several requests that each get no answer.
 pub const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Time in which a node that lags learns of a ban. Without a quorum it goes by the log that it has.
+/// Time for which a node that lags may catch up, to learn of a ban. Without a quorum it uses its own state.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Cheap to clone.
@@ -108,7 +108,7 @@ impl Inspector {
         Ok(Self::new(config.name(), Arc::new(Exchanges::open(&config)?), None))
     }
 
-    /// Returns the venues that the node's file has, or must have.
+    /// Returns the venues of the config file, and those of the desk's gateway accounts, which it must have.
     fn venues(&self) -> BTreeSet<VenueId> {
         let in_file = self.exchanges.venues().into_iter();
         in_file.chain(self.gateway_accounts().into_iter().map(|(_, venue)| venue)).collect()
@@ -117,8 +117,9 @@ impl Inspector {
     /// Returns the gateway accounts of the desk.
     fn gateway_accounts(&self) -> Vec<(AccountId, VenueId)> {
         let Some(state) = self.replica.as_ref().map(Replica::local) else { return Vec::new() };
-        let accounts = state.trading().configuration.accounts().filter(|it| it.mode == AccountMode::Gateway);
-        accounts.map(|it| (it.id.clone(), it.venue.clone())).collect()
+        let accounts =
+            state.trading().configuration.accounts().filter(|account| account.mode == AccountMode::Gateway);
+        accounts.map(|account| (account.id.clone(), account.venue.clone())).collect()
     }
 
     /// Runs `work` on a runtime of its own, with which its connections end.
@@ -126,10 +127,15 @@ impl Inspector {
         &self,
         work: impl AsyncFnOnce(Self) -> Result<T, Status> + Send + 'static,
     ) -> Result<T, Status> {
-        let (inspector, turn) = (self.clone(), self.turn.clone().lock_owned().await);
+        let inspector = self.clone();
+        let turn = self.turn.clone().lock_owned().await;
+
+        // No request may be sent during a ban, which another node may have logged.
         if let Some(replica) = &self.replica {
             let _ = timeout(CATCH_UP_TIMEOUT, replica.read()).await;
         }
+
+        // The thread owns the turn, so the next inspection waits even if this caller is canceled.
         let inspection = tokio::task::spawn_blocking(move || {
             let runtime = Builder::new_current_thread().enable_all().build()?;
             let result = runtime.block_on(async { timeout(CHECK_TIMEOUT, work(inspector)).await });
@@ -144,6 +150,8 @@ impl Inspector {
     }
 }
 
+/// Returns the rules of all symbols that are trading, and of the halted ones among `names`. Fails if the
+/// exchange has no supported rules for one of `names`.
 async fn list(visit: &Visit, names: &BTreeSet<Symbol>) -> Result<Vec<v1::ListedSymbol>, Status> {
     let venue = &visit.venue;
     let read = visit.transport(visit.endpoints.clone())?.symbol_rules(names).await;
@@ -168,7 +176,10 @@ async fn list(visit: &Visit, names: &BTreeSet<Symbol>) -> Result<Vec<v1::ListedS
         rules.instrument.is_some() && (rules.halted.is_none() || names.contains(symbol))
     });
     let listed = rules.iter().map(|(symbol, rules)| v1::ListedSymbol {
-        instrument: rules.instrument.as_ref().map(|it| api::config::instrument_to_wire(symbol, it)),
+        instrument: rules
+            .instrument
+            .as_ref()
+            .map(|instrument| api::config::instrument_to_wire(symbol, instrument)),
         trading: rules.halted.is_none(),
     });
     Ok(listed.collect())

@@ -94,6 +94,7 @@ impl Prober {
         Ok(ProbeResponse { market: Some(market), ..Default::default() })
     }
 
+    /// Returns one order as the exchange has it, or no order if the exchange does not find it.
     async fn order(&self, id: v1::ExchangeOrderId) -> Result<ProbeResponse, String> {
         let order = self.order_ref(id)?;
         let query = OrderQuery {
@@ -118,6 +119,7 @@ impl Prober {
         Ok(ProbeResponse { trades, ..Default::default() })
     }
 
+    /// Returns all balances of the account, and its positions in the symbol.
     async fn balances(&self) -> Result<ProbeResponse, String> {
         let holdings = self.adapter.holdings().await.map_err(cause)?;
         let balances =
@@ -133,7 +135,9 @@ impl Prober {
         })
     }
 
+    /// Returns the orders in the events since the last call. The first call subscribes.
     async fn events(&mut self) -> Result<ProbeResponse, String> {
+        // After an error the subscription is not put back, so the next question subscribes again.
         let mut queued = match self.events.take() {
             Some(queued) => queued,
             None => self.subscribe().await?,
@@ -186,6 +190,8 @@ impl Prober {
         Ok(ProbeResponse { cancel: Some(outcome(&answer.outcome, answer.signal)), ..Default::default() })
     }
 
+    /// Sends an order whose window has already closed. If it is a stop that the exchange may have accepted,
+    /// it is canceled at once, because a stop would rest.
     async fn late_order(&self, order: v1::ProbeOrder) -> Result<ProbeResponse, String> {
         let placement = self.placement(&order, LATE_ORDER_AGE_MS)?;
         let answer = self.adapter.place(&placement, &|| Ok(())).await;
@@ -204,6 +210,7 @@ impl Prober {
         Ok(ProbeResponse { cancel: self.cancel(stop).await?.cancel, ..response })
     }
 
+    /// Sends the replacement of a closed order, and returns the outcomes of its cancel and of its new order.
     async fn replace(&self, replacement: v1::ProbeReplacement) -> Result<ProbeResponse, String> {
         let closed = self.order_ref(replacement.closed.unwrap_or_default())?;
         let placement = self.placement(&replacement.order.unwrap_or_default(), 0)?;
@@ -223,6 +230,7 @@ impl Prober {
         let epoch = Epoch::MAX;
         let client_order_id =
             ClientOrderId { tag: Tag::of(rand::random()), epoch, order: OrderId(Serial(1)) };
+
         let position_side = if order.is_long { PositionSide::Long } else { PositionSide::Both };
         let intent = Intent {
             key: parse(NAME)?,
@@ -242,6 +250,7 @@ impl Prober {
             token: Token::new(epoch, Serial(1)),
             options: Options { position_side, ..Options::default() },
         };
+
         let timestamp_ms = now_ms - age_ms;
         Ok(Placement {
             client_order_id,
@@ -269,19 +278,19 @@ impl Prober {
         let mut orders: Vec<v1::ExchangeOrder> = Vec::new();
         for report in reports.iter().filter(|report| report.symbol == self.symbol) {
             let Some(venue_order_id) = text(report.venue_order_id.as_ref()) else { continue };
-            let place = orders.iter().position(|order| order.venue_order_id == venue_order_id);
-            let place = place.unwrap_or_else(|| {
+            let known_index = orders.iter().position(|order| order.venue_order_id == venue_order_id);
+            let index = known_index.unwrap_or_else(|| {
                 orders.push(v1::ExchangeOrder { venue_order_id, ..Default::default() });
                 orders.len() - 1
             });
-            add(&mut orders[place], report);
+            add_report(&mut orders[index], report);
         }
         ProbeResponse { orders, ..Default::default() }
     }
 }
 
 /// Adds the facts of a report to its order.
-fn add(order: &mut v1::ExchangeOrder, report: &Report) {
+fn add_report(order: &mut v1::ExchangeOrder, report: &Report) {
     if let OrderName::Client(id) = &report.order {
         order.client_order_id = Some(id.to_string());
     }
@@ -309,6 +318,7 @@ fn add(order: &mut v1::ExchangeOrder, report: &Report) {
     }
 }
 
+/// Converts the outcome of a request. A refusal because of its timestamp is reported as too late.
 fn outcome(outcome: &Outcome, signal: Signal) -> v1::ProbeOutcome {
     let (result, message) = match outcome {
         Outcome::Accepted(_) => (ProbeResult::Executed, String::new()),

@@ -61,6 +61,8 @@ pub(super) fn start(
     Ok(stream::poll_fn(move |ctx| rx.poll_recv(ctx)).boxed())
 }
 
+/// Answers first whether the venue is live. Only if it is not, it answers questions, until the client stops
+/// or stays idle for [`IDLE_MAX`].
 async fn serve(
     inspector: &Inspector,
     ProbeSubject { venue, account, symbol }: ProbeSubject,
@@ -82,6 +84,7 @@ async fn serve(
     let read_lag_ms = u64::try_from(adapter.read_lag().as_millis()).unwrap_or(u64::MAX);
     answer(about(v1::ProbedVenue { live: None, host, read_lag_ms })).await;
 
+    // A switch on any of these stops the orders of the drill.
     let subjects = [
         Subject::All,
         Subject::Venue(venue),
@@ -136,6 +139,7 @@ async fn why_live(visit: &Visit) -> Result<Option<String>, Status> {
     Ok(None)
 }
 
+/// Asks one URL, without its fallbacks, whether it is the simulated exchange.
 async fn is_simulator(visit: &Visit, endpoint: &Endpoint) -> Result<bool, Status> {
     let alone = Endpoints { primary: endpoint.clone(), fallbacks: Vec::new(), events: None };
     let answer = visit.transport(alone)?.is_simulator().await;

@@ -35,7 +35,7 @@ struct Pauses {
 }
 
 impl Visit {
-    /// Fails if the node's file does not have the venue.
+    /// Prepares the inspection of a venue; it sends nothing yet. Fails if the config file lacks the venue.
     pub(super) fn begin(inspector: &Inspector, venue: VenueId) -> Result<Self, Status> {
         let Inspector { node, exchanges, replica, .. } = inspector;
         let settings = exchanges.venue_settings(&venue).ok_or_else(|| {
@@ -58,7 +58,8 @@ impl Visit {
     /// Returns an account with the key that this node has in use. Its requests go to the venue that the node's file names for it,
     /// whatever the desk or the caller says.
     pub(super) fn account(&self, inspector: &Inspector, id: &AccountId) -> Result<VenueAndAccount, Status> {
-        let (node, venue) = (&inspector.node, &self.venue);
+        let node = &inspector.node;
+        let venue = &self.venue;
         let key = inspector.exchanges.key_in_use(venue, id).ok_or_else(|| {
             Reason::UnknownName.status(format!("the config file of {node} has no account {id} at {venue}"))
         })?;
@@ -66,7 +67,7 @@ impl Visit {
         Ok((transport.clone(), transport.account(id.clone(), key)))
     }
 
-    /// Returns the refusal for a read that has failed. During a pause, that is its cause.
+    /// Returns the refusal for a read that has failed. During a pause, the pause is its cause.
     pub(super) fn refusal(&self, message: String) -> Status {
         match self.pause() {
             Some(pause) => Reason::BreakerOpen.status(pause),
@@ -85,7 +86,10 @@ impl Breaker for Pauses {
         if let Some(breaker) = &self.of_node {
             breaker.admit(Purpose::Query)?;
         }
-        self.met.get().cloned().or_else(|| self.logged()).map_or(Ok(()), |cause| Err(NotSentReason(cause)))
+        match self.met.get().cloned().or_else(|| self.logged()) {
+            Some(cause) => Err(NotSentReason(cause)),
+            None => Ok(()),
+        }
     }
 
     fn observe(&self, purpose: Purpose, signal: Signal, cause: &str) {
@@ -98,6 +102,7 @@ impl Breaker for Pauses {
 }
 
 impl Pauses {
+    /// Returns the cause of a rate limit or a ban that the log has for this venue, while it lasts.
     fn logged(&self) -> Option<String> {
         let state = self.replica.as_ref()?.local();
         let breaker = state.trading().breakers.get(&self.venue)?;

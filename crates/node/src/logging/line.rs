@@ -20,44 +20,60 @@ const TRADING: &str = "trading";
 
 pub(super) struct Line {
     metadata: &'static Metadata<'static>,
-    /// Each field with its place in `values`.
+    /// Each field with the range of its text in `values`. One buffer for all saves an allocation per field.
     fields: Vec<(&'static str, Range<usize>)>,
     values: String,
 }
 
 impl Line {
+    /// Collects the fields of an event, after the id of the node.
     pub(super) fn of(event: &Event<'_>, node: Option<u64>) -> Self {
-        let (fields, values) = (Vec::with_capacity(20), String::with_capacity(256));
-        let mut line = Self { metadata: event.metadata(), fields, values };
-        node.inspect(|node| line.push("node", node));
+        let mut line = Self {
+            metadata: event.metadata(),
+            fields: Vec::with_capacity(20),
+            values: String::with_capacity(256),
+        };
+        if let Some(node) = node {
+            line.push("node", &node);
+        }
         event.record(&mut line);
         line
     }
 
     /// Returns the hash of the [`SUBJECTS`]; `None` for a line that is never left out.
     pub(super) fn subject(&self) -> Option<u64> {
-        (*self.metadata.level() <= Level::INFO && self.metadata.target() != TRADING).then(|| {
-            let mut hasher = DefaultHasher::new();
-            self.fields().filter(|(name, _)| SUBJECTS.contains(name)).for_each(|it| it.hash(&mut hasher));
-            hasher.finish()
-        })
+        // In `tracing` a greater level is more verbose: these are the debug and trace lines.
+        if *self.metadata.level() > Level::INFO || self.metadata.target() == TRADING {
+            return None;
+        }
+
+        let mut hasher = DefaultHasher::new();
+        for field in self.fields().filter(|(name, _)| SUBJECTS.contains(name)) {
+            field.hash(&mut hasher);
+        }
+        Some(hasher.finish())
     }
 
+    /// Adds the number of repeats that were left out before this line, if there were any.
     pub(super) fn set_suppressed(&mut self, repeats: u64) {
         if repeats > 0 {
             self.push("suppressed", &repeats);
         }
     }
 
+    /// Formats the line as one JSON object. The value of a numeric field that is no integer becomes `null`.
     pub(super) fn json(&self, now: SystemTime) -> String {
-        let (timestamp, level) = (humantime::format_rfc3339_micros(now), self.metadata.level());
+        let timestamp = humantime::format_rfc3339_micros(now);
+        let level = self.metadata.level();
         let mut json = String::with_capacity(self.values.len() + 400);
         let _ = write!(json, r#"{{"timestamp":"{timestamp}","level":"{level}""#);
+
         for (name, value) in self.fields().chain([("target", self.metadata.target())]) {
             json.extend([",\"", name, "\":"]);
             if is_number(name) {
                 json.push_str(if value.parse::<i128>().is_ok() { value } else { "null" });
             } else if value.bytes().any(|byte| matches!(byte, b'"' | b'\\' | ..b' ')) {
+                // JSON must escape quotes, backslashes and control characters. Other texts are copied.
                 json.push_str(&serde_json::Value::from(value).to_string());
             } else {
                 json.extend(["\"", value, "\""]);
@@ -66,6 +82,7 @@ impl Line {
         json + "}"
     }
 
+    /// Formats the line for a terminal: time, level and message, then the other fields as `name=value`.
     pub(super) fn text(&self, now: SystemTime) -> String {
         let message = self.fields().find(|(name, _)| *name == "message").unwrap_or_default().1;
         let mut text =
@@ -78,7 +95,7 @@ impl Line {
     }
 
     fn fields(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        self.fields.iter().map(|(name, place)| (*name, &self.values[place.clone()]))
+        self.fields.iter().map(|(name, range)| (*name, &self.values[range.clone()]))
     }
 
     fn push(&mut self, name: &'static str, value: &dyn Debug) {

@@ -39,6 +39,7 @@ static IS_QUEUED: AtomicBool = AtomicBool::new(false);
 /// Id of the node that this process runs.
 static NODE: OnceLock<u64> = OnceLock::new();
 
+/// Installs the logger of this process, with the filter from `TENURE_LOG` or the default.
 pub fn start() {
     let filter = std::env::var(VARIABLE).ok().filter(|filter| check(filter).is_ok());
     let (filter, handle) = reload::Layer::new(parse(filter.as_deref()));
@@ -47,7 +48,8 @@ pub fn start() {
     tracing_subscriber::registry().with(filter).with(filter_fn(has_no_secrets)).with(lines).init();
 }
 
-/// Libraries of protocols trace the bytes that they send, and those contain API keys and passwords. Raft sees only hashes.
+/// Returns whether an event may be logged. Below the level info, libraries of protocols trace the bytes that
+/// they send, and those contain API keys and passwords. Raft sees only hashes.
 fn has_no_secrets(event: &Metadata<'_>) -> bool {
     let is_ours = event.file().is_some_and(|file| file.starts_with("crates/"));
     *event.level() <= Level::INFO || is_ours || event.target().starts_with("openraft")
@@ -98,12 +100,15 @@ struct Lines {
 impl<S: Subscriber> Layer<S> for Lines {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let mut line = Line::of(event, NODE.get().copied());
+
+        // A line that is repeated too often is only counted.
         if let Some(subject) = line.subject() {
             let mut repeats = self.repeats.lock().unwrap_or_else(PoisonError::into_inner);
             let statement = repeats.entry(event.metadata().callsite()).or_default();
             let Some(suppressed) = statement.admit(subject, Instant::now()) else { return };
             line.set_suppressed(suppressed);
         }
+
         let now = SystemTime::now();
         write_line(&if self.is_json { line.json(now) } else { line.text(now) });
     }
@@ -116,6 +121,7 @@ pub(crate) fn name_node(id: u64) {
 
 /// Applies the filter `node.log`, or the default if the file has none.
 pub fn set(filter: Option<&str>) {
+    // The environment variable overrides the file.
     if std::env::var(VARIABLE).is_ok_and(|filter| !filter.is_empty()) {
         return;
     }
@@ -123,9 +129,12 @@ pub fn set(filter: Option<&str>) {
         // Reloading fails only after the subscriber is gone.
         let _ = handle.reload(parse(filter));
     }
-    filter.and_then(misspelt_level).inspect(|warning| tracing::warn!("{warning}"));
+    if let Some(warning) = filter.and_then(misspelt_level) {
+        tracing::warn!("{warning}");
+    }
 }
 
+/// Builds the filter. One with a misspelt level gets the default in front, so that the node still logs.
 fn parse(filter: Option<&str>) -> EnvFilter {
     match filter {
         Some(filter) if misspelt_level(filter).is_some() => EnvFilter::new(format!("{DEFAULT},{filter}")),
@@ -136,7 +145,13 @@ fn parse(filter: Option<&str>) -> EnvFilter {
 /// Returns a warning for a filter such as `warning`. That names a part of the program, and would switch off all others.
 pub(crate) fn misspelt_level(filter: &str) -> Option<String> {
     let words = || filter.split(',').map(str::trim).filter(|word| !word.is_empty() && !word.contains('='));
-    let word = words().next().filter(|_| words().all(|word| word.parse::<LevelFilter>().is_err()))?;
+    let word = words().next()?;
+
+    // Beside a valid level, the other words are meant as targets.
+    if words().any(|other| other.parse::<LevelFilter>().is_ok()) {
+        return None;
+    }
+
     let nearest = text::nearest(word, ["error", "warn", "info", "debug", "trace"])?;
     Some(format!("node.log: {word:?} is no level, so the level is info; the nearest is {nearest:?}"))
 }

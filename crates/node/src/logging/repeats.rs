@@ -18,10 +18,13 @@ const SUBJECTS_MAX: usize = 64;
 
 pub(super) type Repeats = HashMap<Identifier, Statement>;
 
+/// Counts of the lines of one log statement.
 #[derive(Default)]
 pub(super) struct Statement {
     window_began: Option<Instant>,
+    /// Lines written in this window, by subject. `None` stands for all subjects beyond [`SUBJECTS_MAX`].
     written: HashMap<Option<u64>, u64>,
+    /// Lines left out since the last one that was written.
     suppressed: u64,
 }
 
@@ -32,12 +35,14 @@ impl Statement {
             self.window_began = Some(now);
             self.written.clear();
         }
-        let has_own = self.written.len() < SUBJECTS_MAX || self.written.contains_key(&Some(subject));
-        let written = self.written.entry(has_own.then_some(subject)).or_default();
+
+        let has_own_limit = self.written.len() < SUBJECTS_MAX || self.written.contains_key(&Some(subject));
+        let written = self.written.entry(has_own_limit.then_some(subject)).or_default();
         if *written == REPEATS_MAX {
             self.suppressed += 1;
             return None;
         }
+
         *written += 1;
         Some(std::mem::take(&mut self.suppressed))
     }
@@ -49,10 +54,21 @@ mod tests {
 
     #[test]
     fn next_line_reports_suppressed_ones() {
-        let (mut statement, now) = (Statement::default(), Instant::now());
-        assert_eq!((0..REPEATS_MAX + 7).filter_map(|_| statement.admit(1, now)).count() as u64, REPEATS_MAX);
-        assert_eq!([2, 1].map(|subject| statement.admit(subject, now)), [Some(7), None]);
-        assert_eq!([1, 1].map(|subject| statement.admit(subject, now + 9 * WINDOW)), [Some(1), Some(0)]);
+        let mut statement = Statement::default();
+        let now = Instant::now();
+        let noisy = 1;
+        let quiet = 2;
+
+        let written = (0..REPEATS_MAX + 7).filter_map(|_| statement.admit(noisy, now)).count();
+        assert_eq!(written as u64, REPEATS_MAX);
+
+        // Another subject has a limit of its own, and its line reports the count.
+        assert_eq!(statement.admit(quiet, now), Some(7));
+        assert_eq!(statement.admit(noisy, now), None);
+
+        let later = now + 9 * WINDOW;
+        assert_eq!(statement.admit(noisy, later), Some(1));
+        assert_eq!(statement.admit(noisy, later), Some(0));
     }
 
     #[test]
