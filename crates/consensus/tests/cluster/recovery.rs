@@ -3,14 +3,15 @@
 
 use std::time::Duration;
 
-use consensus::{Fault, Role};
+use consensus::limits::DESCRIBE_WAIT;
+use consensus::{Change, Fault, ReadError, Role};
 use domain::trading::Subject;
-use domain::{Action, Answer, Key, Token};
+use domain::{Action, Answer, Key, NodeId, Token};
 use store::FaultyDisk;
-use testing::cluster::{Cluster, key, member};
+use testing::cluster::{Cluster, audit, key, member};
 use tokio::time::{sleep, timeout};
 
-use crate::follower_of;
+use crate::{follower_of, third_node};
 
 /// Long enough for a node to have asked the others what they know of its past.
 const ASKED_WITHIN: Duration = Duration::from_secs(20);
@@ -156,14 +157,36 @@ async fn cluster_with_old_disk() -> (Cluster, u64, u64, FaultyDisk) {
     (cluster, leader, node, copy)
 }
 
+/// Waits until every node knows how long the log of `node` is now. It reports that at each checkpoint.
+async fn until_log_end_is_replicated(cluster: &Cluster, leader: u64, node: u64) {
+    let index = cluster.replica(leader).status().applied;
+    let is_reported = || {
+        let state = cluster.replica(leader).local();
+        state.members().durable.get(&member(node).id).is_some_and(|durable| *durable > index)
+    };
+    let reported = async {
+        while !is_reported() {
+            cluster.increment(leader, "n").await;
+            sleep(Duration::from_millis(500)).await;
+        }
+    };
+
+    timeout(Duration::from_secs(60), reported).await.expect("a report");
+    cluster.agree().await;
+}
+
+async fn start_from_copy(cluster: &mut Cluster, node: u64, copy: FaultyDisk) {
+    cluster.disks.insert(node, copy);
+    cluster.forget(node);
+    cluster.start(node).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn restored_data_directory_is_detected() {
     let (mut cluster, leader, node, copy) = cluster_with_old_disk().await;
     cluster.agree().await;
     cluster.kill(node).await;
-    cluster.disks.insert(node, copy);
-    cluster.forget(node);
-    cluster.start(node).await;
+    start_from_copy(&mut cluster, node, copy).await;
     until_fault(&cluster, node, Fault::WentBack).await;
 
     cluster.kill(node).await;
@@ -177,28 +200,45 @@ async fn restored_data_directory_is_detected() {
 #[tokio::test(start_paused = true)]
 async fn new_leader_detects_restored_directory() {
     let (mut cluster, leader, node, copy) = cluster_with_old_disk().await;
-    // A checkpoint comes within some seconds, and each node reports its digest there.
-    let index = cluster.replica(leader).status().applied;
-    let reported = async {
-        let is_reported = || {
-            let state = cluster.replica(leader).local();
-            state.members().durable.get(&member(node).id).is_some_and(|durable| *durable > index)
-        };
-        while !is_reported() {
-            cluster.increment(leader, "n").await;
-            sleep(Duration::from_millis(500)).await;
-        }
-    };
-    timeout(Duration::from_secs(60), reported).await.expect("a report");
-    cluster.agree().await;
+    until_log_end_is_replicated(&cluster, leader, node).await;
 
     // With the leader gone, only the replicated state shows how long the log of the node was.
     cluster.kill(node).await;
     cluster.kill(leader).await;
-    cluster.disks.insert(node, copy);
-    cluster.forget(node);
-    cluster.start(node).await;
+    start_from_copy(&mut cluster, node, copy).await;
     until_fault(&cluster, node, Fault::WentBack).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn restored_node_gives_no_vote() {
+    let (mut cluster, leader, node, copy) = cluster_with_old_disk().await;
+    until_log_end_is_replicated(&cluster, leader, node).await;
+    cluster.kill(node).await;
+
+    // The node's first check waits for the silent leader. The request for its vote arrives shortly before
+    // that check ends.
+    cluster.hold(node, leader);
+    start_from_copy(&mut cluster, node, copy).await;
+    sleep(DESCRIBE_WAIT - Duration::from_millis(50)).await;
+    let term = cluster.replica(node).status().term;
+    let transfer = Change::Transfer(Some(NodeId(third_node(leader, node))));
+    cluster.replica(leader).change(transfer, audit()).await.expect("two nodes are a majority");
+
+    until_fault(&cluster, node, Fault::WentBack).await;
+    sleep(DESCRIBE_WAIT).await;
+    assert_eq!(cluster.replica(node).status().term, term);
+}
+
+#[tokio::test(start_paused = true)]
+async fn restored_node_confirms_no_read() {
+    let (mut cluster, leader, node, copy) = cluster_with_old_disk().await;
+    cluster.agree().await;
+    cluster.kill(node).await;
+
+    // The node's first check waits for the silent third node, and the leader has no other voter to ask.
+    cluster.isolate(third_node(leader, node));
+    start_from_copy(&mut cluster, node, copy).await;
+    assert_eq!(cluster.replica(leader).read().await.err(), Some(ReadError::NoQuorum));
 }
 
 #[tokio::test(start_paused = true)]
