@@ -390,6 +390,7 @@ mod tests {
     use domain::Audit;
     use domain::{Action, FeatureLevel};
 
+    use crate::error::Failure;
     use crate::limits::TRANSACTION_ATTEMPTS_MAX;
     use crate::options::Options;
     use crate::testing::{Bench, set};
@@ -459,6 +460,18 @@ mod tests {
             bench.say("EXEC")
         });
         assert_eq!(replies, [r"*-1\r\n", r"*2\r\n$-1\r\n+OK\r\n"]);
+    }
+
+    #[test]
+    fn failed_watch_fails_only_exec() {
+        let mut bench = Bench::new(Options::default());
+        bench.model.fail(Some(Failure::NoQuorum));
+        assert!(bench.say("WATCH a").starts_with('-'));
+
+        bench.model.fail(None);
+        assert_eq!(bench.say("WATCH b"), r"+OK\r\n");
+        bench.say("MULTI");
+        assert!(bench.say("EXEC").starts_with('-'));
     }
 
     #[test]

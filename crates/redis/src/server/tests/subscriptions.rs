@@ -150,6 +150,19 @@ async fn subscribe_fails_only_out_of_service() {
     expect_end(&mut client).await;
 }
 
+/// The second `SUBSCRIBE` gets no reply, so the client would take that of `GET` for it.
+#[tokio::test]
+async fn refused_subscription_is_the_last_reply() {
+    let host = Host::new(Options::default());
+    let mut client = host.connect();
+    host.model.fail(Some(Failure::OutOfService));
+    client.write_all(b"HELLO 3\r\nSUBSCRIBE a\r\nSUBSCRIBE b\r\nGET k\r\n").await.unwrap();
+
+    let mut replies = String::new();
+    timeout(WAIT_TIMEOUT, client.read_to_string(&mut replies)).await.expect("it is closed").unwrap();
+    assert_eq!(replies.matches("out of service").count(), 1, "{replies}");
+}
+
 #[tokio::test]
 async fn subscriptions_are_limited_per_connection() {
     let host = Host::new(Options::default());
