@@ -87,10 +87,13 @@ impl Node {
         self.zero_ms + (self.now.as_ns() / 1_000_000).cast_signed()
     }
 
-    /// Appends an entry with these commands, one second after the last.
+    /// Appends an entry with these actions, one second after the last.
     pub fn commit(&mut self, actions: impl IntoIterator<Item = Action>) {
+        self.commit_commands(actions.into_iter().map(Command::harmless).collect());
+    }
+
+    pub fn commit_commands(&mut self, commands: Vec<Command>) {
         self.now = self.now.plus_ms(STEP_MS);
-        let commands: Vec<Command> = actions.into_iter().map(Command::harmless).collect();
         let stamp = Stamp { term: self.term, time: self.now };
         self.append(Payload::Batch { stamp, commands: commands.clone() }, &commands);
     }

@@ -1,7 +1,7 @@
 //! Runs that are killed, that work at the same time, or that find a purged log or a full disk.
 
 use backup::{ClusterId, Error, Gap, Offer, Target, Timestamp};
-use domain::{Action, Audit};
+use domain::{Action, Audit, Command, IdempotencyKey, RequestId};
 use store::FaultyDisk;
 
 use crate::node::{Node, counted};
@@ -142,6 +142,26 @@ fn purged_log_leaves_a_gap() {
     assert_eq!(counted(&repository.replay(Target::Serial(first.serial)).unwrap().state), 1);
     let refused = repository.replay(Target::Serial(first.serial + 1)).unwrap_err().to_string();
     assert!(refused.contains("lies in a gap") && refused.contains(&second.serial.to_string()), "{refused}");
+}
+
+/// A retry takes a new serial, but its outcome has the serial of the first attempt.
+#[test]
+fn replay_stops_before_a_retry() {
+    let (disk, mut node) = (FaultyDisk::new(1), Node::default());
+    node.back_up(&disk).unwrap();
+
+    let valid_until = node.state.now().plus_ms(domain::limits::VALID_MS);
+    let once = Some(IdempotencyKey { id: RequestId::Client([1; 16]), valid_until, fingerprint: None });
+    let command = Command { once, action: Action::Tick };
+    node.commit_commands(vec![command.clone()]);
+    let at_target = node.state.clone();
+
+    node.commit_commands(vec![command]);
+    node.count(1);
+    node.back_up(&disk).unwrap();
+
+    let replayed = node.repository(&disk).replay(Target::Serial(at_target.serial().0)).unwrap();
+    assert_eq!(replayed.state.digest(), at_target.digest());
 }
 
 #[test]
