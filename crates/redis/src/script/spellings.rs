@@ -389,8 +389,8 @@ proptest! {
             let mut bench = bench();
             let walked = walk(&script, key);
             let reply = bench.eval(&script, &[key], &["me", "9000"]);
-            let Ok((reply, after)) = walked else { continue };
-            prop_assert_eq!(&reply, &reply, "{} on {}", script, key);
+            let Ok((expected, after)) = walked else { continue };
+            prop_assert_eq!(&reply, &expected, "{} on {}", script, key);
             let found = (bench.say(&format!("GET {key}")), bench.say(&format!("PTTL {key}")));
             prop_assert_eq!(&found, &after, "{} on {}", script, key);
         }
@@ -412,7 +412,7 @@ fn walk(script: &str, key: &str) -> Result<(String, (String, String)), super::as
     let read = meaning(script).unwrap();
     let mut simulated_key = SimulatedKey::new(case);
     let reply = super::evaluate::run(&read.body, &inputs, &mut simulated_key)?.reply().unwrap();
-    let reply = |reply: &crate::Reply| {
+    let encoded = |reply: &crate::Reply| {
         let mut out = bytes::BytesMut::new();
         crate::codec::encode::encode(reply, crate::Protocol::Resp2, &mut out);
         out.escape_ascii().to_string()
@@ -421,5 +421,5 @@ fn walk(script: &str, key: &str) -> Result<(String, (String, String)), super::as
         .call(&[super::value::Value::text("get"), super::value::Value::Text(inputs.keys[0].clone())])?;
     let pttl = simulated_key
         .call(&[super::value::Value::text("pttl"), super::value::Value::Text(inputs.keys[0].clone())])?;
-    Ok((reply(&reply), (reply(&get.reply().unwrap()), reply(&pttl.reply().unwrap()))))
+    Ok((encoded(&reply), (encoded(&get.reply().unwrap()), encoded(&pttl.reply().unwrap()))))
 }
