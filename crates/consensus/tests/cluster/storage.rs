@@ -120,6 +120,11 @@ async fn all_nodes_restart_from_their_stores() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
     let index = set_keys(&cluster, leader, STORED_KEYS).await;
+
+    // One store was lost, and is written again from the log.
+    let node = follower_of(leader);
+    cluster.forget(node);
+    restart(&mut cluster, node).await;
     for id in 1..=3 {
         wait_for_store(&mut cluster, id, index).await;
     }
