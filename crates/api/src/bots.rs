@@ -74,8 +74,8 @@ fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingN
     note(Code::OrdersUnclaimed, id, what, next)
 }
 
-/// Returns a warning if the strategy needs a bot, and its bot has stopped or its lease has been free for too
-/// long.
+/// Returns a warning if the strategy needs a bot and its lease has been free for too long. With a
+/// `standbys_min` above 0, it also warns if that bot has stopped.
 fn missing(state: &State, strategy: &Strategy, report: Option<&v1::HolderReport>) -> Option<v1::TradingNote> {
     let Strategy { id, lease, standbys_min, .. } = strategy;
     let stopped = report.map(|report| report.stopped.as_str()).filter(|words| !words.is_empty());

@@ -10,8 +10,8 @@ use wire::v1;
 
 use crate::limits::FIRST_STANDBY_GRACE_MS;
 
-/// Tracks the strategies whose bots are still being installed, so that their missing standbys are not
-/// notified.
+/// Tracks the strategies whose bots are still being installed, so that their missing standbys cause no
+/// notification.
 ///
 /// It holds `None` until the first call of `remove_expected`.
 #[derive(Default)]

@@ -62,8 +62,7 @@ impl Repository {
         let clusters = self.clusters()?;
         let Route { base, end } = target.route(&clusters)?;
 
-        // Only restore points record a digest, so `base` is the last position at which the state can be
-        // verified.
+        // The state is verified against the digest of `base`, the last restore point up to the target.
         let mut log = Log::of(self, base.cluster_id);
         log.add(base);
         let mut replay = Replay::begin(self, base)?;

@@ -1,7 +1,7 @@
 //! Consensus: replicates commands with Raft and applies them to [`domain::State`].
 //!
 //! Other crates use [`Replica`]: [`Replica::propose`] writes, and [`Replica::read`] is a linearizable read.
-//! Any node serves both. `RULES.md` of this crate lists the invariants, each with its test.
+//! Any node serves both. `RULES.md` of this crate lists the invariants and their tests.
 //!
 //! # The part of openraft
 //!

@@ -89,8 +89,8 @@ impl Notifications {
 }
 
 impl IncidentSource for Notifications {
-    /// Answers the incidents of another node; an empty answer means that there is none. The thread of Raft
-    /// only passes the bytes on: they are parsed on the thread of the notifier.
+    /// Merges the incidents of another node, and returns this node's. The answer is empty if this node has
+    /// no receivers or cannot parse them. The thread of Raft only passes the bytes on to the notifier's.
     fn share(&self, incidents: Vec<u8>) -> BoxFuture<'_, Vec<u8>> {
         let notifier = self.notifier.clone();
         let answering = self.runtime.spawn(async move {

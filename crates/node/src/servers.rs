@@ -234,12 +234,13 @@ impl Servers {
         let stopping = async {
             tokio::join!(self.replica.drain(), self.notifications.stop());
 
-            // A client that keeps its connection open must not hold up the stop.
             let _ = self.stop_clients.send(true);
             let clients_closed = async {
                 tokio::join!(self.redis.drain(), self.sentinel.drain());
                 join_all(self.clients_served).await;
             };
+
+            // A client that keeps its connection open must not hold up the stop.
             let clients = async {
                 if timeout(STOP_GRACE, clients_closed).await.is_err() {
                     tracing::warn!("closed connections that clients had left open");

@@ -20,7 +20,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Consecutive checks without a new count before the process is aborted. Checks are counted instead of time, because a suspended
 /// process makes no checks either.
-const LOOKS_MAX: u32 = 20;
+const STALLED_CHECKS_MAX: u32 = 20;
 
 /// Starts the watchdog for the runtime of this thread.
 pub(crate) fn start() -> io::Result<()> {
@@ -43,7 +43,7 @@ pub(crate) fn start() -> io::Result<()> {
             }
             std::thread::sleep(CHECK_INTERVAL);
         }
-        host::crash(&format!("the main thread hangs for {LOOKS_MAX} s"));
+        host::crash(&format!("the main thread hangs for {STALLED_CHECKS_MAX} s"));
     };
     std::thread::Builder::new().name("watchdog".into()).spawn(watch).map(drop)
 }
@@ -60,7 +60,7 @@ impl HangDetector {
     fn check(&mut self, count: u64) -> bool {
         self.stalled_checks = if count == self.last_count { self.stalled_checks + 1 } else { 0 };
         self.last_count = count;
-        self.stalled_checks >= LOOKS_MAX
+        self.stalled_checks >= STALLED_CHECKS_MAX
     }
 }
 
@@ -71,11 +71,11 @@ mod tests {
     #[test]
     fn new_count_resets_watchdog() {
         let mut detector = HangDetector::default();
-        for _ in 1..LOOKS_MAX {
+        for _ in 1..STALLED_CHECKS_MAX {
             assert!(!detector.check(0));
         }
         assert!(!detector.check(1), "a sign");
-        for _ in 1..LOOKS_MAX {
+        for _ in 1..STALLED_CHECKS_MAX {
             assert!(!detector.check(1));
         }
         assert!(detector.check(1));

@@ -240,7 +240,7 @@ impl Iterator for Blocks {
             return None;
         }
 
-        // The chain cannot show that the last blocks are missing. Only the totals in the trailer do.
+        // Each block verifies only those before it. Missing last blocks show only against the trailer.
         if self.offset == self.source.blocks_end() {
             self.is_finished = true;
             return self.check_totals().err().map(Err);

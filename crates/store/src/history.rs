@@ -309,8 +309,7 @@ impl Import {
     }
 
     /// Verifies the file and publishes it durably. `matches_chain` returns whether the records result in the
-    /// expected chain. If the
-    /// file is wrong, it is removed, and the import must start again.
+    /// expected chain. If the file is wrong, it is removed, and the import must start again.
     pub fn finish(self, matches_chain: impl FnOnce(&[Bytes]) -> bool) -> Result<(), Error> {
         let disk = &self.history.disk;
         let located = disk.locate(&self.partial);

@@ -124,8 +124,7 @@ impl Admin {
     }
 
     /// Hands leadership to `to`, or to the first follower that takes it, the likeliest first. Returns the new
-    /// leader. After a failure the group can still commit: this node continues to lead, or there is a new
-    /// election.
+    /// leader. If no follower takes over, this node continues to lead, or there is a new election.
     pub(crate) async fn hand_over(
         &self,
         to: Option<NodeId>,

@@ -160,7 +160,7 @@ impl NetStreamAppend<TypeConfig> for Connection {
             if self.purpose != ConnectionPurpose::Entries {
                 let request = requests.next().await.ok_or_else(|| unanswered("heartbeat"))?;
 
-                // openraft sets no timeout, and sends this peer no further heartbeat until the call has
+                // openraft cancels no late call, and sends this peer no further heartbeat until it has
                 // ended.
                 let answer = timeout(option.hard_ttl(), self.heartbeat(request)).await;
                 let answer = answer.unwrap_or_else(|_| Err(unanswered("heartbeat")));

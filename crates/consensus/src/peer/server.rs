@@ -352,7 +352,7 @@ impl PeerService for Peer {
 
         let disk_low = Some(self.shared.space.is_low(self.shared.node));
 
-        // A sender before 0.5.0 does not read `unusable_accounts`. Its answer omits their exchanges instead.
+        // A sender before 0.5.0 does not read `unusable_accounts`, so this node omits their exchanges.
         let access = if request.get_ref().reads_keys {
             self.admin.own_access()
         } else {

@@ -38,7 +38,8 @@ pub(super) fn export(metrics: &Metrics, collector: &Collector, resource: &Resour
     }
 }
 
-/// Converts a metric to OTLP. Its values count from the first time, and were read at the second.
+/// Converts a metric to OTLP. Its values count from `start_time_unix_nano`, and were read at
+/// `time_unix_nano`.
 fn metric(Family { name, help, values }: Family, start_time_unix_nano: u64, time_unix_nano: u64) -> Metric {
     let aggregation_temporality = AggregationTemporality::Cumulative.into();
     let number = |(labels, value)| NumberDataPoint {

@@ -22,8 +22,9 @@ pub(super) fn discard(call: &mut Call<'_>) -> Result<Plan, Error> {
 }
 
 pub(super) fn exec(call: &mut Call<'_>) -> Result<Plan, Error> {
-    // As in Redis, `EXEC` ends the transaction and its watches even if it fails.
     let queue = call.session.queue.take().ok_or(Error::WithoutMulti("EXEC"))?;
+
+    // As in Redis, the watches end even if the transaction is refused.
     let watched = call.session.unwatch();
     if queue.broken {
         return Err(Error::ExecAborted);
@@ -42,7 +43,7 @@ pub(super) fn watch(call: &mut Call<'_>) -> Result<Plan, Error> {
         return Err(Error::WatchInsideMulti);
     }
 
-    // Each failure is recorded: in a pipeline `EXEC` follows anyway, and must not run without its guards.
+    // These failures are recorded: in a pipeline `EXEC` follows anyway, and must not run without its guards.
     let watched = call.session.watched.clone();
     let keys =
         call.arguments.own_keys(call.session.database).inspect_err(|_| watched.lock().failed = true)?;

@@ -39,8 +39,8 @@ pub(crate) async fn keep(group: &impl Group, node: &Node) {
         prove(group, node).await;
         let took = (node.monotonic)().saturating_sub(began);
 
-        // A change of the leader ends the pause. A stream that has ended is always ready and must not, or
-        // this loop would spin.
+        // A change of the leader ends the pause. A stream that has ended is always ready, so it must not
+        // end the pause, or this loop would spin.
         let pause = (node.sleep)(PROOF_INTERVAL.saturating_sub(took));
         if let Either::Right((None, pause)) = future::select(pause, changes.next()).await {
             pause.await;

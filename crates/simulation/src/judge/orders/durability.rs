@@ -110,7 +110,7 @@ fn lost_reports(record: &Record, kept_orders: &BTreeMap<&str, &OrderView>) -> Ve
     let acknowledged_ns = first_acknowledgements(record);
     let mut violations = Vec::new();
     for ReportCall { client_order_id, invoked_ns, got, said } in &record.told {
-        // A report is refused only if its order does not exist.
+        // A report must not be refused once its order has been acknowledged.
         let was_acknowledged =
             acknowledged_ns.get(client_order_id.as_str()).is_some_and(|at_ns| at_ns < invoked_ns);
         if matches!(got, CallOutcome::Refused { .. }) && was_acknowledged {

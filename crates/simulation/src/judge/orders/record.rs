@@ -11,7 +11,7 @@ pub struct Record {
     /// Requests for new orders.
     pub asked: Vec<OrderRequest>,
     pub cancels: Vec<CancelCall>,
-    /// Reports of what became of orders.
+    /// Reports on the status and the fills of orders.
     pub told: Vec<ReportCall>,
     pub switches: Vec<Switch>,
     /// Differences between the acknowledged configuration and one that a node showed later.
