@@ -45,7 +45,7 @@ pub(crate) async fn look_back(admin: Admin, wal: Wal) {
             fault.write(&*admin.disk)
         });
 
-        // After a start, votes and entries wait until the first check has ended here.
+        // After a start, every promise to a peer waits until the first check has ended here.
         shared.looked_back.send_replace(true);
 
         match write_result {

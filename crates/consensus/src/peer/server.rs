@@ -1,8 +1,8 @@
 //! The server side of the peer network: Raft messages, forwarded commands, reads, changes of the group, and history
 //! files. Every request is checked for the cluster and the node that it is meant for.
 //!
-//! After a start, votes and entries wait until this node has asked the other members whether it has lost data
-//! (`wait_looked_back`). A node that has forgotten its promises must not make new ones.
+//! After a start, votes, entries, snapshots and quorum rounds wait until this node has asked the other members
+//! whether it has lost data (`wait_looked_back`). A node that has forgotten its promises must not make new ones.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -57,6 +57,12 @@ impl Peer {
         self.raft.metrics().borrow_watched().vote
     }
 
+    /// Checks a request whose answer is a promise. It waits first, because the wait can end with a fault.
+    async fn check_for_promise(&self, remote: &Remote, route: Option<&peer::Route>) -> Result<(), Status> {
+        self.shared.wait_looked_back().await;
+        self.shared.check(remote, route).map(drop)
+    }
+
     fn is_own_cluster(&self, route: &peer::Route) -> bool {
         self.shared.cluster_id.get().is_some_and(|id| route.cluster_id == id[..])
     }
@@ -103,8 +109,7 @@ impl PeerService for Peer {
     ) -> Result<Response<peer::VoteResponse>, Status> {
         let remote = remote(&request);
         let request = request.into_inner();
-        self.shared.check(&remote, request.route.as_ref())?;
-        self.shared.wait_looked_back().await;
+        self.check_for_promise(&remote, request.route.as_ref()).await?;
 
         let request = convert::vote_request_from_wire(request, self.own_vote())?;
         let response = self.raft.vote(request).await;
@@ -118,8 +123,7 @@ impl PeerService for Peer {
     ) -> Result<Response<peer::VoteResponse>, Status> {
         let remote = remote(&request);
         let request = request.into_inner();
-        self.shared.check(&remote, request.route.as_ref())?;
-        self.shared.wait_looked_back().await;
+        self.check_for_promise(&remote, request.route.as_ref()).await?;
 
         let request = convert::vote_request_from_wire(request, self.own_vote())?;
         let candidate_log_end = request.last_log_id;
@@ -182,7 +186,7 @@ impl PeerService for Peer {
         let Some(peer::snapshot_chunk::Chunk::Head(head)) = first else {
             return Err(convert::missing("snapshot head"));
         };
-        self.shared.check(&remote, head.route.as_ref())?;
+        self.check_for_promise(&remote, head.route.as_ref()).await?;
 
         // The file keeps the metadata in encoded form. Decoding it first refuses a snapshot of a newer build.
         let vote = convert::vote_from_wire(head.vote)?;
@@ -247,6 +251,9 @@ impl PeerService for Peer {
         &self,
         request: Request<Streaming<peer::ConfirmRequest>>,
     ) -> Result<Response<Self::ConfirmStream>, Status> {
+        // A node that has lost data may have forgotten its vote for a later leader.
+        self.shared.wait_looked_back().await;
+
         let shared = self.shared.clone();
         let wal = self.wal.clone();
         let remote = remote(&request);
