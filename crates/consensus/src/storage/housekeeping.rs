@@ -144,7 +144,7 @@ fn check_disk_space(admin: &Admin, wal: &Wal) -> bool {
 /// slow tick tries again.
 async fn hand_over_if_unfit(admin: &Admin, out_of_service: bool, is_disk_low: bool) {
     if out_of_service {
-        tracing::error!("this leader's state differs from the majority's: it hands leadership over");
+        tracing::error!("this leader is out of service: it hands leadership over");
         let _ = admin.hand_over(None, None).await;
         return;
     }
