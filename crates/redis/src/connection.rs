@@ -269,7 +269,12 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
         }
 
         self.executed = end;
-        self.closing |= last;
+
+        // The batch may have dropped requests, whose client would take later replies for theirs.
+        if last {
+            self.closing = true;
+            self.backlog.clear();
+        }
     }
 
     /// Whether the input is open, and the decoder has room for another read.

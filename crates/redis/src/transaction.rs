@@ -80,8 +80,12 @@ impl Watch {
         for key in keys {
             self.keys.entry(key.clone()).or_insert(as_of);
         }
-        self.failed |= self.keys.len() > TRANSACTION_GUARDS_MAX;
-        if self.failed { Err(Error::TooManyKeys(TRANSACTION_GUARDS_MAX)) } else { Ok(()) }
+
+        if self.keys.len() > TRANSACTION_GUARDS_MAX {
+            self.failed = true;
+            return Err(Error::TooManyKeys(TRANSACTION_GUARDS_MAX));
+        }
+        Ok(())
     }
 
     fn guards(self) -> Vec<Guard> {
