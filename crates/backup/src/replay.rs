@@ -212,7 +212,10 @@ impl Replay {
                     }
 
                     let at = Position { index, offset, term, stamp: Some(stamp) };
-                    let serial = self.state.apply(at, command).made.serial;
+                    let outcome = self.state.apply(at, command);
+
+                    // A retry takes a new serial, but its outcome has the serial of the first attempt.
+                    let serial = if outcome.repeated { self.state.serial() } else { outcome.made.serial };
                     if let Stop::BeyondSerial(target_serial) = stop
                         && serial.0 > target_serial
                     {
