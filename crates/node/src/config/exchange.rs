@@ -79,7 +79,8 @@ pub(super) fn without_secret(file: &str, error: &toml::de::Error) -> String {
     let quoted = file.lines().nth(line).unwrap_or_default();
 
     // An inline table sets several keys in one line, so the name before each `=` counts.
-    let is_set = |key: &str| quoted.split('=').rev().skip(1).any(|name| name.trim_end().ends_with(key));
+    let names = || quoted.split('=').rev().skip(1).map(|name| name.trim_end().trim_end_matches(['"', '\'']));
+    let is_set = |key: &str| names().any(|name| name.ends_with(key));
     match ["api_key", "secret", "proxy_login", "headers"].into_iter().find(|key| is_set(key)) {
         Some(key) => format!(
             "line {} is wrong, and is not shown because it sets {key}: name where the secret is, as in {key} = {{ file = \"PATH\" }}, \
@@ -226,6 +227,18 @@ mod tests {
         assert!(venue("url = \"http://api.binance.com\"\nlive = true").unwrap_err().contains("https"));
         assert!(venue("url = \"http://127.0.0.1:7900\"\nlive = true").unwrap_err().contains("test exchange"));
         assert!(venue("url = \"api.binance.com\"").unwrap_err().contains("venues.x.url"));
+    }
+
+    #[test]
+    fn secret_under_quoted_key_is_not_shown() {
+        for setting in [
+            "[accounts.a]\n\"secret\" = hidden",
+            "[accounts.a]\n'api_key' = hidden",
+            "[\"notify\".a]\nurl = hidden",
+        ] {
+            let error = parse(setting).unwrap_err();
+            assert!(error.contains("is not shown") && !error.contains("hidden"), "{error}");
+        }
     }
 
     #[test]

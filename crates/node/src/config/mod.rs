@@ -370,7 +370,7 @@ impl Config {
                 self.log.segment
             ));
         }
-        if self.log.retain.0 < 2 * self.log.segment.0 {
+        if self.log.retain.0 / 2 < self.log.segment.0 {
             return Err("log.retain must be at least twice log.segment".into());
         }
 
@@ -503,6 +503,11 @@ mod tests {
         assert_eq!(config.sentinel.master, "mymaster");
         assert_eq!(config.name(), "node1");
         assert_eq!(config.timeouts(), Timeouts::LAN);
+    }
+
+    #[test]
+    fn huge_segment_is_refused() {
+        assert!(refused("[log]\nsegment = \"9000000TiB\"").contains("log.segment"));
     }
 
     #[test]

@@ -92,7 +92,7 @@ pub(super) fn hidden_error(file: &str, line: usize) -> Option<String> {
     let header = lines.iter().rfind(|line| line.starts_with('['));
 
     // The line belongs to `[notify]` by the header of its table, or by a dotted key of its own.
-    let is_of_notify = |line: &&str| line.trim_start_matches(['[', ' ']).starts_with("notify");
+    let is_of_notify = |line: &&str| line.trim_start_matches(['[', ' ', '"', '\'']).starts_with("notify");
     header.into_iter().chain(lines.last()).any(is_of_notify).then(|| {
         format!(
             "line {} is wrong, and is not shown because it may have a secret: [notify.NAME] needs kind = \"KIND\" and \
