@@ -1,4 +1,5 @@
-//! Checks that the HTTP reference names every route, and that the links of the documents lead somewhere.
+//! Checks that the HTTP reference names every route, that the links of the documents lead somewhere, and
+//! that their prose is wrapped.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -9,6 +10,11 @@ use crate::run::root;
 
 const ROUTER: &str = "crates/http/src/router.rs";
 const ROUTES_PAGE: &str = "docs/http-api.md";
+
+const PROSE_COLUMNS_MAX: usize = 100;
+
+/// Pages that a program writes. Other pages have such parts between two markers.
+const GENERATED_PAGES: [&str; 2] = ["docs/commands.md", "docs/redis-compatibility.md"];
 
 /// Returns the routes that their page lacks.
 pub(crate) fn incomplete() -> Result<Vec<String>> {
@@ -58,6 +64,36 @@ pub(crate) fn broken_links(name: &str, text: &str) -> Vec<String> {
         .collect()
 }
 
+/// Returns the lines of prose that are too long, and could be wrapped.
+pub(crate) fn unwrapped(name: &str, text: &str) -> Vec<String> {
+    if GENERATED_PAGES.contains(&name) {
+        return Vec::new();
+    }
+
+    let mut findings = Vec::new();
+    let mut is_code = false;
+    let mut is_generated = false;
+    for (number, line) in (1..).zip(text.lines()) {
+        is_code ^= line.trim_start().starts_with("```");
+        is_generated = line.starts_with("<!-- begin") || (is_generated && !line.starts_with("<!-- end"));
+
+        let is_prose = !is_code
+            && !is_generated
+            && !line.starts_with("    ")
+            && !line.trim_start().starts_with(['|', '#', '<']);
+        if is_prose && line.chars().count() > PROSE_COLUMNS_MAX && can_be_wrapped(line) {
+            findings.push(format!("{name}:{number}: wrap this line at {PROSE_COLUMNS_MAX} columns"));
+        }
+    }
+    findings
+}
+
+/// Whether a line has a space outside its code spans. These stay whole, so that a search finds them.
+fn can_be_wrapped(line: &str) -> bool {
+    let text = line.trim_start_matches([' ', '*', '-']);
+    text.split('`').step_by(2).any(|outside| outside.contains(' '))
+}
+
 fn anchors(page: &str) -> impl Iterator<Item = String> {
     page.lines().filter(|line| line.starts_with('#')).map(anchor)
 }
@@ -83,6 +119,25 @@ mod tests {
     fn longer_route_is_not_the_route() {
         assert!(mentions("curl 127.0.0.1:7180/api/v1/orders?limit=1", "/api/v1/orders"));
         assert!(!mentions("GET /api/v1/orders/watch", "/api/v1/orders"));
+    }
+
+    #[test]
+    fn only_long_prose_must_be_wrapped() {
+        let longest = "word ".repeat(PROSE_COLUMNS_MAX / 5);
+        let long = format!("{longest}x");
+        assert_eq!(
+            unwrapped("a.md", &format!("{longest}\n{long}")),
+            ["a.md:2: wrap this line at 100 columns"]
+        );
+
+        for exempt in [
+            format!("| {long}"),
+            format!("* `{long}`"),
+            format!("```\n{long}\n```"),
+            format!("<!-- begin a -->\n{long}\n<!-- end a -->"),
+        ] {
+            assert_eq!(unwrapped("a.md", &format!("{exempt}\n{long}")).len(), 1, "{exempt}");
+        }
     }
 
     #[test]

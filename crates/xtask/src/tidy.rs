@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-use crate::documents::broken_links;
+use crate::documents::{broken_links, unwrapped};
 use crate::run::{repository_files, root};
 use crate::wording::unclear;
 
@@ -54,6 +54,7 @@ fn look(name: &str, text: &str) -> Vec<String> {
     }
     if name.ends_with(".md") {
         findings.extend(broken_links(name, text));
+        findings.extend(unwrapped(name, text));
     }
     findings
 }
