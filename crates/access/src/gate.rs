@@ -1,7 +1,7 @@
 //! [`Gate`]: decides whether a request may pass. One for each node; all edges share it.
 //!
 //! An edge first calls [`Gate::admit`] with the permission of a request, and then [`Gate::check`] for each lease or account in it.
-//! Answers that list something are filtered with [`Gate::sight`]. While rights are not enforced, everything passes, and what would
+//! Answers that list something are filtered with [`Gate::read_scope`]. While rights are not enforced, everything passes, and what would
 //! be refused is counted. Without users nothing is counted either.
 
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ use domain::{
 use tokio::sync::watch;
 
 use crate::limits::DENIED_NAME_BYTES_MAX;
-use crate::password::{Aside, PasswordCheck, Passwords, Verdict};
+use crate::password::{BlockingSpawner, PasswordCheck, Passwords, Verdict};
 use crate::refusals::{Refusals, WouldBeRefused};
 use crate::{Caller, Endpoint, Login, Proof, table, token};
 
@@ -83,7 +83,7 @@ impl fmt::Display for Refused {
 
 /// Leases and accounts that a caller may see.
 #[derive(Clone, Debug)]
-pub enum Sight {
+pub enum ReadScope {
     Everything,
     Limited(Arc<Access>, UserName),
     Nothing,
@@ -112,9 +112,9 @@ impl From<Access> for Gate {
 impl Gate {
     /// Does the same as `from`, and only these endpoints need no login.
     pub fn fixed(access: Access, open: BTreeSet<Endpoint>) -> Self {
-        let aside: Aside = Arc::new(|work| work());
+        let spawn_blocking: BlockingSpawner = Arc::new(|work| work());
         let access = watch::channel(Arc::new(access)).1;
-        Self::with_parts(access, Box::new(|| 0), [0; 32], aside, Box::new(drop), open)
+        Self::with_parts(access, Box::new(|| 0), [0; 32], spawn_blocking, Box::new(drop), open)
     }
 
     /// Creates the gate of a node. The endpoints that are not `open` need a login.
@@ -124,7 +124,7 @@ impl Gate {
         let key = key.try_into().expect("four numbers have 32 bytes");
         let (clock, spawn, tasks) =
             (environment.clock.clone(), environment.spawn.clone(), environment.spawn.clone());
-        let aside: Aside = Arc::new(move |work| spawn.blocking("password", work));
+        let spawn_blocking: BlockingSpawner = Arc::new(move |work| spawn.blocking("password", work));
         let writer = replica.clone();
         let record = move |audit| {
             let writer = writer.clone();
@@ -135,7 +135,7 @@ impl Gate {
             replica.access(),
             Box::new(move || clock.wall_ms()),
             key,
-            aside,
+            spawn_blocking,
             Box::new(record),
             open,
         )
@@ -145,11 +145,11 @@ impl Gate {
         access: watch::Receiver<Arc<Access>>,
         wall_ms: WallClock,
         key: [u8; 32],
-        aside: Aside,
+        spawn_blocking: BlockingSpawner,
         record: Recorder,
         open: BTreeSet<Endpoint>,
     ) -> Self {
-        let (passwords, refusals) = (Passwords::new(key, aside), Refusals::default());
+        let (passwords, refusals) = (Passwords::new(key, spawn_blocking), Refusals::default());
         Self(Arc::new(Inner { access, wall_ms, passwords, refusals, record, open }))
     }
 
@@ -227,18 +227,18 @@ impl Gate {
     }
 
     /// Returns what the caller may see in an answer.
-    pub fn sight(&self, caller: &Caller) -> Sight {
+    pub fn read_scope(&self, caller: &Caller) -> ReadScope {
         let access = self.0.access.borrow();
         if !access.enforced {
-            return Sight::Everything;
+            return ReadScope::Everything;
         }
         match self.rights(&access, caller) {
-            Ok(rights) if rights.covers_all_leases() && rights.covers_all_accounts() => Sight::Everything,
+            Ok(rights) if rights.covers_all_leases() && rights.covers_all_accounts() => ReadScope::Everything,
             Ok(_) => match &caller.login {
-                Some(login) => Sight::Limited(access.clone(), login.user.clone()),
-                None => Sight::Nothing,
+                Some(login) => ReadScope::Limited(access.clone(), login.user.clone()),
+                None => ReadScope::Nothing,
             },
-            Err(_) => Sight::Nothing,
+            Err(_) => ReadScope::Nothing,
         }
     }
 
@@ -374,7 +374,7 @@ impl Gate {
     }
 }
 
-impl Sight {
+impl ReadScope {
     pub fn is_everything(&self) -> bool {
         matches!(self, Self::Everything)
     }
@@ -454,7 +454,7 @@ mod tests {
         let counts: Vec<_> =
             gate.dry_run().0.into_iter().map(|row| (row.user.is_some(), row.count)).collect();
         assert_eq!(counts, [(false, 1), (true, 1)]);
-        assert!(gate.sight(&bot).is_everything());
+        assert!(gate.read_scope(&bot).is_everything());
     }
 
     #[test]
@@ -469,8 +469,12 @@ mod tests {
         assert!(matches!(gate.admit(&bot, Permission::Administer), Err(Refused::Denied(_))));
         assert!(gate.admit(&bot, Permission::Administer).is_err());
         assert_eq!(records.lock().len(), 1, "the same denial is recorded once");
-        let sight = gate.sight(&bot);
-        assert!(sight.has_lease(b"desk/a") && !sight.has_lease(b"other") && !sight.has_all_accounts());
+        let read_scope = gate.read_scope(&bot);
+        assert!(
+            read_scope.has_lease(b"desk/a")
+                && !read_scope.has_lease(b"other")
+                && !read_scope.has_all_accounts()
+        );
     }
 
     #[test]

@@ -20,7 +20,7 @@ pub mod token;
 
 pub use caller::{Caller, Login, Proof};
 pub use endpoint::Endpoint;
-pub use gate::{Gate, Refused, Sight};
+pub use gate::{Gate, ReadScope, Refused};
 pub use password::{PasswordCheck, Verdict, Verification};
 pub use refusals::WouldBeRefused;
 pub use table::permission;

@@ -24,7 +24,7 @@ use crate::limits::{
 };
 
 /// Runs long computations on a thread of their own.
-pub type Aside = Arc<dyn Fn(Work) + Send + Sync>;
+pub type BlockingSpawner = Arc<dyn Fn(Work) + Send + Sync>;
 
 pub type Work = Box<dyn FnOnce() + Send>;
 
@@ -94,7 +94,7 @@ pub(crate) struct Passwords(Arc<Inner>);
 struct Inner {
     /// Random key of this process. Memory holds passwords only as hashes with it.
     key: [u8; 32],
-    aside: Aside,
+    spawn_blocking: BlockingSpawner,
     known: Mutex<Known>,
 }
 
@@ -128,8 +128,8 @@ struct Failures {
 
 impl Passwords {
     /// Creates the cache of verified passwords. `key` must be random.
-    pub(crate) fn new(key: [u8; 32], aside: Aside) -> Self {
-        Self(Arc::new(Inner { key, aside, known: Mutex::default() }))
+    pub(crate) fn new(key: [u8; 32], spawn_blocking: BlockingSpawner) -> Self {
+        Self(Arc::new(Inner { key, spawn_blocking, known: Mutex::default() }))
     }
 
     /// Checks a password against the hash of its user.
@@ -166,7 +166,7 @@ impl Passwords {
         drop(known);
         if !is_working {
             let inner = self.0.clone();
-            (self.0.aside)(Box::new(move || inner.work()));
+            (self.0.spawn_blocking)(Box::new(move || inner.work()));
         }
         PasswordCheck::Unknown(Verification(result))
     }
@@ -251,11 +251,11 @@ mod tests {
     fn passwords() -> (Passwords, Arc<Mutex<Vec<Work>>>, Arc<AtomicUsize>) {
         let (works, count) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicUsize::new(0)));
         let (pending, counted) = (works.clone(), count.clone());
-        let aside: Aside = Arc::new(move |work| {
+        let spawn_blocking: BlockingSpawner = Arc::new(move |work| {
             counted.fetch_add(1, Ordering::Relaxed);
             pending.lock().push(work);
         });
-        (Passwords::new([7; 32], aside), works, count)
+        (Passwords::new([7; 32], spawn_blocking), works, count)
     }
 
     #[test]

@@ -105,9 +105,9 @@ impl VenueService for Venues {
         request: Request<v1::CheckVenueRequest>,
     ) -> Result<Response<v1::CheckVenueResponse>, Status> {
         let venue = request.into_inner().venue.map(|venue| parse("venue", &venue)).transpose()?;
-        let sight = self.gate.sight(&Caller::current());
+        let read_scope = self.gate.read_scope(&Caller::current());
         let findings =
-            self.venues()?.check(venue, Box::new(move |account| sight.has_account(account))).await?;
+            self.venues()?.check(venue, Box::new(move |account| read_scope.has_account(account))).await?;
         Ok(Response::new(v1::CheckVenueResponse { header: Some(local_header(&self.replica)), findings }))
     }
 
@@ -184,7 +184,7 @@ impl Venues {
                 role_watch.changed().await;
             }
         };
-        let is_allowed = move |gate: &Gate, caller: &Caller| gate.sight(caller).has_account(&account);
+        let is_allowed = move |gate: &Gate, caller: &Caller| gate.read_scope(caller).has_account(&account);
         self.guard().while_allowed(answers.take_until(draining), is_allowed)
     }
 

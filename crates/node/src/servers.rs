@@ -331,7 +331,7 @@ fn serve_redis(
     let environment = redis::Environment {
         wall_ms: Arc::new(host::wall_ms),
         spawn: Arc::new(|task| drop(tokio::spawn(task))),
-        aside: Arc::new(move |work| drop(blocking_runtime.spawn_blocking(work))),
+        spawn_blocking: Arc::new(move |work| drop(blocking_runtime.spawn_blocking(work))),
         clock: Arc::new(host::thread_time),
         monotonic: Arc::new(move || started.elapsed()),
         sleep: Arc::new(|time| Box::pin(tokio::time::sleep(time))),

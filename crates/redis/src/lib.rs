@@ -78,4 +78,4 @@ pub use pubsub::notify::knows_events;
 pub use refused_writes::{RefusalCount, RefusalReason, RefusedWrites};
 pub use reply::Reply;
 pub use server::{Accepted, Environment, ProcessUsage, Server};
-pub use worker_pool::Aside;
+pub use worker_pool::BlockingSpawner;

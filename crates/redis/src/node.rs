@@ -73,7 +73,7 @@ impl Node {
         // Invalid letters were already refused when the configuration file was read.
         let notify = Notify::parse(&options.notify_keyspace_events).unwrap_or_default();
 
-        let Environment { wall_ms, spawn, aside, clock, monotonic, sleep, process } = environment;
+        let Environment { wall_ms, spawn, spawn_blocking, clock, monotonic, sleep, process } = environment;
         Self {
             hub: Arc::new(Hub::new(notify, listen, metrics.clone(), options.gate.clone())),
             options,
@@ -82,7 +82,7 @@ impl Node {
             clients: Arc::new(Clients::new(commands)),
             scripts: Mutex::default(),
             compiler: Mutex::new(lua::Engine::new(clock.clone(), lua::Limits::default())),
-            lanes: WorkerPools::new(aside, clock),
+            lanes: WorkerPools::new(spawn_blocking, clock),
             turns: ConflictLocks::default(),
             seeds: AtomicU64::new(0),
             started_ms: wall_ms(),

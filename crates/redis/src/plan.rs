@@ -6,7 +6,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use access::{Sight, Verification};
+use access::{ReadScope, Verification};
 use domain::{
     Action, Alteration, Answer, Entry, Hash, Key, Kind, List, LogTime, NodeId, Refusal, Scripts, Set,
     SortedSet, State, Summed, Value, WallClockOffset,
@@ -129,7 +129,7 @@ pub(crate) struct Walk {
     database: u8,
     from: WalkPosition,
     /// Keys that the client may see. The others are skipped.
-    sight: Sight,
+    read_scope: ReadScope,
     visitor: Box<dyn Visitor>,
 }
 
@@ -174,16 +174,21 @@ pub(crate) struct WalkStep {
 
 impl Walk {
     /// Visits all keys, sorted by name.
-    pub(crate) fn new(database: u8, sight: Sight, visitor: impl Visitor + 'static) -> Self {
-        Self { database, from: WalkPosition::Name(None), sight, visitor: Box::new(visitor) }
+    pub(crate) fn new(database: u8, read_scope: ReadScope, visitor: impl Visitor + 'static) -> Self {
+        Self { database, from: WalkPosition::Name(None), read_scope, visitor: Box::new(visitor) }
     }
 
     /// Visits the keys after a `SCAN` cursor, in the order of `SCAN`.
-    pub(crate) fn scan(database: u8, cursor: u64, sight: Sight, visitor: impl Visitor + 'static) -> Self {
+    pub(crate) fn scan(
+        database: u8,
+        cursor: u64,
+        read_scope: ReadScope,
+        visitor: impl Visitor + 'static,
+    ) -> Self {
         Self {
             database,
             from: WalkPosition::Scan(cursor.saturating_add(1), None),
-            sight,
+            read_scope,
             visitor: Box::new(visitor),
         }
     }
@@ -192,7 +197,7 @@ impl Walk {
     pub(crate) fn ahead(&self, view: &View<'_>) -> WalkStep {
         // Most names may be hidden from a client with a limited scope, so it reads a full step however few it
         // needs.
-        let wanted = if self.sight.is_everything() { self.visitor.wants() } else { WALK_STEP_KEYS };
+        let wanted = if self.read_scope.is_everything() { self.visitor.wants() } else { WALK_STEP_KEYS };
         let names_max = wanted.min(WALK_STEP_KEYS);
 
         match &self.from {
@@ -214,7 +219,7 @@ impl Walk {
         let last = names.last().map(|(name, _)| name.clone());
 
         for (name, kind) in names {
-            if self.sight.has_lease(&name) && !self.visitor.meet(name, kind) {
+            if self.read_scope.has_lease(&name) && !self.visitor.meet(name, kind) {
                 return Err(self.visitor.reply());
             }
         }

@@ -4,7 +4,7 @@
 //! decision is made by the crate `access`; errors have the texts of Redis 7.2.
 
 use access::gate::DEFAULT_USER;
-use access::{Caller, Login, Refused, Sight};
+use access::{Caller, Login, ReadScope, Refused};
 use bytes::Bytes;
 use domain::access::Subject;
 use domain::{AccountId, Permission, Published};
@@ -104,8 +104,8 @@ impl Session {
     }
 
     /// Returns the keys that the client may see.
-    pub(crate) fn sight(&self, node: &Node) -> Sight {
-        node.options.gate.sight(&self.caller())
+    pub(crate) fn read_scope(&self, node: &Node) -> ReadScope {
+        node.options.gate.read_scope(&self.caller())
     }
 
     /// Whether the client has logged in, or need not.
@@ -216,7 +216,7 @@ pub(crate) fn may_hear(gate: &access::Gate, client: &Client, published: &Publish
     }
 
     // On a keyevent channel the message is the name of the key.
-    gate.sight(&caller).has_lease(scope_of(&published.channel).unwrap_or(&published.message))
+    gate.read_scope(&caller).has_lease(scope_of(&published.channel).unwrap_or(&published.message))
 }
 
 #[cfg(test)]

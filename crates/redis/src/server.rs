@@ -32,7 +32,7 @@ use crate::pubsub::counting::counts;
 use crate::pubsub::hub::Listen;
 use crate::pubsub::source::Source;
 use crate::sentinel::quorum_probe;
-use crate::worker_pool::Aside;
+use crate::worker_pool::BlockingSpawner;
 
 /// Clocks, tasks and threads, which the caller hands in.
 #[derive(Clone)]
@@ -42,7 +42,7 @@ pub struct Environment {
     /// Spawns a task.
     pub spawn: Spawn,
     /// Runs scripts on threads of their own.
-    pub aside: Aside,
+    pub spawn_blocking: BlockingSpawner,
     /// Time since any fixed instant, such as the thread's CPU time; limits how long a script runs.
     pub clock: lua::Clock,
     /// Elapsed real time since any fixed instant; measures how old a quorum probe is.

@@ -310,7 +310,7 @@ impl Bench {
                 WALL_MS + CLOCK_AHEAD_MS + i64::try_from(wall.0.lock().now_ms).unwrap()
             }),
             spawn: Arc::new(drop),
-            aside: Arc::new(|work| work()),
+            spawn_blocking: Arc::new(|work| work()),
             clock,
             monotonic: Arc::new(move || Duration::from_millis(monotonic.0.lock().now_ms)),
             sleep: Arc::new(|_| futures_util::future::ready(()).boxed()),

@@ -16,7 +16,7 @@ use crate::metrics::{Count, Metrics};
 use crate::overlay::Interruption;
 
 /// Runs CPU-bound work on a thread of its own.
-pub type Aside = Arc<dyn Fn(Box<dyn FnOnce() + Send>) + Send + Sync>;
+pub type BlockingSpawner = Arc<dyn Fn(Box<dyn FnOnce() + Send>) + Send + Sync>;
 
 pub(crate) struct WorkerPools {
     quick: WorkerPool,
@@ -24,7 +24,7 @@ pub(crate) struct WorkerPools {
 }
 
 struct WorkerPool {
-    aside: Aside,
+    spawn_blocking: BlockingSpawner,
     clock: Clock,
     limits: Limits,
     permits: Semaphore,
@@ -33,9 +33,9 @@ struct WorkerPool {
 }
 
 impl WorkerPools {
-    pub(crate) fn new(aside: &Aside, clock: &Clock) -> Self {
+    pub(crate) fn new(spawn_blocking: &BlockingSpawner, clock: &Clock) -> Self {
         let lane = |limits, permits| WorkerPool {
-            aside: aside.clone(),
+            spawn_blocking: spawn_blocking.clone(),
             clock: clock.clone(),
             limits,
             permits: Semaphore::new(permits),
@@ -83,7 +83,7 @@ impl WorkerPool {
 
         let clock = self.clock.clone();
         let time = self.limits.time;
-        (self.aside)(Box::new(move || {
+        (self.spawn_blocking)(Box::new(move || {
             // The clock can be the thread's CPU time, so it must be read on the worker thread.
             let deadline = clock() + time;
             let output = work(&mut engine, &|| clock() <= deadline);

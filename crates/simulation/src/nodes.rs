@@ -213,7 +213,7 @@ impl Node {
             redis::Environment {
                 wall_ms,
                 spawn: Arc::new(|task| drop(tokio::spawn(task))),
-                aside: Arc::new(|work| work()),
+                spawn_blocking: Arc::new(|work| work()),
                 // A script is limited by its steps: time stands still while it runs.
                 clock: Arc::new(|| Duration::ZERO),
                 monotonic: Arc::new(|| Duration::ZERO),

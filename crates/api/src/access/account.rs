@@ -74,13 +74,13 @@ guarded! {
 impl<S> Guarded<S> {
     /// Passes the caller's scope to a service that sums accounts: foreign ones cannot be taken out of a sum afterwards.
     fn with_sight<T>(&self, mut request: Request<T>) -> Request<T> {
-        request.extensions_mut().insert(self.gate.sight(&Caller::current()));
+        request.extensions_mut().insert(self.gate.read_scope(&Caller::current()));
         request
     }
 
     /// Removes the rows of foreign accounts.
     fn retain_own<T>(&self, rows: &mut Vec<T>, account: impl Fn(&T) -> &String) {
-        let sight = self.gate.sight(&Caller::current());
-        rows.retain(|row| account(row).parse().is_ok_and(|account| sight.has_account(&account)));
+        let read_scope = self.gate.read_scope(&Caller::current());
+        rows.retain(|row| account(row).parse().is_ok_and(|account| read_scope.has_account(&account)));
     }
 }

@@ -1,6 +1,6 @@
 //! `tenure.v1.ClusterService` with proven actors in the audit history, and without foreign accounts in the status.
 
-use access::{Caller, Sight};
+use access::{Caller, ReadScope};
 use consensus::Replica;
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
@@ -35,16 +35,16 @@ guarded! {
         &self,
         request: Request<v1::AvailabilityRequest>,
     ) -> Result<Response<v1::AvailabilityResponse>, Status> {
-        // Only a caller in this process can have set the sight: the status page, which names no account.
-        let sight = request.extensions().get().cloned().unwrap_or_else(|| self.gate.sight(&Caller::current()));
+        // Only a caller in this process can have set the read scope: the status page, which names no account.
+        let read_scope = request.extensions().get().cloned().unwrap_or_else(|| self.gate.read_scope(&Caller::current()));
         let mut period = self.service.availability(request).await?;
-        period.get_mut().trading.retain(|row| row.account.parse().is_ok_and(|account| sight.has_account(&account)));
+        period.get_mut().trading.retain(|row| row.account.parse().is_ok_and(|account| read_scope.has_account(&account)));
 
         // A strategy is shown only to a caller who may see all its accounts.
         let state = self.replica.local();
         let is_in_sight = |row: &v1::StrategyAvailability| {
             let strategy = row.strategy.parse().ok().and_then(|id| state.trading().configuration.strategy(&id));
-            strategy.is_some_and(|strategy| strategy.accounts.iter().all(|account| sight.has_account(account)))
+            strategy.is_some_and(|strategy| strategy.accounts.iter().all(|account| read_scope.has_account(account)))
         };
         period.get_mut().strategies.retain(is_in_sight);
         Ok(period)
@@ -52,14 +52,14 @@ guarded! {
 
     async fn status(&self, request: Request<v1::StatusRequest>) -> Result<Response<v1::StatusResponse>, Status> {
         let mut status = self.service.status(request).await?;
-        hide_accounts(&self.gate.sight(&Caller::current()), &self.replica, status.get_mut());
+        hide_accounts(&self.gate.read_scope(&Caller::current()), &self.replica, status.get_mut());
         Ok(status)
     }
 
     async fn diagnose(&self, mut request: Request<v1::DiagnoseRequest>) -> Result<Response<v1::DiagnoseResponse>, Status> {
         // Problems name accounts in their texts, so the service must hide them before it diagnoses.
-        // The status page brings its own sight. No client can set an extension.
-        request.extensions_mut().get_or_insert_with(|| self.gate.sight(&Caller::current()));
+        // The status page brings its own read scope. No client can set an extension.
+        request.extensions_mut().get_or_insert_with(|| self.gate.read_scope(&Caller::current()));
         self.service.diagnose(request).await
     }
 
@@ -75,7 +75,7 @@ guarded! {
         let caller = Caller::current();
         let visible = changes.map(move |mut change| {
             if let Some(status) = change.as_mut().ok().and_then(|change| change.status.as_mut()) {
-                hide_accounts(&gate.sight(&caller), &replica, status);
+                hide_accounts(&gate.read_scope(&caller), &replica, status);
             }
             change
         });
@@ -84,17 +84,17 @@ guarded! {
 }
 
 /// Removes everything from a status that could name an account outside the caller's scope.
-pub(crate) fn hide_accounts(sight: &Sight, replica: &Replica, status: &mut v1::StatusResponse) {
+pub(crate) fn hide_accounts(read_scope: &ReadScope, replica: &Replica, status: &mut v1::StatusResponse) {
     let v1::StatusResponse { accounts, kill_switches, modes, key_faults, findings, verdicts, .. } = status;
-    if sight.has_all_accounts() {
+    if read_scope.has_all_accounts() {
         return;
     }
 
-    let is_own = |account: &str| account.parse().is_ok_and(|account| sight.has_account(&account));
+    let is_own = |account: &str| account.parse().is_ok_and(|account| read_scope.has_account(&account));
     accounts.retain(|account| is_own(&account.account));
     key_faults.retain(|fault| is_own(&fault.account));
     findings.retain(|finding| is_own(&finding.account));
-    retain_visible(sight, replica, [kill_switches, modes]);
+    retain_visible(read_scope, replica, [kill_switches, modes]);
 
     // A trader may belong to a foreign account. The verdict is decided again without the obstacles of
     // traders.
@@ -132,7 +132,7 @@ mod tests {
             ..Default::default()
         };
 
-        hide_accounts(&Sight::Nothing, &replica, &mut status);
+        hide_accounts(&ReadScope::Nothing, &replica, &mut status);
         assert_eq!(status, v1::StatusResponse::default());
     }
 }

@@ -24,11 +24,11 @@ guarded! {
 
     async fn show(&self, request: Request<v1::ShowRequest>) -> Result<Response<v1::ShowResponse>, Status> {
         let mut shown = self.service.show(request).await?;
-        let sight = self.gate.sight(&Caller::current());
+        let read_scope = self.gate.read_scope(&Caller::current());
         if let Some(desk) = &mut shown.get_mut().configuration
-            && !sight.has_all_accounts()
+            && !read_scope.has_all_accounts()
         {
-            let is_own = |account: &str| account.parse().is_ok_and(|account| sight.has_account(&account));
+            let is_own = |account: &str| account.parse().is_ok_and(|account| read_scope.has_account(&account));
             desk.accounts.retain(|account| is_own(&account.id));
             for strategy in &mut desk.strategies {
                 strategy.accounts.retain(|account| is_own(account));
@@ -44,7 +44,7 @@ guarded! {
     ) -> Result<Response<v1::SwitchesResponse>, Status> {
         let mut shown = self.service.switches(request).await?;
         let v1::SwitchesResponse { kill_switches, modes, .. } = shown.get_mut();
-        retain_visible(&self.gate.sight(&Caller::current()), &self.replica, [kill_switches, modes]);
+        retain_visible(&self.gate.read_scope(&Caller::current()), &self.replica, [kill_switches, modes]);
         Ok(shown)
     }
 }
@@ -61,11 +61,11 @@ impl<S> Guarded<S> {
 
 /// Removes the switches of foreign accounts, of strategies that trade only on those, and of traders, which may belong to one.
 pub(super) fn retain_visible<const N: usize>(
-    sight: &access::Sight,
+    read_scope: &access::ReadScope,
     replica: &consensus::Replica,
     switches: [&mut Vec<v1::Switch>; N],
 ) {
-    if sight.has_all_accounts() {
+    if read_scope.has_all_accounts() {
         return;
     }
 
@@ -73,12 +73,12 @@ pub(super) fn retain_visible<const N: usize>(
         let subject = switch.subject.clone().unwrap_or_default();
         match subject.scope() {
             v1::Scope::All | v1::Scope::Venue | v1::Scope::Symbol => true,
-            v1::Scope::Account => subject.name.parse().is_ok_and(|account| sight.has_account(&account)),
+            v1::Scope::Account => subject.name.parse().is_ok_and(|account| read_scope.has_account(&account)),
             v1::Scope::Strategy => subject.name.parse().is_ok_and(|id| {
                 let state = replica.local();
                 let strategy = state.trading().configuration.strategy(&id);
                 strategy.is_some_and(|strategy| {
-                    strategy.accounts.iter().any(|account| sight.has_account(account))
+                    strategy.accounts.iter().any(|account| read_scope.has_account(account))
                 })
             }),
             v1::Scope::Trader | v1::Scope::Unspecified => false,

@@ -25,11 +25,11 @@ guarded! {
     type WatchStream = BoxStream<'static, Result<v1::WatchResponse, Status>>;
 
     async fn list(&self, request: Request<v1::ListRequest>) -> Result<Response<v1::ListResponse>, Status> {
-        let sight = self.gate.sight(&Caller::current());
-        if sight.has_all_leases() {
+        let read_scope = self.gate.read_scope(&Caller::current());
+        if read_scope.has_all_leases() {
             return self.service.list(request).await;
         }
-        let prefixes = sight.rights().into_iter().flat_map(|rights| &rights.leases);
+        let prefixes = read_scope.rights().into_iter().flat_map(|rights| &rights.leases);
         self.list_within(request.into_inner(), disjoint(prefixes)).await
     }
 
@@ -37,7 +37,7 @@ guarded! {
         let name = request.get_ref().name.clone();
         self.lease(&name)?;
         let changes = self.service.watch(request).await?.into_inner();
-        let is_allowed = move |gate: &access::Gate, caller: &Caller| gate.sight(caller).has_lease(name.as_bytes());
+        let is_allowed = move |gate: &access::Gate, caller: &Caller| gate.read_scope(caller).has_lease(name.as_bytes());
         Ok(Response::new(self.while_allowed(changes, is_allowed)))
     }
 }

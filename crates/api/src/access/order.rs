@@ -114,9 +114,9 @@ guarded! {
     ) -> Result<Response<v1::ListOrdersResponse>, Status> {
         self.account(&request.get_ref().account)?;
         let mut page = self.service.list(request).await?;
-        let sight = self.gate.sight(&Caller::current());
-        if !sight.has_all_accounts() {
-            page.get_mut().orders.retain(|order| is_visible(&sight, order));
+        let read_scope = self.gate.read_scope(&Caller::current());
+        if !read_scope.has_all_accounts() {
+            page.get_mut().orders.retain(|order| is_visible(&read_scope, order));
         }
         Ok(page)
     }
@@ -135,20 +135,20 @@ guarded! {
         let caller = Caller::current();
         let visible = changes.filter(move |change| {
             let order = change.as_ref().ok().and_then(|change| change.order.as_ref());
-            std::future::ready(order.is_none_or(|order| is_visible(&gate.sight(&caller), order)))
+            std::future::ready(order.is_none_or(|order| is_visible(&gate.read_scope(&caller), order)))
         });
 
         // A watch of one account ends when the caller loses it. A watch of all accounts only shows fewer.
         let account: Option<AccountId> = account.parse().ok();
         let is_allowed = move |gate: &access::Gate, caller: &Caller| {
-            account.as_ref().is_none_or(|account| gate.sight(caller).has_account(account))
+            account.as_ref().is_none_or(|account| gate.read_scope(caller).has_account(account))
         };
         Ok(Response::new(self.while_allowed(visible, is_allowed)))
     }
 }
 
-fn is_visible(sight: &access::Sight, order: &v1::Order) -> bool {
-    order.account.parse().is_ok_and(|account| sight.has_account(&account))
+fn is_visible(read_scope: &access::ReadScope, order: &v1::Order) -> bool {
+    order.account.parse().is_ok_and(|account| read_scope.has_account(&account))
 }
 
 /// Makes the order of a foreign account look like one that does not exist.

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use access::Sight;
+use access::ReadScope;
 use consensus::Replica;
 use domain::limits::MARKET_PRICE_AGE_MS_MAX;
 use domain::trading::counters::NotionalKey;
@@ -40,13 +40,13 @@ pub(super) struct DeskFigures {
 }
 
 /// Returns the positions in the caller's scope that were ever traded or have open orders, sorted.
-pub(super) async fn position_keys(replica: &Replica, sight: &Sight) -> Vec<PositionKey> {
+pub(super) async fn position_keys(replica: &Replica, read_scope: &ReadScope) -> Vec<PositionKey> {
     let with_orders: Vec<_> = replica.local().exposures().positions().cloned().collect();
 
     let mut keys = BTreeSet::from_iter(with_orders);
     keys.extend(keys_of(replica, |trading| &trading.profits.sums).await);
     keys.extend(keys_of(replica, |trading| &trading.counters.positions).await);
-    keys.into_iter().filter(|key| sight.has_account(&key.account)).collect()
+    keys.into_iter().filter(|key| read_scope.has_account(&key.account)).collect()
 }
 
 /// Returns the keys of a table of the state. It reads a few of them under each lock.

@@ -3,7 +3,7 @@
 //! `position`, `balance`, `finding`, `report`, `overview` and `series` build the answers. The overview reads `figures` and
 //! `limit_use`, and `sampler` records the figures for the series. A change needs a reason, and is recorded in the audit history.
 
-use access::Sight;
+use access::ReadScope;
 use consensus::Replica;
 use domain::trading::SwitchResult;
 use domain::trading::command::{TradingAction, TradingAnswer};
@@ -86,8 +86,8 @@ fn followed<'a>(state: &'a State, wanted: Option<&AccountId>) -> Result<Vec<&'a 
 }
 
 /// Returns the caller's scope, which the check of its permissions has added to the request.
-fn sight_of<T>(request: &Request<T>) -> Sight {
-    request.extensions().get().cloned().unwrap_or(Sight::Nothing)
+fn read_scope_of<T>(request: &Request<T>) -> ReadScope {
+    request.extensions().get().cloned().unwrap_or(ReadScope::Nothing)
 }
 
 fn unknown(kind: &str, name: &dyn std::fmt::Display) -> Status {
@@ -213,13 +213,13 @@ impl AccountService for Accounts {
         &self,
         request: Request<v1::OverviewRequest>,
     ) -> Result<Response<v1::OverviewResponse>, Status> {
-        self.overview_in(&sight_of(&request)).await.map(Response::new)
+        self.overview_in(&read_scope_of(&request)).await.map(Response::new)
     }
 
     async fn series(
         &self,
         request: Request<v1::SeriesRequest>,
     ) -> Result<Response<v1::SeriesResponse>, Status> {
-        self.series_in(request.get_ref(), &sight_of(&request)).await.map(Response::new)
+        self.series_in(request.get_ref(), &read_scope_of(&request)).await.map(Response::new)
     }
 }

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use access::Sight;
+use access::ReadScope;
 use consensus::limits::STANDBY_NAME_BYTES_MAX;
 use consensus::{Reading, Replica};
 use domain::State;
@@ -22,19 +22,19 @@ use crate::{lease, standby};
 const DAY_MS: i64 = 86_400_000;
 
 impl Accounts {
-    pub(super) async fn overview_in(&self, sight: &Sight) -> Result<v1::OverviewResponse, Status> {
+    pub(super) async fn overview_in(&self, read_scope: &ReadScope) -> Result<v1::OverviewResponse, Status> {
         let replica = &self.replica;
         let reading = replica.read().await.map_err(from_read)?;
         let (header, configuration) =
             read_state(replica, &reading, |state, _| state.trading().configuration.clone());
 
-        let keys = position_keys(replica, sight).await;
+        let keys = position_keys(replica, read_scope).await;
         let mut desk = DeskFigures::read(replica, &keys).await;
         let mut limits = LimitUses::read(replica, &configuration, &keys).await;
 
         let mut totals = ByAsset::new();
         let mut accounts = Vec::new();
-        for account in configuration.accounts().filter(|account| sight.has_account(&account.id)) {
+        for account in configuration.accounts().filter(|account| read_scope.has_account(&account.id)) {
             let owner = Owner::Account(account.id.clone());
             let by_asset = desk.take(&owner);
             for (asset, figures) in &by_asset {
@@ -49,8 +49,8 @@ impl Accounts {
         }
 
         let mut strategies = Vec::new();
-        visit_all(replica, &strategies_in(&configuration, sight), |state, strategy| {
-            let mut row = strategy_to_wire(replica, &reading, state, strategy, sight);
+        visit_all(replica, &strategies_in(&configuration, read_scope), |state, strategy| {
+            let mut row = strategy_to_wire(replica, &reading, state, strategy, read_scope);
 
             // The day's profit and the limits of a strategy count all its accounts together. So only a caller
             // who may see all of them gets them.
@@ -79,9 +79,10 @@ impl Accounts {
 }
 
 /// Returns the strategies with at least one account that the caller may see.
-fn strategies_in<'a>(configuration: &'a Configuration, sight: &Sight) -> Vec<&'a Strategy> {
+fn strategies_in<'a>(configuration: &'a Configuration, read_scope: &ReadScope) -> Vec<&'a Strategy> {
     let is_in_sight = |strategy: &&Strategy| {
-        sight.has_all_accounts() || strategy.accounts.iter().any(|account| sight.has_account(account))
+        read_scope.has_all_accounts()
+            || strategy.accounts.iter().any(|account| read_scope.has_account(account))
     };
     configuration.strategies().filter(is_in_sight).collect()
 }
@@ -92,7 +93,7 @@ fn strategy_to_wire(
     reading: &Reading,
     state: &State,
     strategy: &Strategy,
-    sight: &Sight,
+    read_scope: &ReadScope,
 ) -> v1::StrategyOverview {
     let name = strategy.lease.as_str();
     let held = state.lease(&strategy.lease.key(), reading.now(state)).ok().flatten();
@@ -103,11 +104,11 @@ fn strategy_to_wire(
         holder.truncate(holder.floor_char_boundary(STANDBY_NAME_BYTES_MAX));
     }
 
-    let accounts = strategy.accounts.iter().filter(|account| sight.has_account(account));
+    let accounts = strategy.accounts.iter().filter(|account| read_scope.has_account(account));
     v1::StrategyOverview {
         strategy: strategy.id.to_string(),
         accounts: accounts.map(ToString::to_string).collect(),
-        lease: sight.has_lease(name.as_bytes()).then_some(lease),
+        lease: read_scope.has_lease(name.as_bytes()).then_some(lease),
         standbys_min: strategy.standbys_min,
         figures: Vec::new(),
         limits: Vec::new(),

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use access::Sight;
+use access::ReadScope;
 use consensus::{Replica, SampleRange};
 use domain::trading::{Owner, Total};
 use domain::{AccountId, Asset};
@@ -63,7 +63,7 @@ impl Sampler {
             return false;
         }
 
-        let keys = position_keys(&self.replica, &Sight::Everything).await;
+        let keys = position_keys(&self.replica, &ReadScope::Everything).await;
         let mut desk = DeskFigures::read(&self.replica, &keys).await;
         let figures: BTreeMap<&AccountId, ByAsset> = configuration
             .accounts()

@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use access::Sight;
+use access::ReadScope;
 use consensus::{Latencies, SampleRange};
 use domain::AccountId;
 use domain::trading::Total;
@@ -22,7 +22,7 @@ impl Accounts {
     pub(super) async fn series_in(
         &self,
         request: &v1::SeriesRequest,
-        sight: &Sight,
+        read_scope: &ReadScope,
     ) -> Result<v1::SeriesResponse, Status> {
         let wanted = account_filter(&request.account)?;
         if let Some(id) = &wanted
@@ -32,7 +32,7 @@ impl Accounts {
         }
         let is_wanted = |sample: &peer::AccountSample| {
             let Ok(id) = sample.account.parse::<AccountId>() else { return false };
-            sight.has_account(&id) && wanted.as_ref().is_none_or(|wanted| *wanted == id)
+            read_scope.has_account(&id) && wanted.as_ref().is_none_or(|wanted| *wanted == id)
         };
 
         let samples = self.replica.samples();

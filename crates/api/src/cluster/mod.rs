@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Sight;
+use access::ReadScope;
 use consensus::environment::BoxFuture;
 use consensus::{AdminError, Build, Change, Contact, Member, Replica};
 use domain::{AccountId, Answer, Audit, Cause, NodeId, Tenure, Token, VenueId};
@@ -196,7 +196,8 @@ impl ClusterService for Cluster {
         request: Request<v1::DiagnoseRequest>,
     ) -> Result<Response<v1::DiagnoseResponse>, Status> {
         // The check of the caller's permissions adds its scope to the request.
-        let mut diagnosis = self.diagnosis(request.extensions().get().unwrap_or(&Sight::Everything)).await;
+        let mut diagnosis =
+            self.diagnosis(request.extensions().get().unwrap_or(&ReadScope::Everything)).await;
         diagnosis.cluster_name = self.local.cluster_name().unwrap_or_default();
         Ok(Response::new(v1::DiagnoseResponse {
             header: Some(local_header(&self.replica)),

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use access::Sight;
+use access::ReadScope;
 use consensus::{PeerStatus, Replica};
 use diagnosis::Survey;
 use diagnosis::limits::QUORUM_WAIT;
@@ -21,7 +21,7 @@ pub(super) type PendingSurvey = Option<WeakShared<BoxFuture<'static, Arc<Survey>
 
 impl Cluster {
     /// Returns the diagnosis, without the accounts that the caller must not see.
-    pub(super) async fn diagnosis(&self, sight: &Sight) -> v1::Diagnosis {
+    pub(super) async fn diagnosis(&self, read_scope: &ReadScope) -> v1::Diagnosis {
         let (own, (peers, began_earlier)) = tokio::join!(self.view(QUORUM_WAIT), self.survey_peers());
         let _turn = self.turn().await;
         let mut survey = Survey::clone(&peers);
@@ -38,7 +38,7 @@ impl Cluster {
 
         // Problems name accounts in their texts, so foreign accounts must be gone before the diagnosis.
         for status in &mut survey.answers {
-            hide_accounts(sight, &self.replica, status);
+            hide_accounts(read_scope, &self.replica, status);
         }
         diagnosis::diagnose(survey, (self.wall_ms)())
     }

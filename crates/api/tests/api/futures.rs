@@ -268,7 +268,7 @@ async fn long_and_short_are_never_netted() {
     assert_eq!(shown, [(Long, "1", "0"), (Short, "-1", "0")]);
 
     let mut request = Request::new(v1::OverviewRequest {});
-    request.extensions_mut().insert(access::Sight::Everything);
+    request.extensions_mut().insert(access::ReadScope::Everything);
     let totals = fixture.accounts().overview(request).await.unwrap().into_inner().totals;
     assert_eq!((totals[0].exposure(), totals[0].positions), ("200", 2));
 }

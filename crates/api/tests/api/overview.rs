@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::Duration;
 
-use access::Sight;
+use access::ReadScope;
 use api::account::Sampler;
 use api::limits::{RISK_NOTES_PER_CODE_MAX, ROWS_PER_LOCK_MAX};
 use api::{Accounts, Reason, reason_of};
@@ -48,16 +48,16 @@ fn two_quotes() -> Draft {
 }
 
 /// Returns the scope of a user who has the account `desk`, and no lease.
-fn only_gateway() -> Sight {
+fn only_gateway() -> ReadScope {
     let accounts = domain::Accounts::Named([name("desk")].into());
     let rights = Rights { accounts, ..Rights::new(Role::Viewer) };
     let users = [(name("ann"), User { rights, password: None, added: Serial(1) })].into();
-    Sight::Limited(Arc::new(Access { users, ..Access::default() }), name("ann"))
+    ReadScope::Limited(Arc::new(Access { users, ..Access::default() }), name("ann"))
 }
 
-fn seen_by<T>(sight: Sight, message: T) -> Request<T> {
+fn seen_by<T>(read_scope: ReadScope, message: T) -> Request<T> {
     let mut request = Request::new(message);
-    request.extensions_mut().insert(sight);
+    request.extensions_mut().insert(read_scope);
     request
 }
 
@@ -115,8 +115,8 @@ impl Desk {
         self.fixture.trading(action).await;
     }
 
-    async fn overview(&self, sight: Sight) -> v1::OverviewResponse {
-        self.accounts.overview(seen_by(sight, v1::OverviewRequest {})).await.unwrap().into_inner()
+    async fn overview(&self, read_scope: ReadScope) -> v1::OverviewResponse {
+        self.accounts.overview(seen_by(read_scope, v1::OverviewRequest {})).await.unwrap().into_inner()
     }
 
     /// Moves the wall clock by a number of steps, and returns whether a sample was recorded then.
@@ -125,9 +125,14 @@ impl Desk {
         self.sampler.sample().await
     }
 
-    async fn series(&self, sight: Sight, range: &str, account: &str) -> Result<v1::SeriesResponse, Status> {
+    async fn series(
+        &self,
+        read_scope: ReadScope,
+        range: &str,
+        account: &str,
+    ) -> Result<v1::SeriesResponse, Status> {
         let request = v1::SeriesRequest { range: range.into(), account: account.into() };
-        Ok(self.accounts.series(seen_by(sight, request)).await?.into_inner())
+        Ok(self.accounts.series(seen_by(read_scope, request)).await?.into_inner())
     }
 }
 
@@ -155,7 +160,7 @@ fn points(series: &v1::SeriesResponse) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn overview_keeps_assets_apart() {
     let desk = Desk::new(two_quotes()).await;
-    let before = desk.overview(Sight::Everything).await;
+    let before = desk.overview(ReadScope::Everything).await;
     assert_eq!((before.day.as_str(), before.totals.len()), ("2026-09-21", 0));
     assert_eq!(before.accounts[1].limits.len(), 2, "limits are shown before the first order");
 
@@ -166,7 +171,7 @@ async fn overview_keeps_assets_apart() {
     desk.assign("BTCUSDT", "-3").await;
 
     // The long and the short position of two accounts do not offset each other.
-    let overview = desk.overview(Sight::Everything).await;
+    let overview = desk.overview(ReadScope::Everything).await;
     assert_eq!(shown(&overview.totals), ["BTC 2.5 103", "USDT -20 322"]);
     assert_eq!(overview.strategies[0].figures, overview.totals);
     assert_eq!(shown(&overview.accounts[0].figures), ["USDT 0 241.5"]);
@@ -181,7 +186,7 @@ async fn overview_keeps_assets_apart() {
     );
 
     desk.fixture.trading(TradingAction::RollDay(Day(WALL_MS / 86_400_000 + 1))).await;
-    let next_day = desk.overview(Sight::Everything).await;
+    let next_day = desk.overview(ReadScope::Everything).await;
     assert_eq!((next_day.day.as_str(), next_day.day_began_unix_ms), ("2026-09-22", 1_790_035_200_000));
     assert_eq!((next_day.totals[1].profit_today(), next_day.totals[1].profit_total()), ("0", "-20"));
 }
@@ -192,18 +197,18 @@ async fn figures_without_price_are_unknown() {
     desk.assign("BTCUSDT", "2").await;
     desk.sample_after(0).await;
     desk.sample_after(1).await;
-    assert_eq!(shown(&desk.overview(Sight::Everything).await.totals), ["USDT ? ?"]);
+    assert_eq!(shown(&desk.overview(ReadScope::Everything).await.totals), ["USDT ? ?"]);
 
     // The loss limit goes on with an old price, and so does the overview. A chart must not show it as a calm market.
     desk.buy("ETHBTC", "BTC").await;
     desk.price("BTCUSDT", "100", MARKET_PRICE_AGE_MS_MAX + 60_000).await;
     desk.sample_after(1).await;
-    let outdated = &desk.overview(Sight::Everything).await.totals[1];
+    let outdated = &desk.overview(ReadScope::Everything).await.totals[1];
     assert_eq!((outdated.exposure(), outdated.outdated), ("200", true));
 
     desk.price("BTCUSDT", "101", 0).await;
     desk.sample_after(1).await;
-    let series = desk.series(Sight::Everything, "", "").await.unwrap();
+    let series = desk.series(ReadScope::Everything, "", "").await.unwrap();
     assert_eq!(points(&series), ["177: 0 orders", "178: 1 orders", "179: 0 orders, USDT 2 202"]);
 }
 
@@ -225,15 +230,15 @@ async fn scope_limits_sums() {
         ..Default::default()
     };
     assert_eq!(overview.strategies, [strategy]);
-    assert_eq!(desk.overview(Sight::Nothing).await.strategies, []);
+    assert_eq!(desk.overview(ReadScope::Nothing).await.strategies, []);
 
-    for (sight, account, expected) in [
-        (Sight::Everything, "", vec!["179: 0 orders, USDT -0.5 600"]),
-        (Sight::Everything, "bots", vec!["179: 0 orders, USDT 0 500"]),
+    for (read_scope, account, expected) in [
+        (ReadScope::Everything, "", vec!["179: 0 orders, USDT -0.5 600"]),
+        (ReadScope::Everything, "bots", vec!["179: 0 orders, USDT 0 500"]),
         (only_gateway(), "", vec!["179: 0 orders, USDT -0.5 100"]),
         (only_gateway(), "bots", vec![]),
     ] {
-        assert_eq!(points(&desk.series(sight, "", account).await.unwrap()), expected);
+        assert_eq!(points(&desk.series(read_scope, "", account).await.unwrap()), expected);
     }
 }
 
@@ -254,7 +259,7 @@ async fn strategy_shows_holder_and_standbys() {
         let standby = v1::Standby { holder: "second".into(), ..Default::default() };
         desk.fixture.replica.standbys().announce("other", standby.clone());
         let announced = std::time::Instant::now();
-        let lease = desk.overview(Sight::Everything).await.strategies.remove(0).lease.unwrap();
+        let lease = desk.overview(ReadScope::Everything).await.strategies.remove(0).lease.unwrap();
         if announced.elapsed() < consensus::limits::STANDBY_TIMEOUT / 2 {
             assert_eq!(lease.holder(), &holder[1..]);
             assert_eq!(lease.standbys, [standby]);
@@ -291,7 +296,7 @@ async fn positions_beyond_one_lock_count_once() {
     for (count, symbol) in (1..).zip(&symbols) {
         desk.assign(symbol, "1").await;
         if count >= ROWS_PER_LOCK_MAX {
-            assert_eq!(desk.overview(Sight::Everything).await.totals[0].positions as usize, count);
+            assert_eq!(desk.overview(ReadScope::Everything).await.totals[0].positions as usize, count);
         }
     }
 }
@@ -308,17 +313,17 @@ async fn series_has_gaps_and_days() {
     desk.fixture.trading(TradingAction::RollDay(Day(WALL_MS / 86_400_000 + 1))).await;
     assert!(desk.sample_after(1).await);
 
-    let series = desk.series(Sight::Everything, "", "").await.unwrap();
+    let series = desk.series(ReadScope::Everything, "", "").await.unwrap();
     assert_eq!((series.range.as_str(), series.from_unix_ms), ("15m", WALL_MS + 5 * STEP_MS - 179 * STEP_MS));
     assert_eq!(points(&series), ["175: 1 orders, USDT 9.5 110", "179: 0 orders, USDT 0 110, new day"]);
     assert!(series.points[0].median_ms() >= 190.0 && series.points[1].p99_ms.is_none(), "{series:?}");
     assert_eq!(
-        points(&desk.series(Sight::Everything, "24h", "").await.unwrap()),
+        points(&desk.series(ReadScope::Everything, "24h", "").await.unwrap()),
         ["287: 1 orders, USDT 0 110"]
     );
 
     for (range, account, reason) in [("1d", "", Reason::Invalid), ("", "mian", Reason::UnknownName)] {
-        let refusal = desk.series(Sight::Everything, range, account).await.unwrap_err();
+        let refusal = desk.series(ReadScope::Everything, range, account).await.unwrap_err();
         assert_eq!(reason_of(&refusal), Some(reason));
     }
 }

@@ -58,7 +58,7 @@ pub(super) struct Plan {
 }
 
 /// Reason why a pass sends no order for a position.
-pub(super) enum Hindrance {
+pub(super) enum SkipReason {
     /// A later pass may.
     Wait(String),
     /// The position remains.
@@ -112,7 +112,7 @@ impl Pass<'_> {
     }
 
     /// Returns the orders that close a futures position, of which the exchange shows this quantity.
-    fn reduce(&self, key: &PositionKey, shown: Total, plan: &mut Plan) -> Result<Vec<Close>, Hindrance> {
+    fn reduce(&self, key: &PositionKey, shown: Total, plan: &mut Plan) -> Result<Vec<Close>, SkipReason> {
         let logged = self.state.trading().account_position(self.account, &key.symbol, key.position_side);
         self.check_symbol(&key.symbol, RestKind::Retried)?;
 
@@ -153,9 +153,9 @@ impl Pass<'_> {
     }
 
     /// Fails unless the positions in a symbol can be judged now. A halt makes them rests of this kind.
-    pub(super) fn check_symbol(&self, symbol: &Symbol, kind: RestKind) -> Result<(), Hindrance> {
+    pub(super) fn check_symbol(&self, symbol: &Symbol, kind: RestKind) -> Result<(), SkipReason> {
         if let Some(block) = self.halt(symbol) {
-            return Err(Hindrance::Rest(block.to_string(), kind));
+            return Err(SkipReason::Rest(block.to_string(), kind));
         }
 
         match self.awaited.get(symbol).and_then(|id| self.state.orders().get(*id)) {
@@ -182,7 +182,7 @@ impl Pass<'_> {
         symbol: &Symbol,
         instrument: &Instrument,
         quantity: Decimal,
-    ) -> Result<Vec<Decimal>, Hindrance> {
+    ) -> Result<Vec<Decimal>, SkipReason> {
         let Instrument { step, quantity_min, quantity_max, .. } = *self.listed(symbol, instrument);
         let market_max = self.rules.get(symbol).and_then(|rules| rules.as_ref()?.market_quantity_max);
         let largest = market_max.map_or(quantity_max, |market_max| market_max.min(quantity_max));
@@ -206,11 +206,11 @@ impl Pass<'_> {
         side: Side,
         parts: Vec<Decimal>,
         kind: RestKind,
-    ) -> Result<Vec<Close>, Hindrance> {
+    ) -> Result<Vec<Close>, SkipReason> {
         let round = self.state.flatten_rounds(self.subject, key) + 1;
         if round > FLATTEN_ROUNDS_MAX {
             let cause = format!("still open after {FLATTEN_ROUNDS_MAX} rounds{}", self.last_failure(key));
-            return Err(Hindrance::Rest(cause, kind));
+            return Err(SkipReason::Rest(cause, kind));
         }
         self.round(key, side, parts, round)
     }
@@ -222,7 +222,7 @@ impl Pass<'_> {
         side: Side,
         parts: Vec<Decimal>,
         round: u32,
-    ) -> Result<Vec<Close>, Hindrance> {
+    ) -> Result<Vec<Close>, SkipReason> {
         if round > 1 && self.pausing.contains(key) {
             return wait(format!(
                 "{} is still open after round {}{}",
@@ -271,15 +271,15 @@ impl Plan {
         symbol: &Symbol,
         position_side: PositionSide,
         quantity: Total,
-        orders: Result<Vec<Close>, Hindrance>,
+        orders: Result<Vec<Close>, SkipReason>,
     ) {
         match orders {
             // The next pass takes the positions for which this one has no room.
             Ok(orders) if self.has_room() => self.orders.extend(orders),
             Ok(_) => {}
-            Err(Hindrance::Wait(reason)) => _ = self.waits_for.get_or_insert(reason),
-            Err(Hindrance::Rest(..)) if quantity.is_zero() => {}
-            Err(Hindrance::Rest(cause, kind)) => {
+            Err(SkipReason::Wait(reason)) => _ = self.waits_for.get_or_insert(reason),
+            Err(SkipReason::Rest(..)) if quantity.is_zero() => {}
+            Err(SkipReason::Rest(cause, kind)) => {
                 self.rests.push(Rest {
                     symbol: symbol.clone(),
                     position_side,
@@ -363,16 +363,16 @@ pub(super) fn awaiting(symbol: &Symbol, order: OrderId) -> String {
     format!("order {order} in {symbol} is open, unknown, or lacks fills")
 }
 
-pub(super) fn wait<T>(reason: String) -> Result<T, Hindrance> {
-    Err(Hindrance::Wait(reason))
+pub(super) fn wait<T>(reason: String) -> Result<T, SkipReason> {
+    Err(SkipReason::Wait(reason))
 }
 
-pub(super) fn rest<T>(cause: impl Into<String>) -> Result<T, Hindrance> {
-    Err(Hindrance::Rest(cause.into(), RestKind::Final))
+pub(super) fn rest<T>(cause: impl Into<String>) -> Result<T, SkipReason> {
+    Err(SkipReason::Rest(cause.into(), RestKind::Final))
 }
 
-pub(super) fn dust<T>(minimum: Decimal, asset: &Asset) -> Result<T, Hindrance> {
-    Err(Hindrance::Rest(format!("dust, below the minimum order of {minimum} {asset}"), RestKind::Dust))
+pub(super) fn dust<T>(minimum: Decimal, asset: &Asset) -> Result<T, SkipReason> {
+    Err(SkipReason::Rest(format!("dust, below the minimum order of {minimum} {asset}"), RestKind::Dust))
 }
 
 #[cfg(test)]

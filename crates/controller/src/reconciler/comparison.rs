@@ -37,7 +37,7 @@ const QUERIES: [ReadKind<'static>; 2] = [ReadKind::Holdings, ReadKind::OpenOrder
 
 /// Reason for a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Occasion {
+enum Trigger {
     /// The take-over begins, or events may have been missed.
     Gap,
     /// The read lag has passed since a gap: the reads then may not have shown its last trades.
@@ -47,38 +47,38 @@ enum Occasion {
 }
 
 impl Reconciler<'_> {
-    /// Compares at the take-over, and then at each [`Occasion`]. Never returns.
+    /// Compares at the take-over, and then at each [`Trigger`]. Never returns.
     pub(super) async fn keep_comparing(&self) {
         self.until_prepared().await;
 
         let mut rounds = self.handle.rounds();
         let mut mismatches = Mismatches::default();
-        let mut occasion = Occasion::Gap;
+        let mut trigger = Trigger::Gap;
         let mut lag_ends_at = None;
         loop {
             let revision = self.configuration().revision();
-            occasion = self.compare_until_done(occasion, &mut mismatches).await;
+            trigger = self.compare_until_done(trigger, &mut mismatches).await;
             let compared_at = Instant::now();
 
             // Each gap is followed by a second comparison, once the read lag has passed.
-            match occasion {
-                Occasion::Gap => lag_ends_at = Some(compared_at + self.handle.adapter.read_lag()),
-                Occasion::AfterLag => lag_ends_at = None,
-                Occasion::Routine => {}
+            match trigger {
+                Trigger::Gap => lag_ends_at = Some(compared_at + self.handle.adapter.read_lag()),
+                Trigger::AfterLag => lag_ends_at = None,
+                Trigger::Routine => {}
             }
 
-            occasion = loop {
+            trigger = loop {
                 rounds.next().await;
                 if self.progress.lock().has_gap {
-                    break Occasion::Gap;
+                    break Trigger::Gap;
                 }
                 if lag_ends_at.is_some_and(|end| Instant::now() >= end) {
-                    break Occasion::AfterLag;
+                    break Trigger::AfterLag;
                 }
                 if compared_at.elapsed() >= self.interval(&mismatches)
                     || self.configuration().revision() != revision
                 {
-                    break Occasion::Routine;
+                    break Trigger::Routine;
                 }
             };
 
@@ -132,8 +132,8 @@ impl Reconciler<'_> {
         interval.max(exchange.shortest_interval(&QUERIES, self.controller.accounts_at(exchange).len()))
     }
 
-    /// Repeats a comparison until it succeeds. Returns its occasion, which is a gap if there was one by then.
-    async fn compare_until_done(&self, mut occasion: Occasion, mismatches: &mut Mismatches) -> Occasion {
+    /// Repeats a comparison until it succeeds. Returns its trigger, which is a gap if there was one by then.
+    async fn compare_until_done(&self, mut trigger: Trigger, mismatches: &mut Mismatches) -> Trigger {
         let mut rounds = self.handle.rounds();
         let is_first = self.progress.lock().compared_at.is_none();
         let priority = if is_first { Priority::TakeOver } else { Priority::Comparison };
@@ -151,15 +151,15 @@ impl Reconciler<'_> {
 
             // The flag is cleared before the queries, so that a gap during them causes another comparison.
             if take(&mut self.progress.lock().has_gap) {
-                occasion = Occasion::Gap;
+                trigger = Trigger::Gap;
             }
 
-            let result = self.compare(occasion, mismatches).await;
+            let result = self.compare(trigger, mismatches).await;
             drop(reservation);
             self.handle.faults.lock().comparison = result.as_ref().err().map(ToString::to_string);
             self.handle.wake();
 
-            let Err(error) = result else { return occasion };
+            let Err(error) = result else { return trigger };
             tracing::warn!(account = %self.handle.account, %error, "cannot compare the account with the exchange");
             self.note_obstacle(&error);
 
@@ -180,7 +180,7 @@ impl Reconciler<'_> {
     }
 
     /// Makes one comparison: queries balances and open orders, records what is new, and marks the symbols to read.
-    async fn compare(&self, occasion: Occasion, mismatches: &mut Mismatches) -> Result<(), ReadError> {
+    async fn compare(&self, trigger: Trigger, mismatches: &mut Mismatches) -> Result<(), ReadError> {
         let adapter = &self.handle.adapter;
 
         // The balances describe some moment around the query. Trades have the exchange's time, and changes of the log have its own.
@@ -209,7 +209,7 @@ impl Reconciler<'_> {
 
         let verdicts = self.compare_balances(venue, statement, &listed, mismatches).await?;
         let differing = self.compare_orders(resting, listed, listed_from).await?;
-        self.mark_symbols(occasion, venue, &differing, &verdicts);
+        self.mark_symbols(trigger, venue, &differing, &verdicts);
 
         // No symbol waits for the margin figures.
         self.handle.wake();
@@ -285,7 +285,7 @@ impl Reconciler<'_> {
     /// Decides for each symbol whether its trades must be read, and how urgently. `differing` has those whose orders differ.
     fn mark_symbols(
         &self,
-        occasion: Occasion,
+        trigger: Trigger,
         venue: &Venue,
         differing: &BTreeSet<Symbol>,
         verdicts: &Verdicts,
@@ -315,21 +315,19 @@ impl Reconciler<'_> {
 
             // Only a read moves the cursor past the fills that came as events.
             let (last_used, last_traded) = in_use.get(symbol).copied().unwrap_or_default();
-            let has_new_fills = occasion != Occasion::Gap && last_traded > state.last_traded;
+            let has_new_fills = trigger != Trigger::Gap && last_traded > state.last_traded;
             state.last_used = last_used;
             state.last_traded = last_traded;
 
             // In the first case the log may well lack trades. In the second it is probably complete, and no order waits.
             let is_in_use = in_use.contains_key(symbol);
-            if orders_differ
-                || state.is_unread()
-                || (holding == Verdict::Changed && occasion == Occasion::Gap)
+            if orders_differ || state.is_unread() || (holding == Verdict::Changed && trigger == Trigger::Gap)
             {
                 state.request_read(if is_in_use { Priority::Urgent } else { Priority::Routine });
             } else if holding == Verdict::Changed
                 || verdicts.to_read.contains(symbol)
                 || has_new_fills
-                || (is_in_use && occasion == Occasion::AfterLag)
+                || (is_in_use && trigger == Trigger::AfterLag)
             {
                 state.request_read(Priority::Background);
             }

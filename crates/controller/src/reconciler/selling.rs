@@ -14,7 +14,7 @@ use domain::trading::venue::Instrument;
 use domain::trading::{BlockCause, PositionKey, Total};
 use domain::{Asset, Decimal, level};
 
-use super::closing::{Hindrance, Pass, Plan, UNOWNED, awaiting, dust, is_in_scope, rest, wait};
+use super::closing::{Pass, Plan, SkipReason, UNOWNED, awaiting, dust, is_in_scope, rest, wait};
 
 /// Coins that the positions of one pass share.
 struct Coins {
@@ -34,7 +34,7 @@ impl Pass<'_> {
         keys.sort_by_key(|key| !self.is_bare(key));
         for key in keys {
             let mut orders = self.sell(&key, &mut coins, plan);
-            if matches!(orders, Err(Hindrance::Rest(..))) && self.reinstate_stops(&key, plan) {
+            if matches!(orders, Err(SkipReason::Rest(..))) && self.reinstate_stops(&key, plan) {
                 orders = wait(format!("the stop in {} is being placed again", key.symbol));
             }
             plan.add(&key.symbol, key.position_side, trading.held(&key), orders);
@@ -59,7 +59,7 @@ impl Pass<'_> {
     }
 
     /// Returns the orders that sell a position, or plans to lift its stops first.
-    fn sell(&self, key: &PositionKey, coins: &mut Coins, plan: &mut Plan) -> Result<Vec<Close>, Hindrance> {
+    fn sell(&self, key: &PositionKey, coins: &mut Coins, plan: &mut Plan) -> Result<Vec<Close>, SkipReason> {
         let Some(instrument) = self.state.trading().configuration.instrument_of(self.account, &key.symbol)
         else {
             return rest("the desk does not have the symbol; add it again");
@@ -108,7 +108,7 @@ impl Pass<'_> {
     }
 
     /// Waits for the stops that the exchange has not confirmed, and gives up a position whose sale has failed without its stop.
-    fn check_stops(&self, key: &PositionKey, sale: &FlattenSale) -> Result<(), Hindrance> {
+    fn check_stops(&self, key: &PositionKey, sale: &FlattenSale) -> Result<(), SkipReason> {
         let orders = self.state.orders();
         let mut stops = sale.stops.keys().filter_map(|id| orders.get(*id));
         if let Some(unconfirmed) = stops.find(|stop| !orders.is_resting(stop)) {
@@ -134,7 +134,7 @@ impl Pass<'_> {
         instrument: &Instrument,
         sale: &FlattenSale,
         coins: &Coins,
-    ) -> Result<Decimal, Hindrance> {
+    ) -> Result<Decimal, SkipReason> {
         let position = self.state.trading().held(key);
         self.sale_parts(key, instrument, position.absolute().decimal())?;
         if position < Total::ZERO {
@@ -169,7 +169,7 @@ impl Pass<'_> {
         base: &Asset,
         lacks_coins: bool,
         plan: &mut Plan,
-    ) -> Result<(), Hindrance> {
+    ) -> Result<(), SkipReason> {
         // A balance that differs can mean a sale that the log lacks, also if it has a finding.
         let trading = self.state.trading();
         let expected = trading.balances.get(self.account).map(|logged| logged.of(base).expected());
@@ -219,7 +219,7 @@ impl Pass<'_> {
         key: &PositionKey,
         instrument: &Instrument,
         quantity: Decimal,
-    ) -> Result<Vec<Decimal>, Hindrance> {
+    ) -> Result<Vec<Decimal>, SkipReason> {
         let parts = self.parts(&key.symbol, instrument, quantity)?;
 
         let minimum = self.listed(&key.symbol, instrument).notional_min;

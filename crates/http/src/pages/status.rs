@@ -3,7 +3,7 @@
 //!
 //! Every caller gets the same page. It must never name an account, a position or an address: a node's file can open it to everybody.
 
-use access::Sight;
+use access::ReadScope;
 use axum::extract::State;
 use consensus::Replica;
 use tenure_json::rfc3339;
@@ -23,9 +23,9 @@ pub(crate) async fn show(
     State(replica): State<Replica>,
 ) -> Result<Page<String>, Refusal> {
     let mut whole_desk = Request::new(v1::DiagnoseRequest {});
-    whole_desk.extensions_mut().insert(Sight::Everything);
+    whole_desk.extensions_mut().insert(ReadScope::Everything);
     let mut period = Request::new(v1::AvailabilityRequest::default());
-    period.extensions_mut().insert(Sight::Everything);
+    period.extensions_mut().insert(ReadScope::Everything);
     let (diagnosed, availability) =
         tokio::try_join!(cluster.diagnose(whole_desk), cluster.availability(period))?;
     let diagnosis = diagnosed.into_inner().diagnosis.unwrap_or_default();

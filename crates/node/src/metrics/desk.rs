@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use access::Sight;
+use access::ReadScope;
 use consensus::{AccountCounts, ActivityCounts, Replica, Role, Status};
 use domain::orders::{self, Reason, TermAndTime};
 use domain::state::GatewayAccount;
@@ -34,17 +34,17 @@ pub(super) struct DeskData {
     trading: Vec<(String, u64)>,
     /// For each account, 1 unless it has a stop that counts against the objective.
     available: Vec<(AccountId, u64)>,
-    /// Only on the leader, and only the accounts in sight.
+    /// Only on the leader, and only the accounts in the read scope.
     figures: BTreeMap<AccountId, AccountFigures>,
 }
 
 impl DeskData {
-    /// Reads the values of the desk from this node's state. `sight` selects the accounts whose positions the
+    /// Reads the values of the desk from this node's state. `read_scope` selects the accounts whose positions the
     /// caller may see.
-    pub(super) fn read(replica: &Replica, status: &Status, sight: &Sight) -> Self {
+    pub(super) fn read(replica: &Replica, status: &Status, read_scope: &ReadScope) -> Self {
         // This locks the state by itself, so it must come before the lock below.
         let figures =
-            if status.role == Role::Leader { positions::read(replica, sight) } else { BTreeMap::new() };
+            if status.role == Role::Leader { positions::read(replica, read_scope) } else { BTreeMap::new() };
         let mut counts = replica.metrics().activity.lock().clone();
 
         let state = replica.local();

@@ -113,7 +113,7 @@ impl Metrics {
         let tenure = self.replica.local().tenure().cloned();
         let seen = ScrapeData {
             sources: self,
-            desk: DeskData::read(&self.replica, &status, &self.gate.sight(caller)),
+            desk: DeskData::read(&self.replica, &status, &self.gate.read_scope(caller)),
             status,
             tenure,
             local: self.local.facts(),

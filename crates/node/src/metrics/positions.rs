@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use access::Sight;
+use access::ReadScope;
 use consensus::Replica;
 use domain::orders::PositionSide;
 use domain::orders::reason::Limit;
@@ -37,13 +37,13 @@ pub(super) struct AccountFigures {
     pub(super) limits: BTreeMap<Limit, f64>,
 }
 
-/// Returns the figures of each account of the desk that is in sight.
-pub(super) fn read(replica: &Replica, sight: &Sight) -> BTreeMap<AccountId, AccountFigures> {
+/// Returns the figures of each account of the desk that is in the read scope.
+pub(super) fn read(replica: &Replica, read_scope: &ReadScope) -> BTreeMap<AccountId, AccountFigures> {
     // The block ends the first lock of the state.
     let (mut figures, mut symbols): (BTreeMap<_, AccountFigures>, Vec<_>) = {
         let state = replica.local();
         let accounts =
-            state.trading().configuration.accounts().filter(|account| sight.has_account(&account.id));
+            state.trading().configuration.accounts().filter(|account| read_scope.has_account(&account.id));
         (
             accounts.map(|account| (account.id.clone(), AccountFigures::new(&state, &account.id))).collect(),
             Vec::from_iter(state.desk().traded_symbols()),

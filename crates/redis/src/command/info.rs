@@ -115,7 +115,7 @@ impl LocalFacts {
             clients_max: node.options.connections_max,
             metrics: node.metrics.clone(),
             replies_per_second: node.metrics.replies_per_second((node.monotonic)()),
-            has_all_keys: call.session.sight(node).has_all_leases(),
+            has_all_keys: call.session.read_scope(node).has_all_leases(),
             subscribed: Family::ALL.map(|family| node.hub.lock().subscribed_to(family).count()),
         }
     }

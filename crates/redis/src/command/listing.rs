@@ -16,11 +16,11 @@ use crate::{Error, Reply};
 
 pub(super) fn dbsize(call: &mut Call<'_>) -> Result<Plan, Error> {
     let database = call.session.database;
-    let sight = call.session.sight(call.node);
+    let read_scope = call.session.read_scope(call.node);
 
     // The state's own count includes keys that this client may not see.
-    if !sight.has_all_leases() {
-        return Ok(Plan::Walk(Walk::new(database, sight, Counting(0))));
+    if !read_scope.has_all_leases() {
+        return Ok(Plan::Walk(Walk::new(database, read_scope, Counting(0))));
     }
     Ok(Plan::read(move |view| {
         let keys = view.state.counts().get(&database).map_or(0, |counts| counts.keys);
@@ -50,9 +50,9 @@ impl Visitor for Counting {
 /// `KEYS pattern`. Unlike in Redis, the reply is no snapshot, see [`Walk`].
 pub(super) fn keys(call: &mut Call<'_>) -> Result<Plan, Error> {
     let database = call.session.database;
-    let sight = call.session.sight(call.node);
+    let read_scope = call.session.read_scope(call.node);
     let visitor = Matching { pattern: pattern(call)?, found: Vec::new(), bytes: 0 };
-    Ok(Plan::Walk(Walk::new(database, sight, visitor)))
+    Ok(Plan::Walk(Walk::new(database, read_scope, visitor)))
 }
 
 /// Collects the names that match a pattern, until they exceed [`LISTING_BYTES_MAX`].
@@ -86,12 +86,12 @@ impl Visitor for Matching {
 pub(super) fn randomkey(call: &mut Call<'_>) -> Result<Plan, Error> {
     let database = call.session.database;
     let random = Random::new(call.node.seed());
-    let sight = call.session.sight(call.node);
+    let read_scope = call.session.read_scope(call.node);
 
     // The keys after a random position might all be hidden from this client, so it draws among all that it
     // sees.
-    if !sight.has_all_leases() {
-        return Ok(Plan::Walk(Walk::new(database, sight, Drawing { random, visited: 0, drawn: None })));
+    if !read_scope.has_all_leases() {
+        return Ok(Plan::Walk(Walk::new(database, read_scope, Drawing { random, visited: 0, drawn: None })));
     }
 
     Ok(Plan::read(move |view| {
@@ -166,7 +166,7 @@ pub(super) fn scan(call: &mut Call<'_>) -> Result<Plan, Error> {
 
     let count = count.clamp(SCAN_COUNT_MIN, SCAN_COUNT_MAX);
     let page = ScanPage { cursor, count, matching, wanted_kind, examined: 0, found: Vec::new(), more: false };
-    Ok(Plan::Walk(Walk::scan(database, cursor, call.session.sight(call.node), page)))
+    Ok(Plan::Walk(Walk::scan(database, cursor, call.session.read_scope(call.node), page)))
 }
 
 /// Visits the next `count` keys after the cursor, and all further ones with the position of the last.

@@ -160,10 +160,10 @@ fn list_channels(call: &mut Call<'_>, family: Family, name: &'static str) -> Res
         return Err(Error::PatternTooLong);
     }
 
-    let sight = call.session.sight(call.node);
+    let read_scope = call.session.read_scope(call.node);
     Ok(ask(call, move |registry| {
         let wanted = |name: &&Name| {
-            sight.has_lease(name) && pattern.as_ref().is_none_or(|pattern| glob::matches(pattern, name))
+            read_scope.has_lease(name) && pattern.as_ref().is_none_or(|pattern| glob::matches(pattern, name))
         };
         let names = registry.subscribed_to(family).filter(wanted);
         Reply::Array(names.map(|name| Reply::Bulk(name.clone())).collect())

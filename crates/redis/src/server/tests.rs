@@ -49,7 +49,7 @@ impl Host {
         let environment = Environment {
             wall_ms: Arc::new(|| WALL_MS),
             spawn: Arc::new(spawn),
-            aside: Arc::new(|work| work()),
+            spawn_blocking: Arc::new(|work| work()),
             clock: Arc::new(|| Duration::ZERO),
             monotonic: Arc::new(|| Duration::ZERO),
             sleep: Arc::new(|time| Box::pin(tokio::time::sleep(time))),
