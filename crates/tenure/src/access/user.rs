@@ -163,6 +163,8 @@ impl From<Scope> for v1::AccessScope {
                 "an empty --lease-prefix stands for all leases and keys; write --all-leases for that",
             );
         }
+
+        // The API has no flag for all leases: the empty prefix matches every name.
         lease_prefix.extend(all_leases.then(String::new));
         Self { lease_prefixes: lease_prefix, accounts: account, all_accounts }
     }
@@ -200,7 +202,8 @@ fn cells(user: &User) -> [String; 6] {
 pub async fn run(client: &Client, command: UserCommand, format: Format) -> Result<()> {
     match command {
         UserCommand::Add { name, role, scope, reason } => {
-            let (role, scope) = (role.to_wire().into(), Some(scope.into()));
+            let role = role.to_wire().into();
+            let scope = Some(scope.into());
             let user = Some(v1::User { name: name.clone(), role, scope, ..v1::User::default() });
             let reason = Some(audit_reason(reason));
             let request = v1::AddUserRequest { user, reason, request_id: request_id() };
@@ -226,6 +229,7 @@ pub async fn run(client: &Client, command: UserCommand, format: Format) -> Resul
             show(client, &name, format).await
         }
         UserCommand::Revoke { name, scope, reason } => {
+            // A mistyped name would revoke nothing. This only warns, so a failure to list users is ignored.
             if let Some(user) = users(client).await.unwrap_or_default().iter().find(|user| user.name == name)
             {
                 scope.not_granted(user).for_each(output::warn);
@@ -241,16 +245,16 @@ pub async fn run(client: &Client, command: UserCommand, format: Format) -> Resul
             show(client, &name, format).await
         }
         UserCommand::Remove { name, why } => {
-            let reason = Some(
-                confirmed(client, why, &format!("Remove the user {name}, and end its sessions?")).await?,
-            );
+            let question = format!("Remove the user {name}, and end its sessions?");
+            let reason = Some(confirmed(client, why, &question).await?);
             let request = v1::RemoveUserRequest { user: name.clone(), reason, request_id: request_id() };
             client.call_repeatable(async |c| Client::access(c).remove_user(request.clone()).await).await?;
             done(format, &name, "removed")
         }
         UserCommand::Password { name, remove, reason } => {
             let password_hash = if remove { String::new() } else { hash(&read_password(&name)?) };
-            let (user, reason) = (name.clone(), Some(audit_reason(reason)));
+            let user = name.clone();
+            let reason = Some(audit_reason(reason));
             let request = v1::SetPasswordRequest { user, password_hash, reason, request_id: request_id() };
             client.call_repeatable(async |c| Client::access(c).set_password(request.clone()).await).await?;
             done(format, &name, if remove { "password removed" } else { "password set" })
@@ -319,12 +323,16 @@ struct Enforced {
     unreachable: Vec<String>,
 }
 
+/// Turns the enforcement of permissions on or off, and reports which members have applied the change.
 async fn enforce(client: &Client, enforced: bool, reason: String, format: Format) -> Result<()> {
     let reason = Some(audit_reason(reason));
     let request = v1::EnforceRequest { enforced, reason, request_id: request_id() };
     let changed =
         client.call_repeatable(async |c| Client::access(c).enforce(request.clone()).await).await?.changed;
-    let (members, deadline) = (members(client).await?, Instant::now() + APPLIED_WITHIN);
+
+    // The change is committed, but each node enforces by the state that it has applied. So poll them all.
+    let members = members(client).await?;
+    let deadline = Instant::now() + APPLIED_WITHIN;
     let wait = members.channels().map(async |(address, channel)| {
         loop {
             let asked = async { Client::access(channel.clone()).who_am_i(v1::WhoAmIRequest {}).await };
@@ -335,13 +343,16 @@ async fn enforce(client: &Client, enforced: bool, reason: String, format: Format
             }
         }
     });
-    let (mut nodes, mut unreachable) = (Vec::new(), Vec::new());
+
+    let mut nodes = Vec::new();
+    let mut unreachable = Vec::new();
     for applied in join_all(wait).await {
         match applied {
             Ok(address) => nodes.push(address),
             Err(address) => unreachable.push(address),
         }
     }
+
     let enforced = Enforced { enforced, changed, nodes, unreachable };
     Ok(format.one(&enforced, |outcome| {
         let state = if outcome.enforced { "enforced" } else { "not enforced" };
@@ -362,16 +373,20 @@ pub async fn members(client: &Client) -> Result<Client, Failure> {
     Ok(client.at(members.members.into_iter().map(|member| member.api).collect())?)
 }
 
+/// Lists the requests that enforcement would have refused. Each node counts its own, so all are asked.
 async fn dry_run(client: &Client, format: Format) -> Result<()> {
     let members = members(client).await?;
     let ask = members.channels().map(async |(address, channel)| {
         let asked = async { Client::access(channel.clone()).dry_run(v1::DryRunRequest {}).await };
         (address, timeout(NODE_TIMEOUT, asked).await)
     });
+
+    // Sum the counts of all nodes by user, client address and call.
     let mut rows: BTreeMap<(String, String, String), v1::WouldBeRefused> = BTreeMap::new();
     for (address, answer) in join_all(ask).await {
         let answer = match answer {
             Ok(Ok(answer)) => answer.into_inner(),
+            // A status with a reason code is the node's refusal, and not a failure of the connection.
             Ok(Err(status)) if api::reason_of(&status).is_some() => {
                 return Err(Failure::from_status(status).into());
             }
@@ -390,6 +405,7 @@ async fn dry_run(client: &Client, format: Format) -> Result<()> {
             sum.last_ms = sum.last_ms.max(row.last_ms);
         }
     }
+
     let rows: Vec<WouldBeRefused> = rows.into_values().map(WouldBeRefused::from).collect();
     Ok(format.many(&rows, |rows| {
         let mut table = Table::with_head(&["user", "address", "request", "count", "last", "reason"]);

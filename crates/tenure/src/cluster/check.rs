@@ -90,14 +90,10 @@ async fn health(client: &Client) -> Answer {
         Ok(cluster) => cluster,
         Err(error) => return Answer { check, status: Level::Critical, message: error.to_string() },
     };
-    match cluster.problems.is_empty() {
-        true => Answer {
-            check,
-            status: Level::Ok,
-            message: format!("no problems on {} nodes", cluster.nodes.len()),
-        },
-        false => summary(cluster.problems),
+    if !cluster.problems.is_empty() {
+        return summary(cluster.problems);
     }
+    Answer { check, status: Level::Ok, message: format!("no problems on {} nodes", cluster.nodes.len()) }
 }
 
 /// Returns the answer of `check health` for these problems: the critical ones first, and causes before their consequences.
@@ -106,6 +102,7 @@ fn summary(mut problems: Vec<Problem>) -> Answer {
         |problem: &Problem| if problem.severity == "critical" { Level::Critical } else { Level::Warning };
     problems.sort_by_key(|problem| (Reverse(level(problem)), problem.caused_by.is_some()));
     let status = problems.first().map_or(Level::Ok, level);
+
     let more = problems.len().saturating_sub(PROBLEMS_NAMED_MAX);
     let named = problems.into_iter().take(PROBLEMS_NAMED_MAX).map(|problem| problem.what);
     let rest = (more > 0).then(|| format!("{more} more, see tenure status"));
@@ -139,12 +136,16 @@ fn backup(directory: &Path, max_age: Duration) -> Answer {
         Err(error @ ::backup::Error::Io(_)) => return answer(Level::Unknown, error.to_string()),
         Err(error) => return answer(Level::Critical, error.to_string()),
     };
+
     let age = Timestamp(node::host::wall_ms()).since(last.time);
-    let said =
+    let in_words =
         |duration: Duration| humantime::format_duration(Duration::from_secs(duration.as_secs())).to_string();
-    let message = format!("the last backup is {} old", said(age));
+    let message = format!("the last backup is {} old", in_words(age));
+    if age > max_age {
+        return answer(Level::Critical, format!("{message}, more than {}", in_words(max_age)));
+    }
+
     match last.gap {
-        _ if age > max_age => answer(Level::Critical, format!("{message}, more than {}", said(max_age))),
         Some(gap) => {
             let lost = format!("log entries {} to {} before it were never archived", gap.first, gap.last);
             answer(Level::Warning, format!("{message}; {lost}: run backups more often"))
@@ -166,15 +167,17 @@ async fn cert(client: &Client) -> Answer {
         Err(error) => return Answer { check, status: Level::Critical, message: error.to_string() },
     };
     let mut results = silent_nodes(client, &cluster).await;
-    let refused = cluster
-        .problems
-        .iter()
-        .filter(|problem| problem.code == "certificate_unusable" || problem.code == "peer_connection_failed");
-    results.extend(
-        refused
-            .filter(|_| !cluster.certificates.is_empty())
-            .map(|problem| (Level::Warning, problem.what.clone())),
-    );
+
+    // Without certificates, a failed connection between nodes has another cause.
+    if !cluster.certificates.is_empty() {
+        for problem in &cluster.problems {
+            if problem.code == "certificate_unusable" || problem.code == "peer_connection_failed" {
+                results.push((Level::Warning, problem.what.clone()));
+            }
+        }
+    }
+
+    // Only the certificate that expires first is named.
     results.push(match cluster.certificates.iter().min_by_key(|certificate| certificate.days_left) {
         None => (Level::Ok, "the nodes that answer use no certificates".into()),
         Some(first) => {
@@ -186,6 +189,8 @@ async fn cert(client: &Client) -> Answer {
             (level, format!("{} of {} ends in {} days", first.file, first.node, first.days_left))
         }
     });
+
+    // The worst result leads the line and decides the exit code.
     results.sort_by_key(|(level, _)| Reverse(*level));
     let status = results.first().map_or(Level::Ok, |(level, _)| *level);
     let messages: Vec<String> = results.into_iter().map(|(_, message)| message).collect();
@@ -210,9 +215,9 @@ async fn silent_nodes(client: &Client, cluster: &Diagnosis) -> Vec<(Level, Strin
 
 async fn lease(client: &Client, name: String, wanted: Option<String>) -> Answer {
     let check = "lease";
-    let got = client.get_lease(&name).await.map_err(Failure::from);
+    let lookup = client.get_lease(&name).await.map_err(Failure::from);
     let answer = |status, message| Answer { check, status, message };
-    match got {
+    match lookup {
         Err(Failure { message, .. }) => answer(Level::Unknown, message),
         Ok(lease) => match lease.holder {
             None => answer(Level::Critical, format!("{name} is free")),

@@ -65,50 +65,53 @@ pub async fn run(client: &Client, since: Duration, format: Format) -> Result<()>
     let since_unix_ms = wall_ms().saturating_sub(i64::try_from(since.as_millis()).unwrap_or(i64::MAX));
     let request = v1::HistoryRequest { since_unix_ms };
     let response = client.call(|c| async { Client::cluster(c).history(request).await }).await?;
-    let first = response.tenures.first().map(|tenure| tenure.term);
-    let reconciled = match first {
-        Some(first) => match audits::reconciled(client, first).await {
+
+    let first_term = response.tenures.first().map(|tenure| tenure.term);
+    let reconciled = match first_term {
+        Some(term) => match audits::reconciled(client, term).await {
             // A node of version 0.1.0 reconciles no accounts.
             Err(failure) if failure.reason == "UNIMPLEMENTED" => Vec::new(),
             reconciled => reconciled?,
         },
         None => Vec::new(),
     };
+
     let changes: Vec<Change> =
         response.tenures.into_iter().map(|tenure| Change::new(tenure, &reconciled)).collect();
-    Ok(format.many(&changes, |changes| {
-        let head = [
-            "at",
-            "term",
-            "from",
-            "to",
-            "cause",
-            "detected_ms",
-            "elected_ms",
-            "applied_ms",
-            "active_ms",
-            "accounts open",
-        ];
-        let mut table = Table::with_head(&head);
-        for change in changes {
-            let accounts =
-                change.accounts.iter().map(|account| format!("{} at {}", account.account, account.at));
-            let accounts = accounts.collect::<Vec<_>>().join(", ");
-            table.row([
-                change.at.clone(),
-                change.term.to_string(),
-                or_dash(change.from),
-                change.to.to_string(),
-                change.cause.into(),
-                change.detected_ms.to_string(),
-                change.elected_ms.to_string(),
-                change.applied_ms.to_string(),
-                change.active_ms.to_string(),
-                or_dash((!accounts.is_empty()).then_some(accounts)),
-            ]);
-        }
-        table
-    })?)
+    Ok(format.many(&changes, table)?)
+}
+
+fn table(changes: &[Change]) -> Table {
+    let head = [
+        "at",
+        "term",
+        "from",
+        "to",
+        "cause",
+        "detected_ms",
+        "elected_ms",
+        "applied_ms",
+        "active_ms",
+        "accounts open",
+    ];
+    let mut table = Table::with_head(&head);
+    for change in changes {
+        let accounts = change.accounts.iter().map(|account| format!("{} at {}", account.account, account.at));
+        let accounts = accounts.collect::<Vec<_>>().join(", ");
+        table.row([
+            change.at.clone(),
+            change.term.to_string(),
+            or_dash(change.from),
+            change.to.to_string(),
+            change.cause.into(),
+            change.detected_ms.to_string(),
+            change.elected_ms.to_string(),
+            change.applied_ms.to_string(),
+            change.active_ms.to_string(),
+            or_dash((!accounts.is_empty()).then_some(accounts)),
+        ]);
+    }
+    table
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ const SECOND_QUORUM_WAIT: Duration = Duration::from_millis(200);
 pub async fn run(client: &Client, format: Format) -> Result<()> {
     let cluster = diagnose(client).await?;
     format.one(&cluster, table)?;
+
     if !cluster.quorum {
         let (message, next) = if cluster.problems.iter().any(|problem| problem.code == "not_initialized") {
             ("no quorum: the cluster is not initialized", "tenure init")
@@ -49,6 +50,7 @@ pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
     if survey.answers.is_empty() {
         return Err(failed.into());
     }
+
     // A silent endpoint is not asked a second time as a member: that would double the wait.
     let is_endpoint = |api: &String| client.channels().any(|(address, _)| address == api);
     let others: Vec<String> = survey
@@ -60,7 +62,8 @@ pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
         let others = client.at(others)?.statuses(SECOND_QUORUM_WAIT).await;
         survey.answers.extend(others.into_iter().filter_map(|(_, status)| status.ok()));
     }
-    // The admin socket needs neither TLS nor a login, and the other members do. Their peer can ask them.
+
+    // The admin socket needs neither TLS nor a login, but the other members may. So the local node asks them.
     if survey.silent_members().next().is_some()
         && client.channels().all(|(address, _)| address.starts_with("unix:"))
         && let Ok(answer) =
@@ -74,9 +77,8 @@ pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
 fn table(cluster: &Diagnosis) -> String {
     let mut table = Table::default();
     let name = |id: Option<u64>| {
-        id.and_then(|id| cluster.nodes.iter().find(|node| node.id == id))
-            .map_or("none", |node| &node.name)
-            .to_owned()
+        let node = cluster.nodes.iter().find(|node| Some(node.id) == id);
+        node.map_or("none", |node| &node.name).to_owned()
     };
     table.row([
         format!("cluster {}", or_dash(cluster.cluster_id.clone())),
@@ -86,6 +88,7 @@ fn table(cluster: &Diagnosis) -> String {
         format!("failure tolerance {}", cluster.failure_tolerance),
     ]);
     let mut text = table.to_string();
+
     let mut nodes = Table::with_head(&["id", "name", "role", "applied", "lag", "api", "redis", "http"]);
     for node in &cluster.nodes {
         nodes.row([
@@ -100,16 +103,20 @@ fn table(cluster: &Diagnosis) -> String {
         ]);
     }
     text += &format!("\n{nodes}\n");
+
     if cluster.problems.is_empty() {
         text += "no problems\n";
     } else {
         let mut problems = Table::with_head(&["severity", "problem", "next"]);
+
+        // Only causes get a row. Their consequences are named in it.
         for problem in cluster.problems.iter().filter(|problem| problem.caused_by.is_none()) {
             let what = problem.what.clone() + &consequences(cluster, problem);
             problems.row([problem.severity.clone(), what, for_target(&problem.next)]);
         }
         text += &problems.to_string();
     }
+
     for verdict in cluster.verdicts.iter().filter(|verdict| verdict.state == "stopped") {
         let why = verdict.obstacles.first().map_or("", |obstacle| &obstacle.what);
         text += &format!("stopped: account {}: {}\n", verdict.account, text::printable(why));

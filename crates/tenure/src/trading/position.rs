@@ -105,27 +105,26 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
             let target = strategy
                 .as_ref()
                 .map_or_else(|| "the holdings".to_owned(), |name| format!("strategy {name}"));
-            let reason = Some(
-                confirmed(client, why, &format!("Assign {by} in {name} on account {account} to {target}?"))
-                    .await?,
-            );
+            let question = format!("Assign {by} in {name} on account {account} to {target}?");
+            let reason = Some(confirmed(client, why, &question).await?);
+
             let from = match from {
                 None => v1::PositionSource::Unspecified,
                 Some(Source::ByHand) => v1::PositionSource::ByHand,
                 Some(Source::Restored) => v1::PositionSource::Restored,
             };
-            let (strategy, from, request_id) = (strategy.unwrap_or_default(), from.into(), request_id());
             let request = v1::AdjustPositionRequest {
                 account,
-                strategy,
+                strategy: strategy.unwrap_or_default(),
                 symbol,
                 by,
-                from,
+                from: from.into(),
                 price,
                 reason,
-                request_id,
+                request_id: request_id(),
                 position_side: position_side.unwrap_or_default().into(),
             };
+
             let call = async |channel| Client::accounts(channel).adjust_position(request.clone()).await;
             // After an unknown outcome a second command would add the quantity again.
             let adjusted =
@@ -172,6 +171,13 @@ fn tables(positions: &[Position]) -> String {
     format!("{}\n{}", table(positions), futures_table(positions))
 }
 
+/// Joins the items with commas. Returns `None` if that gives no text.
+fn joined(items: impl Iterator<Item = String>) -> Option<String> {
+    let list = Vec::from_iter(items).join(", ");
+    (!list.is_empty()).then_some(list)
+}
+
+/// Returns one row for each futures position, with its funding and its margin.
 fn futures_table(positions: &[Position]) -> Table {
     let head = [
         "account",
@@ -236,27 +242,25 @@ fn table(positions: &[Position]) -> Table {
         let fees = position.fees.iter().map(|(asset, fee)| format!("{fee} {asset}"));
         let limits =
             position.limits.iter().map(|usage| format!("{} {:.0} %", usage.limit, usage.share * 100.0));
-        let [fees, limits] = [Vec::from_iter(fees), Vec::from_iter(limits)]
-            .map(|all| Some(all.join(", ")).filter(|list| !list.is_empty()));
+        let fees = joined(fees);
+        let limits = joined(limits);
         let strategy = position.strategy.as_deref().unwrap_or("(all)");
         let name = position_name(&position.symbol, position.position_side);
         let known =
             [&position.account, strategy, &name, &position.quantity, &position.open_buy, &position.open_sell]
                 .map(str::to_owned);
-        table.row(
-            known.into_iter().chain(
-                [
-                    &position.cost,
-                    &position.price,
-                    &position.profit,
-                    &position.covered_quantity,
-                    &position.stop_price,
-                    &fees,
-                    &limits,
-                ]
-                .map(|cell| or_dash(cell.as_ref())),
-            ),
-        );
+        let optional = [
+            &position.cost,
+            &position.price,
+            &position.profit,
+            &position.covered_quantity,
+            &position.stop_price,
+            &fees,
+            &limits,
+        ];
+        table.row(known.into_iter().chain(optional.map(|cell| or_dash(cell.as_ref()))));
+
+        // Quantities that belong to no strategy get rows of their own.
         for (holder, quantity) in [("(by hand)", &position.by_hand), ("(restored)", &position.restored)] {
             if quantity != "0" {
                 table.row([&position.account, holder, &name, quantity]);

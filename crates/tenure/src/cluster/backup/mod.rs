@@ -132,14 +132,11 @@ fn list(directory: &Path, format: Format) -> Result<()> {
     let repository = repository(directory);
     let clusters = repository.clusters().map_err(failure)?;
     repository.unreadable().map_err(failure)?.into_iter().for_each(warn);
-    let views = |cluster: &Cluster| {
-        let before = std::iter::once(None).chain(cluster.points.iter().map(Some));
-        let views = cluster.points.iter().zip(before).map(|(point, before)| PointView::new(point, before));
-        let damage =
-            repository.faults(&cluster.points).into_iter().map(|fault| fault.map(|fault| fault.to_string()));
-        views.zip(damage).map(|(view, damage)| PointView { damage, ..view }).collect::<Vec<_>>()
-    };
-    let points: Vec<PointView> = clusters.iter().flat_map(views).collect();
+
+    let mut points: Vec<PointView> = Vec::new();
+    for cluster in &clusters {
+        points.extend(point_views(&repository, cluster));
+    }
     Ok(format.many(&points, |points| {
         let mut table =
             Table::with_head(&["time", "since_serial", "serial", "index", "size", "log", "cluster_id"]);
@@ -163,6 +160,18 @@ fn list(directory: &Path, format: Format) -> Result<()> {
     })?)
 }
 
+/// Returns the restore points of one cluster, each with the damage that would prevent its restore.
+fn point_views(repository: &Repository, cluster: &Cluster) -> Vec<PointView> {
+    let mut views = Vec::new();
+    let mut before = None;
+    for (point, fault) in cluster.points.iter().zip(repository.faults(&cluster.points)) {
+        let damage = fault.map(|fault| fault.to_string());
+        views.push(PointView { damage, ..PointView::new(point, before) });
+        before = Some(point);
+    }
+    views
+}
+
 fn verify(directory: &Path, format: Format) -> Result<()> {
     #[derive(Serialize)]
     struct View {
@@ -172,6 +181,7 @@ fn verify(directory: &Path, format: Format) -> Result<()> {
         gaps: u64,
         unused_files: u64,
     }
+
     let verified = repository(directory).verify().map_err(failure)?;
     let Verified { points, entries, history_files, gaps, unused_files } = verified;
     Ok(format.one(&View { points, entries, history_files, gaps, unused_files }, |_| {
@@ -197,11 +207,13 @@ fn prune(directory: &Path, keep: Keep, is_dry: bool, format: Format) -> Result<(
         bytes: u64,
         dry_run: bool,
     }
+
     let Pruned { points, files, bytes } = repository(directory).prune(keep, is_dry).map_err(failure)?;
     let removed: Vec<String> = points.iter().map(|point| point.time.to_string()).collect();
     Ok(format.one(&View { removed, files, bytes, dry_run: is_dry }, |view| {
-        let (verb, count, size) =
-            (if is_dry { "would remove" } else { "removed" }, view.removed.len(), size(bytes));
+        let verb = if is_dry { "would remove" } else { "removed" };
+        let count = view.removed.len();
+        let size = size(bytes);
         let mut table = Table::default();
         table.row([format!("{verb} {count} restore points and {files} files ({size})")]);
         table
@@ -211,7 +223,8 @@ fn prune(directory: &Path, keep: Keep, is_dry: bool, format: Format) -> Result<(
 /// Returns a size with a binary unit: `12.3 MiB`.
 pub fn size(bytes: u64) -> String {
     let units = ["B", "KiB", "MiB", "GiB", "TiB"];
-    let (mut size, mut unit) = (bytes as f64, 0);
+    let mut size = bytes as f64;
+    let mut unit = 0;
     while size >= 1024.0 && unit + 1 < units.len() {
         size /= 1024.0;
         unit += 1;

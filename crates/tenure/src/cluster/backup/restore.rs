@@ -1,8 +1,9 @@
-//! `tenure backup restore`: founds a new cluster from a backup, on the nodes at the endpoints.
+//! `tenure backup restore`: creates a new cluster from a backup, on the nodes at the endpoints.
 //!
-//! It computes the wanted state on this machine and sends it to one node, which founds the cluster with the others. Nothing is
-//! changed before the operator has confirmed. The token epoch of the new cluster is durable in the directory of the backups
-//! before any node gets the state. A restore that was interrupted can be repeated.
+//! It computes the wanted state on this machine and sends it to one node, which initialises the cluster with
+//! the others. Nothing is changed before the operator has confirmed. The token epoch of the new cluster is
+//! durable in the directory of the backups before any node gets the state. An interrupted restore can be
+//! repeated.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -107,9 +108,13 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
         (None, Some(time)) => Target::Time(Timestamp(time)),
         (None, None) => Target::Latest,
     };
+
+    // Check the new nodes first: the replay can take long.
     let repository = repository(&directory.dir);
     let founders = empty_nodes(client).await?;
     refuse_if_used(&repository, &founders)?;
+
+    // Compute the state. Logins that were revoked after the target must not work again.
     let source = repository.clone();
     let replay = move || {
         let mut replayed = source.replay(target)?;
@@ -118,7 +123,9 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     };
     let (replayed, digest, kept_out) = tokio::task::spawn_blocking(replay).await?.map_err(failure)?;
     refuse_if_alive(client, &repository, &replayed).await?;
-    let (serial, time) = (replayed.state.serial(), replayed.time);
+
+    let serial = replayed.state.serial();
+    let time = replayed.time;
     let age = Timestamp(host::wall_ms()).since(time);
     let question = format!(
         "Create a new cluster of {} nodes from serial {serial} of {time}? All that happened in the {} since then is lost.",
@@ -130,6 +137,8 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     }
     let reason = confirmed(client, why, &question).await?;
 
+    // Changes begin here. The token epoch is reserved before any node gets the state, so that a later restore
+    // cannot grant the same fencing tokens. An interrupted restore continues under its cluster id.
     let id = founders.cluster_id.unwrap_or_else(|| ClusterId(rand::random()));
     let beginning = begin(&repository, &directory.dir, id, &replayed, above)?;
     let nodes = founders.members.len();
@@ -137,6 +146,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     let access = replayed.state.access().clone();
     let response = send(client, head, repository, replayed).await?;
     wait_until_joined(client).await;
+
     let restored = Restored {
         cluster_id: id.to_string(),
         nodes,
@@ -170,6 +180,7 @@ pub async fn rehearse(
     send(client, head, repository, replayed).await
 }
 
+/// Returns each user with the credentials that will work in the new cluster.
 fn logins(access: &Access) -> Vec<Login> {
     let now_ms = host::wall_ms();
     let login = |(name, user): (&UserName, &User)| {
@@ -195,7 +206,10 @@ fn table(restored: &Restored) -> Table {
             "{history_files_missing} history files are missing: some closed orders cannot be read"
         )]);
     }
-    restored.kept_out.iter().for_each(|change| table.row([change]));
+
+    for change in &restored.kept_out {
+        table.row([change]);
+    }
     if !restored.logins.is_empty() || restored.rights_enforced {
         let state = if restored.rights_enforced { "enforced" } else { "not enforced" };
         table.row([format!(
@@ -212,6 +226,7 @@ fn table(restored: &Restored) -> Table {
     for user in &restored.first_admins_added {
         table.row([format!("  {user} (admin): the token of access.first_admins")]);
     }
+
     table.row([for_target("next: check `tenure reconcile report`; then resume trading:")]);
     table.row([for_target("      tenure kill-switch release --reason TEXT")]);
     table
@@ -238,6 +253,8 @@ async fn empty_nodes(client: &Client) -> Result<Founders, Failure> {
             let next = "restore to nodes with empty data directories; `tenure status` shows the cluster that this one belongs to";
             return Err(Failure::new(Exit::Conflict, "NODE_HAS_DATA", message, next));
         }
+
+        // An empty node has a cluster id only from an interrupted restore. All such ids must be the same.
         let known = header.and_then(|header| header.cluster_id.parse().ok());
         if let (Some(one), Some(other)) = (founders.cluster_id, known)
             && one != other
@@ -251,9 +268,11 @@ async fn empty_nodes(client: &Client) -> Result<Founders, Failure> {
                 "empty its data directory and start it again",
             ));
         }
+
         founders.cluster_id = founders.cluster_id.or(known);
         founders.members.push(v1::Member { voter: true, ..member });
     }
+
     founders.members.sort_by_key(|member| member.id);
     if founders.members.is_empty() {
         Err(Failure::usage("no endpoints: set --endpoints".into()))
@@ -292,6 +311,7 @@ async fn refuse_if_alive(
     members.extend(replayed.members.iter().cloned());
     members.sort_unstable();
     members.dedup();
+
     for (address, status) in client.at(members)?.statuses(Duration::ZERO).await {
         let is_alive = match status {
             // The new nodes may have the old addresses.
@@ -321,6 +341,7 @@ fn begin(
     let restored = (replayed.cluster_id, replayed.state.serial());
     match repository.begin(id, restored, above) {
         Err(error @ (backup::Error::Io(_) | backup::Error::NoSpace { .. })) => {
+            // A directory that cannot be written records nothing, so the operator must name the greatest token.
             if above.is_some() {
                 return repository.next_beginning(above).map_err(failure);
             }
@@ -354,7 +375,7 @@ fn head(
     }
 }
 
-/// Sends the backup to the first of the members, which founds the cluster.
+/// Sends the backup to the first of the members, which initialises the cluster.
 async fn send(
     client: &Client,
     head: v1::RestoreHead,
@@ -362,16 +383,19 @@ async fn send(
     replayed: Replayed,
 ) -> Result<v1::RestoreResponse, Failure> {
     let node = client.at(vec![head.members[0].api.clone()])?;
-    let (parts, waiting) = mpsc::channel(PARTS_WAITING_MAX);
-    // If the node refuses, the channel closes and this ends.
+
+    // Reading files and encoding the state block, so they run on another thread. If the node refuses, the
+    // channel closes and that work ends.
+    let (parts, queued_parts) = mpsc::channel(PARTS_WAITING_MAX);
     tokio::task::spawn_blocking(move || {
         let _ = produce(head, &repository, &replayed, |part| {
             parts.blocking_send(v1::RestoreRequest { part: Some(part) })
         });
     });
+
     let (_, channel) = node.channels().next().expect("the client has one endpoint");
     let mut node = BackupServiceClient::new(channel.clone());
-    match node.restore(ReceiverStream::new(waiting)).await {
+    match node.restore(ReceiverStream::new(queued_parts)).await {
         Ok(response) => Ok(response.into_inner()),
         Err(status) => Err(Failure::from_status(status)),
     }
@@ -399,6 +423,7 @@ fn produce<E>(
             Err(error) => warn(error),
         }
     }
+
     let image = replayed.state.image();
     for block in wire::encode_state(&image, replayed.state.digest()) {
         send(Part::State(block))?;

@@ -61,6 +61,8 @@ pub async fn run(
     format: Format,
 ) -> Result<()> {
     let repository = repository(directory);
+
+    // Only a complete backup makes this run unnecessary: it is proven, and has all its history files.
     if let Some(limit) = if_older_than
         && let Ok(last) = repository.last_point()
         && !last.unproven
@@ -70,30 +72,19 @@ pub async fn run(
         let view = View { done: false, point: PointView::new(&last, None) };
         return print(format, &view, format!("nothing to do: the last backup is of {}", last.time));
     }
+
     let started = Instant::now();
-    let mut failed = Failure::usage("no endpoints: set --endpoints".into());
-    let last = repository.clusters().ok().and_then(|mut clusters| clusters.pop()?.points.pop());
-    let sources = sources(client, last.map_or(0, |last| last.index + 1)).await?;
+    let mut last_failure = Failure::usage("no endpoints: set --endpoints".into());
+    let last_point = repository.clusters().ok().and_then(|mut clusters| clusters.pop()?.points.pop());
+    let next_index = last_point.map_or(0, |point| point.index + 1);
+    let sources = sources(client, next_index).await?;
+
+    // Only the fault of a node is a reason to try the next one.
     for (address, node) in &sources.nodes {
         match back_up(client, &repository, node.clone(), &sources).await {
             Ok((before, point)) => {
-                if point.unproven {
-                    warn(format_args!(
-                        "no quorum: it is not proven that this backup has every acknowledged write. It has what {address} had \
-                         applied, up to serial {}. Run it again when a majority answers",
-                        point.serial
-                    ));
-                }
-                if let Some(gap) = point.gap {
-                    warn(format_args!(
-                        "log entries {} to {} were deleted before a run archived them; states between serial {} and {} cannot \
-                         be restored. Run backups more often, or raise log.retain.",
-                        gap.first,
-                        gap.last,
-                        before.as_ref().map_or(0, |before| before.serial),
-                        point.serial
-                    ));
-                }
+                warn_of_missing_writes(address, before.as_ref(), &point);
+
                 let line = format!(
                     "backed up to serial {} of {} ({})",
                     point.serial,
@@ -113,11 +104,32 @@ pub async fn run(
             Err(Fault::Repository(error)) => return Err(failure(error).into()),
             Err(Fault::Node(status)) => {
                 warn(format_args!("{address}: {}", status.message()));
-                failed = Failure::from_status(status);
+                last_failure = Failure::from_status(status);
             }
         }
     }
-    Err(failed.into())
+    Err(last_failure.into())
+}
+
+/// Warns if the new restore point may lack the latest writes, or if the log between `before` and it has a gap.
+fn warn_of_missing_writes(address: &str, before: Option<&Point>, point: &Point) {
+    if point.unproven {
+        warn(format_args!(
+            "no quorum: it is not proven that this backup has every acknowledged write. It has what {address} had \
+             applied, up to serial {}. Run it again when a majority answers",
+            point.serial
+        ));
+    }
+    if let Some(gap) = point.gap {
+        warn(format_args!(
+            "log entries {} to {} were deleted before a run archived them; states between serial {} and {} cannot \
+             be restored. Run backups more often, or raise log.retain.",
+            gap.first,
+            gap.last,
+            before.map_or(0, |before| before.serial),
+            point.serial
+        ));
+    }
 }
 
 /// Waits for a cluster with a quorum, unless the directory has a backup: then a cluster that does not answer is a failure.
@@ -179,9 +191,12 @@ struct Candidate {
     is_proven: bool,
 }
 
-/// Asks the endpoints, and the other members if no endpoint has a quorum. `next` is the index of the log entry after the last backup.
-async fn sources(client: &Client, next: u64) -> Result<Sources, Failure> {
+/// Returns the nodes to copy from, the best first. Asks the endpoints, and the other members if no endpoint
+/// has a quorum. `next_index` is the index of the log entry after the last backup.
+async fn sources(client: &Client, next_index: u64) -> Result<Sources, Failure> {
     let mut found = candidates(client).await?;
+
+    // The endpoints may be cut off from a majority that this machine can still reach.
     if !found.iter().any(|candidate| candidate.is_proven) {
         let members = found[0].described.members.iter().map(|member| member.api.clone());
         let others = members.filter(|api| client.channels().all(|(address, _)| address != api)).collect();
@@ -189,16 +204,25 @@ async fn sources(client: &Client, next: u64) -> Result<Sources, Failure> {
             let cluster_id = |candidate: &Candidate| {
                 candidate.described.header.as_ref().map(|header| header.cluster_id.clone())
             };
-            let (ours, others) = (cluster_id(&found[0]), candidates(&others).await.unwrap_or_default());
-            found.extend(others.into_iter().filter(|candidate| cluster_id(candidate) == ours));
+            // The address of a member may belong to a node of another cluster by now.
+            let our_cluster = cluster_id(&found[0]);
+            let others = candidates(&others).await.unwrap_or_default();
+            found.extend(others.into_iter().filter(|candidate| cluster_id(candidate) == our_cluster));
         }
     }
+
     let replaced = found.iter().flat_map(|candidate| candidate.described.replaced.clone()).collect();
+
+    // If any node is proven current, the others are dropped: they could lack acknowledged writes.
     let are_proven = found.iter().any(|candidate| candidate.is_proven);
     found.retain(|candidate| candidate.is_proven == are_proven);
+
+    // Without a quorum, the node that has applied most loses the fewest writes. Next comes a node that leaves
+    // no gap in the archived log, and then a follower, so that the leader is not disturbed.
     found.sort_by_key(|Candidate { described, .. }| {
-        let index = described.point.as_ref().filter(|_| !are_proven).map(|point| point.index);
-        (Reverse(index), described.first_log_index > next, described.leads)
+        let unproven_index = described.point.as_ref().filter(|_| !are_proven).map(|point| point.index);
+        let leaves_gap = described.first_log_index > next_index;
+        (Reverse(unproven_index), leaves_gap, described.leads)
     });
     Ok(Sources {
         nodes: found.into_iter().map(|candidate| (candidate.address, candidate.node)).collect(),
@@ -217,13 +241,16 @@ async fn candidates(client: &Client) -> Result<Vec<Candidate>, Failure> {
     };
     let (descriptions, statuses) =
         tokio::join!(join_all(client.channels().map(describe)), client.statuses(QUORUM_WAIT));
-    let (mut found, mut failed) = (Vec::new(), None);
+
+    let mut found = Vec::new();
+    let mut failed = None;
     for ((address, node, described), (_, status)) in descriptions.into_iter().zip(statuses) {
         match described {
             Ok(described) if described.point.is_some() && !described.out_of_service => {
                 let is_proven = status.is_ok_and(|status| status.proven_term.is_some());
                 found.push(Candidate { address, node, described, is_proven });
             }
+            // The node has no data, or is out of service.
             Ok(_) => {}
             Err(status) if status.code() == Code::Unimplemented => {
                 let message = format!("the node at {address} runs 0.1.0, which has no backups");
@@ -232,6 +259,7 @@ async fn candidates(client: &Client) -> Result<Vec<Candidate>, Failure> {
             Err(status) => failed = Some(Failure::unreachable(&address, &status)),
         }
     }
+
     let message = "no node at the endpoints belongs to a cluster";
     let none = || Failure::new(Exit::NoQuorum, "NO_QUORUM", message, "tenure status");
     if found.is_empty() { Err(failed.unwrap_or_else(none)) } else { Ok(found) }
@@ -274,16 +302,21 @@ async fn back_up(
         DescribeBackupResponse { replaced: sources.replaced.clone(), ..described },
         sources.are_proven,
     )?;
-    let (cluster, index) = (offer.cluster_id, offer.position.index);
+
+    let cluster = offer.cluster_id;
+    let index = offer.position.index;
     let members = client.at(offer.position.members.clone()).ok();
     let mut archive = repository.archive(offer)?;
     for damage in archive.damage() {
         warn(format_args!("{damage}; this run does not build on it, and earlier restore points can be lost"));
     }
+
+    // A node that lags behind the last backup would give a restore point that goes back in time.
     let before = repository.points(cluster)?.pop();
     if before.as_ref().is_some_and(|before| before.index > index) {
         return Err(Status::unavailable("the node lacks entries that the last backup has").into());
     }
+
     if let Some((term, index)) = archive.wanted_snapshot() {
         let snapshot = Some(v1::SnapshotId { term, index });
         let mut pieces = opened(node.read_snapshot(v1::ReadSnapshotRequest { snapshot })).await?;
@@ -296,6 +329,8 @@ async fn back_up(
     if let Some((from, to)) = archive.wanted_log() {
         copy_log(&mut archive, &mut node, from, to).await?;
     }
+
+    // History files have the same bytes on every node, so any member can supply one that this node lacks.
     let members = members
         .iter()
         .flat_map(Client::channels)
@@ -317,6 +352,8 @@ async fn back_up(
             )),
         }
     }
+
+    // The restore point is written even if a history file is missing: its state can still be restored.
     let point = archive.finish()?;
     incomplete.map(|()| (before, point))
 }
@@ -327,6 +364,8 @@ async fn copy_log(archive: &mut Archive, node: &mut BackupClient, from: u64, to:
     while let Some(batch) = next(&mut batches).await? {
         for v1::ArchivedEntry { term, index, payload } in batch.entries {
             let id = LogId { term, index };
+
+            // The writer is created with the id of the first entry.
             if writer.is_none() {
                 writer = Some(archive.log(id)?);
             }
@@ -335,6 +374,7 @@ async fn copy_log(archive: &mut Archive, node: &mut BackupClient, from: u64, to:
             }
         }
     }
+
     let writer = writer
         .ok_or_else(|| Status::data_loss(format!("the node sent none of the log entries {from} to {to}")))?;
     Ok(archive.finish_log(writer)?)
@@ -355,11 +395,13 @@ async fn copy_history(
         }
         Ok::<_, Status>(file)
     };
+
     for holder in holders {
         let Ok((address, node)) = &holder else { continue };
         match read(node.clone()).await.map(|file| archive.history(number, file.into())) {
             Ok(Err(damaged @ backup::Error::Damaged { .. })) => warn(format_args!("{address}: {damaged}")),
             Ok(stored) => return stored.map(|()| true),
+            // The node lacks this file, but may have the next.
             Err(status) if reason_of(&status) == Some(Reason::HistoryIncomplete) => {}
             Err(status) => *holder = Err(format!("{address}: {}", status.message())),
         }
@@ -376,6 +418,7 @@ async fn opened<T>(answer: impl Future<Output = Result<Response<T>, Status>>) ->
     in_time(answer).await.map(Response::into_inner)
 }
 
+/// Returns the next message of a stream. Fails if none arrives within [`PIECE_TIMEOUT`].
 async fn next<T>(messages: &mut Streaming<T>) -> Result<Option<T>, Status> {
     in_time(messages.message()).await
 }
@@ -385,7 +428,7 @@ async fn in_time<T>(answer: impl Future<Output = Result<T, Status>>) -> Result<T
     timeout(PIECE_TIMEOUT, answer).await.map_err(late)?
 }
 
-/// Reads the description of a node.
+/// Converts the description of a node into the offer that the repository takes. Fails if a field is invalid.
 fn offer(described: DescribeBackupResponse, is_proven: bool) -> Result<Offer, Status> {
     let wrong = |what: &str| Status::data_loss(format!("the node described itself without a valid {what}"));
     let header = described.header.unwrap_or_default();

@@ -41,24 +41,30 @@ fn own() -> Named {
     Named { account, strategy, symbol, quantity, price }
 }
 
+/// Returns the order that the benchmark submits. Creates a desk for it if the cluster has none.
 pub(super) async fn find_or_set_up(client: &Client, asked: BenchOrders) -> Result<OrderTemplate, Failure> {
     let show = client.call(|c| async { ConfigServiceClient::new(c).show(v1::ShowRequest {}).await });
     let shown = show.await?;
-    let now = shown.configuration.unwrap_or_default();
+    let desk = shown.configuration.unwrap_or_default();
+
+    // An account on the command line takes precedence over the desk of an earlier benchmark.
     if let BenchOrders { account: Some(account), strategy, symbol, quantity, price, .. } = asked {
         let [strategy, symbol, quantity, price] =
             [strategy, symbol, quantity, price].map(Option::unwrap_or_default);
-        return find(&now, Named { account, strategy, symbol, quantity, price });
+        return find(&desk, Named { account, strategy, symbol, quantity, price });
     }
-    if now.accounts.iter().any(|account| account.id == NAME) {
-        return find(&now, own());
+    if desk.accounts.iter().any(|account| account.id == NAME) {
+        return find(&desk, own());
     }
-    if now != v1::Configuration::default() {
+
+    // A configuration is replaced as a whole, so applying the benchmark's would remove an existing desk.
+    if desk != v1::Configuration::default() {
         let message =
             "the cluster has a desk without an account named bench, and the benchmark does not change it";
         let next = "name a direct account: tenure bench orders --account A --strategy S --symbol X --quantity Q --price P";
         return Err(Failure::new(Exit::Usage, "USAGE", message, next));
     }
+
     let own_desk = configuration();
     let request = v1::ApplyRequest {
         configuration: Some(own_desk.clone()),
@@ -74,7 +80,7 @@ pub(super) async fn find_or_set_up(client: &Client, asked: BenchOrders) -> Resul
 }
 
 /// Returns the order for a configured account. Rejects an account whose orders the benchmark could not close afterwards.
-fn find(now: &v1::Configuration, named: Named) -> Result<OrderTemplate, Failure> {
+fn find(desk: &v1::Configuration, named: Named) -> Result<OrderTemplate, Failure> {
     let Named { account, strategy, symbol, quantity, price } = named;
     let unknown = |what: &str, name: &str| {
         Failure::new(
@@ -84,19 +90,20 @@ fn find(now: &v1::Configuration, named: Named) -> Result<OrderTemplate, Failure>
             "tenure desk show",
         )
     };
-    let on =
-        now.accounts.iter().find(|known| known.id == account).ok_or_else(|| unknown("account", &account))?;
-    let by = now
-        .strategies
-        .iter()
-        .find(|known| known.id == strategy)
-        .ok_or_else(|| unknown("strategy", &strategy))?;
-    if on.mode() != v1::AccountMode::Direct || !on.trust_bot_reports {
+    let Some(desk_account) = desk.accounts.iter().find(|known| known.id == account) else {
+        return Err(unknown("account", &account));
+    };
+    let Some(desk_strategy) = desk.strategies.iter().find(|known| known.id == strategy) else {
+        return Err(unknown("strategy", &strategy));
+    };
+
+    if desk_account.mode() != v1::AccountMode::Direct || !desk_account.trust_bot_reports {
         let message = format!(
             "{account} is not a direct account with trust_bot_reports: the orders of the benchmark would stay open"
         );
         return Err(Failure::new(Exit::Usage, "ACCOUNT_MODE", message, "name another account"));
     }
+
     let order = v1::NewOrder {
         account,
         strategy,
@@ -107,7 +114,7 @@ fn find(now: &v1::Configuration, named: Named) -> Result<OrderTemplate, Failure>
         r#type: v1::OrderType::Limit.into(),
         quantity,
         price: Some(price),
-        lease: on.lease.clone().unwrap_or_else(|| by.lease.clone()),
+        lease: desk_account.lease.clone().unwrap_or_else(|| desk_strategy.lease.clone()),
         ..v1::NewOrder::default()
     };
     Ok(OrderTemplate { lease: order.lease.clone(), order })

@@ -23,6 +23,7 @@ type Answer = Result<v1::CheckVenueResponse, Status>;
 pub async fn ask(client: &Client, cluster: &Diagnosis, nodes: &[&Node]) -> Result<Vec<Answer>, Failure> {
     let voters = connect(client, nodes).await?;
     let answers = join_all(voters.channels().map(|(_, channel)| ask_node(channel, None))).await;
+
     for (node, answer) in nodes.iter().zip(&answers) {
         if let Err(status) = answer
             && !is_about_node(status)
@@ -50,7 +51,7 @@ pub async fn connect(client: &Client, nodes: &[&Node]) -> Result<Client, Failure
     Ok(client.at(addresses.collect())?.with_keepalive())
 }
 
-/// Adds a step for each fault of a node, or one that it has none.
+/// Adds a step for each fault of a node, or one passed step for a node without faults.
 pub fn judge(steps: &mut Steps, cluster: &Diagnosis, nodes: &[&Node], answers: Vec<Answer>) {
     for (node, answer) in nodes.iter().zip(answers) {
         let name = format!("venues {}", node.name);
@@ -71,6 +72,7 @@ pub fn judge(steps: &mut Steps, cluster: &Diagnosis, nodes: &[&Node], answers: V
                     );
                 }
             }
+            // With gateway accounts, a node must be able to trade before it takes over.
             Err(status) if !cluster.accounts.is_empty() => {
                 steps.add(&name, Level::Critical, status.message(), "tenure venue check");
             }
@@ -87,7 +89,8 @@ pub fn judge(steps: &mut Steps, cluster: &Diagnosis, nodes: &[&Node], answers: V
             }
         }
     }
-    // A node can know of a fault that the check has missed, such as a way that comes and goes.
+
+    // A node can know of a fault that the check has missed, such as an intermittent route to the exchange.
     if steps.first_failed().is_none() {
         for problem in cluster.problems.iter().filter(|problem| effect(cluster, problem) == Effect::UnfitNode)
         {

@@ -21,7 +21,8 @@ const BLOCK: [u8; 4096] = [0x5a; 4096];
 const SYNC_P99_MAX: Duration = Duration::from_millis(10);
 
 pub(super) fn check(config: &Config) -> CheckResult {
-    let (name, data) = (config.name(), &config.node.data);
+    let name = config.name();
+    let data = &config.node.data;
     // systemd creates the directory at the first start; until then the disk above it counts.
     let place = data.ancestors().find(|path| path.is_dir()).unwrap_or(Path::new("."));
     let mut times = match measure(place) {
@@ -37,8 +38,10 @@ pub(super) fn check(config: &Config) -> CheckResult {
             );
         }
     };
+
     times.sort();
-    let (median, p99) = (times[times.len() / 2], times[times.len() * 99 / 100]);
+    let median = times[times.len() / 2];
+    let p99 = times[times.len() * 99 / 100];
     let ms = |time: Duration| time.as_secs_f64() * 1000.0;
     let message = format!("{}: a sync takes {:.1} ms, p99 {:.1} ms", place.display(), ms(median), ms(p99));
     if p99 <= SYNC_P99_MAX {
@@ -52,8 +55,9 @@ pub(super) fn check(config: &Config) -> CheckResult {
 /// Returns the duration of each sync; at least one.
 fn measure(directory: &Path) -> io::Result<Vec<Duration>> {
     let mut file = tempfile::tempfile_in(directory)?;
-    let (began, mut times) = (Instant::now(), Vec::with_capacity(SYNCS));
-    while times.is_empty() || times.len() < SYNCS && began.elapsed() < SYNC_TIME_MAX {
+    let began = Instant::now();
+    let mut times = Vec::with_capacity(SYNCS);
+    while times.is_empty() || (times.len() < SYNCS && began.elapsed() < SYNC_TIME_MAX) {
         let written = Instant::now();
         file.write_all(&BLOCK)?;
         file.sync_data()?;

@@ -63,7 +63,9 @@ pub(super) async fn check(
 ) -> Vec<CheckResult> {
     let checked =
         join_all(endpoints.iter().map(|endpoint| check_node(config, &security, login, endpoint))).await;
-    let (mut results, mut peers) = (Vec::new(), Vec::new());
+
+    let mut results = Vec::new();
+    let mut peers = Vec::new();
     for (found, peer) in checked {
         results.extend(found);
         peers.extend(peer);
@@ -72,6 +74,7 @@ pub(super) async fn check(
     results
 }
 
+/// Checks every listener and the clock of one node. Also returns its identity, if its endpoint answered.
 async fn check_node(
     config: &Config,
     security: &Security,
@@ -89,6 +92,8 @@ async fn check_node(
     let name = &peer.member.name;
     let identity = format!("{endpoint} is node {}, version {}", peer.member.id, peer.version);
     let mut results = vec![CheckResult::ok(name, "node", identity)];
+
+    // Try the addresses that the node advertises: peers and clients will use those, and not the endpoint.
     let v1::Member { api, peer: peers, redis, sentinel, http, .. } = &peer.member;
     let (by_api, by_peers, tls_error, by_redis, by_sentinel, clock) = tokio::join!(
         identify(security, login, api),
@@ -103,6 +108,8 @@ async fn check_node(
         try_redis(security, Listener::Sentinel, sentinel, config.sentinel.password_file.is_some()),
         measure_clock(security, http),
     );
+
+    // Reading the clock was also the test of the HTTP listener.
     let by_http = clock.as_ref().map(drop).map_err(copy);
     for (listener, address, result) in [
         (Listener::Api, api, by_api.map(drop)),
@@ -112,6 +119,7 @@ async fn check_node(
         (Listener::Http, http, by_http),
     ] {
         results.push(match result {
+            // An answer from such an address proves nothing: it came from this machine.
             _ if leads_here(address, endpoint) => {
                 let message = format!("{address} is the address of this machine, not of that node");
                 let next =
@@ -133,24 +141,24 @@ async fn check_node(
     (results, Some(peer))
 }
 
-/// Returns a gRPC channel to a listener. `node` counts only for the connections between nodes.
+/// Returns a gRPC channel to a listener. The id `node` is used only for connections between nodes.
 fn channel(
     security: &Security,
     login: ConnectOptions,
-    door: Listener,
+    listener: Listener,
     node: u64,
     address: &str,
 ) -> io::Result<Channel> {
     let security = security.clone();
     let options = login.with_connector(move |to| {
         let security = security.clone();
-        async move { security.connect(door, node, &to).await }
+        async move { security.connect(listener, node, &to).await }
     });
     let client = Client::new([address], options).map_err(io::Error::other)?;
     Ok(client.channels().next().expect("the client has one endpoint").1.clone())
 }
 
-/// Asks a node who it is.
+/// Asks a node for its addresses, its version and its cluster, and whether it enforces permissions.
 async fn identify(security: &Security, login: &ConnectOptions, address: &str) -> io::Result<Peer> {
     let channel = channel(security, login.clone(), Listener::Api, 0, address)?;
     let (mut cluster, mut access) = (Client::cluster(channel.clone()), Client::access(channel));
@@ -160,6 +168,7 @@ async fn identify(security: &Security, login: &ConnectOptions, address: &str) ->
         Ok((status, access.who_am_i(v1::WhoAmIRequest {}).await))
     })
     .await?;
+
     let v1::StatusResponse { header, node, .. } = status.into_inner();
     let node = node.unwrap_or_default();
     Ok(Peer {
@@ -179,6 +188,7 @@ async fn try_peers(security: &Security, node: u64, address: &str) -> io::Result<
     let mut client = PeerServiceClient::new(channel);
     in_time(async {
         match client.describe_readiness(request).await {
+            // A status with a source comes from the transport. One without it is the node's answer.
             Err(status) if std::error::Error::source(&status).is_some() => Err(connection_error(status)),
             _ => Ok(()),
         }
@@ -207,13 +217,17 @@ async fn try_redis(
         Ok(line)
     });
     let line = line.await?;
+    if !line.starts_with(['+', '-']) {
+        return Err(io::Error::other(format!(
+            "it answers {line:?} to PING, which is not the Redis protocol"
+        )));
+    }
+
     let differs = |text| Err(io::Error::new(io::ErrorKind::PermissionDenied, text));
-    match line.starts_with("-NOAUTH") {
-        _ if !line.starts_with(['+', '-']) => {
-            Err(io::Error::other(format!("it answers {line:?} to PING, which is not the Redis protocol")))
-        }
-        true if !has_password => differs("it asks for a password, and this machine's file sets none"),
-        false if has_password => differs("it asks for no password, and this machine's file sets one"),
+    let asks_for_password = line.starts_with("-NOAUTH");
+    match (asks_for_password, has_password) {
+        (true, false) => differs("it asks for a password, and this machine's file sets none"),
+        (false, true) => differs("it asks for no password, and this machine's file sets one"),
         _ => Ok(()),
     }
 }
@@ -226,8 +240,8 @@ async fn measure_clock(security: &Security, address: &str) -> io::Result<i64> {
     }
 }
 
-/// Returns how many milliseconds the clock of a node is ahead of this machine's. The header `date` has whole seconds, so the moment
-/// counts at which it changes.
+/// Returns how many milliseconds the clock of a node is ahead of this machine's. The header `date` has
+/// only whole seconds, so this polls until it changes: at that moment the node's clock is at a full second.
 async fn read_clock(security: &Security, address: &str) -> io::Result<i64> {
     in_time(async {
         let mut stream = BufReader::new(security.connect(Listener::Http, 0, address).await?);
@@ -243,6 +257,7 @@ async fn read_clock(security: &Security, address: &str) -> io::Result<i64> {
     .await
 }
 
+/// Sends a request on an open connection, and returns the header `date` of the answer.
 async fn read_date(stream: &mut BufReader<tls::Stream>, address: &str) -> io::Result<SystemTime> {
     // The answer to HEAD has no body.
     stream.write_all(format!("HEAD /livez HTTP/1.1\r\nhost: {address}\r\n\r\n").as_bytes()).await?;
@@ -283,6 +298,8 @@ fn compare_clock(name: &str, ahead_ms: i64) -> CheckResult {
 /// Finds what is wrong only in comparison: ids that occur twice, and nodes of different clusters or versions.
 fn compare(config: &Config, peers: &[Peer]) -> Vec<CheckResult> {
     let mut results = Vec::new();
+
+    // An id belongs to the first node that has it, beginning with this one. The gRPC address identifies a node.
     let own = (config.node.id, (config.name(), config.advertise(Listener::Api)));
     let mut owners = BTreeMap::from([own]);
     for Peer { member, endpoint, .. } in peers {
@@ -299,11 +316,13 @@ fn compare(config: &Config, peers: &[Peer]) -> Vec<CheckResult> {
             ));
         }
     }
-    let founded = peers.iter().find(|peer| !peer.cluster_id.is_empty());
+
+    // A node has no cluster id before `tenure init`. All that have one must agree with the first.
+    let first_initialised = peers.iter().find(|peer| !peer.cluster_id.is_empty());
     for peer in peers {
         let name = &peer.member.name;
-        if let Some(other) =
-            founded.filter(|other| !peer.cluster_id.is_empty() && other.cluster_id != peer.cluster_id)
+        if let Some(other) = first_initialised
+            .filter(|other| !peer.cluster_id.is_empty() && other.cluster_id != peer.cluster_id)
         {
             let message = format!(
                 "it belongs to cluster {}, and {} to {}",
@@ -327,6 +346,7 @@ fn compare(config: &Config, peers: &[Peer]) -> Vec<CheckResult> {
     results
 }
 
+/// Returns the result for a listener that failed, with the likely fix for this kind of error.
 fn unreachable(node: &str, listener: Listener, address: &str, why: &io::Error) -> CheckResult {
     let name = listener.name();
     let next = match why.kind() {
@@ -365,6 +385,7 @@ fn connection_error(status: Status) -> io::Error {
     }
 }
 
+/// Copies the kind and the text of an error, because `io::Error` is not `Clone`.
 fn copy(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), error.to_string())
 }

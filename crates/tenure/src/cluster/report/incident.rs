@@ -84,6 +84,7 @@ fn latest_incident(period: &v1::AvailabilityResponse) -> Option<(i64, u64)> {
         .flat_map(|account| &account.stops)
         .map(|stop| (stop.planned, stop.at_unix_ms, stop.duration_ms));
 
+    // An unplanned incident outranks every planned one; among equals the later end wins.
     let rank = |(is_planned, at_ms, duration_ms): &(bool, i64, u64)| {
         (!is_planned, at_ms.saturating_add_unsigned(*duration_ms))
     };
@@ -102,6 +103,7 @@ impl Incident {
         sections::introduction(&mut document, &self.impact);
         document.heading("Summary");
         document.text(self.summary.clone());
+
         document.heading("Impact");
         sections::availability(&mut document, &self.impact);
         document.plot(plot::states(&records.leases));
@@ -109,6 +111,7 @@ impl Incident {
         sections::trading(&mut document, &self.impact);
         sections::breakers(&mut document, &self.impact);
         sections::findings(&mut document, &self.impact);
+
         document.heading("Timeline");
         let row = |event: &Event| {
             [
@@ -123,6 +126,7 @@ impl Incident {
             let omitted = self.timeline_omitted;
             document.text(format!("{omitted} later audit records are left out: choose a shorter period."));
         }
+
         for (heading, question) in QUESTIONS {
             document.heading(heading);
             document.text(format!("To be written. {question}"));
@@ -131,36 +135,46 @@ impl Incident {
     }
 }
 
+/// Returns the opening paragraph: the longest outage, the periods without records, the longest unplanned stop
+/// of trading, and the first circuit breaker that opened.
 fn summary(impact: &Reliability) -> String {
     let mut sentences = Vec::new();
     if let Some(longest) = impact.outages.iter().max_by_key(|outage| outage.duration_ms) {
-        let (length, cause) = (duration(longest.duration_ms), sections::explanation(&longest.cause));
+        let length = duration(longest.duration_ms);
+        let cause = sections::explanation(&longest.cause);
         sentences.push(format!("Leases were unavailable for {length} from {}: {cause}.", longest.at));
-        match longest.recovered_ms {
-            _ if longest.trading.is_empty() => {}
-            Some(ms) => {
-                sentences.push(format!("All accounts took orders again {} after that start.", duration(ms)))
-            }
-            None => sentences.push("An account still takes no orders.".into()),
+
+        if !longest.trading.is_empty() {
+            sentences.push(match longest.recovered_ms {
+                Some(ms) => format!("All accounts took orders again {} after that start.", duration(ms)),
+                None => "An account still takes no orders.".into(),
+            });
         }
         if impact.outages.len() > 1 {
-            let (count, total) = (impact.outages.len(), duration(impact.downtime_ms));
+            let count = impact.outages.len();
+            let total = duration(impact.downtime_ms);
             sentences
                 .push(format!("That was the longest of {count} outages, which lasted {total} together."));
         }
     } else {
         sentences.push("No outage of leases is recorded in this period.".into());
     }
+
     for unknown in impact.unknown.iter().filter(|gap| gap.cause != "unrecorded") {
-        let (length, cause) = (duration(unknown.duration_ms), sections::explanation(&unknown.cause));
+        let length = duration(unknown.duration_ms);
+        let cause = sections::explanation(&unknown.cause);
         sentences.push(format!("Nothing is known of {length} from {}: {cause}.", unknown.at));
     }
+
     let own_stops = sections::stops(impact).filter(|(_, stop)| !stop.planned && is_own_cause(&stop.cause));
     if let Some((account, stop)) = own_stops.max_by_key(|(_, stop)| stop.duration_ms) {
-        let (scope, length) = (sections::scope(account, stop.symbol.as_deref()), duration(stop.duration_ms));
-        let (at, cause) = (stop.at.as_deref().unwrap_or_default(), sections::explanation(&stop.cause));
+        let scope = sections::scope(account, stop.symbol.as_deref());
+        let length = duration(stop.duration_ms);
+        let at = stop.at.as_deref().unwrap_or_default();
+        let cause = sections::explanation(&stop.cause);
         sentences.push(format!("The longest stop of trading was {length} from {at}, for {scope}: {cause}."));
     }
+
     if let Some(first) = impact.breaker_openings.iter().flatten().next() {
         sentences.push(format!("The circuit breaker of {} opened at {}.", first.venue, first.at));
     }
@@ -172,8 +186,25 @@ fn is_own_cause(cause: &str) -> bool {
     StopCause::from_name(cause).is_some()
 }
 
+/// An event before sorting: its Unix time in milliseconds, its source, its text and its audit serial.
+type TimedEvent = (i64, &'static str, String, Option<u64>);
+
+/// Returns the events of all sources in the order of their time.
 fn timeline(records: &Records) -> Vec<Event> {
-    let mut events: Vec<(i64, &str, String, Option<u64>)> = Vec::new();
+    let mut events = Vec::new();
+    add_leader_changes(&mut events, records);
+    add_outages(&mut events, records);
+    add_trading_stops(&mut events, records);
+    add_audit_records(&mut events, records);
+
+    events.sort_by_key(|(at_ms, ..)| *at_ms);
+    events
+        .into_iter()
+        .map(|(at_ms, source, what, serial)| Event { at: rfc3339(at_ms), source, what, serial })
+        .collect()
+}
+
+fn add_leader_changes(events: &mut Vec<TimedEvent>, records: &Records) {
     for tenure in records.tenures.iter().filter(|tenure| records.contains(tenure.at_unix_ms)) {
         let v1::Tenure { term, to, detected_ms, elected_ms, active_ms, .. } = tenure;
         let from = tenure.from.map(|from| format!(" after node {from}")).unwrap_or_default();
@@ -187,6 +218,10 @@ fn timeline(records: &Records) -> Vec<Event> {
             None,
         ));
     }
+}
+
+/// Adds the start of each outage and of each period without records, and its end if the report covers it.
+fn add_outages(events: &mut Vec<TimedEvent>, records: &Records) {
     for (periods, begins, ends) in [
         (&records.leases.outages, "unavailable", "available again after"),
         (&records.leases.unknown, "unknown", "records begin after"),
@@ -199,6 +234,10 @@ fn timeline(records: &Records) -> Vec<Event> {
             }
         }
     }
+}
+
+/// Adds the start of each stop that has a cause of its own, and its end if the report covers it.
+fn add_trading_stops(events: &mut Vec<TimedEvent>, records: &Records) {
     for v1::AccountAvailability { account, stops, .. } in &records.leases.trading {
         for stop in stops.iter().filter(|stop| is_own_cause(&stop.cause)) {
             let scope = sections::scope(account, stop.symbol.as_deref());
@@ -212,19 +251,20 @@ fn timeline(records: &Records) -> Vec<Event> {
             }
         }
     }
+}
+
+/// Adds the earliest audit records. The actor appears only as a role, because the draft names no persons.
+fn add_audit_records(events: &mut Vec<TimedEvent>, records: &Records) {
     for record in records.audits_of("").take(TIMELINE_AUDITS_MAX) {
         let v1::AuditRecord { serial, at_ms, actor, action, subject, reason, .. } = record;
         let is_node = actor.strip_prefix("node ").is_some_and(|id| id.parse::<u64>().is_ok());
+
         let parts = [action, subject, reason].into_iter().filter(|part| !part.is_empty());
         let mut what = parts.map(|part| part.replace('\n', "; ")).collect::<Vec<_>>().join(": ");
         if let Some((cut, _)) = what.char_indices().nth(EVENT_CHARS_MAX) {
             what.replace_range(cut.., "…");
         }
-        events.push((*at_ms, if is_node { "cluster" } else { "operator" }, what, Some(*serial)));
+        let source = if is_node { "cluster" } else { "operator" };
+        events.push((*at_ms, source, what, Some(*serial)));
     }
-    events.sort_by_key(|(at_ms, ..)| *at_ms);
-    events
-        .into_iter()
-        .map(|(at_ms, source, what, serial)| Event { at: rfc3339(at_ms), source, what, serial })
-        .collect()
 }

@@ -32,16 +32,18 @@ pub(super) mod words;
 pub(super) use cancel::{count_open_orders, count_protective_stops};
 
 pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
-    let done = match order {
+    let result = match order {
         Order::Submit { order, waiting } => {
             let mut submitted = submit(client, order).await?;
             let waited = tail::wait(client, [&mut submitted.order], &waiting).await;
+
+            // The order exists even if the wait failed, so it is printed first.
             print_submitted(&submitted, format).and(waited)
         }
         Order::Authorize(order) => print_submitted(&authorize(client, order).await?, format),
         Order::SubmitOco { list, waiting } => oco::submit(client, *list, &waiting, format).await,
         Order::AuthorizeOco(list) => oco::authorize(client, *list, format).await,
-        Order::Report(told) => report(client, told, format).await,
+        Order::Report(arguments) => report(client, arguments, format).await,
         Order::Cancel { id: Some(id), force: true, why, .. } => {
             cancel::by_force(client, id, why, format).await
         }
@@ -81,12 +83,13 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
             };
             tail::run(client, request, format).await
         }
-        Order::Export(asked) => export::run(client, asked).await,
+        Order::Export(arguments) => export::run(client, arguments).await,
     };
-    match done {
+
+    match result {
         // The reader, such as `head`, has closed the pipe: no error.
         Err(error) if is_broken_pipe(&error) => Ok(()),
-        done => done,
+        result => result,
     }
 }
 
@@ -279,7 +282,8 @@ fn other_leg_warning(old: &View) -> Option<String> {
     ))
 }
 
-async fn report(client: &Client, told: Report, format: Format) -> Result<()> {
+/// Records a report about an order, and prints the order.
+async fn report(client: &Client, arguments: Report, format: Format) -> Result<()> {
     use v1::order_report::Which;
     let Report {
         id,
@@ -296,7 +300,7 @@ async fn report(client: &Client, told: Report, format: Format) -> Result<()> {
         position_side,
         venue_stop_id,
         trigger_failed,
-    } = told;
+    } = arguments;
     let report = v1::OrderReport {
         which: Some(id.which(Which::OrderId, Which::ClientOrderId)),
         acknowledged,
@@ -314,6 +318,7 @@ async fn report(client: &Client, told: Report, format: Format) -> Result<()> {
         venue_stop_id,
         trigger_failed,
     };
+
     let request = v1::ReportRequest { reports: vec![report], request_id: request_id() };
     let reply = client.report(request).await?;
     let result = reply.results.into_iter().next().unwrap_or_default();
