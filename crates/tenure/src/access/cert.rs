@@ -1,7 +1,8 @@
-//! `tenure cert`: certificates for a cluster without an authority of its own, when they end, and their replacement in running nodes.
+//! `tenure cert`: certificates for a cluster without a CA of its own, their expiry, and their replacement in
+//! running nodes.
 //!
-//! All but `reload` runs on an operator's machine: the authority's key must never lie on a node. `dev --tls` issues the certificates of its nodes
-//! here, too. Existing keys of an authority are never overwritten; a node's or a user's certificate is, because that renews it.
+//! All but `reload` runs on an operator's machine: the CA's key must never be on a node. The key of a CA is
+//! never overwritten. The certificate of a node or a user is, because that renews it.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -111,26 +112,27 @@ pub fn run(command: &CertCommand, format: Format) -> Result<()> {
 /// Lets each node at the endpoints load its certificates. Fails after the last one if some have none or wrong ones.
 pub async fn reload(client: &Client, format: Format) -> Result<()> {
     let now = SystemTime::now();
-    let (mut certificates, mut failures) = (Vec::new(), Vec::new());
+    let mut certificates = Vec::new();
+    let mut failures = Vec::new();
     for (address, channel) in client.channels() {
         match Client::cluster(channel.clone()).reload_certificates(v1::ReloadCertificatesRequest {}).await {
             Ok(loaded) => {
-                certificates.extend(loaded.into_inner().certificates.into_iter().map(|certificate| {
+                for certificate in loaded.into_inner().certificates {
                     let ends_at =
                         UNIX_EPOCH + Duration::from_millis(certificate.ends_unix_ms.try_into().unwrap_or(0));
-                    view(
-                        CertificateInfo {
-                            file: certificate.file.into(),
-                            subject: certificate.subject,
-                            ends_at,
-                        },
-                        now,
-                    )
-                }))
+                    let info = CertificateInfo {
+                        file: certificate.file.into(),
+                        subject: certificate.subject,
+                        ends_at,
+                    };
+                    certificates.push(view(info, now));
+                }
             }
             Err(status) => failures.push((format!("{address}: {}", status.message()), status)),
         }
     }
+
+    // The message names every node that failed. The first one decides the exit code.
     let (messages, statuses): (Vec<_>, Vec<_>) = failures.into_iter().unzip();
     match statuses.into_iter().next() {
         Some(first) => Err(Failure { message: messages.join("\n"), ..Failure::from_status(first) }.into()),
@@ -138,7 +140,7 @@ pub async fn reload(client: &Client, format: Format) -> Result<()> {
     }
 }
 
-/// Creates the directory of an authority.
+/// Creates the directory of a CA, with its certificate and its key.
 pub fn init(directory: &Path, name: &str, now: SystemTime) -> Result<()> {
     let [certificate, key] = AUTHORITY.map(|file| directory.join(file));
     if certificate.exists() || key.exists() {
@@ -148,7 +150,7 @@ pub fn init(directory: &Path, name: &str, now: SystemTime) -> Result<()> {
     write_pair(&authority::create(name, now, DAY * AUTHORITY_DAYS)?, &certificate, &key)
 }
 
-/// Signs a certificate, and writes it and its key below the directory of the authority. Returns both files.
+/// Signs a certificate, and writes it and its key below the directory of the CA. Returns both files.
 pub fn issue(
     directory: &Path,
     owner: &Owner,
@@ -163,6 +165,8 @@ pub fn issue(
     });
     let authority = Pair { certificate: certificate?, key: key? };
     let pair = authority::issue(&authority, &Request { owner, hosts, now, valid_for: DAY * days })?;
+
+    // The name of a user becomes a file name, and must not lead out of the directory.
     let (below, name) = match owner {
         Owner::Node(id) => (directory.join(format!("node{id}")), "node"),
         Owner::User(user) if user.contains(['/', '\0']) || user.starts_with('.') => {
@@ -171,7 +175,9 @@ pub fn issue(
         Owner::User(user) => (directory.join("users"), user.as_str()),
     };
     fs::create_dir_all(&below).with_context(|| format!("{below:?} cannot be created"))?;
-    let (certificate, key) = (below.join(format!("{name}.crt")), below.join(format!("{name}.key")));
+
+    let certificate = below.join(format!("{name}.crt"));
+    let key = below.join(format!("{name}.key"));
     write_pair(&pair, &certificate, &key)?;
     if let Owner::Node(_) = owner {
         // The node's directory then has all three files that it needs.
@@ -188,15 +194,18 @@ fn write_pair(pair: &Pair, certificate: &Path, key: &Path) -> Result<()> {
 
 /// Replaces a file in one step. Its mode is set before it has any content.
 fn write(file: &Path, text: &str, mode: u32) -> Result<()> {
-    let written = (|| {
-        let new = file.with_extension("new");
-        let _ = fs::remove_file(&new);
-        let mut open = OpenOptions::new().write(true).create_new(true).mode(mode).open(&new)?;
-        open.write_all(text.as_bytes())?;
-        open.sync_all()?;
-        fs::rename(&new, file)
-    })();
-    written.with_context(|| format!("{file:?} cannot be written"))
+    replace_file(file, text, mode).with_context(|| format!("{file:?} cannot be written"))
+}
+
+fn replace_file(file: &Path, text: &str, mode: u32) -> std::io::Result<()> {
+    // The mode applies only to a new file, so one from an interrupted run is removed first.
+    let new = file.with_extension("new");
+    let _ = fs::remove_file(&new);
+    let mut open = OpenOptions::new().write(true).create_new(true).mode(mode).open(&new)?;
+
+    open.write_all(text.as_bytes())?;
+    open.sync_all()?;
+    fs::rename(&new, file)
 }
 
 fn show(format: Format, issued: Issued) -> Result<()> {

@@ -93,7 +93,10 @@ async fn issue(
         request_id: request_id(),
     };
     let id = client.call_repeatable(async |c| Client::access(c).issue_token(request.clone()).await).await?.id;
+
     let issued = Issued { id, user, token, expires_at: expires_ms.map(rfc3339) };
+
+    // The hint goes to standard error, so that a script can capture the token alone.
     if !format.is_json() {
         eprintln!("token {id} of {}; store it now, it is not shown again", issued.user);
     }

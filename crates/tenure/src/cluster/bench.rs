@@ -113,6 +113,7 @@ impl Tally {
         Ok(())
     }
 
+    /// Prints the number of errors and one example, if there were any.
     fn complain(&self, what: &str) {
         if let Some(error) = &self.error {
             eprintln!("tenure: {} errors in {what}, for example: {}", self.errors, error.message());
@@ -163,6 +164,7 @@ async fn connect(client: &Client, load: &Load) -> Result<Vec<Channel>, Failure> 
     if load.clients == 0 || load.connections == 0 {
         return Err(Failure::usage("--clients and --connections must be at least 1".into()));
     }
+
     let mut alive = Vec::new();
     for (address, status) in client.statuses(Duration::from_millis(500)).await {
         if status.is_ok() {
@@ -172,6 +174,8 @@ async fn connect(client: &Client, load: &Load) -> Result<Vec<Channel>, Failure> 
     if alive.is_empty() {
         return Err(Failure::deadline());
     }
+
+    // Each new client has a connection of its own. A clone of a channel would share one.
     let chosen = alive.iter().cycle().take(load.connections);
     let mut channels = Vec::new();
     for address in chosen {
@@ -183,17 +187,20 @@ async fn connect(client: &Client, load: &Load) -> Result<Vec<Channel>, Failure> 
 
 /// Runs all clients at the same time for `length`, and returns them with their results.
 async fn drive(work: Vec<Work>, load: &Load, length: Duration) -> Result<(Vec<Work>, Tally)> {
-    let apart = load.rate.map(|rate| Duration::from_secs_f64(1.0 / rate.max(1) as f64));
+    let spacing = load.rate.map(|rate| Duration::from_secs_f64(1.0 / rate.max(1) as f64));
     let started = Instant::now();
-    let working = work.into_iter().zip(1..).map(|(work, turn)| {
-        // Spread the requests evenly over the interval instead of sending them all at once.
-        let due = apart.map(|apart| (apart * turn, apart * load.clients as u32));
+    let tasks = work.into_iter().zip(1..).map(|(work, turn)| {
+        // The clients take turns, one `spacing` apart, so that their requests do not all leave at once.
+        let due = spacing.map(|spacing| (spacing * turn, spacing * load.clients as u32));
         tokio::spawn(repeat(work, started, length, due))
     });
-    let working: Vec<_> = working.collect();
-    let (mut work, mut total) = (Vec::new(), Tally::new());
-    for working in working {
-        let (done, tally) = working.await?;
+    // The iterator is lazy: every task must be spawned before the first is awaited.
+    let tasks: Vec<_> = tasks.collect();
+
+    let mut work = Vec::new();
+    let mut total = Tally::new();
+    for task in tasks {
+        let (done, tally) = task.await?;
         work.push(done);
         total.add(tally)?;
     }
@@ -211,6 +218,8 @@ async fn repeat(
 ) -> (Work, Tally) {
     let mut tally = Tally::new();
     while started.elapsed() < length {
+        // On a schedule, latency counts from when the request was due. Otherwise a stall would hide the delay
+        // of all requests that were not sent during it (coordinated omission).
         let from = match &mut due {
             Some((after, interval)) => {
                 let from = started + *after;
@@ -220,6 +229,7 @@ async fn repeat(
             }
             None => Instant::now(),
         };
+
         match work.once().await {
             Ok(()) => {
                 let us = u64::try_from(from.elapsed().as_micros()).unwrap_or(LATENCY_MAX_US);

@@ -58,13 +58,17 @@ pub fn run(file: &Path, why: Why, format: Format) -> Result<()> {
 }
 
 async fn recover(config: &Config, why: Why, stopped: StoppedNode) -> Result<Recovered> {
-    let (node, last_written) = (stopped.node(), last_written(&config.node.data)?);
+    let node = stopped.node();
+    let last_written = last_written(&config.node.data)?;
+
+    // If other members live, they and the recovered node could be two clusters that grant the same leases.
     let others: Vec<Member> = stopped.members().into_iter().filter(|member| member.id != node).collect();
     for member in &others {
         if let Some(address) = answering(member).await {
             return Err(alive(member, &address).into());
         }
     }
+
     let (term, index) = stopped.last();
     let last_entry = format!("{term}-{index}");
     let question = format!(
@@ -72,6 +76,7 @@ async fn recover(config: &Config, why: Why, stopped: StoppedNode) -> Result<Reco
          and those nodes can never rejoin. Recover node {node} alone?"
     );
     let reason = confirmed_at(&stopped::describe_cluster(config), why, &question)?;
+
     let audit = Audit {
         wall_ms: host::wall_ms(),
         actor: reason.actor,
@@ -105,6 +110,7 @@ fn alive(member: &Member, address: &str) -> Failure {
     )
 }
 
+/// Returns the time at which a file of the write-ahead log was last changed, in RFC 3339.
 fn last_written(data: &Path) -> Result<String> {
     let mut latest = SystemTime::UNIX_EPOCH;
     for file in std::fs::read_dir(data.join("wal"))? {

@@ -25,29 +25,32 @@ pub async fn at<T>(config: &Config, work: impl AsyncFnOnce(StoppedNode) -> Resul
     let data = &config.node.data;
     ensure!(data.join(IDENTITY).exists(), "node.data = {data:?} holds no data of a cluster member");
     let owner = std::fs::metadata(data).with_context(|| format!("node.data = {data:?}"))?;
-    let done = async {
+
+    // The block catches every early return, so that the owner is restored after a failure too.
+    let open_and_work = async {
         let disk = Arc::new(RealDisk::open(data)?);
         let stopped = StoppedNode::open(
             disk,
             node::log_options(config),
             host::environment(Handle::current(), tls::Dialer::plain()),
         )?;
-        let (found, configured) = (stopped.node(), config.node.id);
+        let found = stopped.node();
+        let configured = config.node.id;
         ensure!(
             found == NodeId(configured),
             "node.data belongs to node {found}, but node.id is {configured}"
         );
         work(stopped).await
     };
-    let done = done.await;
+    let result = open_and_work.await;
     keep_owner(data, (owner.uid(), owner.gid()))?;
-    done
+    result
 }
 
 /// Stores the new address of a member in the data directory of a stopped node. Returns that node's id.
 pub async fn move_member(file: &Path, new: v1::Member) -> Result<u64> {
     let config = Config::load(file)?;
-    let move_it = async |stopped: StoppedNode| {
+    let store_address = async |stopped: StoppedNode| {
         let known = stopped.members().into_iter().find(|member| member.id.0 == new.id);
         let known = known.ok_or_else(|| anyhow!("node {} is not a member", new.id))?;
         let v1::Member { id, name, api, peer, redis, sentinel, http, voter } = new;
@@ -55,7 +58,7 @@ pub async fn move_member(file: &Path, new: v1::Member) -> Result<u64> {
         stopped.move_member(&known.with(new))?;
         Ok(stopped.node().0)
     };
-    at(&config, move_it).await
+    at(&config, store_address).await
 }
 
 /// Stores the current addresses of all nodes at each node of a stopped cluster, given their configuration files. Skips nodes that
@@ -63,17 +66,18 @@ pub async fn move_member(file: &Path, new: v1::Member) -> Result<u64> {
 pub async fn move_group(files: &[PathBuf]) -> Result<()> {
     let configs = files.iter().map(|file| Config::load(file)).collect::<Result<Vec<_>, _>>()?;
     for config in configs.iter().filter(|config| config.node.data.join(IDENTITY).exists()) {
-        let tell = async |stopped: StoppedNode| {
+        let store_addresses = async |stopped: StoppedNode| {
             for other in &configs {
                 stopped.move_member(&other.contact().member(NodeId(other.node.id), true))?;
             }
             Ok(())
         };
-        at(config, tell).await?;
+        at(config, store_addresses).await?;
     }
     Ok(())
 }
 
+/// Gives `path` and everything below it to `owner`, a user id and a group id.
 fn keep_owner(path: &Path, owner: (u32, u32)) -> Result<()> {
     let found = std::fs::symlink_metadata(path)?;
     if (found.uid(), found.gid()) != owner {

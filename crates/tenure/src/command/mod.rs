@@ -29,6 +29,7 @@ use crate::trading::venue::VenueCommand;
 use crate::trading::{balance, order, position, reconcile, switch, venue};
 
 pub fn run(args: Args, names: &Names) -> Result<()> {
+    // These commands need no client of the cluster.
     match &args.command {
         Command::Completion { shell } => {
             clap_complete::generate(*shell, &mut Args::command(), "tenure", &mut std::io::stdout());
@@ -54,6 +55,7 @@ pub fn run(args: Args, names: &Names) -> Result<()> {
         Command::Recover { config, why } => return recover::run(config, why.clone(), args.output),
         _ => {}
     }
+
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let Args { target: flags, output: format, command } = args;
     if !needs_cluster(&command) {
@@ -62,6 +64,8 @@ pub fn run(args: Args, names: &Names) -> Result<()> {
 
     with_target(&flags, format, |target| {
         let result = runtime.block_on(run_remote(target, command, format, names)).map_err(Failure::wrap);
+
+        // A client without a CA may have failed only because the nodes require TLS.
         match target.tls.tls_authority {
             None => result.map_err(|error| tls_only::explain(error, &target.endpoints)),
             Some(_) => result,
@@ -80,8 +84,10 @@ pub fn with_target<T>(
         confirmation::CONTEXT.get_or_init(|| name.clone());
 
         // Programs read standard error as one JSON document.
-        for variable in target.ignored.iter().filter(|_| !format.is_json()) {
-            warn(format_args!("--context {name} overrules {variable}"));
+        if !format.is_json() {
+            for variable in &target.ignored {
+                warn(format_args!("--context {name} overrules {variable}"));
+            }
         }
     }
 
@@ -115,9 +121,10 @@ async fn run_remote(target: &Target, command: Command, format: Format, names: &N
     if let Command::Node(Node { command: Some(NodeCommand::Check { file, .. }), .. }) = command {
         return node_check::run_with_peers(&file, target, format).await;
     }
+
     let client = Client::new(&target.endpoints, target.options()?)?;
     if let Command::Order(Order::Tail { .. }) = command {
-        // It never ends.
+        // A tail never ends, so the names are checked before it and not afterwards.
         names.explain(&client, Ok(())).await?;
     }
     let result = ask_cluster(&client, command, format).await;
@@ -140,6 +147,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         Command::Report(command) => report::run(client, command, format).await,
         Command::Lease(lease) => lease::run(client, lease, format).await,
         Command::Order(order) => order::run(client, order, format).await,
+        // Monitoring systems read the level from the exit code.
         Command::Check(check) => match check::run(client, check, format).await? {
             0 => Ok(()),
             level => std::process::exit(level),

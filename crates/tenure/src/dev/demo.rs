@@ -52,6 +52,7 @@ pub async fn add_strategy(client: &Client) -> Result<()> {
     if configuration.strategies.iter().any(|strategy| strategy.id == NAME) {
         return Ok(());
     }
+
     let position_max = |market: Market| v1::SymbolLimits {
         symbol: market.symbol.into(),
         limits: Some(v1::Limits { position_max: Some(market.position_max.into()), ..Default::default() }),
@@ -69,6 +70,7 @@ pub async fn add_strategy(client: &Client) -> Result<()> {
         symbol_limits: MARKETS.map(position_max).into(),
         ..Default::default()
     });
+
     let request = v1::ApplyRequest {
         configuration: Some(configuration),
         dry_run: false,
@@ -87,10 +89,12 @@ pub async fn trade(client: &Client) -> Infallible {
     tokio::join!(compete(client, "bot-1"), compete(client, "bot-2")).0
 }
 
+/// Runs one bot: acquires the lease, trades for one turn, lets the lease expire, and begins again.
 async fn compete(client: &Client, holder: &str) -> Infallible {
     loop {
         if let Ok(lease) = client.acquire(&LeaseOptions::new(NAME, holder, TTL)).await {
-            let (bot, began) = (Bot { client, holder, lease }, Instant::now());
+            let bot = Bot { client, holder, lease };
+            let began = Instant::now();
             for market in MARKETS.iter().cycle() {
                 if began.elapsed() > TURN || bot.lease.check().is_err() {
                     break;
@@ -127,8 +131,8 @@ impl Bot<'_> {
         if held < inventory / 2.0 {
             self.submit(symbol, &format!("{:.3}", inventory / 3.0), Side::Buy, None).await?;
         } else if rand::random_bool(0.4) {
-            self.submit(symbol, quantity, if held > inventory { Side::Sell } else { Side::Buy }, None)
-                .await?;
+            let side = if held > inventory { Side::Sell } else { Side::Buy };
+            self.submit(symbol, quantity, side, None).await?;
         }
 
         let Some(price) = price else { return Ok(()) };
@@ -150,7 +154,8 @@ impl Bot<'_> {
         };
         for order in self.client.list_orders(request).await?.orders {
             let which = Some(v1::cancel_request::Which::OrderId(order.order_id));
-            let (lease, token) = (NAME.into(), self.lease.token());
+            let lease = NAME.into();
+            let token = self.lease.token();
             self.client.cancel(v1::CancelRequest { which, lease, token, request_id: request_id() }).await?;
         }
         Ok(())

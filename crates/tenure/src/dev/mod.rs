@@ -1,7 +1,7 @@
 //! `tenure dev`: a cluster on this machine with a simulated exchange, for first steps and for tests.
 //!
-//! Through `local` it starts one process for each node and one for the exchange, creates the cluster, and restarts processes that die. All of
-//! them stop when it stops.
+//! Through `local_cluster` it starts one process for each node and one for the exchange, creates the cluster,
+//! and restarts processes that die. All of them stop when it stops.
 //!
 //! It ends with an error if a port is in use, or if there is no active leader after 60 s.
 
@@ -79,6 +79,7 @@ pub fn run(args: &Dev) -> Result<()> {
         (None, Some(temporary)) => temporary.path().to_owned(),
         (None, None) => unreachable!("one of them was just made"),
     };
+
     let ports = Ports::from_base(args.base_port, args.nodes);
     check_ports(args, &ports)?;
     let layout = Layout { data, ports, environment: Environment::Inherited };
@@ -89,6 +90,8 @@ pub fn run(args: &Dev) -> Result<()> {
     // One thread: a child dies with the thread that started it, and this one lives as long as the process.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let result = runtime.block_on(supervise(args, &layout));
+
+    // After a failure the temporary directory stays, because its logs show the cause.
     if let Some(temporary) = temporary {
         if args.keep {
             eprintln!("data is in {}", temporary.keep().display());
@@ -116,13 +119,18 @@ fn check_ports(args: &Dev, ports: &Ports) -> Result<()> {
     Ok(())
 }
 
+/// Starts all processes, and watches them until a signal arrives or the set-up of the cluster fails.
 async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
     let data = &layout.data;
     if args.tls {
         certificates::issue(args.nodes, data)?;
     }
+
+    // Catch the signals before the first child starts, so that each signal leads to an orderly stop.
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
+
+    // This reads the config files of the last run, so it must come before `prepare` replaces them.
     let has_moved = (1..=args.nodes).any(|id| has_moved(layout, id));
     let nodes = (1..=args.nodes).map(|id| prepare(args, layout, id));
     let mut exchange_flags = Vec::from_iter(args.test_network.then_some("--test-network"));
@@ -130,6 +138,8 @@ async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
         exchange_flags.extend(FUTURES_FLAGS);
     }
     let mut processes = nodes.chain(layout.exchange(&exchange_flags).map(Ok)).collect::<Result<Vec<_>>>()?;
+
+    // Nodes that know only each other's old addresses could not elect a leader.
     if has_moved {
         let files: Vec<PathBuf> = (1..=args.nodes).map(|id| layout.file_of(id)).collect();
         stopped::move_group(&files).await?;
@@ -138,9 +148,12 @@ async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
         process.start()?;
     }
     announce(args, layout);
+
     let tls_authority = args.tls.then(|| certificates::trusted(data));
     let options = TlsFlags { tls_authority, ..TlsFlags::default() }.secure(ConnectOptions::from_env()?)?;
     let ports = Client::new(layout.ports.endpoints(), options)?;
+
+    // `operate` ends only with an error.
     let mut cluster = std::pin::pin!(operate(&ports, args, layout));
     loop {
         tokio::select! {
@@ -177,6 +190,7 @@ async fn operate(ports: &Client, args: &Dev, layout: &Layout) -> Result<Infallib
     if args.demo {
         demo::add_strategy(client).await.context("--demo needs the example desk; use another --data")?;
     }
+
     say(&format!("ready: node {leader} leads and is active"));
     if args.demo { Ok(demo::trade(client).await) } else { std::future::pending().await }
 }
@@ -188,6 +202,7 @@ fn has_moved(layout: &Layout, id: u16) -> bool {
     peer.is_some_and(|peer| !peer.ends_with(&format!(":{}", layout.ports.node(id, Listener::Peer).port())))
 }
 
+/// Writes the config file of a node, and returns its process, which is not started yet.
 fn prepare(args: &Dev, layout: &Layout, id: u16) -> Result<Process> {
     let tls = if args.tls { certificates::settings(&layout.data, id) } else { String::new() };
     let mut overrides = vec![toml::from_str(&format!("[redis]\nallow_flush = true\n{tls}"))?];
@@ -205,6 +220,7 @@ fn without_context() -> &'static str {
     if matches!(implicit_context(), Ok(None)) { "" } else { "TENURE_CONTEXT=none " }
 }
 
+/// Prints the addresses of all listeners, and commands to try.
 fn announce(args: &Dev, layout: &Layout) {
     let data = &layout.data;
     say(&format!("data and logs in {}", data.display()));
@@ -223,22 +239,30 @@ fn announce(args: &Dev, layout: &Layout) {
         announcement(&listen.to_string(), &control.to_string()).iter().for_each(|line| say(line));
     }
     say(&format!("console: {scheme}://{}/", layout.ports.node(1, Listener::Http)));
+
     if let Ok(Some(name)) = implicit_context() {
         warn(format_args!(
             "context {name} is selected: other commands go to that cluster, not to this one; pass --context none, or run \
              `tenure context use none`"
         ));
     }
+
+    print_examples(args, layout);
+}
+
+/// Prints commands that work on this cluster as they are, with its ports and its CA.
+fn print_examples(args: &Dev, layout: &Layout) {
     let mut environment = without_context().to_owned();
     if args.base_port != 7000 {
         environment += &format!("TENURE_ENDPOINTS={} ", layout.ports.endpoints().join(","));
     }
     let mut redis_cli = format!("redis-cli -p {}", layout.ports.node(1, Listener::Redis).port());
     if args.tls {
-        let file = certificates::trusted(data);
+        let file = certificates::trusted(&layout.data);
         environment += &format!("TENURE_TLS_AUTHORITY={} ", file.display());
         redis_cli += &format!(" --tls --cacert {}", file.display());
     }
+
     let tenure = std::env::args().next().unwrap_or_else(|| "tenure".into());
     say("try:");
     say(&format!("  {redis_cli} SET leader bot-1 NX PX 10000"));

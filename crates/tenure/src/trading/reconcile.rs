@@ -90,12 +90,15 @@ async fn show(client: &Client, format: Format) -> Result<()> {
             if account.unresolved == 0 { Vec::new() } else { unresolved(client, &account.account).await? };
         accounts.push(Account { account, orders, findings });
     }
+
     Ok(format.many(&accounts, |accounts| {
         let mut table = Table::with_head(&["account", "takes_orders", "unresolved", "orders", "closed"]);
         for Account { account, orders, findings } in accounts {
             let takes_orders = if account.reconciled { "yes" } else { "no" };
             let orders: Vec<String> = orders.iter().map(ToString::to_string).collect();
             let unresolved = account.unresolved.to_string();
+
+            // Everything that restricts the account, the widest first.
             let whole = account.closed.iter().map(|block| block.cause.clone());
             let symbols = account
                 .closed_symbols
@@ -110,6 +113,7 @@ async fn show(client: &Client, format: Format) -> Result<()> {
             let settings = obstacles.filter(|obstacle| obstacle.code == Code::SettingsDiffer.as_str());
             let settings = settings.map(|obstacle| obstacle.what.clone());
 
+            // The first restriction shares the account's row. Each further one gets its own.
             let mut closed = whole.chain(findings).chain(settings).chain(symbols);
             let first = closed.next().unwrap_or_default();
             table.row([
@@ -160,8 +164,10 @@ fn subject(finding: &Finding) -> String {
 }
 
 async fn accept(client: &Client, id: u64, why: Why, format: Format) -> Result<()> {
+    // With --yes nothing is asked, so the finding need not be read.
     let question = if why.yes { String::new() } else { question_to_accept(client, id).await? };
     let reason = Some(confirmed(client, why, &question).await?);
+
     let request = v1::AcceptFindingRequest { id, reason, request_id: request_id() };
     let call = async |channel| Client::accounts(channel).accept_finding(request.clone()).await;
     client.call(call).await.map_err(Failure::from).map_err(|failure| match failure.exit {
@@ -179,7 +185,8 @@ async fn question_to_accept(client: &Client, id: u64) -> Result<String> {
         return Err(Failure::new(Exit::NotFound, "NOT_FOUND", message, "tenure reconcile findings").into());
     };
 
-    let (Finding { account, expected, actual, what, .. }, subject) = (&finding, subject(&finding));
+    let Finding { account, expected, actual, what, .. } = &finding;
+    let subject = subject(&finding);
     let effect = if actual.is_empty() {
         format!("It no longer limits {subject} to reducing orders: {what}")
     } else {
@@ -197,14 +204,15 @@ async fn report(client: &Client, filter: AccountFilter, format: Format) -> Resul
             if *agrees {
                 table.row([account, "agrees with its exchange"]);
             }
-            discrepancies.iter().for_each(|discrepancy| {
-                table.row([account, &discrepancy.what, &for_target(&discrepancy.next)])
-            });
+            for discrepancy in discrepancies {
+                table.row([account, &discrepancy.what, &for_target(&discrepancy.next)]);
+            }
         }
         table
     })?)
 }
 
+/// Returns the ids of the first [`ORDERS_NAMED_MAX`] unresolved orders of an account.
 async fn unresolved(client: &Client, account: &str) -> Result<Vec<u64>> {
     let account = account.to_owned();
     let request =

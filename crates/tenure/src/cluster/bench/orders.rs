@@ -52,18 +52,22 @@ pub(super) async fn run(client: &Client, asked: BenchOrders, format: Format) -> 
     let channels = connect(client, &load).await?;
     let template = desk::find_or_set_up(client, asked).await?;
     let token = acquire(client, &template.lease).await?;
-    let ran = rounds(client, &template, token, &channels, &load).await;
+
+    // The lease is released even if the rounds fail.
+    let tallies = rounds(client, &template, token, &channels, &load).await;
     release(client, &template.lease, token).await;
-    let (orders, leases) = ran?;
+    let (orders, leases) = tallies?;
     orders.complain("orders");
     leases.complain("leases");
+
     let [orders, leases] = [&orders, &leases].map(Report::from);
-    let both = orders.operations > 0 && leases.operations > 0;
+    let both_succeeded = orders.operations > 0 && leases.operations > 0;
     let ratio = orders.latency_us.p50 as f64 / leases.latency_us.p50.max(1) as f64;
-    let ratio_p50 = both.then(|| (ratio * 1000.0).round() / 1000.0);
+    let ratio_p50 = both_succeeded.then(|| (ratio * 1000.0).round() / 1000.0);
     Ok(format.one(&Compared { orders, leases, ratio_p50 }, table)?)
 }
 
+/// Runs all rounds, and returns the results of the orders and those of the renewals.
 async fn rounds(
     client: &Client,
     template: &OrderTemplate,
@@ -79,23 +83,27 @@ async fn rounds(
     });
     let mut orders: Vec<Work> = work.collect();
     let mut leases = leases::work(Kind::Leases, channels, load).await?;
-    let (mut of_orders, mut of_leases) = (Tally::new(), Tally::new());
+
+    let mut order_total = Tally::new();
+    let mut lease_total = Tally::new();
     let count = load.duration.div_duration_f64(ROUND).ceil().max(1.0) as u32;
     for round in 0..count {
         // The two kinds alternate in who goes first, so that neither always runs after the other.
         for turn in [round % 2, 1 - round % 2] {
             let (work, total) =
-                if turn == 0 { (&mut orders, &mut of_orders) } else { (&mut leases, &mut of_leases) };
+                if turn == 0 { (&mut orders, &mut order_total) } else { (&mut leases, &mut lease_total) };
             let (done, tally) = drive(std::mem::take(work), load, load.duration / count).await?;
             *work = done;
             total.took += tally.took;
             total.add(tally)?;
         }
+
+        // This is outside the measured time.
         take_back(&mut orders).await?;
         renew(client, &template.lease, token).await?;
     }
     leases::end(leases).await;
-    Ok((of_orders, of_leases))
+    Ok((order_total, lease_total))
 }
 
 /// Reports the authorised orders of all clients as not sent, all at once.
@@ -118,6 +126,7 @@ impl OrderWork {
                 Ok(())
             }
             Err(status) => {
+                // The order may exist although the call failed. `take_back` looks it up by its key.
                 if matches!(api::reason_of(&status), None | Some(api::Reason::OutcomeUnknown)) {
                     self.uncertain.push(key);
                 }
@@ -126,6 +135,7 @@ impl OrderWork {
         }
     }
 
+    /// Reports this client's orders as not sent, also those that were authorised without an answer.
     async fn take_back(&mut self) -> Result<(), Status> {
         for key in std::mem::take(&mut self.uncertain) {
             let key = v1::StrategyKey { strategy: self.order.strategy.clone(), key };
@@ -136,6 +146,7 @@ impl OrderWork {
                 Err(status) => return Err(status),
             }
         }
+
         for ids in std::mem::take(&mut self.authorized).chunks(REPORTS_MAX) {
             let not_sent = |id: &u64| {
                 let which = Some(v1::order_report::Which::OrderId(*id));

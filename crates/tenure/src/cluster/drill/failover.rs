@@ -63,6 +63,7 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
     if reason.text.trim().is_empty() {
         reason.text = "failover drill".into();
     }
+
     let mut drill = Drill::begin(client, Kind::Failover, reason, format).await?;
     let Drill { client, cluster, reason, lock, steps, .. } = &mut drill;
     let route = route(cluster);
@@ -70,6 +71,8 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
         let message = "the cluster has one voter, so leadership cannot move";
         return drill.refuse(Failure::new(Exit::Refused, "UNHEALTHY", message, "tenure member list")).await;
     };
+
+    // A voter that could not trade must be found before it leads.
     match lock.guard(venues::ask(client, cluster, &route)).await {
         Ok(answers) => venues::judge(steps, cluster, &route, answers),
         Err(failure) => return drill.refuse(failure).await,
@@ -89,6 +92,7 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
     for node in route.iter().filter(|_| may_move) {
         let name = format!("leader {}", node.name);
         let Some(turn) = steps.require(&name, lead(client, lock, node.id, reason, &failover).await) else {
+            // This does not need the drill's lease, whose loss may be the failure.
             let returned =
                 lock.unless_stopped(give_back(client, first_leader.id, &first_leader.name, reason)).await;
             steps.judge("return", returned);
@@ -99,6 +103,7 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
         steps.judge(&name, Ok(message));
         turns.push(turn);
     }
+
     let slowest = turns.iter().map(|turn| turn.failover_ms).max().unwrap_or(0);
     let objective = failover.max_failover_time;
     let success =
@@ -126,9 +131,13 @@ async fn lead(
     let turn = async {
         let started = Instant::now();
         transfer(client, node, reason).await?;
+
+        // The transfer is outside the guard: if a signal interrupted it, it could take effect after
+        // leadership has returned.
         let observe = async {
             let took = take_over(client, node, started, failover.max_failover_time).await?;
-            // The next renewal may have begun under the old leader.
+
+            // Wait for two renewals: the next one may have begun under the old leader.
             let count = renewals.borrow().count;
             drop(renewals.subscribe().wait_for(|renewed| renewed.count >= count + 2).await);
             keep_leading(client, node, failover.lead_for).await?;
@@ -160,10 +169,13 @@ async fn take_over(
     };
     let waited = health::wait(client, started, objective, |cluster| health::trades(cluster, node)).await;
     waited.map_err(|failure| missed(failure.message, &failure.next))?;
-    match started.elapsed() {
-        took if took > objective => Err(missed(format!("it took {}", spoken(took)), "tenure history")),
-        took => Ok(took),
+
+    // The last poll can succeed after the objective has passed.
+    let took = started.elapsed();
+    if took > objective {
+        return Err(missed(format!("it took {}", spoken(took)), "tenure history"));
     }
+    Ok(took)
 }
 
 /// Lets the node lead for a time, then waits until the cluster is healthy enough for the next transfer.
@@ -181,6 +193,7 @@ async fn keep_leading(client: &Client, node: u64, duration: Duration) -> Result<
     if let Ok(deposed) = timeout(duration, watch).await {
         return Err(deposed);
     }
+
     let is_healthy = |cluster: &Diagnosis| {
         health::trades(cluster, node)?;
         health::none_of(cluster, &[Effect::Cluster, Effect::Trading, Effect::UnfitNode])

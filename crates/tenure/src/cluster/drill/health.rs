@@ -27,11 +27,13 @@ pub enum Effect {
     Cluster,
 }
 
+/// Returns what a problem means for a drill. A critical or unknown problem refuses every drill.
 pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
     // A problem names its node only in its text.
     let is_about = |node: &Node| problem.what.starts_with(&format!("{} ", node.name));
     let is_of_voter = || cluster.nodes.iter().any(|node| node.voter && is_about(node));
     let is_of_learner = || cluster.nodes.iter().any(is_about) && !is_of_voter();
+
     let Some(code) = Code::from_name(&problem.code) else { return Effect::Cluster };
     match code {
         _ if problem.severity == "critical" => Effect::Cluster,
@@ -75,9 +77,10 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::StateUnsaved
         | Code::StateNearlyFull
         | Code::NotificationFailed
-        // It comes with one of the next for each node.
+        // Each node then has a problem of its own with the exchange, and that one is judged below.
         | Code::ExchangeDown
         | Code::VenueKindUnknown => Effect::Harmless,
+        // A learner never leads, so it needs no exchange.
         Code::ApiKeyUnusable | Code::ExchangeUnreachable if is_of_learner() => Effect::Harmless,
         Code::ApiKeyUnusable | Code::ExchangeUnreachable => Effect::UnfitNode,
         Code::AccountClosed | Code::OrdersUnresolved | Code::BreakerOpen | Code::OrdersNotSent | Code::ComparisonFailed => {
@@ -117,8 +120,9 @@ pub async fn wait(
     check: impl Fn(&Diagnosis) -> Result<(), Failure>,
 ) -> Result<Diagnosis, Failure> {
     loop {
-        match diagnose(client).await.map_err(failure_of).and_then(|cluster| check(&cluster).map(|()| cluster))
-        {
+        let diagnosed = diagnose(client).await.map_err(failure_of);
+        let checked = diagnosed.and_then(|cluster| check(&cluster).map(|()| cluster));
+        match checked {
             Err(_) if since.elapsed() < limit => sleep(POLL_INTERVAL).await,
             result => return result,
         }
@@ -127,8 +131,10 @@ pub async fn wait(
 
 /// Fails with the first problem that has one of these effects.
 pub fn none_of(cluster: &Diagnosis, effects: &[Effect]) -> Result<(), Failure> {
-    let found = cluster.problems.iter().find(|problem| effects.contains(&effect(cluster, problem)));
-    found.map_or(Ok(()), |problem| Err(failed(&problem.what, &problem.next)))
+    match cluster.problems.iter().find(|problem| effects.contains(&effect(cluster, problem))) {
+        Some(problem) => Err(failed(&problem.what, &problem.next)),
+        None => Ok(()),
+    }
 }
 
 /// Fails unless this node is the active leader, and has reconciled every gateway account with all its symbols.
@@ -136,13 +142,13 @@ pub fn trades(cluster: &Diagnosis, node: u64) -> Result<(), Failure> {
     if cluster.active != Some(node) {
         return Err(failed(format!("node {node} is not the active leader"), "tenure history"));
     }
+
     // The other causes, such as a halt at the exchange, are the same under every leader.
-    let of_failover = [BlockCause::Unread, BlockCause::UnresolvedOrder].map(|cause| cause.to_string());
+    let failover_causes = [BlockCause::Unread, BlockCause::UnresolvedOrder].map(|cause| cause.to_string());
     for account in &cluster.accounts {
-        let mut symbols = account.closed_symbols.iter().map(|symbol| &symbol.closure);
-        if let Some(closure) =
-            account.closed.as_ref().or(symbols.find(|block| of_failover.contains(&block.code)))
-        {
+        let mut symbol_closures = account.closed_symbols.iter().map(|symbol| &symbol.closure);
+        let symbol_closure = symbol_closures.find(|closure| failover_causes.contains(&closure.code));
+        if let Some(closure) = account.closed.as_ref().or(symbol_closure) {
             return Err(failed(format!("account {}: {}", account.account, closure.cause), &closure.next));
         }
     }

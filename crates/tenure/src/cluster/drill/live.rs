@@ -83,11 +83,13 @@ impl Drill {
             return Err(Failure::new(Exit::NoQuorum, "NO_QUORUM", message, "tenure status").into());
         }
         check_rights(client, kind).await?;
+
         // The lock first: the problems that another drill causes are not the reason to report.
         let mut lock = Lock::acquire(client).await?;
         match lock.guard(health::require(client, kind)).await {
             Ok(cluster) => {
-                let (client, steps) = (client.clone(), Steps::new(format));
+                let client = client.clone();
+                let steps = Steps::new(format);
                 Ok(Self { client, cluster, reason, lock, steps, kind, format, started })
             }
             Err(failure) => {
@@ -107,7 +109,10 @@ impl Drill {
     pub async fn finish(self, figures: impl Serialize, success: String) -> Result<()> {
         let failed = self.steps.first_failed();
         let summary = failed.map_or(success, |step| format!("{}: {}", step.name, step.message));
-        let (passed, duration_ms) = (failed.is_none(), millis(self.started.elapsed()));
+        let passed = failed.is_none();
+        let duration_ms = millis(self.started.elapsed());
+
+        // A record that cannot be written is only a warning, and does not change the result.
         let recorded = match self.kind.job() {
             Some(kind) => {
                 self.record(kind, passed, duration_ms, &summary).await.inspect_err(|why| warn(why)).is_ok()
@@ -125,6 +130,7 @@ impl Drill {
         } else if passed {
             say(&format!("passed: {summary}"));
         }
+
         let Some(Step { next, .. }) = failed else { return Ok(()) };
         Err(Failure::new(Exit::Error, "DRILL_FAILED", format!("the drill failed at {summary}"), next).into())
     }
@@ -137,12 +143,14 @@ impl Drill {
         duration_ms: u64,
         summary: &str,
     ) -> Result<(), String> {
-        let (level, needed) = (self.cluster.level, RELIABILITY.0);
+        let level = self.cluster.level;
+        let needed = RELIABILITY.0;
         if level < needed {
             return Err(format!(
                 "the drill is not recorded: the cluster has feature level {level}, and records need level {needed}; see `tenure upgrade status`"
             ));
         }
+
         let summary = summary[..summary.floor_char_boundary(JOB_SUMMARY_BYTES_MAX)].to_owned();
         let job = v1::Job { kind: kind.into(), passed, duration_ms, summary };
         let request = v1::RecordJobRequest {
@@ -150,6 +158,7 @@ impl Drill {
             reason: Some(self.reason.clone()),
             request_id: request_id(),
         };
+
         let call = async |node| Client::cluster(node).record_job(request.clone()).await;
         self.client.call_repeatable(call).await.map(drop).map_err(|error| match Failure::from(error) {
             Failure { exit: Exit::Unknown, message, .. } => {
@@ -164,10 +173,13 @@ impl Drill {
 async fn check_rights(client: &Client, kind: Kind) -> Result<(), Failure> {
     let login =
         client.call_any(async |node| Client::access(node).who_am_i(v1::WhoAmIRequest {}).await).await?;
-    // The admin socket has no user, and all rights.
+
+    // Nothing is missing without enforcement, for an admin, or at the admin socket, which has no user.
     let Some(user) = login.user.filter(|user| login.enforced && user.role() != UserRole::Admin) else {
         return Ok(());
     };
+
+    // Each missing permission is named by the flag of `tenure user grant` that gives it.
     let is_operator = user.role() == UserRole::Operator;
     let scope = user.scope.unwrap_or_default();
     let has_lease = scope.lease_prefixes.iter().any(|prefix| LEASE.starts_with(prefix));
@@ -180,6 +192,7 @@ async fn check_rights(client: &Client, kind: Kind) -> Result<(), Failure> {
     if missing.is_empty() {
         return Ok(());
     }
+
     let message = format!("user {} lacks rights that this drill needs: {missing}", user.name);
     let next = format!("tenure user grant {} {missing}", user.name);
     Err(Failure::new(Exit::NotPermitted, "ACCESS_DENIED", message, &next))

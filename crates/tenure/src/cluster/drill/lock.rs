@@ -75,24 +75,27 @@ impl Lock {
         client: &'a Client,
         renewals: &'a watch::Sender<Renewals>,
     ) -> impl Future<Output = Failure> + use<'a> {
-        let (name, holder, token) = (LEASE.to_owned(), self.holder.clone(), self.token());
-        let request = v1::RenewRequest { name, holder, token, ..Default::default() };
+        let request = v1::RenewRequest {
+            name: LEASE.to_owned(),
+            holder: self.holder.clone(),
+            token: self.token(),
+            ..Default::default()
+        };
         async move {
-            let mut since = None;
+            // A renewal is timed from its first attempt, so failed attempts count towards the delay.
+            let mut pending_since = None;
             loop {
-                let first = *since.get_or_insert_with(Instant::now);
+                let first_attempt = *pending_since.get_or_insert_with(Instant::now);
                 let request = v1::RenewRequest { request_id: request_id(), ..request.clone() };
                 match client
                     .call_repeatable(async |node| Client::leases(node).renew(request.clone()).await)
                     .await
                 {
                     Ok(_) => {
-                        since = None;
+                        pending_since = None;
                         renewals.send_modify(|tally| {
-                            *tally = Renewals {
-                                count: tally.count + 1,
-                                longest: tally.longest.max(first.elapsed()),
-                            };
+                            tally.count += 1;
+                            tally.longest = tally.longest.max(first_attempt.elapsed());
                         });
                     }
                     Err(error) if error.is_lease_lost() => return lost(&Failure::from(error).message),
@@ -115,6 +118,7 @@ pub fn holder() -> String {
     format!("{}:{}", host.trim(), std::process::id())
 }
 
+/// Waits for any of the signals, and returns the failure that ends the drill.
 async fn stopped(signals: &mut [Signal]) -> Failure {
     select_all(signals.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
     failed("interrupted by a signal", "run the drill again")

@@ -76,20 +76,26 @@ struct Rehearsal<'a> {
 pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()> {
     let reason = audit_reason(restore.reason.clone());
     let mut drill = Drill::begin(client, Kind::Restore, reason, format).await?;
+
+    // A failure up to the end of `prepare` refuses the drill, and is not recorded as its result.
     let repository = repository(&restore.directory.dir);
     let prepared = prepare(&restore, &repository, drill.cluster.cluster_id.clone().unwrap_or_default());
     let (mut scratch, point) = match drill.lock.guard(prepared).await {
         Ok(prepared) => prepared,
         Err(failure) => return drill.refuse(failure).await,
     };
+
     let mut figures = Figures {
         max_data_loss_ms: millis(restore.max_data_loss),
         max_recovery_time_ms: millis(restore.max_recovery_time),
         ..Figures::default()
     };
     let Drill { reason, lock, steps, .. } = &mut drill;
-    let (reason, live_token) = (reason.clone(), lock.token());
+    let reason = reason.clone();
+    let live_token = lock.token();
     let rehearsal = Rehearsal { restore: &restore, steps, figures: &mut figures, reason, live_token };
+
+    // The drill goes on beyond the objective, so that it can report by how much that was missed.
     let limit = restore.max_recovery_time.saturating_add(RESTORE_OVERTIME_MAX);
     let work = async {
         let late = |_| failed(format!("given up after {}", spoken(limit)), "check the disks and the memory");
@@ -100,7 +106,8 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     drop(scratch);
 
     let spoken_ms = |ms: Option<u64>| spoken(Duration::from_millis(ms.unwrap_or(0)));
-    let (recovery, loss) = (spoken_ms(figures.recovery_time_ms), spoken_ms(figures.data_loss_ms));
+    let recovery = spoken_ms(figures.recovery_time_ms);
+    let loss = spoken_ms(figures.data_loss_ms);
     drill.finish(figures, format!("recovery time {recovery}, data loss {loss}")).await
 }
 
@@ -124,6 +131,7 @@ async fn prepare(
         (point, bytes)
     })
     .await?;
+
     match &point {
         Err(empty @ Error::Empty { .. }) => return Err(failure(empty.clone())),
         Ok(point) if point.cluster_id.to_string() != cluster_id => {
@@ -137,6 +145,7 @@ async fn prepare(
         }
         _ => {}
     }
+
     let parent = restore.work_dir.clone().unwrap_or_else(std::env::temp_dir);
     let scratch = Scratch::create(&parent, &restore.directory.dir)?;
     scratch.require_space(bytes, restore.keep_free.0)?;
@@ -156,7 +165,8 @@ impl Rehearsal<'_> {
         point: Result<Point, Error>,
         scratch: &mut Scratch,
     ) -> Option<()> {
-        let (started, now) = (Instant::now(), Timestamp(host::wall_ms()));
+        let started = Instant::now();
+        let now = Timestamp(host::wall_ms());
         let point = self.steps.require("backup", point.map_err(unusable))?;
         let source = repository.clone();
         let replayed = in_background(move || source.replay(Target::Latest).map_err(unusable)).await;
@@ -164,7 +174,10 @@ impl Rehearsal<'_> {
         self.judge_backup(&point, &replayed, now);
 
         self.steps.require("nodes", scratch.start().await.map_err(failure_of))?;
-        let (ports, sockets) = (scratch.ports.clone(), scratch.sockets.clone());
+        let ports = scratch.ports.clone();
+        let sockets = scratch.sockets.clone();
+
+        // If a node dies, the drill fails at once with that cause, instead of waiting for a timeout.
         let exit = tokio::select! {
             exit = scratch.exit() => exit,
             done = self.restore(repository, replayed, [&ports, &sockets], started) => return done,
@@ -172,34 +185,38 @@ impl Rehearsal<'_> {
         self.steps.require("nodes", Err(exit))
     }
 
+    /// Restores the state to the throw-away nodes, and checks the cluster that they form.
     async fn restore(
         &mut self,
         repository: Repository,
         replayed: Replayed,
-        [ports, client]: [&Client; 2],
+        [ports, sockets]: [&Client; 2],
         started: Instant,
     ) -> Option<()> {
         let history_files = replayed.state.sealed_count();
         let restored = rehearse(ports, repository, replayed, self.reason.clone()).await;
         let missing = self.steps.require("restore", restored)?.history_files_missing;
-        let token = self.steps.require("restore", restored::first_token(client).await)?;
+        let token = self.steps.require("restore", restored::first_token(sockets).await)?;
         self.judge_recovery(started.elapsed());
 
-        self.steps.judge("fencing", restored::fencing(client, token, self.live_token).await);
-        self.steps.judge("digest", restored::digest(client).await);
-        self.steps.judge("history", restored::history(client, history_files, missing).await);
+        self.steps.judge("fencing", restored::fencing(sockets, token, self.live_token).await);
+        self.steps.judge("digest", restored::digest(sockets).await);
+        self.steps.judge("history", restored::history(sockets, history_files, missing).await);
         Some(())
     }
 
     fn judge_backup(&mut self, point: &Point, replayed: &Replayed, now: Timestamp) {
-        let (serial, time) = (replayed.state.serial().0, replayed.time);
-        (self.figures.serial, self.figures.time) = (Some(serial), Some(time.to_string()));
+        let serial = replayed.state.serial().0;
+        let time = replayed.time;
+        self.figures.serial = Some(serial);
+        self.figures.time = Some(time.to_string());
         let message = format!("serial {serial} of {time} has the digest that the cluster had");
         self.steps.judge("backup", Ok(message));
         if point.unproven {
             let message = "it was made without a quorum, and can lack writes";
             self.steps.add("backup", Level::Warning, message, "tenure backup run DIR");
         }
+
         let judged = data_loss(time, now).and_then(|loss| {
             self.figures.data_loss_ms = Some(millis(loss));
             meets(loss, self.restore.max_data_loss, "check that backups run: tenure backup list DIR")
@@ -216,22 +233,23 @@ impl Rehearsal<'_> {
 
 /// Returns the time whose writes would be lost if all nodes failed now.
 fn data_loss(backup: Timestamp, now: Timestamp) -> Result<Duration, Failure> {
-    match backup.since(now) {
-        ahead if ahead > BACKUP_AHEAD_MAX => {
-            let message = format!("unknown: the backup is {} ahead of this machine's clock", spoken(ahead));
-            Err(failed(message, "check the time service (NTP) of this machine and of the nodes"))
-        }
-        _ => Ok(now.since(backup)),
+    // With clocks that far apart, a stale backup could look fresh.
+    let ahead = backup.since(now);
+    if ahead > BACKUP_AHEAD_MAX {
+        let message = format!("unknown: the backup is {} ahead of this machine's clock", spoken(ahead));
+        return Err(failed(message, "check the time service (NTP) of this machine and of the nodes"));
     }
+    Ok(now.since(backup))
 }
 
 fn meets(measured: Duration, objective: Duration, next: &str) -> Result<String, Failure> {
-    match measured <= objective {
-        true => Ok(format!("{} (objective {})", spoken(measured), spoken(objective))),
-        false => {
-            Err(failed(format!("{} exceeds the objective of {}", spoken(measured), spoken(objective)), next))
-        }
+    if measured > objective {
+        return Err(failed(
+            format!("{} exceeds the objective of {}", spoken(measured), spoken(objective)),
+            next,
+        ));
     }
+    Ok(format!("{} (objective {})", spoken(measured), spoken(objective)))
 }
 
 /// Runs `work` on a thread for which the process does not wait at its end: a read of a network share can hang.

@@ -51,13 +51,19 @@ impl Scratch {
                 "is within the directory of the backups, which a drill must not change".into(),
             ));
         }
+
         remove_abandoned(&parent);
+
+        // Only this user may read it: it will hold the whole state of the live cluster.
         let mut builder = tempfile::Builder::new();
         let directory = builder.prefix(PREFIX).permissions(Permissions::from_mode(0o700)).tempdir_in(&parent);
         let directory = directory.map_err(unusable)?;
         let data = directory.path().to_owned();
+
+        // Lock before marking: another drill removes a directory that is marked and not locked.
         let lock = File::open(&data).and_then(|lock| lock.lock().map(|()| lock)).map_err(unusable)?;
         File::create(data.join(MARK)).map_err(unusable)?;
+
         let sockets = login::sockets(NODES, &data);
         let sockets = sockets.ok_or_else(|| wrong("has too long a path for the sockets of nodes".into()))?;
         let ports = Ports::free(NODES).context("no free ports").map_err(failure_of)?.without_exchange();
@@ -97,6 +103,7 @@ impl Scratch {
             node.start()?;
             self.nodes.push(node);
         }
+
         let started = Instant::now();
         loop {
             let statuses = self.ports.statuses(Duration::ZERO).await;
@@ -149,6 +156,8 @@ fn remove_abandoned(parent: &Path) {
     let user = rustix::process::geteuid().as_raw();
     for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
         let path = entry.path();
+
+        // The lock ends with its process, so a marked directory that can be locked has no running drill.
         if entry.file_name().to_string_lossy().starts_with(PREFIX)
             && entry.metadata().is_ok_and(|metadata| metadata.is_dir() && metadata.uid() == user)
             && path.join(MARK).exists()

@@ -72,6 +72,7 @@ pub(super) async fn read(
     needs: fn(&str) -> bool,
 ) -> Result<Records, Failure> {
     let (address, leases) = availability(client, from_ms, to_ms).await?;
+
     // The node that has answered knows the most, so it is asked first.
     let others = client.channels().map(|(other, _)| other.clone()).filter(|other| *other != address);
     let client = &client.at(std::iter::once(address.clone()).chain(others).collect())?;
@@ -80,6 +81,8 @@ pub(super) async fn read(
         client.call_any(|c| async { Client::cluster(c).status(v1::StatusRequest::default()).await }),
     )?;
     let v1::StatusResponse { accounts, findings, node, .. } = status;
+
+    // Name what the report cannot show, so that a lack of records is not read as a lack of outages.
     let mut gaps = Vec::new();
     if !leases.quorum {
         gaps.push(format!(
@@ -99,6 +102,7 @@ pub(super) async fn read(
                 .into(),
         );
     }
+
     match audits(client, &records, needs).await {
         Ok(audits) => records.audits = Some(audits),
         Err(failure) => records.gaps.push(format!(
@@ -121,7 +125,9 @@ pub(super) async fn availability(
         (address.clone(), answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer"))))
     };
     let mut answers: FuturesUnordered<_> = client.channels().map(ask).collect();
-    let (mut unproven, mut failures) = (Vec::new(), Vec::new());
+
+    let mut unproven = Vec::new();
+    let mut failures = Vec::new();
     while let Some((address, answer)) = answers.next().await {
         match answer.map(tonic::Response::into_inner) {
             Ok(answer) if answer.quorum => return Ok((address, answer)),
@@ -134,7 +140,8 @@ pub(super) async fn availability(
             Err(status) => failures.push(Failure::unreachable(&address, &status)),
         }
     }
-    // A refusal says more than a node that is down.
+
+    // No node has a quorum. If none has answered, a refusal explains more than a node that is down.
     let failure = failures.into_iter().min_by_key(|failure| failure.exit == Exit::NoQuorum);
     let best =
         unproven.into_iter().max_by_key(|(_, answer)| answer.header.as_ref().map(|header| header.log_index));
@@ -152,13 +159,23 @@ async fn audits(
     let first_term =
         records.tenures.iter().rfind(|tenure| tenure.at_unix_ms < from_ms).map_or(0, |tenure| tenure.term);
     let has_changed = records.tenures.iter().any(|tenure| records.contains(tenure.at_unix_ms));
-    let mut sought: BTreeSet<&str> =
-        records.accounts.iter().filter(|_| has_changed).map(|account| account.account.as_str()).collect();
-    let (mut request, mut found, mut is_before) = (v1::AuditsRequest::default(), Vec::new(), false);
+
+    // The accounts whose last reconciliation before the period is still to be found.
+    let mut sought: BTreeSet<&str> = BTreeSet::new();
+    if has_changed {
+        sought.extend(records.accounts.iter().map(|account| account.account.as_str()));
+    }
+
+    // The pages go from the newest record to the oldest.
+    let mut request = v1::AuditsRequest::default();
+    let mut found = Vec::new();
+    let mut is_before = false;
     loop {
         let page = client.call_any(|c| async { Client::config(c).audits(request.clone()).await }).await?;
         for record in page.records {
             is_before = record.at_ms < from_ms;
+
+            // Each leader reconciles the accounts anew, so the search ends with the term that began the period.
             if record.term < first_term {
                 sought.clear();
             }
@@ -168,6 +185,7 @@ async fn audits(
                 found.push(record);
             }
         }
+
         if page.next == 0 || (is_before && sought.is_empty()) {
             found.reverse();
             return Ok(found);

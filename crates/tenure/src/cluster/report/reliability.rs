@@ -128,6 +128,8 @@ impl Reliability {
             passed: record.subject == "passed",
             summary: record.reason.clone(),
         };
+
+        // The findings are those of today. One that began after the period does not belong in its report.
         let findings = records.findings.iter().filter(|finding| finding.since_ms <= leases.to_unix_ms);
         Self {
             cluster_id: leases.header.clone().unwrap_or_default().cluster_id,
@@ -157,6 +159,7 @@ impl Reliability {
         let mut document = Document::new("Reliability report");
         sections::introduction(&mut document, self);
         sections::objectives(&mut document, self);
+
         document.heading("Availability of leases");
         sections::availability(&mut document, self);
         let left = duration(self.error_budget_left_ms.unsigned_abs());
@@ -167,8 +170,10 @@ impl Reliability {
         });
         document.plot(plot::states(&records.leases));
         document.plot(plot::error_budget(&records.leases));
+
         sections::trading(&mut document, self);
         sections::bots(&mut document, self);
+
         document.heading("Outages");
         sections::outages(&mut document, self, &records.leases);
         sections::time_to_recover(&mut document, self);
@@ -193,6 +198,10 @@ impl Outage {
 
     fn new(records: &Records, outage: &v1::Outage) -> Self {
         let trading = trading::recoveries(records, outage);
+
+        // The slowest account decides. One that is still closed makes the result `None`.
+        let recovered_ms =
+            trading.iter().try_fold(outage.duration_ms, |ms, recovery| Some(recovery.recovered_ms?.max(ms)));
         Self {
             at: rfc3339(outage.at_unix_ms),
             at_ms: outage.at_unix_ms,
@@ -200,9 +209,7 @@ impl Outage {
             cause: outage.cause.clone(),
             planned: is_planned(outage),
             term: outage.term,
-            recovered_ms: trading
-                .iter()
-                .try_fold(outage.duration_ms, |ms, recovery| Some(recovery.recovered_ms?.max(ms))),
+            recovered_ms,
             trading,
         }
     }
@@ -219,6 +226,7 @@ impl TimeToRecover {
         for recovery in failures().flat_map(|outage| &outage.trading) {
             accounts.entry(&recovery.account).or_default().extend(recovery.recovered_ms);
         }
+
         let of_account = |(account, all_ms): (&str, Vec<u64>)| {
             Some(AccountDurations { account: account.to_owned(), durations: Durations::new(&all_ms)? })
         };
@@ -230,8 +238,10 @@ impl TimeToRecover {
 }
 
 impl Durations {
+    /// Returns `None` for an empty list.
     fn new(all_ms: &[u64]) -> Option<Self> {
-        let (count, max_ms) = (all_ms.len() as u64, *all_ms.iter().max()?);
+        let max_ms = *all_ms.iter().max()?;
+        let count = all_ms.len() as u64;
         Some(Self { count, mean_ms: all_ms.iter().sum::<u64>() / count, max_ms })
     }
 }

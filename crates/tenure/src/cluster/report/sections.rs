@@ -40,7 +40,9 @@ pub(super) fn introduction(document: &mut Document, report: &Reliability) {
     let Reliability { cluster_id, from, to, gaps, .. } = report;
     let cluster = if cluster_id.is_empty() { "not founded yet" } else { cluster_id };
     document.text(format!("Cluster {cluster}, from {from} to {to}."));
-    gaps.iter().for_each(|gap| document.text(gap.clone()));
+    for gap in gaps {
+        document.text(gap.clone());
+    }
 }
 
 pub(super) fn objectives(document: &mut Document, report: &Reliability) {
@@ -105,24 +107,27 @@ pub(super) fn bots(document: &mut Document, report: &Reliability) {
     }
 
     document.heading("Bots");
-    let row = |it: &StrategyAvailability| {
-        [it.strategy.clone(), duration(it.recorded_ms), duration(it.without_bot_ms)]
+    let row = |strategy: &StrategyAvailability| {
+        [strategy.strategy.clone(), duration(strategy.recorded_ms), duration(strategy.without_bot_ms)]
     };
     document.table(["strategy", "recorded", "without a working bot"], report.strategies.iter().map(row));
 
     document.heading("Take-overs");
-    let row = |strategy: &str, it: &TakeOver| {
+    let row = |strategy: &str, take_over: &TakeOver| {
         let cells = [
-            it.at.clone().unwrap_or_default(),
+            take_over.at.clone().unwrap_or_default(),
             strategy.to_owned(),
-            format!("{}{}", if it.ongoing { "so far " } else { "" }, duration(it.duration_ms)),
-            if it.watchdog_ms > 0 { duration(it.watchdog_ms) } else { String::new() },
-            format!("{}: {}", it.cause, explanation(&it.cause)),
+            format!("{}{}", if take_over.ongoing { "so far " } else { "" }, duration(take_over.duration_ms)),
+            if take_over.watchdog_ms > 0 { duration(take_over.watchdog_ms) } else { String::new() },
+            format!("{}: {}", take_over.cause, explanation(&take_over.cause)),
         ];
-        (is_late(it).then_some(false), cells)
+        // A late take-over is marked as missed. The others get no mark.
+        (is_late(take_over).then_some(false), cells)
     };
-    let rows =
-        report.strategies.iter().flat_map(|it| it.take_overs.iter().map(|each| row(&it.strategy, each)));
+    let rows = report
+        .strategies
+        .iter()
+        .flat_map(|strategy| strategy.take_overs.iter().map(|take_over| row(&strategy.strategy, take_over)));
     document.judged_table(
         ["last sign of life", "strategy", "duration", "of that the watchdog", "cause"],
         2,
@@ -147,11 +152,8 @@ pub(super) fn outages(document: &mut Document, report: &Reliability, leases: &v1
 
     let row = |outage: &Outage| {
         let accounts = outage.trading.iter().map(|recovery| {
-            format!(
-                "{}: {}",
-                recovery.account,
-                recovery.recovered_ms.map_or_else(|| "still closed".into(), duration)
-            )
+            let recovered = recovery.recovered_ms.map_or_else(|| "still closed".into(), duration);
+            format!("{}: {}", recovery.account, recovered)
         });
         let cause = format!("{}: {}", outage.cause, explanation(&outage.cause));
         let cells =

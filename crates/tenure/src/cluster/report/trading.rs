@@ -26,6 +26,8 @@ pub(super) struct Recovery {
 pub(super) fn recoveries(records: &Records, outage: &v1::Outage) -> Vec<Recovery> {
     let reconciled = || records.audits.iter().flatten().filter(|record| record.action == RECONCILED);
     let has_new_leader = records.tenure_after(outage).is_some();
+
+    // Only an account that was reconciled before the outage can recover from it.
     let is_earlier = |record: &&v1::AuditRecord| {
         record.term < outage.term || (!has_new_leader && record.at_ms <= outage.at_unix_ms)
     };
@@ -34,34 +36,33 @@ pub(super) fn recoveries(records: &Records, outage: &v1::Outage) -> Vec<Recovery
     if !has_new_leader {
         // Accounts stay open while their leader stays. Their reconciliation may be older than the records that were read.
         let is_older = |account: &&str| !reconciled().any(|record| record.subject == *account);
-        accounts.extend(
-            records
-                .accounts
-                .iter()
-                .filter(|gateway| gateway.reconciled)
-                .map(|gateway| gateway.account.as_str())
-                .filter(is_older),
-        );
+        let open_now = records.accounts.iter().filter(|gateway| gateway.reconciled);
+        accounts.extend(open_now.map(|gateway| gateway.account.as_str()).filter(is_older));
     }
-    let recovery = |account: &str| {
-        let opened = reconciled().find(|record| record.subject == account && record.term >= outage.term);
-        let now = records.accounts.iter().find(|gateway| gateway.account == account);
-        let recovered_ms = match (opened, now) {
-            (Some(opened), _) => Some(
-                u64::try_from(opened.at_ms.saturating_sub(outage.at_unix_ms))
-                    .unwrap_or(0)
-                    .max(outage.duration_ms),
-            ),
-            (None, Some(now)) if !now.reconciled => None,
+
+    let mut recoveries = Vec::new();
+    for account in accounts {
+        let reopened = reconciled().find(|record| record.subject == account && record.term >= outage.term);
+        let current = records.accounts.iter().find(|gateway| gateway.account == account);
+        let account_ms = match (reopened, current) {
+            (Some(reopened), _) => {
+                // No account takes orders before leases are available again.
+                let after_ms = u64::try_from(reopened.at_ms.saturating_sub(outage.at_unix_ms)).unwrap_or(0);
+                Some(after_ms.max(outage.duration_ms))
+            }
+            // The account is still closed.
+            (None, Some(current)) if !current.reconciled => None,
+            // The same leader went on, and needed no reconciliation.
             (None, Some(_)) if !has_new_leader => Some(outage.duration_ms),
             // The account was removed, or its record was lost.
-            (None, _) => return None,
+            (None, _) => continue,
         };
+
         let recovered_ms =
-            recovered_ms.and_then(|ms| until_last_symbol(records, account, outage.at_unix_ms, ms));
-        Some(Recovery { account: account.to_owned(), recovered_ms })
-    };
-    accounts.into_iter().filter_map(recovery).collect()
+            account_ms.and_then(|ms| until_last_symbol(records, account, outage.at_unix_ms, ms));
+        recoveries.push(Recovery { account: account.to_owned(), recovered_ms });
+    }
+    recoveries
 }
 
 /// Extends the time in which an account recovered by that in which a symbol still waited for the same failover.
@@ -77,6 +78,8 @@ fn until_last_symbol(records: &Records, account: &str, from_ms: i64, mut recover
 
     for stop in stops.filter(is_of_failover).filter(|stop| stop.at_unix_ms >= from_ms) {
         let after_ms = stop.at_unix_ms.abs_diff(from_ms);
+
+        // A stop that began after the account had recovered has another cause.
         if after_ms > recovered_ms + STOP_PRECISION_MS {
             break;
         }
@@ -102,11 +105,14 @@ pub(super) struct BreakerOpening {
 
 /// Returns the openings that began in the period. Failed probes belong to the opening before them.
 pub(super) fn breaker_openings(records: &Records) -> Vec<BreakerOpening> {
+    // Each opening with its first record, its first state and the time of its end.
     let mut openings: Vec<(&v1::AuditRecord, &str, Option<i64>)> = Vec::new();
     // The openings that last, by venue and by whether an operator forced them. Only a reset ends a forced one.
     let mut lasting: BTreeMap<(&str, bool), usize> = BTreeMap::new();
     for record in records.audits.iter().flatten() {
         let Some(state) = record.action.strip_prefix("breaker ") else { continue };
+
+        // The kinds of opening that this record ends: `false` is the automatic one, `true` the forced one.
         let ended: &[bool] = match state {
             "closed" => &[false],
             "reset" => &[false, true],
@@ -119,12 +125,14 @@ pub(super) fn breaker_openings(records: &Records) -> Vec<BreakerOpening> {
                 &[]
             }
         };
-        for index in
-            ended.iter().filter_map(|is_forced| lasting.remove(&(record.subject.as_str(), *is_forced)))
-        {
-            openings[index].2 = Some(record.at_ms);
+        for is_forced in ended {
+            if let Some(index) = lasting.remove(&(record.subject.as_str(), *is_forced)) {
+                let (_, _, end_ms) = &mut openings[index];
+                *end_ms = Some(record.at_ms);
+            }
         }
     }
+
     let opening = |(first, state, end_ms): (&v1::AuditRecord, &str, Option<i64>)| BreakerOpening {
         at: rfc3339(first.at_ms),
         venue: first.subject.clone(),

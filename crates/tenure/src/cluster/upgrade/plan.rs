@@ -33,8 +33,10 @@ pub struct Step {
 
 impl Plan {
     pub fn new(cluster: &Diagnosis, upgrade: &Upgrade, to: &str) -> Self {
+        // The leader comes last, so that leadership moves only once.
         let mut nodes: Vec<&Node> = cluster.nodes.iter().filter(|node| node.member).collect();
         nodes.sort_by_key(|node| (Some(node.id) == cluster.leader, node.id));
+
         let runs_new = |node: &Node| node.version.as_deref() == Some(to);
         let is_finished = upgrade.next.is_none() && upgrade.blocked.is_none();
         let replace = |node: &&Node| Step {
@@ -47,6 +49,8 @@ impl Plan {
         steps.push(Step { node: None, action: "tenure upgrade finish".into(), done: all_new && is_finished });
 
         let (next, why) = next(cluster, &nodes, to, all_new && is_finished);
+
+        // The old version can open the data until the feature level is raised.
         let undo = (upgrade.level < upgrade.newest_level || !all_new).then(|| {
             "install the old version on a node and restart it; both versions write the same data".into()
         });
@@ -72,6 +76,8 @@ fn next(cluster: &Diagnosis, nodes: &[&Node], to: &str, is_finished: bool) -> (O
             "a majority must keep answering while the next node restarts",
         );
     }
+
+    // The cluster is healthy, so the next node can restart.
     let old: Vec<_> = nodes.iter().filter(|node| node.version.as_deref() != Some(to)).collect();
     match old.as_slice() {
         [] if is_finished => (None, format!("all nodes run {to}, and the upgrade is finished")),
@@ -104,6 +110,7 @@ pub fn table(plan: &Plan) -> String {
         is_next_shown |= !done;
         steps.row([node.as_deref().unwrap_or("-"), action, state]);
     }
+
     let next = for_target(plan.next.as_deref().unwrap_or("nothing"));
     let undo = plan.undo.as_deref().unwrap_or("no longer possible");
     let mut text = format!("{steps}\nnext: {next}\nwhy: {}\ngo back: {undo}\n", plan.why);
