@@ -34,13 +34,17 @@ impl Bot {
             ..Default::default()
         };
         grpc::leases(desk.nodes[0].file.first_port)?.release(release).await?;
+
         // The leader is first, as it is for the port of a bot that has read its balances.
         let mut endpoints = Vec::from_iter(desk.nodes.iter().map(|node| node.file.api()));
         endpoints.swap(0, desk.leader().await?);
+
         let (account, _) = desk.orders().next_pair();
         let flags = format!(
             "lease exec bench --exchange-port 0 --strategy bench --account {account} --exchange-url http://{market}"
         );
+
+        // The program prints what `lease exec` gives a bot. `cat` then keeps it, and so the port, running.
         let program = "echo $TENURE_FENCING_TOKEN ${TENURE_EXCHANGE_URL#http://} $BINANCE_API_KEY $BINANCE_API_SECRET; exec cat";
         let mut command = Command::new(&desk.nodes[0].file.binary);
         command
@@ -49,11 +53,9 @@ impl Bot {
             .args(flags.split(' '))
             .args(["--", "sh", "-c", program]);
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
-        let line = BufReader::new(process.stdout.take().context("it is piped")?)
-            .lines()
-            .next_line()
-            .await?
-            .unwrap_or_default();
+
+        let stdout = process.stdout.take().context("it is piped")?;
+        let line = BufReader::new(stdout).lines().next_line().await?.unwrap_or_default();
         let [token, address, api_key, secret] = Vec::from_iter(line.split(' '))[..] else {
             bail!("lease exec has failed")
         };
@@ -67,15 +69,13 @@ impl Bot {
     }
 
     pub(crate) async fn open(&self, path: &str) -> Result<WebSocketStream<TcpStream>> {
-        Ok(client_async(
-            format!("ws://{}{path}", self.login.address),
-            TcpStream::connect(&self.login.address).await?,
-        )
-        .await?
-        .0)
+        let url = format!("ws://{}{path}", self.login.address);
+        let stream = TcpStream::connect(&self.login.address).await?;
+        let (socket, _response) = client_async(url, stream).await?;
+        Ok(socket)
     }
 
-    /// Subscribes to the user data stream. Returns the wait for so many order events.
+    /// Subscribes to the user data stream. Returns a future that completes after `count` order events.
     pub(crate) async fn count_events(&self, count: u64) -> Result<impl Future<Output = Result<()>>> {
         let key = self.login.connect().await?.send("POST", "userDataStream", "").await?;
         let mut events = self.open(&format!("/ws/{}", key["listenKey"].as_str().unwrap_or_default())).await?;
@@ -85,8 +85,10 @@ impl Bot {
                 let event = timeout(TIMEOUT, events.next())
                     .await
                     .with_context(|| format!("only {seen} of {count} events"))?;
-                seen +=
-                    u64::from(event.context("the stream has ended")??.to_text()?.contains("executionReport"));
+                let message = event.context("the stream has ended")??;
+                if message.to_text()?.contains("executionReport") {
+                    seen += 1;
+                }
             }
             Ok(())
         })

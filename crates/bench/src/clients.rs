@@ -55,7 +55,8 @@ async fn measure(settings: &Settings) -> Result<()> {
     let Machine { processor, cores, file_system, .. } = Machine::describe(&settings.data)?;
     println!("{processor}, {cores} cores, {file_system}\n");
 
-    let (desk_file, data) = (Some(drivers::desk_file()), Some(settings.data.clone()));
+    let desk_file = Some(drivers::desk_file());
+    let data = Some(settings.data.clone());
     let desk = Desk::start(Setup { desk_file, data, ..Setup::example() }).await?;
 
     // The orders come last: a new leader would have to reconcile them.
@@ -88,22 +89,24 @@ async fn time_frozen_calls(desk: &Desk, settings: &Settings) -> Result<f64> {
     println!("| frozen node 1: median and worst, ms | {} |", Task::TIMED.map(Task::name).join(" | "));
     println!("|---{}|", "|---".repeat(Task::TIMED.len()));
     let mut worst_ms = 0.0_f64;
+
+    // Node 1 is always the frozen one; the choice of the leader gives it its role.
     for (role, leader) in [("follower", 2), ("leader", 1)] {
         let mut times = vec![Vec::new(); drivers.len()];
         for _ in 0..settings.freezes {
             make_leader(desk, leader).await?;
-            for (of_driver, ms) in times.iter_mut().zip(freeze_once(desk, &mut drivers).await?) {
-                of_driver.push(ms);
+            for (driver_times, ms) in times.iter_mut().zip(freeze_once(desk, &mut drivers).await?) {
+                driver_times.push(ms);
                 worst_ms = worst_ms.max(ms);
             }
         }
 
-        for (kind, of_client) in Kind::ALL.into_iter().zip(times.chunks(Task::TIMED.len())) {
+        for (kind, client_times) in Kind::ALL.into_iter().zip(times.chunks(Task::TIMED.len())) {
             let cell = |times: &Vec<f64>| format!("{:.0}, {:.0}", quantile(times, 0.5), quantile(times, 1.0));
             println!(
                 "| {role}, {} | {} |",
                 kind.name(),
-                Vec::from_iter(of_client.iter().map(cell)).join(" | ")
+                Vec::from_iter(client_times.iter().map(cell)).join(" | ")
             );
         }
     }
@@ -187,5 +190,6 @@ async fn make_leader(desk: &Desk, id: u64) -> Result<()> {
 fn quantile(values: &[f64], share: f64) -> f64 {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
-    sorted[((sorted.len() as f64 * share) as usize).min(sorted.len() - 1)]
+    let rank = (sorted.len() as f64 * share) as usize;
+    sorted[rank.min(sorted.len() - 1)]
 }

@@ -43,12 +43,15 @@ impl Connection {
             "{method} /api/v3/{path}?{query}&signature={signature} HTTP/1.1\r\nx-mbx-apikey: {api_key}\r\n\r\n"
         );
         self.stream.write_all(request.as_bytes()).await?;
+
+        // The head ends with an empty line.
         let mut head = String::new();
         while self.stream.read_line(&mut head).await? > "\r\n".len() {}
         let length =
             head.lines().find_map(|line| line.strip_prefix("content-length: ")).context("no answer")?;
         let mut body = vec![0; length.parse()?];
         self.stream.read_exact(&mut body).await?;
+
         ensure!(head.starts_with("HTTP/1.1 200"), "{method} {path}: {}", String::from_utf8_lossy(&body));
         Ok(serde_json::from_slice(&body)?)
     }

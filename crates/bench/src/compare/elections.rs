@@ -56,13 +56,20 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 
 async fn keep_loading(cluster: &Cluster, minutes: u32) -> Result<()> {
     let term = || wait::until(load::HANG, "a leader", || async { Ok(Some(cluster.leader().await?.1)) });
-    let (first_term, mut failures) = (term().await?, 0);
+    let first_term = term().await?;
+
+    let mut failures = 0;
     for minute in 1..=minutes {
         let samples = async { Generator::connect(cluster, LOAD).await?.slice(MINUTE).await }.await;
         failures += u32::from(samples.is_err());
-        let outcome = samples.map_or_else(|error| format!("{error:#}"), |it| results::summary(&it));
+        let outcome = match samples {
+            Ok(samples) => results::summary(&samples),
+            Err(error) => format!("{error:#}"),
+        };
         println!("minute {minute}, term {}: {outcome}", term().await?);
     }
+
+    // Every election raises the term.
     let elections = term().await? - first_term;
     ensure!(
         elections + u64::from(failures) == 0,
@@ -75,10 +82,12 @@ async fn keep_loading(cluster: &Cluster, minutes: u32) -> Result<()> {
 /// Builds the repository from nothing, on all cores and at the priority of the nodes. Returns only if a build fails.
 async fn keep_compiling(data: &Path) -> Result<()> {
     loop {
-        let (directory, log) = (tempfile::tempdir_in(data)?, std::fs::File::create(data.join("build.log"))?);
+        let directory = tempfile::tempdir_in(data)?;
+        let log = std::fs::File::create(data.join("build.log"))?;
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         cargo.args(["build", "--offline", "--workspace", "--target-dir"]).arg(directory.path());
         cargo.current_dir(env!("CARGO_MANIFEST_DIR")).stdin(Stdio::null()).stderr(log).process_group(0);
+
         let mut build = Build(cargo.spawn().context("cannot run cargo")?);
         while build.0.try_wait()?.is_none() {
             sleep(BUILD_PAUSE).await;

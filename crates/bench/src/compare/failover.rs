@@ -147,13 +147,16 @@ async fn fail_over(
     followers: [Channel; 2],
     client: impl Fn(Channel) -> Client,
 ) -> Result<(SystemTime, f64)> {
+    // A write through each follower opens its connection, so that connecting is not measured.
     for follower in &followers {
         let write = || async { client(follower.clone()).call(Operation::Write).await.map(Some) };
         wait::until(HANG, "a write before the failure", write).await?;
     }
+
     // Successive failures fall on all phases of a heartbeat of up to 100 ms.
     sleep(Duration::from_millis(u64::from(turn) * 37 % 100)).await;
-    let (failed_at, failed) = (SystemTime::now(), Instant::now());
+    let failed_at = SystemTime::now();
+    let failed = Instant::now();
     match fault {
         Fault::Kill => process::signal(leader, Signal::KILL)?,
         Fault::Freeze => {
@@ -165,7 +168,12 @@ async fn fail_over(
             }
         }
     }
-    let (mut attempts, mut due, mut follower) = (JoinSet::<Result<()>>::new(), failed, 0);
+
+    // Start writes at the two followers in turn. None waits for an earlier one, which may hang at the failed
+    // leader.
+    let mut attempts = JoinSet::<Result<()>>::new();
+    let mut due = failed;
+    let mut follower = 0;
     loop {
         tokio::select! {
             biased;

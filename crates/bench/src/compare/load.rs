@@ -59,7 +59,8 @@ impl<'a> Generator<'a> {
 
     /// Sends requests for at least this long, and waits for their answers. Fails if a request fails or the leader has changed.
     pub(super) async fn slice(&mut self, time: Duration) -> Result<Samples> {
-        let (nodes, own) = (self.cluster.pids()?, [std::process::id()]);
+        let nodes = self.cluster.pids()?;
+        let own = [std::process::id()];
         let threads = || anyhow::Ok([Threads::read(&nodes)?, Threads::read(&own)?]);
 
         let before = threads()?;
@@ -69,24 +70,25 @@ impl<'a> Generator<'a> {
 
         // The first answer of each client has no latency.
         let count = latencies.count() as f64 + self.load.clients as f64;
-        let [of_nodes, of_clients] = [0, 1].map(|part| after[part].micros_since(&before[part]));
+        let [nodes_cpu_us, clients_cpu_us] = [0, 1].map(|part| after[part].micros_since(&before[part]));
         Ok(vec![
             (Metric::PerSecond, count / took.as_secs_f64()),
             (Metric::Median, latencies.micros_at(0.5)),
             (Metric::P99, latencies.micros_at(0.99)),
-            (Metric::Cpu, of_nodes / count),
-            (Metric::ClientShare, 100.0 * of_clients / (of_nodes + of_clients)),
+            (Metric::Cpu, nodes_cpu_us / count),
+            (Metric::ClientShare, 100.0 * clients_cpu_us / (nodes_cpu_us + clients_cpu_us)),
         ])
     }
 
     /// Returns the latencies, and the time until the last answer.
     async fn run(&mut self, nodes: &[u32], time: Duration) -> Result<(Latencies, Duration)> {
-        let (began, load, planted_delay) = (Instant::now(), self.load, self.planted_delay);
+        let began = Instant::now();
+        let load = self.load;
         let slice = Rc::new(Slice {
             load,
             earliest_end: began + time,
             is_stalling: Cell::new(load.setting == Setting::SlowFollower),
-            planted_delay,
+            planted_delay: self.planted_delay,
             latencies: RefCell::default(),
         });
 
@@ -117,6 +119,7 @@ impl<'a> Generator<'a> {
     }
 }
 
+/// Connects the clients of a load. Each Redis client has a connection; gRPC clients share theirs.
 async fn clients(cluster: &Cluster, load: Load, leader: usize) -> Result<Vec<Client>> {
     let mut clients = Vec::new();
     if load.setting == Setting::Redis {
@@ -125,6 +128,8 @@ async fn clients(cluster: &Cluster, load: Load, leader: usize) -> Result<Vec<Cli
         }
         return Ok(clients);
     }
+
+    // Round robin twice: the connections over the nodes, and the clients over the connections.
     let nodes = if load.setting == Setting::Spread { vec![0, 1, 2] } else { vec![leader] };
     let channels = nodes.into_iter().cycle().take(load.connections).map(|node| cluster.connect(node));
     let channels = channels.collect::<Result<Vec<_>>>()?.into_iter().cycle();

@@ -90,35 +90,44 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 async fn compare(settings: &Settings) -> Result<()> {
     let scenarios = scenario::select(&settings.scenarios)?;
     let mut programs = system::programs(settings, page::build(settings.page)?)?;
-    let is_possible = scenarios.iter().any(|scenario| programs.iter().any(|it| scenario.runs_on(it.system)));
+    let is_possible =
+        scenarios.iter().any(|scenario| programs.iter().any(|program| scenario.runs_on(program.system)));
     ensure!(
         is_possible,
         "none of these scenarios runs on these systems; add a scenario, or a system to --systems"
     );
 
     let mut notes = notes(settings, &programs)?;
-    let (mut results, mut failures) = (Results::default(), 0);
+    let mut results = Results::default();
+    let mut failures = 0;
     for round in 0..settings.rounds {
         for scenario in &scenarios {
             let name = format!("round {}, {}", round + 1, scenario.name);
-            let measured = Vec::from_iter(programs.iter().filter(|it| scenario.runs_on(it.system)));
+            let measured = Vec::from_iter(programs.iter().filter(|program| scenario.runs_on(program.system)));
             let attempts = if matches!(scenario.kind, Kind::Load(_)) { ATTEMPTS_MAX } else { 1 };
 
             for attempt in 1..=attempts {
                 eprintln!("{name}");
                 match settings.measure(scenario, &measured, round).await {
-                    Ok(of_round) => {
-                        results.append(of_round);
+                    Ok(round_results) => {
+                        results.append(round_results);
                         break;
                     }
                     Err(error) => eprintln!("{name}: {error:#}"),
                 }
-                failures += usize::from(attempt == attempts);
-                notes.push((if attempt == attempts { "failed" } else { "repeated" }, name.clone()));
+
+                // The report lists every failed attempt, but only the last one fails the run.
+                if attempt == attempts {
+                    failures += 1;
+                    notes.push(("failed", name.clone()));
+                } else {
+                    notes.push(("repeated", name.clone()));
+                }
             }
         }
         programs.rotate_left(1);
     }
+
     let summary = report::summary(&notes, &scenarios, &results);
     let loads = report::loads(&scenarios, &results);
     println!("\n{summary}\n{loads}");
@@ -127,6 +136,7 @@ async fn compare(settings: &Settings) -> Result<()> {
         page::write(page::MAIN, "summary", &format!("![Tenure beside etcd](benchmarks.svg)\n\n{summary}"))?;
         page::write(page::LOADS, "loads", &loads)?;
     }
+
     ensure!(failures == 0, "{failures} of the measurements failed; see the errors above");
     Ok(())
 }
@@ -161,8 +171,10 @@ impl Settings {
         programs: &[&Program],
         round: u32,
     ) -> Result<Results> {
+        // Divides a total among the rounds. The first rounds take the remainder.
         let share = |total: u32| (total + self.rounds - 1 - round) / self.rounds;
-        let (kills, freezes) = (share(self.kills), share(self.kills.div_ceil(KILLS_PER_FREEZE)));
+        let kills = share(self.kills);
+        let freezes = share(self.kills.div_ceil(KILLS_PER_FREEZE));
 
         match scenario.kind {
             Kind::Load(load) => turns::measure(self, (scenario, load), programs, data).await,

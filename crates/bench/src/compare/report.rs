@@ -27,7 +27,9 @@ pub(super) fn summary(notes: &[(&str, String)], scenarios: &[Scenario], results:
 /// Returns a table of all loads for each metric.
 pub(super) fn loads(scenarios: &[Scenario], results: &Results) -> String {
     let of_metric = |metric: Metric| {
-        let line = |it: &Scenario| Some(Line { label: it.label.clone(), row: results.row(it, metric)? });
+        let line = |scenario: &Scenario| {
+            Some(Line { label: scenario.label.clone(), row: results.row(scenario, metric)? })
+        };
         table(metric.label(), &Vec::from_iter(scenarios.iter().filter_map(line)))
     };
     LOADS.map(of_metric).concat()
@@ -51,17 +53,20 @@ fn table(title: &str, lines: &[Line<'_>]) -> String {
         return String::new();
     }
     let systems: BTreeSet<System> = lines.iter().flat_map(|line| line.row.systems()).collect();
-    let references = Vec::from_iter(REFERENCES.into_iter().filter(|it| systems.contains(it)));
+    let references = Vec::from_iter(REFERENCES.into_iter().filter(|system| systems.contains(system)));
 
     let mut head = vec![title.to_owned()];
-    head.extend(systems.iter().map(|it| it.name().to_owned()));
-    head.extend(references.iter().map(|it| format!("÷ {}", it.name())));
+    head.extend(systems.iter().map(|system| system.name().to_owned()));
+    head.extend(references.iter().map(|system| format!("÷ {}", system.name())));
     let mut text = format!("| {} |\n|{}\n", head.join(" | "), "---|".repeat(head.len()));
+
     for Line { label, row } in lines {
         let mut cells = vec![label.clone()];
-        cells.extend(systems.iter().map(|it| row.value(*it).map(number).unwrap_or_default()));
+        cells.extend(systems.iter().map(|system| row.value(*system).map(number).unwrap_or_default()));
         cells.extend(
-            references.iter().map(|it| row.ratio(*it).map(|ratio| ratio.to_string()).unwrap_or_default()),
+            references
+                .iter()
+                .map(|system| row.ratio(*system).map(|ratio| ratio.to_string()).unwrap_or_default()),
         );
         text += &format!("| {} |\n", cells.join(" | "));
     }

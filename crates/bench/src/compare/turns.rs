@@ -55,7 +55,8 @@ pub(super) async fn measure(
         }
 
         let is_narrow = |metric| results.row(scenario, metric).is_none_or(|row| row.is_within(width));
-        if turn >= TURNS_MIN && AWAITED.into_iter().all(is_narrow) || Instant::now() >= deadline {
+        let is_precise = turn >= TURNS_MIN && AWAITED.into_iter().all(is_narrow);
+        if is_precise || Instant::now() >= deadline {
             break;
         }
     }

@@ -73,7 +73,9 @@ async fn count(
     for counter in counters {
         let counts = counter.stop().await?;
         sums.resize(counts.len(), 0.0);
-        sums.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count / round.count as f64);
+        for (sum, count) in sums.iter_mut().zip(counts) {
+            *sum += count / round.count as f64;
+        }
     }
     round.check().await?;
     Ok(sums)
@@ -97,6 +99,7 @@ fn kernel_events(desk: &Desk) -> Vec<Event> {
 
 /// Returns a breakpoint on each of [`ALLOCATING`] that the node's program has.
 fn allocator_events(node: &Node) -> Result<Vec<Event>> {
+    // `nm` shows offsets. The first mapping of the program gives the address at which it was loaded.
     let program = node.file.binary.canonicalize()?;
     let maps = std::fs::read_to_string(format!("/proc/{}/maps", node.pid()?))?;
     let first = maps.lines().find(|mapping| mapping.ends_with(&*program.to_string_lossy()));
@@ -112,6 +115,7 @@ fn allocator_events(node: &Node) -> Result<Vec<Event>> {
             && ALLOCATING.contains(&name)
         {
             let address = base + u64::from_str_radix(offset, 16)?;
+            // A hardware breakpoint on execution (`x`), in user space (`u`).
             events.push(Event { name: format!("mem:{address:#x}:x:u"), filter: None });
         }
     }

@@ -74,7 +74,8 @@ async fn compare(Settings { other, rounds, counts, .. }: &Settings, data: &Path)
 
 /// Lets the desks take turns with one operation, and returns its row of the table.
 async fn row(operation: Operation, desks: &[Desk; 2], rounds: usize) -> Result<String> {
-    let (mut costs, mut sides) = ([Vec::new(), Vec::new()], [0, 1]);
+    let mut costs = [Vec::new(), Vec::new()];
+    let mut sides = [0, 1];
     for _ in 0..rounds {
         shuffle(&mut sides);
         for side in sides {
@@ -83,7 +84,8 @@ async fn row(operation: Operation, desks: &[Desk; 2], rounds: usize) -> Result<S
     }
 
     let [own, others] = costs;
-    let (own_micros, other_micros) = (median(&own), median(&others));
+    let own_micros = median(&own);
+    let other_micros = median(&others);
     let ratio = Ratio::of_turns(own.into_iter().zip(others)).context("the nodes have used no CPU time")?;
     Ok(format!("| {} | {own_micros:.0} µs | {other_micros:.0} µs | {ratio} |", operation.name()))
 }

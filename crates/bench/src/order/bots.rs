@@ -53,13 +53,16 @@ impl<'a> Bots<'a> {
 
     /// Adds the times of one slice to `times`.
     pub(super) async fn slice(&mut self, times: &mut Times) -> Result<()> {
+        // The load stops when the timed bot has finished and drops `running`.
         let (running, stopped) = watch::channel(());
         let timed = async {
             let _running = running;
             self.timed.time_orders(self.stage, times).await
         };
 
-        let (began, spacing) = (Instant::now(), Duration::from_secs(1) / LOAD_PER_SECOND);
+        // The bots of the load start one after another, so that their orders are evenly spaced.
+        let began = Instant::now();
+        let spacing = Duration::from_secs(1) / LOAD_PER_SECOND;
         let load = (0..).zip(&mut self.load).map(|(number, bot): (u32, _)| {
             bot.trade_evenly(began + spacing * number, spacing * LOAD_BOTS, stopped.clone())
         });

@@ -73,12 +73,14 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 /// Runs turns until the medians on the way to the exchange are narrow, or until the time is over.
 async fn measure(settings: &Settings) -> Result<()> {
     let deadline = Instant::now() + Duration::from_secs(settings.seconds);
-    let (mut alone, mut loaded) = (Turns::default(), Turns::default());
+    let mut alone = Turns::default();
+    let mut loaded = Turns::default();
     for count in 1.. {
         scratch::within(&settings.data, async |data| turn(settings, data, &mut alone, &mut loaded).await)
             .await?;
 
-        if count >= TURNS_MIN && alone.are_narrow() && loaded.are_narrow() || Instant::now() >= deadline {
+        let is_precise = count >= TURNS_MIN && alone.are_narrow() && loaded.are_narrow();
+        if is_precise || Instant::now() >= deadline {
             break;
         }
     }
@@ -110,6 +112,7 @@ async fn turn(settings: &Settings, data: &Path, alone: &mut Turns, loaded: &mut 
     time_lanes(&mut lanes, loaded).await
 }
 
+/// Adds one turn of every lane to `turns`. The lanes send their slices in a new random order each time.
 async fn time_lanes(lanes: &mut [(Lane, Bots<'_>)], turns: &mut Turns) -> Result<()> {
     let mut times = BTreeMap::<Lane, Times>::new();
     for _ in 0..TURN_ORDERS / SLICE_ORDERS {
@@ -119,7 +122,9 @@ async fn time_lanes(lanes: &mut [(Lane, Bots<'_>)], turns: &mut Turns) -> Result
         }
     }
 
-    times.into_iter().for_each(|(lane, times)| turns.add(lane, times.figures()));
+    for (lane, lane_times) in times {
+        turns.add(lane, lane_times.figures());
+    }
     Ok(())
 }
 

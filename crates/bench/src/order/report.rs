@@ -91,7 +91,7 @@ impl Turns {
     }
 
     fn routes(&self, build: Build) -> impl Iterator<Item = Route> {
-        self.0.keys().filter(move |lane| lane.0 == build).map(|lane| lane.1)
+        self.0.keys().filter(move |(lane_build, _)| *lane_build == build).map(|(_, route)| *route)
     }
 
     fn cell(&self, route: Route, to: Lane, figure: usize) -> String {

@@ -97,6 +97,8 @@ impl Shared {
     }
 }
 
+/// Connects a client to the exchange, with a thread for each direction that notes each read before it passes
+/// it on.
 fn relay(client: TcpStream, shared: &Arc<Shared>) -> io::Result<()> {
     let exchange = TcpStream::connect(shared.exchange.get().ok_or(io::ErrorKind::NotConnected)?)?;
     client.set_nodelay(true)?;

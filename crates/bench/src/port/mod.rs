@@ -55,37 +55,49 @@ async fn measure(Settings { orders, data }: Settings) -> Result<()> {
     scratch::prepare(&data)?;
     let Machine { processor, cores, file_system, .. } = Machine::describe(&data)?;
     println!("{processor}, {cores} cores, {file_system}\n\n| | figure | goal | met |\n|---|---|---|---|");
+
     let desk = Desk::start(Setup { data: Some(data.clone()), ..Setup::generated(SIZE) }).await?;
     for limit in ["requests_per_5_minutes", "orders_per_10_seconds", "orders_per_day"] {
         desk.control("/settings", json!({limit: 1_000_000_000})).await?;
     }
     desk.control("/settings", json!({"quoting": false})).await?;
+
     let market = TcpListener::bind("127.0.0.1:0").await?;
     let bot = Bot::start(&desk, market.local_addr()?).await?;
-    let are_met =
-        [times(&desk, &bot).await?, stream::measure(&bot, market).await?, memory(&desk, &bot, orders).await?];
+
+    let is_time_met = times(&desk, &bot).await?;
+    let is_stream_met = stream::measure(&bot, market).await?;
+    let is_memory_met = memory(&desk, &bot, orders).await?;
+
     drop(bot);
     desk.discard().await?;
-    ensure!(!are_met.contains(&false), "a figure missed its goal");
+    ensure!(is_time_met && is_stream_met && is_memory_met, "a figure missed its goal");
     Ok(())
 }
 
+/// Prints a row of the table, and returns `is_met`.
 fn report(name: &str, figure: &str, goal: &str, is_met: bool) -> bool {
     println!("| {name} | {figure} | {goal} | {} |", if is_met { "yes" } else { "**no**" });
     is_met
 }
 
+/// Sorts the values, and returns the middle one.
 fn median(values: &mut [f64]) -> f64 {
     values.sort_by(f64::total_cmp);
     values[values.len() / 2]
 }
 
+/// Compares the time of an order through the port with that over gRPC. Returns whether the goal is met.
 async fn times(desk: &Desk, bot: &Bot) -> Result<bool> {
-    let (mut by_port, mut by_grpc) = (Vec::new(), Vec::new());
+    let mut by_port = Vec::new();
+    let mut by_grpc = Vec::new();
     for round in 0..2 * ROUNDS {
-        let (mut connection, mut times) = (bot.login.connect().await?, Vec::new());
+        let mut connection = bot.login.connect().await?;
         let (_, symbol) = desk.orders().next_pair();
+
+        // Port, gRPC, gRPC, port: each interface is first in every other pair of rounds.
         if matches!(round % 4, 0 | 3) {
+            let mut times = Vec::new();
             for _ in 0..ROUND_ORDERS {
                 let began = Instant::now();
                 place(&mut connection, &symbol, "GTC", "NEW").await?;
@@ -97,9 +109,15 @@ async fn times(desk: &Desk, bot: &Bot) -> Result<bool> {
         }
         connection.send("DELETE", "openOrders", &format!("symbol={symbol}")).await?;
     }
+
     let mut ratios = Vec::from_iter(by_port.iter().zip(&by_grpc).map(|(port, grpc)| port / grpc));
-    let (ratio, port, grpc) = (median(&mut ratios), median(&mut by_port), median(&mut by_grpc));
-    let (least, most) = (ratios[ROUNDS / 4], ratios[ROUNDS * 3 / 4]);
+    let ratio = median(&mut ratios);
+    let port = median(&mut by_port);
+    let grpc = median(&mut by_grpc);
+
+    // `median` has sorted the ratios, so these are their quartiles.
+    let least = ratios[ROUNDS / 4];
+    let most = ratios[ROUNDS * 3 / 4];
     let figure = format!("{ratio:.2} ({least:.2} to {most:.2}); {port:.2} ms and {grpc:.2} ms");
     Ok(report(
         "time of an order: port ÷ gRPC",
@@ -125,19 +143,30 @@ async fn place(connection: &mut Connection, symbol: &str, time_in_force: &str, s
 /// Returns the times from `Submit` until `Watch` shows the exchange's acknowledgement. Both go to the leader.
 async fn over_grpc(desk: &Desk, token: u64, symbol: &str) -> Result<Vec<Duration>> {
     let mut orders = grpc::orders(desk.nodes[desk.leader().await?].file.first_port)?;
-    let (mut changes, mut times) =
-        (orders.watch(v1::WatchOrdersRequest::default()).await?.into_inner(), Vec::new());
+    let mut changes = orders.watch(v1::WatchOrdersRequest::default()).await?.into_inner();
+
+    let mut times = Vec::new();
     for _ in 0..ROUND_ORDERS {
-        let (symbol, quantity, price) = (symbol.to_owned(), QUANTITY.to_owned(), Some(PRICE.to_owned()));
-        let time_in_force = v1::TimeInForce::Gtc.into();
-        let order =
-            v1::NewOrder { symbol, quantity, price, time_in_force, token, ..desk.orders().next_filled(true) };
+        let order = v1::NewOrder {
+            symbol: symbol.to_owned(),
+            quantity: QUANTITY.to_owned(),
+            price: Some(PRICE.to_owned()),
+            time_in_force: v1::TimeInForce::Gtc.into(),
+            token,
+            ..desk.orders().next_filled(true)
+        };
+
         let began = Instant::now();
         let submitted =
             orders.submit(v1::SubmitRequest { order: Some(order), request_id: grpc::request_id() }).await?;
         let id = submitted.into_inner().order.unwrap_or_default().order_id;
         let is_acknowledged = |order: v1::Order| order.order_id == id && order.status() == OrderStatus::Open;
-        while !changes.message().await?.context("the watch has ended")?.order.is_some_and(is_acknowledged) {}
+        loop {
+            let change = changes.message().await?.context("the watch has ended")?;
+            if change.order.is_some_and(is_acknowledged) {
+                break;
+            }
+        }
         times.push(began.elapsed());
     }
     Ok(times)
@@ -145,15 +174,20 @@ async fn over_grpc(desk: &Desk, token: u64, symbol: &str) -> Result<Vec<Duration
 
 /// Sends orders that expire at once, on a connection for each symbol, while the user data stream is read.
 async fn memory(desk: &Desk, bot: &Bot, orders: u64) -> Result<bool> {
-    let (each, mut resident) = (orders / 5 / SIZE.symbols as u64, Vec::new());
+    let orders_per_connection = orders / 5 / SIZE.symbols as u64;
     let send = async |(_, symbol): (String, String)| {
         let mut connection = bot.login.connect().await?;
-        for _ in 0..each {
+        for _ in 0..orders_per_connection {
             place(&mut connection, &symbol, "IOC", "EXPIRED").await?;
         }
         anyhow::Ok(())
     };
-    let events = bot.count_events(2 * 5 * each * SIZE.symbols as u64).await?;
+
+    // Each order has two events: its acknowledgement and its expiry.
+    let sent = 5 * orders_per_connection * SIZE.symbols as u64;
+    let events = bot.count_events(2 * sent).await?;
+
+    let mut resident = Vec::new();
     let fifths = async {
         for _ in 0..5 {
             try_join_all((0..SIZE.symbols).map(|_| send(desk.orders().next_pair()))).await?;
@@ -162,11 +196,10 @@ async fn memory(desk: &Desk, bot: &Bot, orders: u64) -> Result<bool> {
         anyhow::Ok(())
     };
     tokio::try_join!(fifths, events)?;
-    let (ratio, figures) =
-        (resident[4] / resident[0], Vec::from_iter(resident.iter().map(|mib| format!("{mib:.1}"))));
-    let (name, figure) = (
-        format!("memory after each fifth of {orders} orders"),
-        format!("{} MiB: {ratio:.2} ×", figures.join(", ")),
-    );
+
+    let ratio = resident[4] / resident[0];
+    let figures = Vec::from_iter(resident.iter().map(|mib| format!("{mib:.1}")));
+    let name = format!("memory after each fifth of {orders} orders");
+    let figure = format!("{} MiB: {ratio:.2} ×", figures.join(", "));
     Ok(report(&name, &figure, &format!("at most {MEMORY_RATIO_MAX} ×"), ratio <= MEMORY_RATIO_MAX))
 }

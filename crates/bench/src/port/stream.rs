@@ -21,20 +21,28 @@ const MESSAGE_BYTES: usize = 500;
 pub(super) async fn measure(bot: &Bot, market: TcpListener) -> Result<bool> {
     let message = |number: u32| Message::text(format!("{number:MESSAGE_BYTES$}"));
     let source = async {
-        let (mut socket, mut ticks) = (accept_async(market.accept().await?.0).await?, interval(INTERVAL));
+        let (stream, _) = market.accept().await?;
+        let mut socket = accept_async(stream).await?;
+        let mut ticks = interval(INTERVAL);
         for number in 0..MESSAGES {
             ticks.tick().await;
             socket.send(message(number)).await?;
         }
         anyhow::Ok(socket.close(None).await?)
     };
+
     let reader = async {
-        let (mut socket, began, mut intact) = (bot.open("/ws/btcusdt@depth").await?, Instant::now(), 0);
+        let mut socket = bot.open("/ws/btcusdt@depth").await?;
+        let began = Instant::now();
+
+        // The count ends at the first message that is missing, altered or out of order.
+        let mut intact = 0;
         while socket.next().await.transpose()? == Some(message(intact)) {
             intact += 1;
         }
         anyhow::Ok((intact, f64::from(intact) / began.elapsed().as_secs_f64()))
     };
+
     let ((), (intact, per_second)) = tokio::try_join!(source, reader)?;
     let figure = format!("{intact} of {MESSAGES}, {per_second:.0} a second");
     Ok(report("market messages, complete and in order", &figure, "all", intact == MESSAGES))

@@ -81,7 +81,8 @@ pub(super) async fn run(settings: &Settings, load: &Load) -> Result<Vec<Figure>>
         (Failure::CutOff, "cut off", 1.0, 2.5),
     ];
 
-    let (mut figures, count) = (Vec::new(), settings.kills);
+    let count = settings.kills;
+    let mut figures = Vec::new();
     for (failure, name, median_goal, worst_goal) in goals {
         let (median, worst) = median_and_worst(&measure(settings, load, failure).await?.times);
         let what = format!("{}, leader {name}: until the slowest symbol trades", load.name);
@@ -112,7 +113,9 @@ async fn measure(settings: &Settings, load: &Load, failure: Failure) -> Result<M
     let exchange = json!({"orders_per_10_seconds": u32::MAX, "memory_lag_ms": QUERY_LAG_MS, "database_lag_ms": QUERY_LAG_MS});
     desk.control("/settings", exchange).await?;
 
-    let (mut failures, mut refusals) = (Vec::new(), Vec::new());
+    // The bot never ends by itself. It is dropped after the last failure.
+    let mut failures = Vec::new();
+    let mut refusals = Vec::new();
     let bot = trade(desk.orders().clone(), load, desk.http_ports(), &mut refusals);
     let fail = async {
         sleep(RECOVERY_TIME).await;
@@ -128,10 +131,13 @@ async fn measure(settings: &Settings, load: &Load, failure: Failure) -> Result<M
     }
 
     let audit = desk.finish().await?;
-    let (position, limit) = (audit.greatest_position, f64::from(load.position_max));
+    let position = audit.greatest_position;
+    let limit = f64::from(load.position_max);
     ensure!(position <= limit, "a position of {position} exceeds the limit of {limit}");
     ensure!(position > limit - 1.0, "inconclusive: the greatest position, {position}, is not at the limit");
-    if let Some(refusal) = refusals.first().filter(|_| failure == Failure::Drained) {
+    if failure == Failure::Drained
+        && let Some(refusal) = refusals.first()
+    {
         eprintln!("the first refusal during a drain: {refusal}");
     }
 
@@ -143,7 +149,8 @@ impl Failure {
     /// Lets the leader fail for [`FAILURE_TIME`]. Returns when that began.
     async fn inflict(self, desk: &mut Desk) -> Result<SystemTime> {
         let leader = desk.leader().await?;
-        let (id, began) = (desk.nodes[leader].file.id, SystemTime::now());
+        let id = desk.nodes[leader].file.id;
+        let began = SystemTime::now();
 
         match self {
             Self::Killed => {
@@ -172,7 +179,8 @@ impl Failure {
 
 /// Submits orders through all nodes in turn, without waiting for answers. Collects the refusals that are not those of the limit.
 async fn trade(orders: Orders, load: &Load, mut ports: Vec<u16>, refusals: &mut Vec<String>) -> Infallible {
-    let (mut ticks, mut in_flight) = (interval(load.order_interval), FuturesUnordered::new());
+    let mut ticks = interval(load.order_interval);
+    let mut in_flight = FuturesUnordered::new();
     loop {
         tokio::select! {
             _ = ticks.tick() => {
@@ -184,6 +192,7 @@ async fn trade(orders: Orders, load: &Load, mut ports: Vec<u16>, refusals: &mut 
     }
 }
 
+/// Submits a buy order. If the position limit refuses it, submits a sale under a new key instead.
 async fn buy_or_sell(
     mut order: Value,
     sale_price: &str,
@@ -193,7 +202,8 @@ async fn buy_or_sell(
     match submit_until_reconciled(&order, &ports, repeats).await {
         Err(refusal) if refusal.contains("position_max") => {
             order["key"] = json!(format!("{}-sale", order["key"].as_str().unwrap_or_default()));
-            (order["side"], order["price"]) = (json!("SELL"), json!(sale_price));
+            order["side"] = json!("SELL");
+            order["price"] = json!(sale_price);
             submit_until_reconciled(&order, &ports, repeats).await
         }
         result => result,

@@ -77,7 +77,8 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 
 async fn run_stages(settings: Settings) -> Result<()> {
     scratch::prepare(&settings.data)?;
-    let (machine, build) = (Machine::describe(&settings.data)?, page::build(settings.page)?);
+    let machine = Machine::describe(&settings.data)?;
+    let build = page::build(settings.page)?;
     let version = program::version(&suite::binary(), "Tenure", suite::BINARY)?;
     let run = format!("Tenure: {version}, {build}. Machine: {machine}.");
     println!("{run}\n\n{}", figure::HEAD);
@@ -85,13 +86,23 @@ async fn run_stages(settings: Settings) -> Result<()> {
     let mut table = format!("{run}\n\n{}\n", figure::PAGE_HEAD);
     let mut failures = 0;
     for stage in STAGES {
-        let wanted =
-            stage.iter().filter(|it| settings.scenarios.is_empty() || settings.scenarios.contains(it));
+        let wanted = stage
+            .iter()
+            .filter(|scenario| settings.scenarios.is_empty() || settings.scenarios.contains(scenario));
         let results = join_all(wanted.map(|scenario| scenario.report(&settings))).await;
-        let has_passed = |figures: &&Vec<Figure>| figures.iter().all(Figure::is_met);
-        failures += results.len() - results.iter().flatten().filter(has_passed).count();
-        table.extend(results.iter().flatten().flatten().map(Figure::page_row));
+
+        for result in &results {
+            let Some(figures) = result else {
+                failures += 1;
+                continue;
+            };
+            if !figures.iter().all(Figure::is_met) {
+                failures += 1;
+            }
+            table.extend(figures.iter().map(Figure::page_row));
+        }
     }
+
     if settings.page {
         page::write(page::MAIN, "take-over", &table)?;
     }

@@ -39,11 +39,16 @@ const FUTURES_RESTING_ORDERS: usize = 100;
 pub(super) async fn kills(settings: &Settings) -> Result<Vec<Figure>> {
     let small = desk_with_orders(settings, DESK).await?;
     let large = desk_with_orders(settings, Size { symbols: 2000, ..DESK }).await?;
+
+    // The large desk's kills fall halfway between those of the small one, so that their failovers do not
+    // overlap.
     let (small, large) = tokio::try_join!(
         failovers(small, settings.kills, Duration::ZERO),
         failovers(large, settings.kills, KILL_INTERVAL / 2)
     )?;
-    let ((median, worst), (large_median, large_worst)) = (median_and_worst(&small), median_and_worst(&large));
+
+    let (median, worst) = median_and_worst(&small);
+    let (large_median, large_worst) = median_and_worst(&large);
     Ok(vec![
         Figure::seconds(
             format!("kill to the next accepted order, median of {}", settings.kills),
@@ -76,17 +81,22 @@ async fn failovers(mut desk: Desk, count: u32, offset: Duration) -> Result<Vec<D
         never = load => match never {},
         done = kill => done?,
     }
+
     let audit = desk.finish().await?;
     kills.into_iter().map(|killed| audit.next_accepted(killed)).collect()
 }
 
 /// Trades and expires orders while the exchange refuses connections. The leader is killed too, which closes every symbol.
 pub(super) async fn outage(settings: &Settings) -> Result<Vec<Figure>> {
-    let (trades, expiries) = (settings.scaled(FOREIGN_TRADES), settings.scaled(EXPIRIES));
+    let trades = settings.scaled(FOREIGN_TRADES);
+    let expiries = settings.scaled(EXPIRIES);
     let mut desk = desk_with_orders(settings, DESK).await?;
     let before = desk.audit().await?;
+
     desk.control("/firewall", json!({"block": "connections"})).await?;
     desk.kill_leader().await?;
+
+    // The nodes see none of these changes, and must find them all when they reconcile.
     for _ in 0..trades {
         let (account, symbol) = desk.orders().next_pair();
         let order =
@@ -97,14 +107,19 @@ pub(super) async fn outage(settings: &Settings) -> Result<Vec<Figure>> {
         let order = json!({"account": order.account, "symbol": order.symbol, "order_id": order.order_id});
         desk.control("/expire", order).await?;
     }
+
+    // Wait for the election, so that it is not measured.
     desk.leader().await?;
 
+    // The time counts from the first request that reaches the exchange again, which shows as a rise of the
+    // request weight.
     let weight = desk.weight().await?;
     desk.control("/firewall", json!({"block": "nothing"})).await?;
     let is_asked = || async { Ok((desk.weight().await? > weight).then(Instant::now)) };
     let first_answer = wait::until(TIMEOUT, "a request after the outage", is_asked).await?;
     desk.wait_open().await?;
     let took = first_answer.elapsed();
+
     desk.finish().await?;
     let name = format!("all symbols open after {trades} foreign trades and {expiries} expiries in an outage");
     Ok(vec![Figure::seconds(name, took, 30.0)])
@@ -116,11 +131,13 @@ pub(super) async fn empty(settings: &Settings) -> Result<Vec<Figure>> {
     let mut setup = settings.setup(Size { accounts: 1, symbols: 400, pairs: 1, ..DESK });
     let desk_file = setup.desk_file.take().expect("a generated desk has a file");
     let mut desk = Desk::start(setup).await?;
+
     desk.apply(&desk_file).await?;
     let applied = Instant::now();
     desk.wait_trading().await?;
     let first_order = applied.elapsed();
     desk.audit().await?;
+
     wait_for_multiple(MINUTE, Duration::ZERO).await;
     let (_, killed) = desk.kill_leader().await?;
     desk.wait_trading().await?;

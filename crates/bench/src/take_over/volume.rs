@@ -39,10 +39,13 @@ struct Cost {
 pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
     let [few, many, most] = [100, 10_000, 20_000].map(|orders| settings.scaled(orders));
     let mut desk = Desk::start(settings.setup(DESK)).await?;
+
+    // The cost of an idle leader, with few open orders and with many.
     desk.rest(few).await?;
     let low = cost(&desk).await?;
     desk.rest(many - few).await?;
     let high = cost(&desk).await?;
+
     desk.rest(most - many).await?;
     sleep(SETTLING_TIME).await;
 
@@ -57,13 +60,12 @@ pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
         Ok(())
     })
     .await?;
+
     let audit = desk.finish().await?;
     ensure!(audit.resting().count() >= most, "only {} of {most} orders rest", audit.resting().count());
 
-    let (step, growth) = (
-        format!("{most} open orders: longest step on Raft's thread"),
-        format!("{many} open orders against {few}"),
-    );
+    let step = format!("{most} open orders: longest step on Raft's thread");
+    let growth = format!("{many} open orders against {few}");
     Ok(vec![
         Figure::new(format!("{step}, take-over"), take_over, 10.0, "ms"),
         Figure::new(format!("{step}, periodic comparison"), comparison, 10.0, "ms"),
@@ -77,10 +79,13 @@ pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
     ])
 }
 
+/// Measures the leader's CPU time over an idle period, and then over a series of scrapes.
 async fn cost(desk: &Desk) -> Result<Cost> {
     sleep(SETTLING_TIME).await;
     let leader = desk.leader().await?;
-    let (pid, port) = (desk.nodes[leader].pid()?, desk.nodes[leader].file.http_port());
+    let pid = desk.nodes[leader].pid()?;
+    let port = desk.nodes[leader].file.http_port();
+
     let before = cpu::micros(pid)?;
     sleep(COMPARISON_TIME).await;
     let between = cpu::micros(pid)?;
@@ -88,19 +93,26 @@ async fn cost(desk: &Desk) -> Result<Cost> {
         http::get(port, "/metrics").await?;
     }
     let cost = Cost { idle: between - before, scrapes: cpu::micros(pid)? - between };
+
     ensure!(desk.leader().await? == leader, "the leader changed while the desk was idle");
     Ok(cost)
 }
 
 /// Returns the longest step on Raft's thread of any running node during `work`.
 async fn longest_step_ms(desk: &Desk, work: impl Future<Output = Result<()>>) -> Result<f64> {
-    let (working, mut probes) = (Arc::new(()), Vec::new());
+    // The probes hold weak references, and stop once `working` is dropped, also if `work` fails.
+    let working = Arc::new(());
+    let mut probes = Vec::new();
     for node in &desk.nodes {
-        let (pid, port, working) = (node.pid()?, node.file.first_port, Arc::downgrade(&working));
+        let pid = node.pid()?;
+        let port = node.file.first_port;
+        let working = Arc::downgrade(&working);
         probes.push(spawn_blocking(move || probe(pid, port, &working)));
     }
+
     work.await?;
     drop(working);
+
     let mut longest = Duration::ZERO;
     for probe in probes {
         longest = longest.max(probe.await??);
@@ -114,7 +126,8 @@ async fn longest_step_ms(desk: &Desk, work: impl Future<Output = Result<()>>) ->
 /// It has a thread of its own: an answer that is noticed late would add further steps to the figure.
 #[tokio::main(flavor = "current_thread")]
 async fn probe(pid: u32, port: u16, working: &Weak<()>) -> Result<Duration> {
-    let (mut health, mut longest) = (HealthClient::new(grpc::channel(port)?), Duration::ZERO);
+    let mut health = HealthClient::new(grpc::channel(port)?);
+    let mut longest = Duration::ZERO;
     while working.strong_count() > 0 {
         let before = cpu::of_main_thread(pid)?;
         health.check(HealthCheckRequest::default()).await?;

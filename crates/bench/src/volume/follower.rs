@@ -25,7 +25,7 @@ pub(super) struct Costs {
     pub(super) snapshot_bytes: u64,
     /// Time from the start of the process to its first answer from the history.
     pub(super) restart_s: f64,
-    /// Most memory that a node has had so far.
+    /// Peak memory of a node so far.
     pub(super) peak_bytes: u64,
 }
 
@@ -34,7 +34,8 @@ pub(super) async fn measure(node: Node) -> Result<(Node, Costs)> {
     sleep(OUTCOMES_EXPIRE).await;
     let mut peak_bytes = process::peak_bytes(node.pid()?)?;
     let file = node.stop().await?;
-    // Without its state store the node writes it once, whatever the load has left of it.
+
+    // Without its state store the node rebuilds it once, so the backlog of the load does not matter.
     std::fs::remove_dir_all(file.data.join("sled"))?;
     let settings = format!("{}[raft]\nsnapshot_entries = 1\n", file.settings);
     let mut node = start(NodeFile { settings, ..file.clone() }).await?;
@@ -49,13 +50,20 @@ pub(super) async fn measure(node: Node) -> Result<(Node, Costs)> {
         node = start(file.clone()).await?;
         restart_s = restart_s.min(began.elapsed().as_secs_f64());
     }
+
+    let snapshot_bytes = newest_snapshot_bytes(&file)?;
+    Ok((node, Costs { snapshot_s, snapshot_bytes, restart_s, peak_bytes }))
+}
+
+fn newest_snapshot_bytes(file: &NodeFile) -> Result<u64> {
     let mut snapshots = std::fs::read_dir(file.data.join("snap"))?.collect::<Result<Vec<_>, _>>()?;
-    snapshots.retain(|entry| entry.path().extension().is_some_and(|it| it == "snap"));
+    snapshots.retain(|entry| entry.path().extension().is_some_and(|extension| extension == "snap"));
+
     let newest = snapshots
         .iter()
-        .max_by_key(|entry| entry.metadata().and_then(|it| it.modified()).ok())
+        .max_by_key(|entry| entry.metadata().and_then(|metadata| metadata.modified()).ok())
         .context("there is no snapshot")?;
-    Ok((node, Costs { snapshot_s, snapshot_bytes: newest.metadata()?.len(), restart_s, peak_bytes }))
+    Ok(newest.metadata()?.len())
 }
 
 /// Starts a node, and waits until it answers a query of its whole history.
@@ -73,14 +81,22 @@ async fn start(file: NodeFile) -> Result<Node> {
 /// Returns the least CPU time of a snapshot, at a node that takes one after every entry.
 async fn snapshot_s(node: &Node) -> Result<f64> {
     const BUILT: &str = "tenure_raft_snapshots_built_total";
-    let mut built = wait_above(node, BUILT, wait_above(node, BUILT, 0).await?).await?;
-    let mut least = f64::INFINITY;
+
+    // Wait for the count to rise, so that the first round begins just after a snapshot.
+    let built_at_start = wait_above(node, BUILT, 0).await?;
+    let mut built = wait_above(node, BUILT, built_at_start).await?;
+
+    let mut least_us = f64::INFINITY;
     for _ in 0..ROUNDS {
-        let (before, used) = (built, cpu::micros(node.pid()?)?);
+        let built_before = built;
+        let cpu_us_before = cpu::micros(node.pid()?)?;
         built = wait_above(node, BUILT, built).await?;
-        least = least.min((cpu::micros(node.pid()?)? - used) / (built - before) as f64);
+
+        // Several snapshots can be built between two scrapes.
+        let cpu_us = cpu::micros(node.pid()?)? - cpu_us_before;
+        least_us = least_us.min(cpu_us / (built - built_before) as f64);
     }
-    Ok(least / 1e6)
+    Ok(least_us / 1e6)
 }
 
 /// Waits until a counter exceeds a value, and returns it.

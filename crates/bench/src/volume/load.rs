@@ -35,6 +35,7 @@ pub(super) struct Load {
     began: Instant,
     authorised: Cell<u64>,
     canceled: Cell<u64>,
+    /// The first authorised order, with its id.
     first: RefCell<Option<(v1::NewOrder, u64)>>,
     /// Number of refusals of orders and cancels, by reason.
     refusals: RefCell<BTreeMap<String, u64>>,
@@ -68,6 +69,7 @@ impl Load {
             let port = desk.nodes[desk.leader().await?].file.first_port;
             let renewal = grpc::renew("bench", "bench", self.orders.token);
             grpc::leases(port)?.renew(renewal).await?;
+
             let progress = (self.authorised() + 1).next_multiple_of(PROGRESS_ORDERS);
             try_join_all((0..BOTS).map(|_| self.bot(port, total.min(progress)))).await?;
             if self.authorised() >= progress {
@@ -84,17 +86,23 @@ impl Load {
         let key = v1::StrategyKey { strategy: order.strategy.clone(), key: order.key.clone() };
         let found = get(&client, Which::Key(key)).await?;
         ensure!(found.order_id == id, "the key of order {id} finds {found:?}");
+
+        // A repeat is refused as too old. While its key is still stored, it may return the existing order
+        // instead.
         let request = v1::SubmitBatchRequest { orders: vec![order], request_id: grpc::request_id() };
         let results = client.submit_batch(request).await?.into_inner().results;
         let is_right = |result: &v1::OrderResult| {
-            result.denials.iter().any(|it| it.reason == "KEY_TOO_OLD") || result.existing && !is_evicted
+            let is_too_old = result.denials.iter().any(|denial| denial.reason == "KEY_TOO_OLD");
+            is_too_old || (result.existing && !is_evicted)
         };
         ensure!(results.iter().any(is_right), "the first order was repeated: {results:?}");
         Ok(())
     }
 
+    /// Submits and cancels batches until all bots together have `total` authorised orders.
     async fn bot(&self, port: u16, total: u64) -> Result<()> {
-        let (client, mut progressed) = (grpc::orders(port)?, Instant::now());
+        let client = grpc::orders(port)?;
+        let mut progressed = Instant::now();
         while self.authorised() < total {
             let ids = self.submit(&client).await?;
             let Some(last) = ids.last() else {
@@ -102,6 +110,8 @@ impl Load {
                 sleep(PAUSE).await;
                 continue;
             };
+
+            // Only the last order is polled; it stands in for the whole batch.
             wait_while(&client, *last, OrderStatus::Submitting).await?;
             try_join_all(ids.iter().map(|id| self.cancel(&client, *id))).await?;
             wait_while(&client, *last, OrderStatus::PendingCancel).await?;
@@ -117,12 +127,17 @@ impl Load {
             |_| v1::NewOrder { time_in_force, price: Some("95".into()), ..self.orders.next_filled(true) };
         let orders = (0..BATCH_ORDERS).map(resting).collect();
         let request = v1::SubmitBatchRequest { orders, request_id: grpc::request_id() };
-        let Some(reply) = self.ask(async || client.clone().submit_batch(request.clone()).await).await? else {
+        let Some(reply) =
+            self.call_with_retries(async || client.clone().submit_batch(request.clone()).await).await?
+        else {
             return Ok(Vec::new());
         };
+
         let mut ids = Vec::new();
         for (order, result) in request.orders.into_iter().zip(reply.results) {
-            result.denials.into_iter().for_each(|denial| self.count_refusal(denial.reason));
+            for denial in result.denials {
+                self.count_refusal(denial.reason);
+            }
             if let Some(v1::Order { order_id, .. }) = result.order {
                 self.first.borrow_mut().get_or_insert((order, order_id));
                 ids.push(order_id);
@@ -134,15 +149,22 @@ impl Load {
 
     async fn cancel(&self, client: &Client, id: u64) -> Result<()> {
         let which = Some(v1::cancel_request::Which::OrderId(id));
-        let (lease, token, request_id) = ("bench".into(), self.orders.token, grpc::request_id());
-        let request = v1::CancelRequest { which, lease, token, request_id };
-        let reply = self.ask(async || client.clone().cancel(request.clone()).await).await?;
+        let request = v1::CancelRequest {
+            which,
+            lease: "bench".into(),
+            token: self.orders.token,
+            request_id: grpc::request_id(),
+        };
+        let reply = self.call_with_retries(async || client.clone().cancel(request.clone()).await).await?;
         self.canceled.update(|count| count + u64::from(reply.is_some()));
         Ok(())
     }
 
     /// Repeats a request while its outcome is unknown or the node is overloaded. Returns `None` for a refusal.
-    async fn ask<T>(&self, call: impl AsyncFn() -> Result<tonic::Response<T>, Status>) -> Result<Option<T>> {
+    async fn call_with_retries<T>(
+        &self,
+        call: impl AsyncFn() -> Result<tonic::Response<T>, Status>,
+    ) -> Result<Option<T>> {
         let deadline = Instant::now() + REPEATED_FOR;
         loop {
             let status = match call().await {
@@ -153,6 +175,7 @@ impl Load {
             if !matches!(status.code(), Code::Unknown | Code::Unavailable | Code::ResourceExhausted) {
                 return Ok(None);
             }
+
             ensure!(Instant::now() < deadline, "no answer within {REPEATED_FOR:?}: {status}");
             sleep(PAUSE).await;
         }

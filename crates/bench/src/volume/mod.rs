@@ -30,6 +30,9 @@ use tests::desk::{Desk, Setup, Size};
 /// Orders after which the key store is full.
 const FILLED_AT: u64 = (TOMBSTONES_MAX + SETTLED_ORDERS_MAX) as u64;
 
+/// Fewest orders with which the first stage begins at [`FILLED_AT`]. A shorter run judges no ratio.
+const JUDGED_ORDERS_MIN: u64 = 1_500_000;
+
 /// Number of parts of a stage. Memory is sampled after each.
 const SAMPLES: u64 = 20;
 
@@ -57,23 +60,36 @@ async fn measure(Settings { orders, data }: Settings) -> Result<()> {
     println!("{processor}, {cores} cores, {file_system}\n");
     let mut desk = start(&data).await?;
     let load = Load::new(&desk);
-    // The same node each time: the others keep their memory.
-    let follower = (desk.leader().await? + 1) % desk.nodes.len();
-    let (length, is_full) = (orders / 10, orders >= 1_500_000);
-    let filled_at = if is_full { FILLED_AT } else { orders / 2 };
-    load.send_until(&desk, filled_at).await?;
-    let first = pause(&mut desk, follower).await?;
-    let first = (stage(&desk, &load, follower, filled_at + length).await?, first);
-    load.send_until(&desk, orders - length).await?;
-    let last = (stage(&desk, &load, follower, orders).await?, pause(&mut desk, follower).await?);
 
+    // Only this node is restarted for measurements, so the memory of the others shows the whole run.
+    let follower = (desk.leader().await? + 1) % desk.nodes.len();
+    let stage_orders = orders / 10;
+    let is_full = orders >= JUDGED_ORDERS_MIN;
+
+    // The baseline. Costs may grow while the key store fills, so it is taken once the store is full.
+    let first_stage_start = if is_full { FILLED_AT } else { orders / 2 };
+    load.send_until(&desk, first_stage_start).await?;
+    let first_costs = measure_follower(&mut desk, follower).await?;
+    let first_stage = measure_stage(&desk, &load, follower, first_stage_start + stage_orders).await?;
+
+    // The same figures at the end of the run, with the longest history.
+    load.send_until(&desk, orders - stage_orders).await?;
+    let last_stage = measure_stage(&desk, &load, follower, orders).await?;
+    let last_costs = measure_follower(&mut desk, follower).await?;
+
+    // However long the history, no order may be placed twice.
     load.check_first_key(&desk, is_full).await?;
     let arrived = desk.orders_arrived().await? as u64;
     ensure!(arrived <= load.authorised(), "{arrived} orders arrived, {} were authorised", load.authorised());
-    let disk = disk(&desk.nodes[follower], load.authorised()).await?;
+
+    let disk = measure_disk(&desk.nodes[follower], load.authorised()).await?;
     println!("{} orders were authorised, {arrived} arrived, {}\n", load.authorised(), load.summary());
+    let first = (first_stage, first_costs);
+    let last = (last_stage, last_costs);
     let is_met = report::print(&first, &last, &disk, load.refused_as_full(), is_full);
     ensure!(is_met, "a figure missed its goal; see the logs in {}", data.display());
+
+    // An order that was not sent or not canceled costs less, and would flatter the figures.
     ensure!(arrived * 100 >= orders * 99, "over 1 % of the orders never arrived: the machine was overloaded");
     ensure!(load.canceled() * 100 >= orders * 99, "over 1 % of the orders ended without their cancel");
     desk.discard().await
@@ -83,40 +99,56 @@ async fn measure(Settings { orders, data }: Settings) -> Result<()> {
 async fn start(data: &Path) -> Result<Desk> {
     let size = Size { accounts: 2, symbols: 4, pairs: 4, round_trip_ms: 0 };
     let mut desk = Desk::start(Setup { data: Some(data.into()), ..Setup::generated(size) }).await?;
+
     for limit in ["weight_per_minute", "requests_per_5_minutes", "orders_per_10_seconds", "orders_per_day"] {
         desk.control("/settings", json!({limit: 1_000_000_000})).await?;
     }
     desk.control("/settings", json!({"quoting": false})).await?;
-    // The nodes have read the old limits.
+
+    // The nodes have read the old limits; a restart makes them read the new ones.
     let files = desk.stop().await?;
     desk.start_again(files).await?;
     desk.wait_open().await?;
     Ok(desk)
 }
 
-/// Measures the orders up to number `until`.
-async fn stage(desk: &Desk, load: &Load, follower: usize, until: u64) -> Result<Stage> {
+/// Sends orders until `until` are authorised in all, and measures throughput, CPU time and memory.
+async fn measure_stage(desk: &Desk, load: &Load, follower: usize, until: u64) -> Result<Stage> {
     let pids = desk.nodes.iter().map(Node::pid).collect::<Result<Vec<_>>>()?;
-    let used = || pids.iter().map(|pid| cpu::micros(*pid)).sum::<Result<f64>>();
-    let (began, used_before, from) = (Instant::now(), used()?, load.authorised());
-    let mut resident = 0;
+    let cpu_us = || pids.iter().map(|pid| cpu::micros(*pid)).sum::<Result<f64>>();
+    let began = Instant::now();
+    let cpu_us_before = cpu_us()?;
+    let orders_before = load.authorised();
+
+    let mut resident_bytes_sum = 0;
     for sample in 1..=SAMPLES {
-        load.send_until(desk, from + until.saturating_sub(from) * sample / SAMPLES).await?;
-        for (_, pid) in pids.iter().enumerate().filter(|(at, _)| *at != follower) {
-            resident += process::resident_bytes(*pid)?;
+        let part_end = orders_before + until.saturating_sub(orders_before) * sample / SAMPLES;
+        load.send_until(desk, part_end).await?;
+
+        // The follower was restarted, so its memory does not show what a long run accumulates.
+        for (node, pid) in pids.iter().enumerate() {
+            if node != follower {
+                resident_bytes_sum += process::resident_bytes(*pid)?;
+            }
         }
     }
-    let (orders, memory_bytes) = (load.authorised(), resident / SAMPLES / (pids.len() as u64 - 1));
-    let sent = (orders - from) as f64;
-    let (per_second, order_us) = (sent / began.elapsed().as_secs_f64(), (used()? - used_before) / sent);
+    let sampled_nodes = pids.len() as u64 - 1;
+    let memory_bytes = resident_bytes_sum / SAMPLES / sampled_nodes;
+
+    let orders = load.authorised();
+    let sent = (orders - orders_before) as f64;
+    let per_second = sent / began.elapsed().as_secs_f64();
+    let order_us = (cpu_us()? - cpu_us_before) / sent;
     Ok(Stage { orders, per_second, order_us, memory_bytes })
 }
 
 /// Measures a snapshot and a restart while no orders are sent.
-async fn pause(desk: &mut Desk, follower: usize) -> Result<Costs> {
+async fn measure_follower(desk: &mut Desk, follower: usize) -> Result<Costs> {
     let (node, mut costs) = follower::measure(desk.nodes.remove(follower)).await?;
     desk.nodes.insert(follower, node);
     desk.wait_open().await?;
+
+    // The goal for peak memory applies to every node.
     for node in &desk.nodes {
         costs.peak_bytes = costs.peak_bytes.max(process::peak_bytes(node.pid()?)?);
     }
@@ -124,14 +156,18 @@ async fn pause(desk: &mut Desk, follower: usize) -> Result<Costs> {
 }
 
 /// Verifies the history of a node, and returns the size of its files.
-async fn disk(node: &Node, authorised: u64) -> Result<Disk> {
+async fn measure_disk(node: &Node, authorised: u64) -> Result<Disk> {
     let mut client = AccessServiceClient::new(grpc::channel(node.file.first_port)?);
     let verified = client.verify_audits(v1::VerifyAuditsRequest {}).await?.into_inner();
     ensure!(verified.broken_file.is_none(), "the history is damaged: {verified:?}");
+
     let bytes = |name: &str| directory_bytes(&node.file.data.join(name));
-    let (history_bytes, index_bytes) = (bytes("history")?, bytes("history-index")?);
+    let history_bytes = bytes("history")?;
+    let index_bytes = bytes("history-index")?;
     let other_bytes = bytes("")? - history_bytes - index_bytes;
-    // The records include those of the audit history.
+
+    // The newest settled orders are still in memory. The verified records are only an upper bound, because
+    // they include the audit history.
     let orders = authorised.saturating_sub(SETTLED_ORDERS_MAX as u64).min(verified.records);
     Ok(Disk { orders, history_bytes, index_bytes, other_bytes })
 }
@@ -140,7 +176,9 @@ fn directory_bytes(directory: &Path) -> Result<u64> {
     let mut bytes = 0;
     for entry in std::fs::read_dir(directory)? {
         // The node may have removed the file by now.
-        let Ok((path, metadata)) = entry.and_then(|it| Ok((it.path(), it.metadata()?))) else { continue };
+        let Ok((path, metadata)) = entry.and_then(|file| Ok((file.path(), file.metadata()?))) else {
+            continue;
+        };
         bytes += if metadata.is_dir() { directory_bytes(&path)? } else { metadata.len() };
     }
     Ok(bytes)

@@ -36,12 +36,16 @@ pub(super) fn print(
     refused: u64,
     is_full: bool,
 ) -> bool {
-    let ((first, first_costs), (last, last_costs)) = (first, last);
+    let (first, first_costs) = first;
+    let (last, last_costs) = last;
+
+    // Returns the last cell of a row, and remembers a missed goal for the result.
     let mut is_met = true;
     let mut judge = |holds: bool| {
         is_met &= holds;
         if holds { "met" } else { "MISSED" }
     };
+
     println!(
         "| after orders | {} | {} | ratio | goal | |\n|---|---|---|---|---|---|",
         first.orders, last.orders
@@ -52,6 +56,8 @@ pub(super) fn print(
         "| peak memory of a node, MiB | | {peak:.0} | | below {PEAK_MIB_MAX} | {} |",
         judge(peak < PEAK_MIB_MAX)
     );
+
+    // The costs that must not grow with the history.
     for ((name, before), (_, after)) in first.rows(first_costs).into_iter().zip(last.rows(last_costs)) {
         let ratio = after / before;
         let verdict = if is_full { judge(ratio <= GROWTH_MAX) } else { "not judged" };
@@ -67,7 +73,7 @@ pub(super) fn print(
     if disk.orders > 0 {
         // Bytes for each order are MB for each million.
         let [history, index] =
-            [disk.history_bytes, disk.index_bytes].map(|it| it as f64 / disk.orders as f64);
+            [disk.history_bytes, disk.index_bytes].map(|bytes| bytes as f64 / disk.orders as f64);
         println!(
             "A million orders take {history:.0} MB of history and {index:.0} MB of index on each node: {:.1} GB a day. \
              Log, snapshots and state store take {:.0} MB.",
