@@ -31,9 +31,10 @@ impl Firewall {
         self.rejected.send_modify(|rejected| rejected.push(peer));
     }
 
+    /// Undoes one call of [`Self::reject`]. The peer stays rejected while another fault rejects it.
     pub(crate) fn admit(&self, peer: NodeId) {
         self.rejected.send_modify(|rejected| {
-            if let Some(at) = rejected.iter().position(|it| *it == peer) {
+            if let Some(at) = rejected.iter().position(|other| *other == peer) {
                 rejected.swap_remove(at);
             }
         });
@@ -58,8 +59,10 @@ impl Connect for Firewall {
             if rejected.borrow().contains(&peer) {
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
+
+            // If the peer is rejected later, the reading half ends, as if the peer had closed the connection.
             let (read, write) = TcpStream::connect(address).await?.into_split();
-            let cut = Box::pin(async move { drop(rejected.wait_for(|it| it.contains(&peer)).await) });
+            let cut = Box::pin(async move { drop(rejected.wait_for(|peers| peers.contains(&peer)).await) });
             let read = StreamReader::new(ReaderStream::new(read).take_until(cut));
             let socket = Box::new(tokio::io::join(read, write));
             Ok(Box::new(Connection { socket, peer, stalled }) as Box<dyn Socket>)

@@ -44,18 +44,21 @@ const FIRST_BYTES: usize = 1;
 
 /// Starts the controller of a node that has just started. Its tasks end with the host.
 pub(crate) fn control(node: &Arc<Node>, replica: &Replica, spawn: Arc<dyn Spawn>) -> Controller {
-    let at = |port| Endpoint { host: HOST.into(), port, is_encrypted: false };
+    let endpoint = |port| Endpoint { host: HOST.into(), port, is_encrypted: false };
     let has_fallback = node.plan.trading.is_some_and(|trading| trading.exchange.has_fallback);
-    let fallbacks = Vec::from_iter(has_fallback.then(|| at(FALLBACK_PORT)));
-    let endpoints = Endpoints { primary: at(PORT), fallbacks, events: None };
+    let fallbacks = Vec::from_iter(has_fallback.then(|| endpoint(FALLBACK_PORT)));
+    let endpoints = Endpoints { primary: endpoint(PORT), fallbacks, events: None };
+
     let steady = node.clone();
     let steady_ms = Arc::new(move || steady.clock.monotonic_ns() / 1_000_000);
     let adapter = if node.plan.has_futures() { Adapter::BinanceUsdm } else { Adapter::BinanceSpot };
     let venue = adapter.open(endpoints, Arc::new(Network(node.trap.clone())), steady_ms);
+
     let key = ApiKey::new(IDENTITY.api_key, IDENTITY.secret).expect("the exchange's own key is valid");
     let id: domain::AccountId = IDENTITY.account.parse().expect("the name is valid");
     let exchange = venue.account(id.clone(), key.into());
     let account = Account { venue: VENUE.parse().expect("the name is valid"), exchange };
+
     Controller::start(
         replica.clone(),
         spawn.clone(),
@@ -139,27 +142,28 @@ impl Connect for Network {
         let trap = self.0.clone();
         Box::pin(async move {
             let stream = TcpStream::connect(to.to_string()).await?;
-            Ok(Box::new(Line { stream, trap, stops_at_answer: false, is_stopped: false }) as Box<dyn Socket>)
+            Ok(Box::new(TrappedConnection { stream, trap, stops_at_answer: false, is_stopped: false })
+                as Box<dyn Socket>)
         })
     }
 }
 
 /// Connection to the exchange. Once it has stopped, it passes no more bytes.
-struct Line {
+struct TrappedConnection {
     stream: TcpStream,
     trap: Arc<Trap>,
     stops_at_answer: bool,
     is_stopped: bool,
 }
 
-impl Line {
+impl TrappedConnection {
     fn stop(&mut self) {
         self.is_stopped = true;
         self.trap.spring();
     }
 }
 
-impl AsyncRead for Line {
+impl AsyncRead for TrappedConnection {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -177,7 +181,7 @@ impl AsyncRead for Line {
     }
 }
 
-impl AsyncWrite for Line {
+impl AsyncWrite for TrappedConnection {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -186,8 +190,12 @@ impl AsyncWrite for Line {
         if self.is_stopped {
             return Poll::Pending;
         }
+
+        // The trap applies only to requests that must be sent at most once.
         let is_order = NEW_ORDER.iter().any(|start| bytes.starts_with(start));
         let boundary = is_order.then(|| *self.trap.boundary.lock()).flatten();
+
+        // The boundary decides how much of the request is written, and then when the connection stops.
         let bytes = match boundary {
             Some(Boundary::Committed) => {
                 self.stop();
@@ -196,6 +204,7 @@ impl AsyncWrite for Line {
             Some(Boundary::FirstBytes) => &bytes[..FIRST_BYTES],
             Some(Boundary::Sent | Boundary::Answered) | None => bytes,
         };
+
         let written = Pin::new(&mut self.stream).poll_write(context, bytes);
         match boundary {
             Some(Boundary::Answered) => self.stops_at_answer = true,

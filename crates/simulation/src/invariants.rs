@@ -66,6 +66,7 @@ impl Invariants {
         }
     }
 
+    /// Checks every invariant on one running node.
     pub(crate) fn look(&mut self, node: Place, replica: &Replica) {
         let status = replica.status();
         self.last_log_max = self.last_log_max.max(status.last_log);
@@ -74,7 +75,8 @@ impl Invariants {
         }
 
         let state = replica.local();
-        let (now, serial) = (state.now(), state.serial().0);
+        let now = state.now();
+        let serial = state.serial().0;
         let last = self.lives.get(&node).copied();
         let seen = Observation {
             committed: status.committed,
@@ -87,7 +89,42 @@ impl Invariants {
         // An unchanged state was already compared at the last check.
         let digest = (last.as_ref().map(state_of) != Some(state_of(&seen))).then(|| state.digest());
         drop(state);
-        let before = last.unwrap_or_default();
+
+        self.check_progress(node, last.unwrap_or_default(), seen);
+        self.check_term(node, status.term);
+
+        // A committed entry that a leader counts as durable on a node must stay there, across restarts too.
+        for (node, matching) in status.replication.iter().flatten() {
+            let promised = self.promised.entry(*node).or_default();
+            *promised = matching.unwrap_or(0).min(status.committed).max(*promised);
+        }
+        let holds = status.last_log.max(status.snapshot);
+        if let Some(promised) = self.promised.get_mut(&status.node).filter(|promised| **promised > holds) {
+            let promised = std::mem::replace(promised, holds);
+            self.report(format!(
+                "node {node} has lost durable entries: its log ends at {holds}, {promised} was durable"
+            ));
+        }
+
+        // Raft's Election Safety: a term has at most one leader.
+        if status.role == Role::Leader {
+            let leader = *self.leaders.entry(status.term).or_insert(node);
+            if leader != node {
+                self.report(format!("nodes {leader} and {node} both lead in term {}", status.term));
+            }
+        }
+
+        if status.purged > status.applied {
+            let (purged, applied) = (status.purged, status.applied);
+            self.report(format!("node {node} has purged up to {purged} but applied only up to {applied}"));
+        }
+        if let Some(digest) = digest {
+            self.compare(node, serial, digest);
+        }
+    }
+
+    /// Checks that no position has gone back since the last observation of the same process.
+    fn check_progress(&mut self, node: Place, before: Observation, seen: Observation) {
         for (what, before, seen) in [
             ("the commit index", before.committed, seen.committed),
             ("the applied index", before.applied, seen.applied),
@@ -100,34 +137,16 @@ impl Invariants {
             }
         }
         self.lives.insert(node, seen);
-        let term = self.terms.entry(node).or_default();
-        let before = std::mem::replace(term, status.term.max(*term));
-        if status.term < before {
-            self.report(format!("the term of node {node} went back from {before} to {}", status.term));
-        }
-        for (node, matching) in status.replication.iter().flatten() {
-            let promised = self.promised.entry(*node).or_default();
-            *promised = matching.unwrap_or(0).min(status.committed).max(*promised);
-        }
-        let holds = status.last_log.max(status.snapshot);
-        if let Some(promised) = self.promised.get_mut(&status.node).filter(|promised| **promised > holds) {
-            let promised = std::mem::replace(promised, holds);
-            self.report(format!(
-                "node {node} has lost durable entries: its log ends at {holds}, {promised} was durable"
-            ));
-        }
-        if status.role == Role::Leader {
-            let leader = *self.leaders.entry(status.term).or_insert(node);
-            if leader != node {
-                self.report(format!("nodes {leader} and {node} both lead in term {}", status.term));
-            }
-        }
-        if status.purged > status.applied {
-            let (purged, applied) = (status.purged, status.applied);
-            self.report(format!("node {node} has purged up to {purged} but applied only up to {applied}"));
-        }
-        if let Some(digest) = digest {
-            self.compare(node, serial, digest);
+    }
+
+    /// Checks that a node's term never goes back. Raft persists it, so this holds across restarts.
+    fn check_term(&mut self, node: Place, term: u64) {
+        let highest = self.terms.entry(node).or_default();
+        let before = *highest;
+        *highest = before.max(term);
+
+        if term < before {
+            self.report(format!("the term of node {node} went back from {before} to {term}"));
         }
     }
 

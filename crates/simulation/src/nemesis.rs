@@ -65,6 +65,7 @@ pub(crate) struct Nemesis {
     lasting: Vec<(Duration, ActiveFault)>,
     /// Number of injected faults of each kind.
     done: BTreeMap<Fault, u32>,
+    /// Nodes whose process has ended since the last call of [`Self::take_buried`].
     buried: Vec<Place>,
     /// Nodes that ended or refused to start without a fault that explains it.
     violations: Vec<String>,
@@ -130,8 +131,11 @@ impl Nemesis {
     fn cut_power_of_voters(&mut self, sim: &mut Sim<'_>, now: Duration) {
         let Some(before) = &self.before_election else { return };
         let terms = self.terms();
-        let has_risen = |(at, term): &(Place, u64)| before.get(at).is_some_and(|before| before < term);
-        let voters: Vec<Place> = terms.into_iter().filter(has_risen).map(|(at, _)| at).collect();
+        let has_risen =
+            |(place, term): &(Place, u64)| before.get(place).is_some_and(|old_term| old_term < term);
+        let voters: Vec<Place> = terms.into_iter().filter(has_risen).map(|(place, _)| place).collect();
+
+        // A node that forgets its vote could vote twice in one term, but only if it is back in time.
         for place in &voters {
             self.kill(sim, *place, now, true);
             self.dead.insert(*place, now + draw(&mut self.random, DEAD_AT_ELECTION_MS));
@@ -174,29 +178,41 @@ impl Nemesis {
         let now = sim.elapsed();
         self.cut_power_of_voters(sim, now);
         self.advance_stale_follower(sim, now, shown_serial);
-        self.bury_the_dead(sim, now);
+        self.reap_ended_processes(sim, now);
         self.stop_senders(sim, now);
-        self.wake_the_dead(sim, now);
-        if self.replacement.as_mut().is_some_and(|one| one.turn(sim, &self.nodes, &mut self.random)) {
+        self.restart_due_processes(sim, now);
+        if let Some(replacement) = &mut self.replacement
+            && replacement.turn(sim, &self.nodes, &mut self.random)
+        {
             self.replacement = None;
         }
-        let (over, lasting) = std::mem::take(&mut self.lasting).into_iter().partition(|(end, _)| *end <= now);
+
+        self.end_due_faults(sim, now);
+        if now >= self.next {
+            self.start_random_fault(sim, now);
+        }
+    }
+
+    fn end_due_faults(&mut self, sim: &mut Sim<'_>, now: Duration) {
+        let (due, lasting): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut self.lasting).into_iter().partition(|(end, _)| *end <= now);
         self.lasting = lasting;
-        let over: Vec<(Duration, ActiveFault)> = over;
-        for (_, fault) in over {
+        for (_, fault) in due {
             self.undo(sim, fault);
         }
-        if now >= self.next {
-            let calm = self.plan.fault_interval.as_millis() as u64;
-            self.next = now + Duration::from_millis(self.random.random_range(calm / 4..=calm * 2));
-            let faults: Vec<Fault> = self.plan.faults.iter().copied().collect();
-            if let Some(fault) = faults.choose(&mut self.random).copied()
-                && self.strike(sim, fault, now)
-            {
-                tracing::info!(?fault, at_ms = now.as_millis() as u64, "fault");
-                *self.done.entry(fault).or_default() += 1;
-                self.changed = now;
-            }
+    }
+
+    /// Draws the time of the next fault, and injects one of the plan's faults if it is possible now.
+    fn start_random_fault(&mut self, sim: &mut Sim<'_>, now: Duration) {
+        let interval_ms = self.plan.fault_interval.as_millis() as u64;
+        self.next = now + Duration::from_millis(self.random.random_range(interval_ms / 4..=interval_ms * 2));
+
+        let faults: Vec<Fault> = self.plan.faults.iter().copied().collect();
+        let Some(fault) = faults.choose(&mut self.random).copied() else { return };
+        if self.strike(sim, fault, now) {
+            tracing::info!(?fault, at_ms = now.as_millis() as u64, "fault");
+            *self.done.entry(fault).or_default() += 1;
+            self.changed = now;
         }
     }
 
@@ -240,7 +256,7 @@ impl Nemesis {
     }
 
     /// Records processes that ended by themselves or whose disk has lost power, and schedules their restart.
-    fn bury_the_dead(&mut self, sim: &mut Sim<'_>, now: Duration) {
+    fn reap_ended_processes(&mut self, sim: &mut Sim<'_>, now: Duration) {
         for place in self.living() {
             let node = self.nodes[&place].clone();
             let lost_power = node.directory.disk.has_lost_power();
@@ -248,6 +264,7 @@ impl Nemesis {
             if end.is_none() && !lost_power {
                 continue;
             }
+
             if lost_power {
                 self.drop_last_packets(sim, place, now);
             }
@@ -257,7 +274,9 @@ impl Nemesis {
             if lost_power {
                 node.directory.disk.crash();
             }
+
             match end {
+                // A node that detects its damaged file is right to stop. It is replaced, not restarted.
                 Some(ExitReason::Refused(why) | ExitReason::Crashed(why))
                     if self.names_the_damage(place, &why) =>
                 {
@@ -305,25 +324,30 @@ impl Nemesis {
         self.members().into_iter().filter(|place| !self.dead.contains_key(place)).collect()
     }
 
-    fn wake_the_dead(&mut self, sim: &mut Sim<'_>, now: Duration) {
-        let due: Vec<Place> = self.dead.iter().filter(|(_, at)| **at <= now).map(|(id, _)| *id).collect();
-        for id in due {
-            self.dead.remove(&id);
-            sim.bounce(self.nodes[&id].host());
+    fn restart_due_processes(&mut self, sim: &mut Sim<'_>, now: Duration) {
+        let due: Vec<Place> =
+            self.dead.iter().filter(|(_, at)| **at <= now).map(|(place, _)| *place).collect();
+        for place in due {
+            self.dead.remove(&place);
+            sim.bounce(self.nodes[&place].host());
             self.changed = now;
         }
     }
 
-    fn kill(&mut self, sim: &mut Sim<'_>, place: Place, now: Duration, with_power: bool) {
-        if with_power {
+    /// Kills a process and schedules its restart. A power cut also loses data that was not synced.
+    fn kill(&mut self, sim: &mut Sim<'_>, place: Place, now: Duration, cuts_power: bool) {
+        if cuts_power {
             self.drop_last_packets(sim, place, now);
         }
         let node = &self.nodes[&place];
         sim.crash(node.host());
         node.bury();
         self.buried.push(place);
-        if with_power {
+
+        if cuts_power {
             node.directory.disk.crash();
+            // Recovery must not trust the state store: it is lost in one power cut of four, and torn in
+            // another.
             match self.random.random_range(0..4) {
                 0 => node.directory.state.forget(),
                 1 => node.directory.state.tear(&mut self.random),

@@ -41,15 +41,15 @@ const STOP_GRACE: Duration = Duration::from_secs(5);
 const SLOW_TIMEOUTS: Timeouts = Timeouts::from_ms(400, 1600, 3200);
 
 /// Maximum number of pending operator requests at a node.
-const ORDERS_WAITING_MAX: usize = 16;
+const REQUESTS_PENDING_MAX: usize = 16;
 
-/// Number of a host. For founders it is also the node id; a node that was added later has another id.
+/// Number of a host. For initial members it is also the node id; a node that was added later has another id.
 pub(crate) type Place = u64;
 
 /// A node across all its restarts.
 pub(crate) struct Node {
     pub(crate) place: Place,
-    /// Node id: set at once for founders, and at admission for others.
+    /// Node id: set at once for initial members, and at admission for others.
     id: OnceLock<NodeId>,
     pub(crate) clock: NodeClock,
     pub(crate) directory: Directory,
@@ -58,14 +58,14 @@ pub(crate) struct Node {
     pub(crate) trap: Arc<Trap>,
     pub(crate) plan: Arc<Plan>,
     random: Mutex<StdRng>,
-    life: Mutex<NodeProcess>,
+    process: Mutex<NodeProcess>,
 }
 
 /// State of the running process.
 #[derive(Default)]
 struct NodeProcess {
     replica: Option<Replica>,
-    orders: Option<mpsc::Sender<NodeRequest>>,
+    requests: Option<mpsc::Sender<NodeRequest>>,
     end: Option<ExitReason>,
 }
 
@@ -89,7 +89,7 @@ pub(crate) enum NodeRequest {
     Stop,
 }
 
-/// State of a cluster, with the group that is to be founded from it.
+/// State of a cluster, with the group that is to be initialised from it.
 pub(crate) struct Backup {
     pub(crate) restoration: Restoration,
     pub(crate) image: Image,
@@ -97,7 +97,7 @@ pub(crate) struct Backup {
 }
 
 impl Node {
-    /// Returns a founder, or a spare node that has not been admitted yet.
+    /// Returns an initial member, or a spare node that has not been admitted yet.
     pub(crate) fn new(place: Place, plan: &Arc<Plan>, random: &mut StdRng) -> Arc<Self> {
         use rand::RngExt;
         let drift = random.random_range(-plan.drift_ppm_max..=plan.drift_ppm_max);
@@ -117,7 +117,7 @@ impl Node {
             trap: Arc::default(),
             plan: plan.clone(),
             random: Mutex::new(StdRng::seed_from_u64(random.random())),
-            life: Mutex::default(),
+            process: Mutex::default(),
         })
     }
 
@@ -141,73 +141,80 @@ impl Node {
     }
 
     pub(crate) fn replica(&self) -> Option<Replica> {
-        self.life.lock().replica.clone()
+        self.process.lock().replica.clone()
     }
 
     pub(crate) fn end(&self) -> Option<ExitReason> {
-        self.life.lock().end.clone()
+        self.process.lock().end.clone()
     }
 
     /// Sends a request to the node. Returns false if it is not running or its queue is full.
-    pub(crate) fn order(&self, order: NodeRequest) -> bool {
-        self.life.lock().orders.as_ref().is_some_and(|orders| orders.try_send(order).is_ok())
+    pub(crate) fn order(&self, request: NodeRequest) -> bool {
+        self.process.lock().requests.as_ref().is_some_and(|requests| requests.try_send(request).is_ok())
     }
 
     /// Forgets the process after it was killed.
     pub(crate) fn bury(&self) {
-        *self.life.lock() = NodeProcess::default();
+        *self.process.lock() = NodeProcess::default();
     }
 
     /// Runs the process from start to end. Its host then stays empty until it is killed.
     pub(crate) async fn live(self: Arc<Self>) -> turmoil::Result {
         let id = self.id().expect("only admitted nodes are installed");
-        let (orders, received) = mpsc::channel(ORDERS_WAITING_MAX);
-        *self.life.lock() = NodeProcess { replica: None, orders: Some(orders), end: None };
+        let (requests, received) = mpsc::channel(REQUESTS_PENDING_MAX);
+        *self.process.lock() = NodeProcess { replica: None, requests: Some(requests), end: None };
+
         let end = match self.serve(id, received).await {
             Ok(()) => ExitReason::Stopped,
             Err(error) => ExitReason::Refused(format!("{error:#}")),
         };
         {
-            let mut life = self.life.lock();
+            let mut process = self.process.lock();
             tracing::info!(node = %id, ?end, "a node has ended");
-            life.replica = None;
-            life.end.get_or_insert(end);
+            process.replica = None;
+            process.end.get_or_insert(end);
         }
         std::future::pending().await
     }
 
+    /// Starts the replica and its listeners, executes operator requests, and shuts down on
+    /// [`NodeRequest::Stop`].
     async fn serve(
         self: &Arc<Self>,
         id: NodeId,
-        mut orders: mpsc::Receiver<NodeRequest>,
+        mut requests: mpsc::Receiver<NodeRequest>,
     ) -> anyhow::Result<()> {
         let peers = listen(PEER_PORT).await?;
         let api = listen(API_PORT).await?;
         let clients = listen(REDIS_PORT).await?;
+
         let replica = Replica::start(self.start(id)).await?;
-        self.life.lock().replica = Some(replica.clone());
+        self.process.lock().replica = Some(replica.clone());
         if self.plan.protection.is_none() {
             tokio::spawn(coverage::count_commands(replica.clone()));
         }
         let spawn = Arc::new(Tasks(self.sync_time.clone()));
         let controller = self.plan.has_gateway().then(|| gateway::control(self, &replica, spawn));
 
+        // The peer listener has its own stop signal, because it must outlive the listeners for clients.
         let (stop, stopped) = watch::channel(false);
         let (stop_peers, peers_stopped) = watch::channel(false);
         let peers = tokio::spawn({
             let replica = replica.clone();
-            async move { replica.serve_peers(accept(peers).map(any), until(peers_stopped)).await }
+            async move { replica.serve_peers(accept(peers).map(into_accepted), until(peers_stopped)).await }
         });
+
         let wall_ms: api::cluster::WallClock = Arc::new({
             let node = self.clone();
             move || node.clock.wall_ms()
         });
-        let incoming = accept(api).map(any);
+        let incoming = accept(api).map(into_accepted);
         let local = Arc::new({
             let controller = controller.clone();
             move || controller.as_ref().map(gateway::facts).unwrap_or_default()
         });
         let api = tokio::spawn(api::serve(replica.clone(), wall_ms.clone(), local, incoming, until(stopped)));
+
         let redis = redis::Server::new(
             replica.clone(),
             redis::Environment {
@@ -224,11 +231,11 @@ impl Node {
         );
         let redis_served = tokio::spawn({
             let redis = redis.clone();
-            async move { redis.serve(accept(clients).map(accepted)).await }
+            async move { redis.serve(accept(clients).map(into_redis_accepted)).await }
         });
 
-        while let Some(order) = orders.recv().await {
-            match order {
+        while let Some(request) = requests.recv().await {
+            match request {
                 NodeRequest::Found(members) => {
                     if let Err(error) = replica.init(&members).await {
                         tracing::info!(%error, "cannot found the cluster");
@@ -248,9 +255,11 @@ impl Node {
                 NodeRequest::Stop => break,
             }
         }
+
+        // Clients first: their last requests still need the replica and its peers.
         replica.drain().await;
         let _ = stop.send(true);
-        let doors = async {
+        let listeners = async {
             if let Some(controller) = controller {
                 controller.finish().await;
             }
@@ -259,20 +268,22 @@ impl Node {
             let _ = api.await;
         };
         // A peer that is cut off never closes its side.
-        let _ = timeout(STOP_GRACE, doors).await;
+        let _ = timeout(STOP_GRACE, listeners).await;
+
         replica.shutdown().await;
         let _ = stop_peers.send(true);
         let _ = timeout(STOP_GRACE, peers).await;
         Ok(())
     }
 
+    /// Returns the settings and the simulated environment with which the replica starts.
     fn start(self: &Arc<Self>, id: NodeId) -> Start {
         let plan = &self.plan;
         let crash = {
             let node = self.clone();
             move |reason: &str| {
                 tracing::info!(node = %id, reason, "a node ends itself");
-                node.life.lock().end.get_or_insert(ExitReason::Crashed(reason.to_owned()));
+                node.process.lock().end.get_or_insert(ExitReason::Crashed(reason.to_owned()));
                 // The process is gone and must not write any more. If the cause was a power cut, the disk comes back
                 // later.
                 if !node.directory.disk.has_lost_power() {
@@ -307,8 +318,8 @@ impl Node {
                 pid: 0,
             },
             environment: Environment {
-                clock: Arc::new(Borrowed(self.clone())),
-                random: Arc::new(Borrowed(self.clone())),
+                clock: Arc::new(NodeEnvironment(self.clone())),
+                random: Arc::new(NodeEnvironment(self.clone())),
                 connect: self.firewall.clone(),
                 spawn: Arc::new(Tasks(self.sync_time.clone())),
                 crash: Arc::new(crash),
@@ -318,9 +329,9 @@ impl Node {
 }
 
 /// Clock and random numbers of a node.
-struct Borrowed(Arc<Node>);
+struct NodeEnvironment(Arc<Node>);
 
-impl Clock for Borrowed {
+impl Clock for NodeEnvironment {
     fn monotonic_ns(&self) -> u64 {
         self.0.clock.monotonic_ns()
     }
@@ -330,7 +341,7 @@ impl Clock for Borrowed {
     }
 }
 
-impl Random for Borrowed {
+impl Random for NodeEnvironment {
     fn u64(&self) -> u64 {
         self.0.random.lock().next_u64()
     }
@@ -372,13 +383,15 @@ pub(crate) fn accept(listener: TcpListener) -> impl Stream<Item = io::Result<Tcp
     }))
 }
 
-fn any(socket: io::Result<TcpStream>) -> io::Result<Accepted> {
+fn into_accepted(socket: io::Result<TcpStream>) -> io::Result<Accepted> {
     Ok(socket?.into())
 }
 
-fn accepted(socket: io::Result<TcpStream>) -> io::Result<redis::Accepted<TcpStream>> {
+fn into_redis_accepted(socket: io::Result<TcpStream>) -> io::Result<redis::Accepted<TcpStream>> {
     let stream = socket?;
-    let (peer, local, requested) = (stream.peer_addr()?, stream.local_addr()?, Some(Default::default()));
+    let peer = stream.peer_addr()?;
+    let local = stream.local_addr()?;
+    let requested = Some(Default::default());
     Ok(redis::Accepted { peer, local, identity: None, stream, requested })
 }
 

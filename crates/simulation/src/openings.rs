@@ -47,15 +47,21 @@ impl Openings {
         if status.role != Role::Leader || is_deposed {
             return;
         }
-        let (term, state) = (status.term, replica.local());
+
+        let term = status.term;
+        let state = replica.local();
         let before_term_ms = *self.before_term_ms.entry(term).or_insert(previous_ms);
         let present = TermAndTime { term, now: state.now() };
         self.latest = state.gateway_accounts(present).pop();
+
+        // A symbol is open once its account is reconciled and it has no block. Only its first opening in a
+        // term is kept.
         let Some(account) = self.latest.as_ref().filter(|account| account.is_reconciled) else { return };
         for symbol in self.symbols.iter().filter(|symbol| !account.blocks.symbols.contains_key(*symbol)) {
             self.opened.entry((term, symbol.clone())).or_insert_with(|| {
                 let earlier = state.orders().iter().filter(|order| {
-                    let is_earlier = order.authorization.is_some_and(|it| it.term < term);
+                    let is_earlier =
+                        order.authorization.is_some_and(|authorization| authorization.term < term);
                     is_earlier && *order.account() == account.id && order.symbol() == symbol
                 });
                 // An order that the log has not closed counts at its worst, so only `close_on_unknown` waits for it.
@@ -71,13 +77,16 @@ impl Openings {
         let Some(account) = self.latest.as_ref().filter(|account| account.is_reconciled) else {
             return Some(format!("the gateway account is closed: {:?}", self.latest));
         };
+
+        // A lasting fault explains only its own kind of block on its own symbol. An unresolved order may
+        // close a symbol only with `close_on_unknown`.
         let is_explained = |symbol: &Symbol, cause| {
             symbol.as_str() == LastingFault::SYMBOL
                 && self.lasting.map(cause_of) == Some(cause)
                 && (self.closes_on_unknown || cause != BlockCause::UnresolvedOrder)
         };
         let (symbol, block) =
-            account.blocks.symbols.iter().find(|(symbol, it)| !is_explained(symbol, it.cause))?;
+            account.blocks.symbols.iter().find(|(symbol, block)| !is_explained(symbol, block.cause))?;
         Some(format!("{symbol} is closed: {block}; the lasting fault is {:?}", self.lasting))
     }
 

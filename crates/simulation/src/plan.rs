@@ -57,7 +57,7 @@ pub enum Fault {
     Replace,
     /// Rejects the connections between two nodes, as a firewall does.
     Reject,
-    /// Rejects the connections between the leader and its followers for a moment. It looks dead, and lives.
+    /// Rejects the connections between the leader and its followers for a moment. It seems dead, but runs.
     FalseSuspicion,
     /// Pauses the leader before its followers learn of a commit, and keeps one of them behind the next leader.
     StaleFollower,
@@ -97,7 +97,7 @@ impl Fault {
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub seed: u64,
-    /// Number of founding members.
+    /// Number of initial members.
     pub nodes: u64,
     pub clients: u32,
     /// Number of shared keys of each kind.
@@ -157,7 +157,7 @@ pub struct Trading {
     pub open_orders_max: u32,
     /// Position limit for each symbol.
     pub position_max: &'static str,
-    /// Whether the elected node sends the orders of a second account. Without it nobody does.
+    /// Whether the elected node sends the orders of a second account. Without it, nothing sends them.
     pub has_gateway: bool,
     pub exchange: Exchange,
     /// Whether the cluster cancels the orders of the first strategy when it has lost its lease. Needs a gateway.
@@ -272,10 +272,12 @@ impl Plan {
         spoiling.iter().any(|fault| self.faults.contains(fault))
     }
 
+    /// Draws the plan of a seed. Fields are drawn in the order in which they are written here.
     pub fn from_seed(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
         let count = random.random_range(2..=6);
         let faults = Fault::COMMON.sample(&mut random, count).copied().collect();
+
         let mut plan = Self {
             seed,
             nodes: if random.random_ratio(1, 5) { 5 } else { 3 },
@@ -299,11 +301,15 @@ impl Plan {
             futures: Futures::draw(seed),
             protection: None,
         };
+
         plan.faults.extend(Fault::MISLEADING.into_iter().filter(|_| random.random()));
         plan.faults.extend(Fault::OCCASIONAL.into_iter().filter(|_| random.random_ratio(1, 3)));
         if let Some(trading) = &mut plan.trading {
             trading.closes_on_unknown = random.random();
         }
+
+        // A futures account replaces the Spot load. That is drawn anyway, so the later draws are the same
+        // either way.
         plan.trading = plan.trading.filter(|_| plan.futures.is_none());
         plan
     }
@@ -335,7 +341,9 @@ impl Futures {
 
 impl Trading {
     fn draw(random: &mut StdRng) -> Option<Self> {
-        let is_there = random.random_ratio(7, 9);
+        // The fields are drawn even in a run without trading, so the number of draws does not depend on this
+        // one.
+        let has_trading = random.random_ratio(7, 9);
         let mut trading = Self {
             traders: random.random_range(2..=3),
             pause: Duration::from_millis(random.random_range(100..=400)),
@@ -349,7 +357,7 @@ impl Trading {
             closes_on_unknown: false,
         };
         trading.cancels_after_lease_loss &= trading.has_gateway;
-        is_there.then_some(trading)
+        has_trading.then_some(trading)
     }
 }
 

@@ -15,7 +15,7 @@ use turmoil::Sim;
 use crate::nodes::{Node, NodeRequest, Place, contact};
 
 /// Interval between two attempts.
-const AGAIN_AFTER: Duration = Duration::from_millis(400);
+const RETRY_INTERVAL: Duration = Duration::from_millis(400);
 
 pub(crate) struct Replacement {
     pub(crate) victim: Place,
@@ -38,17 +38,21 @@ impl Replacement {
         if sim.elapsed() < self.next {
             return false;
         }
-        self.next = sim.elapsed() + AGAIN_AFTER;
+        self.next = sim.elapsed() + RETRY_INTERVAL;
+
         let Some((node, members)) = newest(nodes) else { return false };
         let spare = &nodes[&self.spare];
         let address = contact(self.spare).peer;
         let victim = nodes[&self.victim].id();
+
+        // The next change follows from the membership alone, so a lost request is simply made again.
         let change = match members.iter().find(|member| member.peer == address) {
             _ if members.iter().any(|member| Some(member.id) == victim) => {
                 Change::Remove(victim.expect("it was a member"))
             }
             None => Change::AddLearner(contact(self.spare)),
             Some(member) => {
+                // The cluster assigns the id, so the spare node can start only once it has been added.
                 if spare.id().is_none() {
                     spare.admit(member.id);
                     spare.install(sim);
@@ -59,8 +63,9 @@ impl Replacement {
                 Change::Promote(member.id)
             }
         };
-        let at = nodes.values().filter(|node| node.replica().is_some()).choose(random).unwrap_or(node);
-        at.order(NodeRequest::Change(change));
+
+        let recipient = nodes.values().filter(|node| node.replica().is_some()).choose(random).unwrap_or(node);
+        recipient.order(NodeRequest::Change(change));
         false
     }
 }

@@ -1,8 +1,8 @@
-//! Executes one plan: founds the cluster, runs the four phases and judges the result.
+//! Executes one plan: initialises the cluster, runs the four phases and judges the result.
 //!
 //! The phases are faults under load, healing, a power cut of all nodes, and a final read by all clients. [`run`] is
 //! called once a process, by `main`. Broken promises are listed in the [`Report`]; an error means that the cluster
-//! could not be founded or the simulation itself failed.
+//! could not be initialised or the simulation itself failed.
 
 mod protection;
 
@@ -37,12 +37,12 @@ const WATCH_TIME_MAX: Duration = Duration::from_secs(12);
 const EPHEMERAL_PORTS: RangeInclusive<u16> = 10_000..=u16::MAX;
 
 /// Interval between two checks of the invariants: a multiple of every [`Plan::tick`].
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Minimum number of acknowledged operations for a conclusive run.
 const ACKNOWLEDGED_MIN: u64 = 300;
 
-/// Timeout for starting the nodes, and again for founding the cluster. There are no faults yet.
+/// Timeout for starting the nodes, and again for initialising the cluster. There are no faults yet.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Time after the last fault within which every symbol must open: the longest pause between two questions about an
@@ -72,7 +72,8 @@ struct Run {
     /// Set in a run with a gateway.
     openings: Option<Openings>,
     watches_openings: bool,
-    looked: Duration,
+    /// Time of the last regular check of the invariants.
+    checked_at: Duration,
 }
 
 /// Term of each order's authorisation, and serial of its first cancel, by order id.
@@ -86,11 +87,15 @@ struct OrderFacts {
 /// process.
 pub fn run(plan: Plan) -> Result<Report> {
     let plan = Arc::new(plan);
+
+    // Every generator of the run is seeded from this one. A change in the order of these draws changes the
+    // trace of every seed.
     let mut random = StdRng::seed_from_u64(plan.seed ^ 0x7e4d_5eed);
     mad_turmoil::rand::set_rng(StdRng::seed_from_u64(random.random()));
     if plan.evicts_keys() {
         planted::limit_tombstones(TOMBSTONES_MAX);
     }
+
     let _clocks = mad_turmoil::time::SimClocksGuard::init();
     let mut sim = Builder::new()
         .tick_duration(plan.tick())
@@ -101,6 +106,8 @@ pub fn run(plan: Plan) -> Result<Report> {
         .ephemeral_ports(EPHEMERAL_PORTS)
         .rng_seed(random.random())
         .build();
+
+    // A spare node has no id yet, and gets its host only when it replaces a member.
     let nodes: BTreeMap<Place, Arc<Node>> =
         (1..=plan.hosts()).map(|place| (place, Node::new(place, &plan, &mut random))).collect();
     for node in nodes.values().filter(|node| node.id().is_some()) {
@@ -109,7 +116,8 @@ pub fn run(plan: Plan) -> Result<Report> {
     let clients = Clients::start(&plan, &mut sim, &mut random);
     let nemesis = Nemesis::new(plan.clone(), StdRng::seed_from_u64(random.random()), nodes.clone());
     exchange::install(&mut sim, &plan);
-    let openings = plan.trading.filter(|it| it.has_gateway).map(|it| Openings::new(&it));
+
+    let openings = plan.trading.filter(|trading| trading.has_gateway).map(|trading| Openings::new(&trading));
     let invariants = Invariants::default();
     let run = Run {
         plan,
@@ -121,8 +129,9 @@ pub fn run(plan: Plan) -> Result<Report> {
         invariants,
         openings,
         watches_openings: true,
-        looked: Duration::ZERO,
+        checked_at: Duration::ZERO,
     };
+
     match run.clients.protected_desk() {
         Some(desk) => run.protect(&desk),
         None => run.go(),
@@ -130,31 +139,42 @@ pub fn run(plan: Plan) -> Result<Report> {
 }
 
 impl Run {
+    /// Runs the four phases, and judges the result.
     fn go(mut self) -> Result<Report> {
-        let mut trouble = Vec::new();
+        let mut violations = Vec::new();
         self.found()?;
+
+        // Faults under load.
         self.clients.enter(Phase::Load);
         self.nemesis.begin(self.sim.elapsed());
         self.steps(self.plan.safety)?;
 
+        // Without faults, the cluster must converge and serve its clients again.
         self.nemesis.heal(&mut self.sim);
         self.clients.mark();
         if !self.steps_until(self.plan.liveness, |run| run.is_whole() && run.clients.is_flowing())? {
-            trouble.push(format!("not converged {:?} after healing: {}", self.plan.liveness, self.summary()));
+            violations.push(format!(
+                "not converged {:?} after healing: {}",
+                self.plan.liveness,
+                self.summary()
+            ));
         }
-        trouble.extend(self.wait_for_symbols("healing")?);
-        // Every node must have kept the data on its own disk.
+        violations.extend(self.wait_for_symbols("healing")?);
+
+        // After a power cut of all nodes, only the data that was durable on their disks is left.
         self.nemesis.cut_all_power(&mut self.sim);
         self.clients.announce_power_cut();
         if !self.steps_until(self.plan.liveness, |run| run.is_whole())? {
-            trouble.push(format!(
+            violations.push(format!(
                 "not converged {:?} after a power cut: {}",
                 self.plan.liveness,
                 self.summary()
             ));
         }
+
+        // The final reads show the judge whether an acknowledged write was lost.
         self.clients.enter(Phase::LastLook);
-        trouble.extend(self.wait_for_symbols("a power cut")?);
+        violations.extend(self.wait_for_symbols("a power cut")?);
         let settling = match self.plan.futures {
             Some(_) => FINISHED_WITHIN,
             // Once for the outcomes of all orders, and once for the last mass cancel.
@@ -163,15 +183,15 @@ impl Run {
         };
         let last_look = self.plan.liveness + settling + WATCH_TIME_MAX;
         if !self.steps_until(last_look, |run| run.clients.are_done())? {
-            trouble.push(format!("the final reads took longer than {last_look:?}"));
+            violations.push(format!("the final reads took longer than {last_look:?}"));
         }
 
         // A day later the orders are no longer in memory.
         let facts = self.facts_of_orders();
-        if self.plan.evicts_keys() && trouble.is_empty() {
-            trouble.extend(self.next_day()?);
+        if self.plan.evicts_keys() && violations.is_empty() {
+            violations.extend(self.next_day()?);
         }
-        Ok(self.report(trouble, facts))
+        Ok(self.report(violations, facts))
     }
 
     /// Leaps a day, cuts the power while the nodes archive orders and evict keys, and lets a trader repeat its old keys.
@@ -197,11 +217,13 @@ impl Run {
         Ok((!is_done).then(|| format!("repeating the old keys took longer than {liveness:?}")))
     }
 
+    /// Waits for the nodes to start, and initialises the cluster through the first.
     fn found(&mut self) -> Result<()> {
         let is_up = |run: &Self| run.members().all(|node| node.replica().is_some());
         if !self.steps_until(FOUNDED_WITHIN, is_up)? {
             return Err(anyhow!("the nodes did not start within {FOUNDED_WITHIN:?}: {}", self.summary()));
         }
+
         self.nodes[&1].order(NodeRequest::Found((1..=self.plan.nodes).map(founder).collect()));
         if !self.steps_until(FOUNDED_WITHIN, Self::is_whole)? {
             return Err(anyhow!("the cluster was not founded within {FOUNDED_WITHIN:?}: {}", self.summary()));
@@ -223,22 +245,27 @@ impl Run {
     /// Steps the simulation until `holds` returns true. Returns false if `time` passes first.
     fn steps_until(&mut self, time: Duration, mut holds: impl FnMut(&Self) -> bool) -> Result<bool> {
         let end = self.sim.elapsed() + time;
-        let look_every = if self.plan.protection.is_some() { protection::TURN } else { LOOK_EVERY };
+        let check_interval = if self.plan.protection.is_some() { protection::TURN } else { CHECK_INTERVAL };
         while self.sim.elapsed() < end {
             self.sim.step().map_err(|error| anyhow!("{error}"))?;
+
+            // The nemesis is about to cut the power of the voters. Their new terms must be recorded first.
             if self.nemesis.awaits_election() {
                 self.look();
             }
-            let is_look_due = self.sim.elapsed() >= self.looked + look_every;
+
+            let is_check_due = self.sim.elapsed() >= self.checked_at + check_interval;
             // Faults of seconds and minutes need no turn at every step.
-            if is_look_due || self.plan.protection.is_none() {
+            if is_check_due || self.plan.protection.is_none() {
                 self.nemesis.turn(&mut self.sim, self.clients.shown_serial());
             }
+
             for place in self.nemesis.take_buried() {
                 self.invariants.forget(place);
             }
-            if is_look_due {
-                self.looked = self.sim.elapsed();
+
+            if is_check_due {
+                self.checked_at = self.sim.elapsed();
                 self.look();
                 self.steer_clients();
                 if holds(self) {
@@ -265,8 +292,9 @@ impl Run {
         );
     }
 
+    /// Checks the invariants on every running node, and records the symbols that have opened.
     fn look(&mut self) {
-        let previous_ms = EPOCH_MS + self.sim.elapsed().saturating_sub(LOOK_EVERY).as_millis() as i64;
+        let previous_ms = EPOCH_MS + self.sim.elapsed().saturating_sub(CHECK_INTERVAL).as_millis() as i64;
         let stall = |node: &Arc<Node>| node.id().zip(node.sync_time.stalled_since());
         let stalls: Vec<(NodeId, Duration)> = self.nodes.values().filter_map(stall).collect();
         self.invariants.end_stalls(&stalls);
@@ -300,15 +328,17 @@ impl Run {
             let tenure = replica.local().tenure().map(|tenure| (tenure.term, tenure.node));
             seen.push((status.term, status.leader, status.applied, tenure));
         }
-        self.nemesis.is_settled()
-            && seen.windows(2).all(|pair| pair[0] == pair[1])
-            && seen.first().is_some_and(|(term, leader, _, tenure)| {
-                leader.is_some_and(|leader| *tenure == Some((*term, leader)))
-            })
+
+        if !self.nemesis.is_settled() {
+            return false;
+        }
+        let all_agree = seen.windows(2).all(|pair| pair[0] == pair[1]);
+        let Some((term, Some(leader), _, tenure)) = seen.first() else { return false };
+        all_agree && *tenure == Some((*term, *leader))
     }
 
     fn summary(&self) -> String {
-        let one = |node: &Arc<Node>| match node.replica() {
+        let describe = |node: &Arc<Node>| match node.replica() {
             Some(replica) => {
                 let status = replica.status();
                 format!(
@@ -324,7 +354,7 @@ impl Run {
             }
             None => format!("node {}: {:?}", node.place, node.end()),
         };
-        self.members().map(one).collect::<Vec<_>>().join("; ")
+        self.members().map(describe).collect::<Vec<_>>().join("; ")
     }
 
     /// Returns the facts about orders that clients are not shown. They come from the state of a node.
@@ -341,37 +371,46 @@ impl Run {
         facts
     }
 
+    /// Judges everything that the clients recorded, and adds the result to the `violations` of the phases.
     fn report(mut self, mut violations: Vec<String>, facts: OrderFacts) -> Report {
         violations.extend(self.nemesis.take_violations());
         violations.append(&mut self.invariants.violations);
+
         let history = self.clients.history();
         let judged = judge(&history);
         violations.extend(judged.violations.iter().map(ToString::to_string));
         let talk = self.clients.talk();
         violations.extend(messages::examine(&talk).iter().map(ToString::to_string));
+
+        // The judge of orders also needs facts that no client is shown.
         let mut orders = self.clients.orders();
         if let Some((record, _)) = &mut orders {
             record.openings = self.openings.iter().flat_map(Openings::all).collect();
-            (record.terms, record.first_cancels) = (facts.terms, facts.first_cancels);
+            record.terms = facts.terms;
+            record.first_cancels = facts.first_cancels;
             record.leaders = self.invariants.leaders().map(|(term, place)| (term, host(place))).collect();
         }
         if let Some((record, desk)) = &orders {
             violations.extend(orders::examine(record, &history, desk).iter().map(ToString::to_string));
         }
+
         let mut figures = orders.as_ref().map(|(record, desk)| Figures::of(record, desk)).unwrap_or_default();
         let futures = self.clients.futures();
         if let Some(record) = &futures {
             violations.extend(futures::examine(record).iter().map(ToString::to_string));
             figures.counts = futures::figures(record);
         }
+
+        // A run without a violation proves little unless it had faults, load and comparisons.
         let faults = self.nemesis.done();
-        let kinds = faults.len();
-        let is_conclusive = kinds >= 2
+        let fault_kinds = faults.len();
+        let is_conclusive = fault_kinds >= 2
             && judged.acknowledged >= ACKNOWLEDGED_MIN
             && judged.undecided == 0
             && self.invariants.compared > 0
             && (orders.is_none() || figures.says_something())
             && (futures.is_none() || futures::is_conclusive(&figures.counts));
+
         let summary = serde_json::json!({
             "seed": self.plan.seed,
             "nodes": self.plan.nodes,

@@ -78,10 +78,12 @@ impl Protocol for Leases {
     }
 }
 
+/// Returns what an error shows about the call: an answer about the lease, no effect, or an unknown outcome.
 fn refused(status: &Status) -> Answered {
     coverage::count_refusal(status);
     let not_held = |why| {
-        let (reply, repeated) = (Reply::NotHeld(why), is_repeated(status));
+        let reply = Reply::NotHeld(why);
+        let repeated = is_repeated(status);
         Answered::Returned(Outcome::Returned { at_ns: now_ns(), reply, serial: None, index: None, repeated })
     };
     match reason_of(status) {
@@ -99,6 +101,7 @@ fn refused(status: &Status) -> Answered {
     }
 }
 
+/// Converts a lease of a reply. `None` if it has no holder.
 fn held(lease: v1::Lease) -> Option<Lease> {
     let v1::Lease { holder, token, ttl_ms, remaining_ms, .. } = lease;
     Some(Lease { holder: holder?, token: token.unwrap_or(0), ttl_ms, remaining_ms })
@@ -110,6 +113,9 @@ impl Calls for Leases {
         let holder = format!("holder{}", client.id);
         let ttl_ms = client.random.random_range(200..5000);
         let token = client.tokens.get(&key).copied();
+
+        // Of ten calls with a token, three acquire, three renew, two release and two read. Without a token,
+        // nine acquire.
         let call = match (client.random.random_range(0..10), token) {
             (0..=2, _) | (3..=8, None) => {
                 let take_over = client.random.random_ratio(1, 10);

@@ -82,7 +82,7 @@ pub(crate) enum Phase {
 /// All clients.
 pub(crate) struct Clients {
     shared: Arc<Shared>,
-    news: PubSubClients,
+    pubsub: PubSubClients,
     desk: Option<Arc<SharedDesk>>,
     futures: Option<Arc<FuturesDesk>>,
     protected: Option<Arc<ProtectedDesk>>,
@@ -99,6 +99,7 @@ struct Shared {
     acknowledged: AtomicU64,
     /// Highest serial in any answer.
     shown_serial: AtomicU64,
+    /// Number of clients that have not finished. All trading counts as one.
     working: AtomicUsize,
 }
 
@@ -131,6 +132,7 @@ struct Client {
     shared: Arc<Shared>,
     id: u32,
     random: StdRng,
+    /// Position in the list of hosts of the node that is called next.
     at: usize,
     /// Number of the last value, which makes each value unique.
     count: u64,
@@ -160,6 +162,8 @@ enum Answered {
 
 impl Clients {
     pub(crate) fn start(plan: &Arc<Plan>, sim: &mut Sim<'static>, random: &mut StdRng) -> Self {
+        let trades = plan.trading.is_some() || plan.futures.is_some();
+        let working = (plan.clients + READERS) as usize + usize::from(trades);
         let shared = Arc::new(Shared {
             plan: plan.clone(),
             pace: Pace::default(),
@@ -167,23 +171,28 @@ impl Clients {
             operations: Mutex::default(),
             acknowledged: AtomicU64::new(0),
             shown_serial: AtomicU64::new(0),
-            working: AtomicUsize::new(
-                (plan.clients + READERS) as usize
-                    + usize::from(plan.trading.is_some() || plan.futures.is_some()),
-            ),
+            working: AtomicUsize::new(working),
         });
         let (phase, phases) = watch::channel(Phase::Wait);
+
         let client = |id| Client::new(shared.clone(), id, StdRng::seed_from_u64(random.random()));
         let all: Vec<Client> = (1..=plan.clients + READERS).map(client).collect();
-        let (loaded, news) = (Arc::default(), PubSubClients::new(shared.clone()));
-        let (people, chance) = (news.clone(), StdRng::seed_from_u64(random.random()));
+        let loaded = Arc::default();
+
+        let pubsub = PubSubClients::new(shared.clone());
+        let pubsub_clients = pubsub.clone();
+        let pubsub_random = StdRng::seed_from_u64(random.random());
+
         let desk = plan.trading.map(|trading| SharedDesk::new(trading, shared.clone()));
-        // Traders have random numbers of their own, so that those of other clients stay as they were.
+        // Traders have random numbers of their own, so that trading does not change those of other clients.
         let trade = trade(desk.clone(), phases.clone(), StdRng::seed_from_u64(plan.seed ^ TRADING_SEED));
         let futures = plan.futures.map(|futures| FuturesDesk::new(futures, shared.clone()));
         let trade_futures = trade_futures(shared.clone(), futures.clone(), phases.clone());
+
+        // In a run that tests protection, its desk replaces all other load.
         let protected = plan.protection.clone().map(|plan| ProtectedDesk::new(plan, shared.clone()));
         let only_load = protected.clone().map(|desk| (desk, StdRng::seed_from_u64(plan.seed ^ TRADING_SEED)));
+
         // One host for all clients: each host costs time at every step, and no fault affects this one.
         sim.client(HOST, async move {
             if let Some((desk, random)) = only_load {
@@ -195,10 +204,15 @@ impl Clients {
                 0 => client.work(phases.clone(), redis::Redis::new(Arc::clone(&loaded))).await,
                 _ => client.work(phases.clone(), lease::Leases::default()).await,
             });
-            tokio::join!(join_all(work), people.work(phases.clone(), chance), trade, trade_futures);
+            tokio::join!(
+                join_all(work),
+                pubsub_clients.work(phases.clone(), pubsub_random),
+                trade,
+                trade_futures
+            );
             Ok(())
         });
-        Self { shared, news, desk, futures, protected, phase, acknowledged_before: AtomicU64::new(0) }
+        Self { shared, pubsub, desk, futures, protected, phase, acknowledged_before: AtomicU64::new(0) }
     }
 
     /// Sets the nodes that clients are configured with.
@@ -256,7 +270,7 @@ impl Clients {
 
     /// Returns the published and received messages.
     pub(crate) fn talk(&self) -> MessageRecord {
-        self.news.talk()
+        self.pubsub.talk()
     }
 
     /// Returns the record of orders and the desk's configuration, in runs with trading.
@@ -275,6 +289,7 @@ impl Clients {
     }
 }
 
+/// Runs the Spot load, if there is one. If a next day is announced, it then repeats old keys.
 async fn trade(desk: Option<Arc<SharedDesk>>, phases: watch::Receiver<Phase>, mut random: StdRng) {
     if let Some(desk) = desk {
         desk.clone().work(phases, StdRng::from_rng(&mut random)).await;
@@ -313,11 +328,12 @@ impl Client {
                 Phase::Load => {
                     let reads_only = self.id > self.shared.plan.clients;
                     let (key, call) =
-                        if reads_only { self.look(&protocol) } else { protocol.next(&mut self) };
+                        if reads_only { self.next_read(&protocol) } else { protocol.next(&mut self) };
                     self.perform(&mut protocol, key, call).await;
-                    let faster = if reads_only { READERS_ARE_FASTER } else { 1 };
-                    let pause = (self.shared.plan.pause / faster).as_micros() as u64;
-                    let pause = Duration::from_micros(self.random.random_range(0..=2 * pause));
+
+                    let speedup = if reads_only { READERS_ARE_FASTER } else { 1 };
+                    let mean_pause_us = (self.shared.plan.pause / speedup).as_micros() as u64;
+                    let pause = Duration::from_micros(self.random.random_range(0..=2 * mean_pause_us));
                     self.shared.pace.pause(pause).await;
                 }
                 Phase::LastLook => {
@@ -332,7 +348,7 @@ impl Client {
     }
 
     /// Returns the next call of a client that only reads.
-    fn look(&mut self, protocol: &impl Calls) -> (String, Call) {
+    fn next_read(&mut self, protocol: &impl Calls) -> (String, Call) {
         if self.random.random_ratio(1, READS_AT_A_NODE) {
             self.at += 1;
         }
@@ -420,6 +436,8 @@ trait Calls {
     fn learn(&self, tokens: &mut BTreeMap<String, u64>, operation: &Operation);
 }
 
+/// Returns an answer that arrives now. `place` is the reply's serial, its log index, and whether it was
+/// repeated.
 fn returned(reply: Reply, place: Option<(u64, u64, bool)>) -> Answered {
     let (serial, index, repeated) = match place {
         Some((serial, index, repeated)) => (Some(serial), Some(index), repeated),

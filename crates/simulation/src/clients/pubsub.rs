@@ -21,11 +21,11 @@ use crate::nodes::REDIS_PORT;
 
 const CHANNEL: &str = "news";
 
-const SPEAKERS: u64 = 2;
-const LISTENERS: u64 = 3;
+const PUBLISHERS: u64 = 2;
+const SUBSCRIBERS: u64 = 3;
 
 /// Mean interval between two messages of a publisher.
-const SPEAKS_EVERY: Duration = Duration::from_millis(150);
+const PUBLISH_INTERVAL: Duration = Duration::from_millis(150);
 
 /// Silence after which a subscriber changes to another node.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
@@ -52,23 +52,20 @@ impl PubSubClients {
     /// Runs all publishers and subscribers until the load is over.
     pub(super) async fn work(self, phases: watch::Receiver<Phase>, mut random: StdRng) {
         let mut draw = || StdRng::seed_from_u64(random.random());
-        let speakers = (1..=SPEAKERS).map(|id| (id, draw())).collect::<Vec<_>>();
-        let listeners = (1..=LISTENERS).map(|_| draw()).collect::<Vec<_>>();
-        let speak = speakers.into_iter().map(|(id, random)| self.speak(id, phases.clone(), random));
-        let listen = listeners.into_iter().map(|random| self.listen(phases.clone(), random));
-        tokio::join!(futures_util::future::join_all(speak), futures_util::future::join_all(listen));
+        let publishers = (1..=PUBLISHERS).map(|id| (id, draw())).collect::<Vec<_>>();
+        let subscribers = (1..=SUBSCRIBERS).map(|_| draw()).collect::<Vec<_>>();
+        let publish = publishers.into_iter().map(|(id, random)| self.publish(id, phases.clone(), random));
+        let subscribe = subscribers.into_iter().map(|random| self.subscribe(phases.clone(), random));
+        tokio::join!(futures_util::future::join_all(publish), futures_util::future::join_all(subscribe));
     }
 
-    async fn speak(&self, id: u64, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
+    async fn publish(&self, id: u64, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
         let mut connection: Option<Connection> = None;
         for number in 0_u64.. {
-            if phases
-                .wait_for(|phase| *phase != Phase::Wait)
-                .await
-                .is_ok_and(|phase| *phase == Phase::LastLook)
-            {
+            if has_load_ended(&mut phases).await {
                 return;
             }
+
             let mut open = match connection.take() {
                 Some(open) => open,
                 None => match self.open(&mut random).await {
@@ -76,8 +73,10 @@ impl PubSubClients {
                     None => continue,
                 },
             };
-            let (text, invoked_ns) = (format!("s{id}-{number}"), now_ns());
-            let told = match timeout(ANSWER_WITHIN, open.call(&["PUBLISH", CHANNEL, &text])).await {
+
+            let text = format!("s{id}-{number}");
+            let invoked_ns = now_ns();
+            let outcome = match timeout(ANSWER_WITHIN, open.call(&["PUBLISH", CHANNEL, &text])).await {
                 Ok(Ok(Value::Integer(_))) => PublishOutcome::Published { at_ns: now_ns() },
                 Ok(Ok(Value::Error(error))) => match refused(&error) {
                     Answered::Refused => PublishOutcome::Refused,
@@ -86,36 +85,37 @@ impl PubSubClients {
                 Ok(Ok(other)) => panic!("unexpected reply to PUBLISH: {other:?}"),
                 Ok(Err(_)) | Err(_) => PublishOutcome::Unknown,
             };
-            if matches!(told, PublishOutcome::Published { .. }) {
+
+            // After a failure the next message goes over a new connection, to a random node.
+            if matches!(outcome, PublishOutcome::Published { .. }) {
                 connection = Some(open);
             }
-            self.talk.lock().said.push(PublishedMessage { text, invoked_ns, told });
-            self.shared.pace.pause(SPEAKS_EVERY.mul_f64(random.random_range(0.0..2.0))).await;
+            self.talk.lock().said.push(PublishedMessage { text, invoked_ns, told: outcome });
+            self.shared.pace.pause(PUBLISH_INTERVAL.mul_f64(random.random_range(0.0..2.0))).await;
         }
     }
 
-    async fn listen(&self, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
+    async fn subscribe(&self, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
         loop {
-            if phases
-                .wait_for(|phase| *phase != Phase::Wait)
-                .await
-                .is_ok_and(|phase| *phase == Phase::LastLook)
-            {
+            if has_load_ended(&mut phases).await {
                 return;
             }
+
             let Some((node, mut connection)) = self.open(&mut random).await else { continue };
             let subscribed = timeout(ANSWER_WITHIN, connection.call(&["SUBSCRIBE", CHANNEL])).await;
             let Ok(Ok(Value::Array(Some(_)))) = subscribed else {
                 sleep(PAUSE).await;
                 continue;
             };
-            let place = {
+
+            // Each subscription has a record of its own: messages between two subscriptions may be missed.
+            let subscription = {
                 let heard = &mut self.talk.lock().heard;
                 heard.push(ReceivedMessages { node, since_ns: now_ns(), texts: Vec::new() });
                 heard.len() - 1
             };
             while let Ok(Ok(pushed)) = timeout(SILENCE_MAX, connection.pushed()).await {
-                self.talk.lock().heard[place].texts.push(text(pushed));
+                self.talk.lock().heard[subscription].texts.push(text(pushed));
                 if random.random_ratio(1, LEAVES_ONE_IN) {
                     break;
                 }
@@ -139,6 +139,12 @@ impl PubSubClients {
     }
 }
 
+/// Waits until the load has begun, and returns whether it has ended.
+async fn has_load_ended(phases: &mut watch::Receiver<Phase>) -> bool {
+    phases.wait_for(|phase| *phase != Phase::Wait).await.is_ok_and(|phase| *phase == Phase::LastLook)
+}
+
+/// Returns the payload of a pushed `message`.
 fn text(pushed: Value) -> String {
     match pushed {
         Value::Array(Some(parts)) => match &parts[..] {

@@ -38,21 +38,26 @@ impl Protocol for Redis {
                 Err(_) => return Answered::Unreachable,
             },
         };
-        let asked_ns = now_ns();
+
+        let sent_ns = now_ns();
         let parts = request(key, call);
         let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
-        let said = Dialect::of(id).say(&mut connection, &self.loaded, key, call, &parts).await;
+        let response = Dialect::of(id).say(&mut connection, &self.loaded, key, call, &parts).await;
+
         // After an error the connection may still have queued commands or watched keys, so it is dropped.
-        if matches!(said, Ok(ref value) if !matches!(value, Value::Error(_))) {
+        if matches!(response, Ok(ref value) if !matches!(value, Value::Error(_))) {
             self.connection = Some((host.to_owned(), connection));
         }
-        match said {
+
+        match response {
             Ok(Value::Error(error)) => refused(&error),
+            // `EXEC` returns a null array if a watched key has changed.
             Ok(Value::Array(None)) => Answered::Refused,
             // The reply does not show the remaining TTL of the other holder, so the model could not check it.
             Ok(Value::Array(Some(parts))) if parts.first() == Some(&Value::Integer(0)) => {
-                // It shows the present lease. If the node had to ask a second leader, the own lease can have been granted and have ended.
-                if may_have_ended(call, now_ns() - asked_ns) { Answered::Unknown } else { Answered::Refused }
+                // It shows the present lease. If the node had to retry at a second leader, this client's
+                // lease may have been granted and have expired.
+                if may_have_expired(call, now_ns() - sent_ns) { Answered::Unknown } else { Answered::Refused }
             }
             Ok(value) => match reply(call, &value) {
                 Some(reply) => returned(reply, None),
@@ -71,8 +76,9 @@ impl Protocol for Redis {
     }
 }
 
-/// Whether a lease that was granted at the beginning of a call can have ended by now. Nobody takes over the leases of this protocol.
-fn may_have_ended(call: &Call, took_ns: u64) -> bool {
+/// Whether a lease that was granted at the beginning of a call can have expired by now. No client takes over
+/// the leases of this protocol.
+fn may_have_expired(call: &Call, took_ns: u64) -> bool {
     matches!(call, Call::Acquire { ttl_ms, .. } if took_ns >= ttl_ms * 1_000_000)
 }
 
@@ -108,6 +114,7 @@ fn request(key: &str, call: &Call) -> Vec<String> {
     }
 }
 
+/// Interprets the reply to a call. `None` if the call cannot have such a reply.
 fn reply(call: &Call, value: &Value) -> Option<Reply> {
     Some(match (call, value) {
         (Call::Set { .. }, Value::Simple(_)) => Reply::Written(true),
@@ -120,12 +127,14 @@ fn reply(call: &Call, value: &Value) -> Option<Reply> {
         (Call::Increment, Value::Integer(integer)) => Reply::Integer(*integer),
         (Call::Acquire { holder, ttl_ms, .. }, Value::Array(Some(parts))) => match parts[..] {
             [Value::Integer(1), Value::Integer(token), Value::Integer(left)] => {
-                let (token, left) = (u64::try_from(token).ok()?, u64::try_from(left).ok()?);
-                let (ttl_ms, remaining_ms) = (Some(*ttl_ms), Some(left));
+                let token = u64::try_from(token).ok()?;
+                let remaining_ms = Some(u64::try_from(left).ok()?);
+                let ttl_ms = Some(*ttl_ms);
                 Reply::Acquired(Lease { holder: holder.clone(), token, ttl_ms, remaining_ms })
             }
             _ => return None,
         },
+        // `PTTL` returns -2 for a missing key, and -1 for a key without a TTL.
         (Call::TimeLeft, Value::Integer(-2)) => Reply::TimeLeft(TimeLeft::Absent),
         (Call::TimeLeft, Value::Integer(-1)) => Reply::TimeLeft(TimeLeft::Endless),
         (Call::TimeLeft, Value::Integer(ms)) => Reply::TimeLeft(TimeLeft::Ms(u64::try_from(*ms).ok()?)),
@@ -159,13 +168,15 @@ impl Calls for Redis {
             (Family::Mixed, 7..) | (Family::Value, 8) => Call::TimeLeft,
             (Family::Value, 9) => Call::Delete,
             (Family::Value, 0..=2) => {
-                let (has_end, keep) = (client.random.random::<bool>(), client.random.random_ratio(1, 4));
+                let has_ttl = client.random.random::<bool>();
+                let keep = client.random.random_ratio(1, 4);
                 let condition = match client.random.random_range(0..4) {
                     0 => Condition::IfAbsent,
                     1 => Condition::IfPresent,
                     _ => Condition::Always,
                 };
-                let ttl_ms = (has_end && !keep).then_some(ttl_ms);
+                // Redis rejects `PX` together with `KEEPTTL`.
+                let ttl_ms = (has_ttl && !keep).then_some(ttl_ms);
                 Call::Set { value: client.fresh(), condition, ttl_ms, keep }
             }
             (Family::Mixed, 0..=1) => {

@@ -17,7 +17,7 @@ use crate::plan::Fault;
 impl Nemesis {
     /// Injects a fault. Returns false if it is not possible now.
     pub(super) fn strike(&mut self, sim: &mut Sim<'_>, fault: Fault, now: Duration) -> bool {
-        let ids = self.members();
+        let members = self.members();
         let end = now + draw(&mut self.random, FAULT_MS);
         match fault {
             Fault::Kill => {
@@ -25,6 +25,7 @@ impl Nemesis {
                 victims.iter().for_each(|id| self.kill(sim, *id, now, false));
                 !victims.is_empty()
             }
+            // Kills the leader to force an election. `cut_power_of_voters` cuts the power once it begins.
             Fault::PowerCut if self.random.random_ratio(1, 3) => {
                 let terms = self.terms();
                 let Some(leader) = self.leader() else { return false };
@@ -48,24 +49,26 @@ impl Nemesis {
                 }
             }),
             Fault::Isolate => {
-                let one = self.any();
+                let one = self.any_member();
                 let cut = both_ways(&[one], &self.neighbors(one));
                 self.cut(sim, cut, end)
             }
             Fault::Halves => {
-                let some = self.some(&ids);
-                let cut = both_ways(&some, &others(&ids, &some));
+                let some = self.random_subset(&members);
+                let cut = both_ways(&some, &others(&members, &some));
                 self.cut(sim, cut, end)
             }
+            // Two groups cannot reach each other, but both reach the bridge.
             Fault::Bridge => {
-                let bridge = self.any();
-                let rest = others(&ids, &[bridge]);
-                let some = self.some(&rest);
+                let bridge = self.any_member();
+                let rest = others(&members, &[bridge]);
+                let some = self.random_subset(&rest);
                 let cut = both_ways(&some, &others(&rest, &some));
                 self.cut(sim, cut, end)
             }
+            // One node either cannot send or cannot receive.
             Fault::OneWay => {
-                let one = self.any();
+                let one = self.any_member();
                 let to = self.neighbors(one);
                 let mut cut: Vec<(Place, Place)> = to.iter().map(|to| (one, *to)).collect();
                 if self.random.random() {
@@ -74,7 +77,7 @@ impl Nemesis {
                 self.cut(sim, cut, end)
             }
             Fault::Hold => {
-                let one = self.any();
+                let one = self.any_member();
                 let held: Vec<(Place, Place)> =
                     self.neighbors(one).iter().map(|other| (one, *other)).collect();
                 for (a, b) in &held {
@@ -84,13 +87,13 @@ impl Nemesis {
                 true
             }
             Fault::Reject => {
-                let (a, b) = self.link();
+                let (a, b) = self.any_link();
                 self.reject(both_ways(&[a], &[b]), end)
             }
             Fault::FalseSuspicion => {
                 let Some(leader) = self.leader() else { return false };
                 let end = now + draw(&mut self.random, SUSPICION_MS);
-                self.reject(both_ways(&[leader], &others(&ids, &[leader])), end)
+                self.reject(both_ways(&[leader], &others(&members, &[leader])), end)
             }
             Fault::StaleFollower if self.stale_follower.is_some() => false,
             Fault::StaleFollower => {
@@ -98,49 +101,51 @@ impl Nemesis {
                 true
             }
             Fault::Loss => {
-                let (a, b) = self.link();
+                let (a, b) = self.any_link();
                 let rate = self.random.random_range(0.001..0.05);
                 sim.set_link_fail_rate(self.nodes[&a].host(), self.nodes[&b].host(), rate);
                 self.lasting.push((end, ActiveFault::Lossy(a, b)));
                 true
             }
             Fault::Slow => {
-                let (a, b) = self.link();
+                let (a, b) = self.any_link();
                 let latency = Duration::from_millis(self.random.random_range(20..400));
                 sim.set_link_max_message_latency(self.nodes[&a].host(), self.nodes[&b].host(), latency);
                 self.lasting.push((end, ActiveFault::Slow(a, b)));
                 true
             }
             Fault::SlowDisk => {
-                let one = self.any();
+                let one = self.any_member();
                 self.nodes[&one].sync_time.set(Duration::from_millis(self.random.random_range(20..500)));
                 self.lasting.push((end, ActiveFault::SlowDisk(one)));
                 true
             }
             Fault::DiskStall => self.stall_disks(now),
             Fault::DiskFull => {
-                let one = self.any();
+                let one = self.any_member();
                 self.nodes[&one].directory.disk.set_capacity(0);
                 self.lasting.push((end, ActiveFault::FullDisk(one)));
                 true
             }
+            // All clocks are wrong alike, as with a faulty time server.
             Fault::ClockStep if self.random.random_ratio(1, 3) => {
                 self.step_all_clocks(WRONG_TIME_MS);
                 self.lasting.push((end, ActiveFault::ClocksAhead));
                 true
             }
             Fault::ClockStep => {
-                let one = self.any();
+                let one = self.any_member();
                 self.nodes[&one].clock.step(self.random.random_range(-3_600_000..=3_600_000));
                 true
             }
+            // Asks any node for a transfer of leadership, half of the time without naming a target.
             Fault::Transfer => {
-                let (at, to) = (self.any(), self.any());
+                let (at, to) = (self.any_member(), self.any_member());
                 let to = self.nodes[&to].id().filter(|_| self.random.random());
                 self.nodes[&at].order(NodeRequest::Change(Change::Transfer(to)))
             }
             Fault::Drain => {
-                let one = self.any();
+                let one = self.any_member();
                 self.nodes[&one].order(NodeRequest::Stop)
             }
             Fault::BitFlip => self.may_lose_one() && self.flip_a_bit(sim, now),
@@ -151,6 +156,7 @@ impl Nemesis {
                     return false;
                 };
                 self.kill(sim, victim, now, true);
+                // The victim never restarts.
                 self.dead.remove(&victim);
                 self.gone.insert(victim);
                 self.replace(victim);
@@ -178,10 +184,12 @@ impl Nemesis {
     fn flip_a_bit(&mut self, sim: &mut Sim<'_>, now: Duration) -> bool {
         let Some(victim) = self.living().choose(&mut self.random).copied() else { return false };
         self.kill(sim, victim, now, false);
+
         let disk = &self.nodes[&victim].directory.disk;
         let files = disk.names().into_iter().filter_map(|name| Some((disk.bytes(&name)?.len() as u64, name)));
         let files: Vec<(u64, String)> = files.filter(|(len, _)| *len > 0).collect();
         let Some((len, name)) = files.choose(&mut self.random) else { return false };
+
         // Most of a log segment is empty; its data is at the beginning.
         let bits = if self.random.random() { len * 8 } else { (len * 8).min(1 << 16) };
         disk.flip_bit(name, self.random.random_range(0..bits));
@@ -203,6 +211,7 @@ impl Nemesis {
         living
     }
 
+    /// Applies `act` to a random running node. Returns false if there is none.
     fn with_living(&mut self, act: impl FnOnce(&Node, &mut StdRng)) -> bool {
         match self.living().choose(&mut self.random) {
             Some(place) => {
@@ -215,29 +224,31 @@ impl Nemesis {
 
     /// Returns a node that believes that it leads.
     pub(super) fn leader(&self) -> Option<Place> {
-        let leads =
-            |place: &Place| self.nodes[place].replica().is_some_and(|it| it.status().role == Role::Leader);
+        let leads = |place: &Place| {
+            self.nodes[place].replica().is_some_and(|replica| replica.status().role == Role::Leader)
+        };
         self.living().into_iter().find(leads)
     }
 
-    fn any(&mut self) -> Place {
+    fn any_member(&mut self) -> Place {
         *self.members().choose(&mut self.random).expect("there are members")
     }
 
-    fn link(&mut self) -> (Place, Place) {
+    fn any_link(&mut self) -> (Place, Place) {
         let mut members = self.members();
         members.shuffle(&mut self.random);
         (members[0], members[1])
     }
 
     /// Returns a random non-empty part of the nodes: not all of them, unless there is only one.
-    fn some(&mut self, of: &[Place]) -> Vec<Place> {
+    fn random_subset(&mut self, of: &[Place]) -> Vec<Place> {
         let mut of = of.to_vec();
         of.shuffle(&mut self.random);
         of.truncate(self.random.random_range(1..of.len().max(2)));
         of
     }
 
+    /// Makes the firewalls reject each link until `end`. Returns true, as the result of [`Self::strike`].
     fn reject(&mut self, links: Vec<(Place, Place)>, end: Duration) -> bool {
         let links: Vec<_> =
             links.iter().filter_map(|(from, to)| Some((*from, self.nodes[to].id()?))).collect();
@@ -246,6 +257,8 @@ impl Nemesis {
         true
     }
 
+    /// Drops the packets of each link, in its direction, until `end`. Returns true, as the result of
+    /// [`Self::strike`].
     pub(super) fn cut(&mut self, sim: &mut Sim<'_>, cut: Vec<(Place, Place)>, end: Duration) -> bool {
         for (from, to) in &cut {
             sim.partition_oneway(self.host(*from), self.host(*to));
@@ -260,6 +273,7 @@ fn others(of: &[Place], without: &[Place]) -> Vec<Place> {
     of.iter().filter(|id| !without.contains(id)).copied().collect()
 }
 
+/// Returns the links between two groups, in both directions.
 pub(super) fn both_ways(some: &[Place], others: &[Place]) -> Vec<(Place, Place)> {
     some.iter().flat_map(|a| others.iter().flat_map(|b| [(*a, *b), (*b, *a)])).collect()
 }

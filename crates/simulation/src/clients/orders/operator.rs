@@ -26,7 +26,7 @@ use crate::plan::{Plan, SPARES};
 
 /// Pause between two actions in milliseconds: short enough for some dozen switches a run, long enough that most of it
 /// is traded.
-const CALM_MS: std::ops::Range<u64> = 500..5000;
+const PAUSE_MS: std::ops::Range<u64> = 500..5000;
 
 /// Time for which a switch stays on, in milliseconds.
 const SWITCHED_MS: std::ops::Range<u64> = 100..1500;
@@ -50,17 +50,21 @@ impl Operator {
         if !is_on(&mut phases).await {
             return;
         }
-        let (desk, healed) = (self.desk.clone(), Instant::now() + self.desk.shared.plan.safety);
+        let desk = self.desk.clone();
+        let healed = Instant::now() + self.desk.shared.plan.safety;
+
+        // The traders start once the desk is configured, so the failures of the exchange are set first.
         while exchange::control("POST", "/faults", &faults(&self.desk.shared.plan)).await.is_none() {}
         self.configure().await;
-        let hand =
-            fill_by_hand(self.desk.clone(), phases.clone(), StdRng::seed_from_u64(self.random.random()));
+
+        let fills =
+            fill_at_random(self.desk.clone(), phases.clone(), StdRng::seed_from_u64(self.random.random()));
         let incidents = incidents::cause(&desk, healed, StdRng::seed_from_u64(self.random.random()));
-        tokio::join!(hand, incidents, async {
+        tokio::join!(fills, incidents, async {
             while is_on(&mut phases).await {
-                sleep(Duration::from_millis(self.random.random_range(CALM_MS))).await;
+                sleep(Duration::from_millis(self.random.random_range(PAUSE_MS))).await;
                 match self.random.random_range(0..5) {
-                    0 => self.look().await,
+                    0 => self.check_configuration().await,
                     1 if desk.plan.has_gateway => self.cancel_in_mass().await,
                     _ => self.switch_for_a_while().await,
                 }
@@ -82,7 +86,7 @@ impl Operator {
     }
 
     /// Checks that the acknowledged configuration is shown, whatever has happened since.
-    async fn look(&mut self) {
+    async fn check_configuration(&mut self) {
         let show = async |channel| ConfigServiceClient::new(channel).show(v1::ShowRequest {}).await;
         let (node, got) = self.caller.call(show).await;
         if let CallOutcome::Answer { value, .. } = got {
@@ -139,7 +143,8 @@ impl Operator {
 
     /// Sets a switch. Returns whether it is known to be done.
     async fn switch(&mut self, what: SwitchKind, subject: &Subject, on: bool) -> bool {
-        let (invoked_ns, id) = (now_ns(), self.caller.request_id());
+        let invoked_ns = now_ns();
+        let id = self.caller.request_id();
         let (_, got) =
             self.caller.call(async |channel| set(channel, what, subject, on, id.clone()).await).await;
         let is_known = got.answer().is_some();
@@ -184,7 +189,8 @@ async fn set(
                 SwitchKind::CancelOnly => v1::TradingMode::CancelOnly,
                 _ => v1::TradingMode::Halted,
             };
-            let (subject, mode) = (Some(to_wire(subject)), mode.into());
+            let subject = Some(to_wire(subject));
+            let mode = mode.into();
             let request = v1::SetModeRequest { subject, mode, reason: reason(), request_id };
             client.set_mode(request).await?.into_inner().header
         }
@@ -294,7 +300,7 @@ fn faults_of_node(place: Place) -> Vec<serde_json::Value> {
 }
 
 /// Fills resting orders at random, as other participants of the market would.
-async fn fill_by_hand(desk: Arc<SharedDesk>, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
+async fn fill_at_random(desk: Arc<SharedDesk>, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
     while is_on(&mut phases).await {
         sleep(Duration::from_millis(random.random_range(FILL_MS))).await;
         let (orders, account) = match desk.plan.has_gateway && random.random() {
@@ -302,6 +308,7 @@ async fn fill_by_hand(desk: Arc<SharedDesk>, mut phases: watch::Receiver<Phase>,
             false => (&desk.alive, ACCOUNT),
         };
         let Some(alive) = orders.lock().choose(&mut random).cloned() else { continue };
+
         let Alive { symbol, client_order_id, .. } = alive;
         let mut fill = json!({"account": account, "symbol": symbol, "client_order_id": client_order_id});
         if random.random() {

@@ -113,6 +113,7 @@ pub(super) struct Trader {
     old: Option<u64>,
     /// Number of the last key.
     number: u64,
+    /// The latest new orders, whose keys can be repeated.
     wanted: Vec<OrderTerms>,
     /// Requests that may have been authorised, and whose orders were certainly never sent.
     doubtful: Vec<OrderTerms>,
@@ -155,11 +156,12 @@ impl Trader {
         let _ = configured.wait_for(|configured| *configured).await;
         while is_on(&mut phases).await {
             self.turn().await;
-            let pause = self.desk.plan.pause.as_micros() as u64;
-            sleep(Duration::from_micros(self.random.random_range(0..=2 * pause))).await;
+            let mean_pause_us = self.desk.plan.pause.as_micros() as u64;
+            sleep(Duration::from_micros(self.random.random_range(0..=2 * mean_pause_us))).await;
         }
     }
 
+    /// Performs one random action. Without the lease, the action is to acquire it.
     async fn turn(&mut self) {
         if self.is_down() {
             return;
@@ -167,10 +169,12 @@ impl Trader {
         if self.random.random_ratio(1, 3) {
             self.tell_some().await;
         }
+
         let Some(held) = self.held() else { return self.acquire().await };
         if self.desk.plan.has_gateway && self.random.random() {
             return self.use_gateway(held.token).await;
         }
+
         match self.random.random_range(0..100) {
             0..=41 => self.trade(held.token).await,
             42..=49 => self.ask_again(held.token).await,
@@ -187,9 +191,14 @@ impl Trader {
         }
     }
 
+    /// Whether the guarded strategy is in its periodic outage, which makes the cluster cancel its orders.
     fn is_down(&self) -> bool {
         let is_guarded = self.desk.plan.cancels_after_lease_loss && self.strategy == GUARDED_STRATEGY;
-        is_guarded && now_ns() / 1_000_000 % OUTAGE_PERIOD_MS >= OUTAGE_PERIOD_MS - OUTAGE_MS
+        if !is_guarded {
+            return false;
+        }
+        let into_period_ms = now_ns() / 1_000_000 % OUTAGE_PERIOD_MS;
+        into_period_ms >= OUTAGE_PERIOD_MS - OUTAGE_MS
     }
 
     /// Returns the lease if it is still valid by the trader's clock, which it sometimes ignores.
@@ -199,9 +208,13 @@ impl Trader {
     }
 
     async fn acquire(&mut self) {
-        let (lease, invoked_ns) = (self.lease.clone(), now_ns());
+        let lease = self.lease.clone();
+        let invoked_ns = now_ns();
         let ttl_ms = self.random.random_range(TTL_MS);
         let call = Call::Acquire { holder: self.name.clone(), ttl_ms, take_over: false };
+
+        // The client stores the token of a grant. Remove the previous one, so that a token afterwards means
+        // success.
         self.old = self.held.take().map(|held| held.token).or(self.old);
         self.client.tokens.remove(&lease);
         if self.by_redis && self.random.random() {
@@ -209,12 +222,15 @@ impl Trader {
         } else {
             self.client.perform(&mut self.grpc, lease.clone(), call).await;
         }
+
+        // The TTL counts from the request, because the grant can have happened at any time since.
         let until_ns = invoked_ns + ttl_ms * 1_000_000;
         self.held = self.client.tokens.get(&lease).map(|token| Held { token: *token, until_ns });
     }
 
     async fn renew(&mut self, token: u64) {
-        let (invoked_ns, ttl_ms) = (now_ns(), self.random.random_range(TTL_MS));
+        let invoked_ns = now_ns();
+        let ttl_ms = self.random.random_range(TTL_MS);
         let call = Call::Renew { holder: self.name.clone(), token, ttl_ms: Some(ttl_ms) };
         if self.client.perform(&mut self.grpc, self.lease.clone(), call).await {
             self.held = Some(Held { token, until_ns: invoked_ns + ttl_ms * 1_000_000 });
@@ -249,6 +265,9 @@ impl Trader {
             quantities: (least, most),
             quantity_places,
         } = *markets.choose(&mut self.random).expect("it is not empty");
+
+        // A near price is within 0.1 % of the opening price. A far one is 2 % into the other side of the
+        // book.
         let is_buy = self.random.random::<bool>();
         let near = middle / 1000 * self.random.random_range(-1..=1_i64);
         let far = if is_buy { middle / 50 } else { -middle / 50 };
@@ -260,6 +279,7 @@ impl Trader {
             17..=18 => ("MARKET", "", None),
             _ => ("LIMIT_MAKER", "", Some(middle - near)),
         };
+
         let wanted = OrderTerms {
             strategy: self.strategy.clone(),
             key,
@@ -275,6 +295,7 @@ impl Trader {
             lease: self.lease.clone(),
             token,
         };
+
         self.wanted.push(wanted.clone());
         if self.wanted.len() > KEYS_REMEMBERED {
             self.wanted.remove(0);

@@ -21,7 +21,7 @@ use crate::judge::orders::record::{CallOutcome, OrderView, ReportCall};
 const REPORTS_AT_ONCE: usize = 6;
 
 /// Maximum number of attempts while the exchange does not answer.
-const TRIES: usize = 6;
+const ATTEMPTS_MAX: usize = 6;
 
 /// Maximum number of orders remembered as open.
 const ALIVE_MAX: usize = 60;
@@ -45,7 +45,8 @@ impl Trader {
     /// Sends an order until its outcome is certain.
     async fn send(&mut self, shown: &OrderView) {
         let id = shown.client_order_id.as_str();
-        let (quantity, price) = (shown.quantity.to_string(), shown.price.map(|price| price.to_string()));
+        let quantity = shown.quantity.to_string();
+        let price = shown.price.map(|price| price.to_string());
         let mut params = vec![
             ("symbol", shown.symbol.as_str()),
             ("side", if shown.is_buy { "BUY" } else { "SELL" }),
@@ -58,19 +59,25 @@ impl Trader {
         if !shown.time_in_force.is_empty() {
             params.push(("timeInForce", shown.time_in_force.as_str()));
         }
+
+        // Every attempt is signed with the timestamp and the window that the cluster authorised.
         let signing = Signing { timestamp_ms: shown.timestamp_ms, window_ms: shown.window_ms };
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             match ask("POST", "/api/v3/order", &params, signing).await {
                 ExchangeReply::Answer(order) => {
                     let trades = order["fills"].as_array().cloned().unwrap_or_default();
                     return self.learn(&shown.strategy, &shown.symbol, id, &order, &trades).await;
                 }
                 ExchangeReply::Refused(code, reason) => {
-                    let (ended, code) = (v1::OrderStatus::Rejected.into(), code.to_string());
+                    let ended = v1::OrderStatus::Rejected.into();
+                    let code = code.to_string();
                     return self.tell(v1::OrderReport { ended, code, reason, ..report_of(id) }).await;
                 }
                 ExchangeReply::Lost => {}
             }
+
+            // The order may have been filled, which frees its id. Sending it again without a query could
+            // place it twice.
             let unknown = v1::UnknownCause::Reset.into();
             self.tell(v1::OrderReport { unknown, ..report_of(id) }).await;
             match self.query(&shown.symbol, id).await {
@@ -97,6 +104,7 @@ impl Trader {
             ExchangeReply::Lost => (v1::CancelOutcome::Unknown, report_of(id)),
         };
         self.tell(v1::OrderReport { cancel: cancel.into(), ..report }).await;
+
         if let ExchangeReply::Answer(order) = self.query(symbol, id).await {
             self.learn_all(strategy, symbol, id, &order).await;
         }
@@ -112,10 +120,10 @@ impl Trader {
 
     async fn query(&mut self, symbol: &str, id: &str) -> ExchangeReply {
         let params = [("symbol", symbol), ("origClientOrderId", id)];
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             match ask("GET", "/api/v3/order", &params, Signing::now()).await {
                 ExchangeReply::Lost => {}
-                heard => return heard,
+                reply => return reply,
             }
         }
         ExchangeReply::Lost
@@ -124,13 +132,14 @@ impl Trader {
     /// Reports an order as the exchange shows it, with all its trades or sometimes without.
     async fn learn_all(&mut self, strategy: &str, symbol: &str, id: &str, order: &Value) {
         let order_id = order["orderId"].to_string();
-        let trades = match self.random.random_ratio(1, 6) {
-            true => ExchangeReply::Lost,
-            false => {
-                let params = [("symbol", symbol), ("orderId", order_id.as_str())];
-                ask("GET", "/api/v3/myTrades", &params, Signing::now()).await
-            }
+        let omits_trades = self.random.random_ratio(1, 6);
+        let trades = if omits_trades {
+            ExchangeReply::Lost
+        } else {
+            let params = [("symbol", symbol), ("orderId", order_id.as_str())];
+            ask("GET", "/api/v3/myTrades", &params, Signing::now()).await
         };
+
         let trades = match trades {
             ExchangeReply::Answer(trades) => trades.as_array().cloned().unwrap_or_default(),
             ExchangeReply::Refused(..) | ExchangeReply::Lost => Vec::new(),
@@ -138,6 +147,7 @@ impl Trader {
         self.learn(strategy, symbol, id, order, &trades).await;
     }
 
+    /// Updates the desk's list of open orders from the exchange's answer, and reports the answer.
     async fn learn(&mut self, strategy: &str, symbol: &str, id: &str, order: &Value, trades: &[Value]) {
         let is_alive = matches!(order["status"].as_str(), Some("NEW" | "PARTIALLY_FILLED"));
         {
@@ -151,6 +161,8 @@ impl Trader {
         self.tell(report_of_shown(id, order, trades)).await;
     }
 
+    /// Reports at once, or leaves the report in the outbox for any trader. One report in six also gets a
+    /// duplicate.
     pub(super) async fn tell(&mut self, report: v1::OrderReport) {
         if self.random.random_ratio(1, 6) {
             self.desk.outbox.lock().push(report.clone());
@@ -177,12 +189,15 @@ impl Trader {
         }
     }
 
+    /// Sends reports in one call, and records the outcome of each for the judge.
     async fn report(&mut self, reports: Vec<v1::OrderReport>) {
         let request_id = self.caller.request_id();
         let request = v1::ReportRequest { reports: reports.clone(), request_id: request_id.into() };
         let invoked_ns = now_ns();
         let report = async |channel| OrderServiceClient::new(channel).report(request.clone()).await;
         let (_, got) = self.caller.call(report).await;
+
+        // A report was accepted if its own result has an order.
         for (at, report) in reports.into_iter().enumerate() {
             let got = match &got {
                 CallOutcome::Answer { at_ns, value } if value.results[at].order.is_some() => {
@@ -197,9 +212,12 @@ impl Trader {
                 CallOutcome::NotRun => CallOutcome::NotRun,
                 CallOutcome::Unknown => CallOutcome::Unknown,
             };
+
+            // A report that may not have reached the log is sent again later.
             if matches!(got, CallOutcome::NotRun | CallOutcome::Unknown) {
                 self.desk.outbox.lock().push(report.clone());
             }
+
             let client_order_id = name(&report).unwrap_or_default().to_owned();
             let told = ReportCall { client_order_id, invoked_ns, got, said: convert::said(&report) };
             tracing::debug!(?told, "told");
