@@ -72,13 +72,16 @@ impl Caller {
         if let Some(actor) = self.actor() {
             return actor;
         }
-        let remote = self.address.map(|address| address.to_canonical()).filter(|it| !it.is_loopback());
-        let Some(address) = remote else { return claimed };
+
+        // An IPv4 client of an IPv6 listener has a mapped address, which is no loopback address as it is.
+        let canonical = self.address.map(|address| address.to_canonical());
+        let Some(address) = canonical.filter(|address| !address.is_loopback()) else { return claimed };
         if claimed.is_empty() {
             return format!("not logged in, from {address}");
         }
-        let from = format!(" (not logged in, from {address})");
+
         // An overlong name must not displace the address.
+        let from = format!(" (not logged in, from {address})");
         let name = &claimed[..claimed.floor_char_boundary(TEXT_BYTES_MAX - from.len())];
         format!("{name}{from}")
     }

@@ -119,18 +119,24 @@ impl Gate {
 
     /// Creates the gate of a node. The endpoints that are not `open` need a login.
     pub fn new(replica: &Replica, environment: &Environment, open: BTreeSet<Endpoint>) -> Self {
+        // The key of the password cache.
         let random = environment.random.clone();
         let key: Vec<u8> = (0..4).flat_map(|_| random.u64().to_le_bytes()).collect();
         let key = key.try_into().expect("four numbers have 32 bytes");
-        let (clock, spawn, tasks) =
-            (environment.clock.clone(), environment.spawn.clone(), environment.spawn.clone());
+
+        let spawn = environment.spawn.clone();
         let spawn_blocking: BlockingSpawner = Arc::new(move |work| spawn.blocking("password", work));
+
+        // The refusal does not wait for its audit record, and a record that cannot be committed is lost.
+        let tasks = environment.spawn.clone();
         let writer = replica.clone();
         let record = move |audit| {
             let writer = writer.clone();
             let write = async move { drop(writer.propose(vec![Action::Audit(Box::new(audit))]).await) };
             tasks.task("audit of a denial", Box::pin(write));
         };
+
+        let clock = environment.clock.clone();
         Self::with_parts(
             replica.access(),
             Box::new(move || clock.wall_ms()),
@@ -149,7 +155,8 @@ impl Gate {
         record: Recorder,
         open: BTreeSet<Endpoint>,
     ) -> Self {
-        let (passwords, refusals) = (Passwords::new(key, spawn_blocking), Refusals::default());
+        let passwords = Passwords::new(key, spawn_blocking);
+        let refusals = Refusals::default();
         Self(Arc::new(Inner { access, wall_ms, passwords, refusals, record, open }))
     }
 
@@ -222,8 +229,13 @@ impl Gate {
             Err(_) if !access.enforced => return Ok(()),
             Err(refused) => return Err(refused),
         };
+
+        // `admit` has checked the role. Every role may connect, so only the subject can be denied here.
         let decided = allows(rights, Permission::Connect, subject).map_err(Refused::Denied);
-        self.conclude(&access, caller, caller.admitted.unwrap_or(Permission::Connect), subject, decided)
+
+        // The permission of the request decides whether a denial enters the audit history.
+        let permission = caller.admitted.unwrap_or(Permission::Connect);
+        self.conclude(&access, caller, permission, subject, decided)
     }
 
     /// Returns what the caller may see in an answer.
@@ -260,20 +272,25 @@ impl Gate {
         !access.enforced || self.rights(&access, caller).is_ok()
     }
 
+    /// Returns the caller's rights. Validates its login again, because a connection can outlive its
+    /// token or its user.
     fn rights<'a>(&self, access: &'a Access, caller: &Caller) -> Result<&'a Rights, Refused> {
         let Login { user, proof } = caller.login.as_ref().ok_or(Refused::LoginRequired)?;
         let found = access.users.get(user).ok_or(Refused::LoginEnded)?;
+
         let is_valid = match proof {
             Proof::Certificate | Proof::NodePassword => true,
             Proof::Token { hash, .. } => {
                 access.tokens.get(hash).is_some_and(|token| !token.is_expired((self.0.wall_ms)()))
             }
+            // The serial distinguishes the user from a later one with the same name.
             Proof::Password { added } => found.added == *added && found.password.is_some(),
         };
         if is_valid { Ok(&found.rights) } else { Err(Refused::LoginEnded) }
     }
 
-    /// Returns the decision if rights are enforced. Otherwise only counts a refusal.
+    /// Returns the decision if permissions are enforced, and audits a denied administrative request.
+    /// Otherwise lets the request pass, and counts the refusal for the dry run.
     fn conclude(
         &self,
         access: &Access,
@@ -284,6 +301,7 @@ impl Gate {
     ) -> Result<(), Refused> {
         let Err(refused) = decided else { return Ok(()) };
         let now_ms = (self.0.wall_ms)();
+
         if access.enforced {
             let denied = || denied_act(caller, subject);
             if permission.is_administrative() && self.0.refusals.is_recorded(caller, denied(), now_ms) {
@@ -291,6 +309,7 @@ impl Gate {
             }
             return Err(refused);
         }
+
         if !access.users.is_empty() {
             self.0.refusals.count(caller, &refused.to_string(), now_ms);
         }
@@ -298,7 +317,8 @@ impl Gate {
     }
 }
 
-/// Whether these are the users of a node's config file: no command has added them.
+/// Whether the users are only the first admins of a node's config file. No command has added them, so their
+/// serial is 0.
 fn is_provisional(access: &Access) -> bool {
     access.enforced && access.users.values().all(|user| user.added == Serial(0))
 }
@@ -335,15 +355,20 @@ impl Gate {
     /// Returns the login of a connection or request: that of the access token if there is one, else that of the certificate. An
     /// unknown token is no login, because a proxy may have added it.
     pub fn login(&self, identity: Option<&Identity>, authorization: Option<&str>) -> Option<Login> {
-        let token =
-            authorization.and_then(token::in_header).and_then(|text| self.token(token::hash_of(text)));
-        token.or_else(|| match identity {
+        if let Some(secret) = authorization.and_then(token::in_header)
+            && let Some(login) = self.token_login(token::hash_of(secret))
+        {
+            return Some(login);
+        }
+
+        match identity {
             Some(Identity::User(user)) => Some(Login { user: user.parse().ok()?, proof: Proof::Certificate }),
             Some(Identity::Node(_)) | None => None,
-        })
+        }
     }
 
-    fn token(&self, hash: TokenHash) -> Option<Login> {
+    /// Returns the login of an access token, unless the token is unknown or has expired.
+    fn token_login(&self, hash: TokenHash) -> Option<Login> {
         let access = self.0.access.borrow();
         let token = access.tokens.get(&hash).filter(|token| !token.is_expired((self.0.wall_ms)()))?;
         Some(Login { user: token.user.clone(), proof: Proof::Token { id: token.id, hash } })
@@ -357,6 +382,8 @@ impl Gate {
         Some(Login { proof: Proof::Password { added: found.added }, user })
     }
 
+    /// Checks a password without blocking. If the result is not cached, the caller gets a verification to
+    /// await.
     pub fn check_password(&self, login: &Login, password: &[u8], address: Option<IpAddr>) -> PasswordCheck {
         let access = self.0.access.borrow();
         match access.users.get(&login.user).and_then(|user| user.password.as_ref()) {

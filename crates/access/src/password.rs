@@ -1,8 +1,8 @@
 //! Passwords: makes their argon2id hashes, and verifies the passwords of clients on a thread apart from the one that serves them.
 //!
 //! After a failover thousands of clients log in at once. Each password is therefore verified once: connections with the same
-//! credentials share a verification, and later ones need none. Who keeps sending wrong passwords for a user has to pause. Other users
-//! at the same address are not affected: many bots can share one.
+//! credentials share a verification, and later ones need none. An address that keeps sending wrong passwords
+//! for a user must pause. Other users at that address are not affected: many bots can share one.
 //!
 //! The Redis edge calls [`Passwords::check`] at each login. It must never wait there: an unknown password becomes a
 //! [`Verification`], which the connection awaits before it reads on.
@@ -28,7 +28,7 @@ pub type BlockingSpawner = Arc<dyn Fn(Work) + Send + Sync>;
 
 pub type Work = Box<dyn FnOnce() + Send>;
 
-/// Returns the hash of a password for these random bytes.
+/// Returns the argon2id hash of a password. The salt must be random.
 pub fn hash(password: &[u8], salt: [u8; 16]) -> PasswordHash {
     let params = Params::new(HASH_MEMORY_KIB, HASH_PASSES, 1, None).expect("the limits are valid parameters");
     let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);
@@ -52,7 +52,10 @@ pub fn parse_hash(text: &str) -> Result<PasswordHash, String> {
     PasswordHash::new(text).ok_or_else(|| wrong("it is too long"))
 }
 
-/// A client that reads its password from a file can send a byte order mark before it. Version 0.2.0 hashed that mark, too.
+/// Whether a password matches its hash, as it was sent or without a leading byte order mark.
+///
+/// A client that reads its password from a file can send that mark. A hash that version 0.2.0 made includes
+/// it.
 fn is_right(password: &[u8], hash: &PasswordHash) -> bool {
     let matches = |password| Argon2::default().verify_password(password, hash.as_str()).is_ok();
     let bare = text::file::without_mark(password);
@@ -105,6 +108,7 @@ type Fingerprint = [u8; 32];
 struct Known {
     /// The last right password of each user, and the hash for which it was right.
     right: BTreeMap<UserName, (PasswordHash, Fingerprint)>,
+    /// The verifications that are queued or in progress.
     running: BTreeMap<Fingerprint, watch::Receiver<Option<Verdict>>>,
     queue: VecDeque<Job>,
     /// A thread works on the queue.
@@ -143,12 +147,22 @@ impl Passwords {
     ) -> PasswordCheck {
         let fingerprint = self.fingerprint(user, password);
         let mut known = self.0.known.lock();
-        if known.right.get(user).is_some_and(|(of, right)| of == hash && *right == fingerprint) {
+
+        // The cache comes before the pause, so wrong passwords from the same address do not lock out a
+        // client whose password is known. An entry is valid only until the user's hash changes.
+        if let Some((cached_hash, cached_fingerprint)) = known.right.get(user)
+            && cached_hash == hash
+            && *cached_fingerprint == fingerprint
+        {
             return PasswordCheck::Known(Verdict::Right);
         }
+
+        // Connections with the same credentials share one verification.
         if let Some(running) = known.running.get(&fingerprint) {
             return PasswordCheck::Unknown(Verification(running.clone()));
         }
+
+        // A new verification costs CPU time and memory, so the limits apply from here on.
         if let Some(left_ms) = known.pause_of(user, address, now_ms) {
             return PasswordCheck::Paused(left_ms);
         }
@@ -158,34 +172,49 @@ impl Passwords {
         if known.running.len() >= VERIFICATIONS_MAX {
             return PasswordCheck::Busy;
         }
+
         let (verdict, result) = watch::channel(None);
         known.running.insert(fingerprint, result.clone());
-        let (user, hash, password) = (user.clone(), hash.clone(), password.to_vec());
-        known.queue.push_back(Job { user, password, hash, fingerprint, verdict });
-        let is_working = std::mem::replace(&mut known.is_working, true);
+        known.queue.push_back(Job {
+            user: user.clone(),
+            password: password.to_vec(),
+            hash: hash.clone(),
+            fingerprint,
+            verdict,
+        });
+
+        // One worker serves the whole queue. It takes the lock too, and a spawner may run it on this thread.
+        let was_working = std::mem::replace(&mut known.is_working, true);
         drop(known);
-        if !is_working {
+        if !was_working {
             let inner = self.0.clone();
             (self.0.spawn_blocking)(Box::new(move || inner.work()));
         }
         PasswordCheck::Unknown(Verification(result))
     }
 
-    /// Notes a wrong password. After some of them the address has to pause.
+    /// Counts a wrong password. After [`FAILURES_BEFORE_PAUSE`] of them the address must pause, twice as
+    /// long after each further one.
     pub(crate) fn failed(&self, user: &UserName, address: Option<IpAddr>, now_ms: i64) {
         let Some(address) = address else { return };
         let failing = (user.clone(), address);
         let failures = &mut self.0.known.lock().failures;
+
+        // A full table drops the entries whose pause ended long ago. If it stays full, it takes no new one.
         if failures.len() >= FAILING_LOGINS_MAX {
             failures.retain(|_, failed| failed.paused_until_ms + PAUSE_MS_MAX > now_ms);
         }
-        if failures.len() < FAILING_LOGINS_MAX || failures.contains_key(&failing) {
-            let failed = failures.entry(failing).or_default();
-            failed.count = failed.count.saturating_add(1);
-            let doublings = failed.count.saturating_sub(FAILURES_BEFORE_PAUSE).min(16);
-            let pause = if failed.count < FAILURES_BEFORE_PAUSE { 0 } else { PAUSE_MS << doublings };
-            failed.paused_until_ms = now_ms + pause.min(PAUSE_MS_MAX);
+        if failures.len() >= FAILING_LOGINS_MAX && !failures.contains_key(&failing) {
+            return;
         }
+
+        let failed = failures.entry(failing).or_default();
+        failed.count = failed.count.saturating_add(1);
+
+        // The limit on the doublings keeps the shift from overflowing.
+        let doublings = failed.count.saturating_sub(FAILURES_BEFORE_PAUSE).min(16);
+        let pause_ms = if failed.count < FAILURES_BEFORE_PAUSE { 0 } else { PAUSE_MS << doublings };
+        failed.paused_until_ms = now_ms + pause_ms.min(PAUSE_MS_MAX);
     }
 
     /// Forgets the wrong passwords after a right one.
@@ -196,37 +225,45 @@ impl Passwords {
     }
 
     fn fingerprint(&self, user: &UserName, password: &[u8]) -> Fingerprint {
+        // With the length of the name, user `ab` with password `c` differs from user `a` with password `bc`.
         let hash = Sha256::new().chain_update(self.0.key).chain_update(user.as_str().len().to_le_bytes());
         hash.chain_update(user.as_str()).chain_update(password).finalize().into()
     }
 }
 
 impl Known {
-    /// Returns the remaining pause. Limited, in case the wall clock was set back.
+    /// Returns the remaining pause in milliseconds. One above the maximum is ignored: the wall clock was set
+    /// back.
     fn pause_of(&self, user: &UserName, address: Option<IpAddr>, now_ms: i64) -> Option<i64> {
-        let left_ms = self.failures.get(&(user.clone(), address?))?.paused_until_ms - now_ms;
+        let failures = self.failures.get(&(user.clone(), address?))?;
+        let left_ms = failures.paused_until_ms - now_ms;
         (1..=PAUSE_MS_MAX).contains(&left_ms).then_some(left_ms)
     }
 }
 
 impl Inner {
-    /// Verifies the queued passwords one after the other, so that logins take at most one processor.
+    /// Verifies the queued passwords one after the other, so that logins take at most one CPU core.
     fn work(&self) {
         loop {
-            let Some(job) = self.next() else { return };
+            let Some(job) = self.next_job() else { return };
             let Job { user, password, hash, fingerprint, verdict } = job;
             let is_right = is_right(&password, &hash);
+
+            // Both change under one lock, so a login in between cannot verify a right password again.
             let mut known = self.known.lock();
             known.running.remove(&fingerprint);
             if is_right {
                 known.right.insert(user, (hash, fingerprint));
             }
             drop(known);
+
             verdict.send_replace(Some(if is_right { Verdict::Right } else { Verdict::Wrong }));
         }
     }
 
-    fn next(&self) -> Option<Job> {
+    /// Takes the next job. An empty queue marks the worker as stopped under the same lock, so a job that is
+    /// queued later starts a new worker.
+    fn next_job(&self) -> Option<Job> {
         let mut known = self.known.lock();
         let job = known.queue.pop_front();
         known.is_working = job.is_some();
@@ -247,7 +284,7 @@ mod tests {
         "bot".parse().unwrap()
     }
 
-    /// Returns a cache that works in `run`, and the number of times that it began to work.
+    /// Returns a cache, the workers that it spawns, which the test must run, and their count.
     fn passwords() -> (Passwords, Arc<Mutex<Vec<Work>>>, Arc<AtomicUsize>) {
         let (works, count) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicUsize::new(0)));
         let (pending, counted) = (works.clone(), count.clone());
@@ -263,9 +300,11 @@ mod tests {
         let (passwords, works, count) = passwords();
         let hash = hash(b"secret", [1; 16]);
         let check = || passwords.check(&user(), &hash, b"secret", ADDRESS, 0);
+
         // Ten thousand connections log in before the first verification is done.
         let waiting: Vec<_> = (0..10_000).map(|_| check()).collect();
         assert!(waiting.iter().all(|check| matches!(check, PasswordCheck::Unknown(_))));
+
         let work: Vec<_> = std::mem::take(&mut *works.lock());
         work.into_iter().for_each(|work| work());
         for check in waiting {
@@ -274,6 +313,7 @@ mod tests {
         }
         assert!(matches!(check(), PasswordCheck::Known(Verdict::Right)));
         assert_eq!(count.load(Ordering::Relaxed), 1);
+
         // A new password makes the old one unknown again.
         let changed = super::hash(b"other", [2; 16]);
         let check = passwords.check(&user(), &changed, b"secret", ADDRESS, 0);

@@ -24,6 +24,7 @@ pub struct WouldBeRefused {
     pub last_ms: i64,
 }
 
+/// The user, its address, and the name of its request.
 type Client = (Option<UserName>, Option<IpAddr>, String);
 
 fn client(caller: &Caller) -> Client {
@@ -51,6 +52,7 @@ struct Row {
 }
 
 impl Refusals {
+    /// Counts a request that would be refused. A full table takes no new client, and is marked as truncated.
     pub(crate) fn count(&self, caller: &Caller, reason: &str, now_ms: i64) {
         let mut counted = self.counted.lock();
         let client = client(caller);
@@ -58,8 +60,10 @@ impl Refusals {
             counted.is_truncated = true;
             return;
         }
+
         let row = counted.rows.entry(client).or_insert(Row { reason: String::new(), count: 0, last_ms: 0 });
-        (row.count, row.last_ms) = (row.count + 1, now_ms);
+        row.count += 1;
+        row.last_ms = now_ms;
         if row.reason != reason {
             reason.clone_into(&mut row.reason);
         }
@@ -80,9 +84,13 @@ impl Refusals {
     }
 
     /// Returns whether the denial of an act, which is a request and its subject, is to be written to the audit history now.
+    /// If so, the same denial is not written again for [`DENIAL_RECORD_PAUSE_MS`].
     pub(crate) fn is_recorded(&self, caller: &Caller, act: String, now_ms: i64) -> bool {
         let mut recorded = self.recorded.lock();
+
+        // The wall clock can be set back, so an entry that lies far in the future expires too.
         recorded.retain(|_, at_ms| (now_ms - *at_ms).abs() < DENIAL_RECORD_PAUSE_MS);
+
         let (user, address, _) = client(caller);
         let client = (user, address, act);
         if recorded.contains_key(&client) || recorded.len() >= DENIAL_RECORDS_MAX {

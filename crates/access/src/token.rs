@@ -20,9 +20,11 @@ pub fn hex_hash_of(token: &str) -> String {
     hash_of(token).0.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Returns the hash that 64 hexadecimal digits stand for.
+/// Parses a hash of 64 hexadecimal digits.
 pub fn parse_hex_hash(text: &str) -> Option<TokenHash> {
     let digits: Vec<u32> = text.chars().map(|digit| digit.to_digit(16)).collect::<Option<_>>()?;
+
+    // Two digits make a byte, and none may be left over.
     let (pairs, []) = digits.as_chunks() else { return None };
     let bytes: Vec<u8> = pairs.iter().map(|[high, low]| (high * 16 + low) as u8).collect();
     bytes.try_into().ok().map(TokenHash)
