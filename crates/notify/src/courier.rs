@@ -56,13 +56,14 @@ impl Courier<'_> {
                 let pause = self.take_turn(&receiver).await;
                 tokio::select! {
                     () = sleep(pause) => {}
-                    () = self.until(|due| due.is_none()) => {}
+                    () = self.wait_until(|due| due.is_none()) => {}
                     _ = reloaded.changed() => {}
                 }
             } else {
+                // Nothing is due, even if another node had to deliver it, so the backoff starts afresh.
                 self.with_health(|health| health.failures_in_row = 0);
                 tokio::select! {
-                    () = self.until(|due| due.is_some()) => {}
+                    () = self.wait_until(|due| due.is_some()) => {}
                     _ = reloaded.changed() => {}
                 }
             }
@@ -78,18 +79,22 @@ impl Courier<'_> {
         state.tracker.ledger.due(&self.name).filter(|_| !state.is_stopping)
     }
 
-    async fn until(&self, test: fn(Option<Due>) -> bool) {
+    /// Waits until the next message, or its absence, meets a condition.
+    async fn wait_until(&self, condition: fn(Option<Due>) -> bool) {
         let mut changed = self.notifier.changed.subscribe();
-        while !test(self.due()) && changed.changed().await.is_ok() {}
+        while !condition(self.due()) && changed.changed().await.is_ok() {}
     }
 
     /// Tries to deliver the next message. Returns the pause before this node's next attempt.
     async fn take_turn(&self, receiver: &Receiver) -> Duration {
+        // Mark first, then ask: of two connected nodes that try at once, at least one sees the other's mark.
         self.notifier.state.lock().turns.insert(self.name.clone());
         let is_taken = self.notifier.share().await.contains(&self.name);
 
+        // The answers may show that another node has delivered the message, so the ledger is read again.
         let pause = match self.due() {
             Some(due) if !is_taken => self.deliver(receiver, &due).await,
+            // The pause depends on the node id, so that two nodes do not collide again.
             _ => TURN_RETRY + TURN_RETRY * (self.notifier.node % 8) as u32 / 10,
         };
         self.notifier.state.lock().turns.remove(&self.name);
@@ -108,11 +113,12 @@ impl Courier<'_> {
 
         if let Err(Failure { retry_after, .. }) = result {
             let demanded = retry_after.unwrap_or_default();
-            self.obey(demanded, receiver).await;
+            self.wait_retry_after(demanded, receiver).await;
             return backoff.saturating_sub(demanded).max(RETRY_PAUSE_MIN);
         }
 
-        let (incident, event) = (message.incident(), message.event());
+        let incident = message.incident();
+        let event = message.event();
         tracing::info!(receiver = self.name, incident, event, "delivered a notification");
         notifier.state.lock().tracker.ledger.delivered(&self.name, due, notifier.node);
         notifier.changed.send_replace(());
@@ -123,7 +129,7 @@ impl Courier<'_> {
     }
 
     /// Waits for a `Retry-After`, unless the receiver gets another URL.
-    async fn obey(&self, pause: Duration, receiver: &Receiver) {
+    async fn wait_retry_after(&self, pause: Duration, receiver: &Receiver) {
         let mut settings = self.notifier.settings.subscribe();
         let replaced = settings.wait_for(|settings| {
             settings.receivers.get(&self.name).is_none_or(|present| present.target != receiver.target)
@@ -141,7 +147,7 @@ impl Courier<'_> {
         }
     }
 
-    /// Counts a result, and returns the pause that the failures in a row call for.
+    /// Counts a result, and returns the backoff, which doubles with each consecutive failure.
     fn record(&self, result: &Result<(), Failure>) -> Duration {
         self.with_health(|health| {
             let Err(Failure { why, .. }) = result else {
@@ -150,9 +156,11 @@ impl Courier<'_> {
                 return Duration::ZERO;
             };
 
+            // A receiver that stays down must not fill the log with the same warning.
             if health.failures_in_row == 0 || health.last_error != *why {
                 tracing::warn!(receiver = self.name, error = why, "a notification failed, and is retried");
             }
+
             let backoff = RETRY_PAUSE_MIN.saturating_mul(2_u32.saturating_pow(health.failures_in_row));
             health.failed += 1;
             health.failures_in_row = health.failures_in_row.saturating_add(1);
@@ -219,6 +227,7 @@ impl Notifier {
         join_all(tests).await
     }
 
+    /// Sends the test message to one receiver. At PagerDuty that opens an incident, which is then resolved.
     async fn test_one(&self, receiver: &Receiver, message: &Message) -> Result<(), String> {
         let sent = self.post(receiver, Some(message)).await.map_err(|failure| failure.why);
         if receiver.kind != Kind::Pagerduty {
@@ -228,10 +237,13 @@ impl Notifier {
         // A trigger that has failed may still have arrived, so it is resolved in any case.
         let resolve = message.resolved();
         let mut resolved = self.post(receiver, Some(&resolve)).await;
+
+        // The incident is certainly open, so a failed resolve is retried once.
         if let (Ok(()), Err(failure)) = (&sent, &resolved) {
             sleep(failure.retry_after.unwrap_or_default().clamp(RETRY_PAUSE_MIN, TEST_PAUSE_MAX)).await;
             resolved = self.post(receiver, Some(&resolve)).await;
         }
+
         sent?;
         resolved.map_err(|Failure { why, .. }| {
             format!("the test incident is still open, until the next test: {why}")

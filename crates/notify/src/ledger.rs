@@ -81,28 +81,33 @@ impl Ledger {
         self.incidents.iter().filter(|incident| incident.end.is_none())
     }
 
-    /// Whether an open incident stands for a symptom.
+    /// Whether an open incident already reports this subject of a topic.
     pub(crate) fn covers(&self, topic: &str, subject: &str) -> bool {
         self.open().any(|open| open.covers(topic, subject))
     }
 
+    /// Returns the id for a new incident. Its number is above all of the topic, dropped ones included.
     pub(crate) fn next_id(&self, topic: &str) -> IncidentId {
         let of_topic = self.incidents.iter().filter(|incident| incident.id.topic == topic);
         let last = of_topic.map(|incident| incident.id.number).max();
         IncidentId { topic: topic.to_owned(), number: last.unwrap_or(0).max(self.forgotten) + 1 }
     }
 
-    /// Returns a place after that of every known message. Receivers get messages in this order.
+    /// Returns a sequence number above that of every known message. Receivers get messages in this order.
     pub(crate) fn next_order(&self) -> u64 {
-        let last =
-            |incident: &Incident| incident.end.as_ref().map_or(0, |end| end.order).max(incident.start.order);
-        self.incidents.iter().map(last).max().unwrap_or(0) + 1
+        let mut highest = 0;
+        for incident in &self.incidents {
+            let end_order = incident.end.as_ref().map_or(0, |end| end.order);
+            highest = end_order.max(incident.start.order).max(highest);
+        }
+        highest + 1
     }
 
     pub(crate) fn is_leaving(&self, node: u64) -> bool {
         self.plans.get(&node).is_some_and(|plan| plan.is_leaving)
     }
 
+    /// Records whether a node is about to stop on purpose. A change gets a higher version, which wins merges.
     pub(crate) fn set_leaving(&mut self, node: u64, is_leaving: bool) {
         if self.is_leaving(node) != is_leaving {
             let plan = self.plans.entry(node).or_default();
@@ -116,6 +121,7 @@ impl Ledger {
             self.incidents.iter().filter_map(|incident| Some((incident.due_order(receiver)?, incident)));
         let (_, incident) = orders.min_by_key(|(order, incident)| (*order, &incident.id))?;
 
+        // A receiver gets the start first, even if the incident has already ended.
         let started_by = incident.deliveries[receiver].started_by.clone();
         let end = incident.end.clone().filter(|_| !started_by.is_empty());
         Some(Due { id: incident.id.clone(), start: incident.start.clone(), end, started_by })
@@ -132,6 +138,7 @@ impl Ledger {
         }
     }
 
+    /// Adds everything that another node's ledger knows.
     pub(crate) fn merge(&mut self, other: Self) {
         self.forgotten = self.forgotten.max(other.forgotten);
         for (node, plan) in other.plans {
@@ -172,7 +179,7 @@ impl Ledger {
 }
 
 impl Incident {
-    /// Whether this incident stands for a symptom, which then begins no other.
+    /// Whether this incident still reports this subject of a topic. If so, the subject begins no other.
     pub(crate) fn covers(&self, topic: &str, subject: &str) -> bool {
         self.id.topic == topic && self.subjects.get(subject).is_some_and(|subject| !subject.is_over)
     }
@@ -185,13 +192,14 @@ impl Incident {
         }
     }
 
-    /// Returns the place of the message that a receiver needs next, if it needs one.
+    /// Returns the sequence number of the message that a receiver needs next, if it needs one.
     fn due_order(&self, receiver: &str) -> Option<u64> {
         let Delivery { started_by, ended_for } = self.deliveries.get(receiver)?;
         if started_by.is_empty() {
             return (!self.is_refuted).then_some(self.start.order);
         }
 
+        // The end is due again if a node has delivered the start after it.
         let end = self.end.as_ref()?;
         (!started_by.is_subset(ended_for)).then_some(end.order)
     }
@@ -207,6 +215,7 @@ impl Incident {
             subject.is_over |= theirs.is_over;
         }
 
+        // If both have an end, every node keeps the lesser one.
         self.end = self.end.take().into_iter().chain(other.end).min();
         self.is_refuted |= other.is_refuted;
         for (receiver, theirs) in other.deliveries {

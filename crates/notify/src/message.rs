@@ -27,7 +27,7 @@ const TELEGRAM_TEXT_MAX: usize = 4096;
 /// Characters of a `summary` in PagerDuty.
 const PAGERDUTY_SUMMARY_MAX: usize = 1024;
 
-/// Characters of a cluster's id that stand for it in the ids of incidents, and as its default name.
+/// Length of the short cluster id, which is part of the ids of incidents and the cluster's default name.
 const CLUSTER_ID_SHOWN: usize = 8;
 
 /// Topic and code of a test message.

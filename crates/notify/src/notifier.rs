@@ -78,6 +78,7 @@ pub struct Notifier {
 
 pub(crate) struct State {
     pub tracker: Tracker,
+    /// The receivers for which this node has or wants the *turn*: the sole right to send to them.
     pub turns: BTreeSet<String>,
     pub health: BTreeMap<String, Health>,
     pub is_stopping: bool,
@@ -170,6 +171,7 @@ impl Notifier {
         receivers.map(|(name, _)| name.clone()).collect()
     }
 
+    /// Diagnoses the cluster at intervals, as long as any receiver gets messages.
     async fn watch_cluster(&self) {
         let mut reloaded = self.settings.subscribe();
         loop {
@@ -182,6 +184,7 @@ impl Notifier {
         }
     }
 
+    /// Makes one diagnosis, and passes it to the tracker, which begins and ends incidents.
     async fn round(&self) {
         // The ledgers are exchanged last, so that this node knows the incidents that another has just begun.
         let began = Instant::now();
@@ -197,6 +200,7 @@ impl Notifier {
         }
     }
 
+    /// Saves the ledger whenever the part that a restart needs has changed.
     async fn save_changes(&self) {
         let mut changed = self.changed.subscribe();
         let durable = || self.state.lock().tracker.ledger.durable();

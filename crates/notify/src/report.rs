@@ -11,7 +11,7 @@ use crate::limits::{PROBLEMS_LISTED_MAX, TEXT_BYTES_MAX};
 /// If two nodes report the same incident, the lesser report wins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Start {
-    /// Place among all messages: see `Ledger::next_order`.
+    /// Sequence number among all messages: see `Ledger::next_order`.
     pub order: u64,
     /// Name of the node that has seen it.
     pub node: String,
@@ -85,11 +85,13 @@ fn is_critical(problem: &v1::Problem) -> bool {
 }
 
 impl Trading {
+    /// Returns the state of the account that is worst off.
     pub(crate) fn of(view: &v1::Diagnosis) -> Self {
         Self::beside(view, None)
     }
 
-    /// Among accounts that are equally bad off, names one that `problem` hinders: its obstacle has the operator's reason.
+    /// Returns the state of the account that is worst off. Among equals it names one that `problem` affects,
+    /// because that account's obstacle has the operator's reason.
     pub(crate) fn beside(view: &v1::Diagnosis, problem: Option<&Problem>) -> Self {
         // This holds for a cluster without accounts, too: its bots lose their leases.
         if view.leader.is_none() {
@@ -102,25 +104,13 @@ impl Trading {
             return Self::NoAccount;
         }
 
-        let describe = |state: TradingState| {
-            let verdicts = Vec::from_iter(view.verdicts.iter().filter(|verdict| verdict.state() == state));
-            let of_problem = verdicts.iter().find_map(|&verdict| {
-                let what = &problem?.what;
-                let obstacle =
-                    verdict.obstacles.iter().find(|obstacle| obstacle.what.starts_with(what.as_str()))?;
-                Some((verdict, Some(obstacle)))
-            });
-
-            let (first, obstacle) =
-                of_problem.or_else(|| verdicts.first().map(|&first| (first, first.obstacles.first())))?;
-            let cause = obstacle.map_or("", |obstacle| &obstacle.what);
-            Some(one_line(&match verdicts.len() - 1 {
-                0 => format!("on account {}: {cause}", first.account),
-                others => format!("on account {} and {others} more: {cause}", first.account),
-            }))
-        };
-        let stopped = describe(TradingState::Stopped).map(Self::Stopped);
-        stopped.or_else(|| describe(TradingState::Limited).map(Self::Limited)).unwrap_or(Self::Unhindered)
+        if let Some(accounts) = describe_accounts(view, TradingState::Stopped, problem) {
+            return Self::Stopped(accounts);
+        }
+        match describe_accounts(view, TradingState::Limited, problem) {
+            Some(accounts) => Self::Limited(accounts),
+            None => Self::Unhindered,
+        }
     }
 
     /// Returns the word of the verdicts.
@@ -132,6 +122,31 @@ impl Trading {
             Self::Stopped(_) => "stopped",
         }
     }
+}
+
+/// Names one account that is in `state`, with the cause, and counts the others. `None` if there is none.
+fn describe_accounts(view: &v1::Diagnosis, state: TradingState, problem: Option<&Problem>) -> Option<String> {
+    let verdicts = Vec::from_iter(view.verdicts.iter().filter(|verdict| verdict.state() == state));
+
+    // The obstacle that belongs to a problem begins with the problem's text, and can add a reason.
+    let of_problem = verdicts.iter().find_map(|&verdict| {
+        let what = &problem?.what;
+        let obstacle = verdict.obstacles.iter().find(|obstacle| obstacle.what.starts_with(what.as_str()))?;
+        Some((verdict, obstacle))
+    });
+    let (named, obstacle) = match of_problem {
+        Some((verdict, obstacle)) => (verdict, Some(obstacle)),
+        None => {
+            let first = *verdicts.first()?;
+            (first, first.obstacles.first())
+        }
+    };
+
+    let cause = obstacle.map_or("", |obstacle| &obstacle.what);
+    Some(one_line(&match verdicts.len() - 1 {
+        0 => format!("on account {}: {cause}", named.account),
+        others => format!("on account {} and {others} more: {cause}", named.account),
+    }))
 }
 
 /// Escapes line breaks, so that a user's text cannot pose as a line of the message, and cuts it at [`TEXT_BYTES_MAX`].

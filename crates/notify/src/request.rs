@@ -42,6 +42,7 @@ pub(crate) async fn send(
     sent.map_err(|_| format!("no answer within {REQUEST_TIMEOUT:?}; the message may have arrived"))?
 }
 
+/// Connects, sends the request and checks the response. The caller limits the total time.
 async fn exchange(
     network: &dyn Connect,
     target: &Target,
@@ -62,7 +63,10 @@ async fn exchange(
     let (mut sender, connection) = handshake.await.map_err(broken)?;
 
     // The connection must be driven beside the request. When it ends, the request has its answer or its error.
-    let answer = async { judge(sender.send_request(request).await.map_err(broken)?, wall_ms).await };
+    let answer = async {
+        let response = sender.send_request(request).await.map_err(broken)?;
+        check_response(response, wall_ms).await
+    };
     let driven = async {
         let _ = connection.await;
         std::future::pending().await
@@ -76,8 +80,8 @@ async fn exchange(
 
 fn request(target: &Target, body: Option<Value>) -> hyper::http::Result<Request<Full<Bytes>>> {
     let endpoint = &target.endpoint;
-    let has_default_port = endpoint.port == if endpoint.is_encrypted { 443 } else { 80 };
-    let host = if has_default_port { endpoint.host.clone() } else { endpoint.to_string() };
+    let default_port = if endpoint.is_encrypted { 443 } else { 80 };
+    let host = if endpoint.port == default_port { endpoint.host.clone() } else { endpoint.to_string() };
 
     let mut request = Request::builder()
         .uri(&target.path)
@@ -97,8 +101,9 @@ fn request(target: &Target, body: Option<Value>) -> hyper::http::Result<Request<
     }
 }
 
-/// The status decides. Only a rate limit's body is read, so an endless one costs nothing.
-async fn judge(answer: Response<Incoming>, wall_ms: i64) -> Result<(), Failure> {
+/// Converts a response into success or a failure, by its status. Only the body of a rate limit is read, so an
+/// endless one costs nothing.
+async fn check_response(answer: Response<Incoming>, wall_ms: i64) -> Result<(), Failure> {
     let status = answer.status();
     if status.is_success() {
         return Ok(());
@@ -122,7 +127,7 @@ async fn judge(answer: Response<Incoming>, wall_ms: i64) -> Result<(), Failure> 
     Err(Failure { why: format!("it answered HTTP {}{advice}", status.as_u16()), retry_after })
 }
 
-/// Parses seconds or a date.
+/// Parses a `Retry-After` header, which has seconds or a date.
 fn pause_of_header(value: &str, wall_ms: i64) -> Option<Duration> {
     if let Ok(seconds) = value.parse() {
         return Duration::try_from_secs_f64(seconds).ok();

@@ -104,6 +104,7 @@ impl Target {
             return Err("the file has several lines or words".into());
         }
 
+        // For PagerDuty the key alone is enough: it is completed to the URL of the Events API.
         let is_routing_key =
             line.len() == ROUTING_KEY_BYTES && line.bytes().all(|byte| byte.is_ascii_alphanumeric());
         if kind == Kind::Pagerduty && is_routing_key {
@@ -119,8 +120,10 @@ impl Target {
         };
         let endpoint = format!("{scheme}://{address}").to_ascii_lowercase().parse().map_err(|_| no_url())?;
 
+        // Telegram and PagerDuty get the recipient in the body, so it is taken out of the query.
         let mut query = Query::of(&uri);
-        let (mut recipient, mut thread) = (String::new(), None);
+        let mut recipient = String::new();
+        let mut thread = None;
         match kind {
             Kind::Telegram => {
                 if !uri.path().ends_with("/sendMessage") {

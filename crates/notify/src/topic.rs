@@ -33,6 +33,8 @@ pub(crate) struct Symptom<'a> {
     pub delay: Option<Duration>,
 }
 
+/// Groups the problems of a diagnosis by topic and subject.
+///
 /// `is_reported` returns whether an open incident names a topic's subject.
 pub(crate) fn symptoms(view: &v1::Diagnosis, is_reported: impl Fn(&str, &str) -> bool) -> Symptoms<'_> {
     // Reported subjects get their places first. One that a newcomer had pushed among the other subjects would seem to be over.
@@ -47,6 +49,7 @@ pub(crate) fn symptoms(view: &v1::Diagnosis, is_reported: impl Fn(&str, &str) ->
         let Some((topic, delay)) = rule(code, &problem.code) else { continue };
         let delay = (!is_consequence(view, problem)).then_some(delay);
 
+        // A certificate that becomes critical begins a second incident. That of its warning stays open.
         if code == Some(Code::CertificateExpiring) && problem.severity() == v1::Severity::Critical {
             add(&mut symptoms, topic, problem, None);
             add(&mut symptoms, CERTIFICATE_CRITICAL, problem, delay);
@@ -57,6 +60,7 @@ pub(crate) fn symptoms(view: &v1::Diagnosis, is_reported: impl Fn(&str, &str) ->
     symptoms
 }
 
+/// Adds a problem to the symptom of its topic and subject. A symptom has the shortest delay of its problems.
 fn add<'a>(symptoms: &mut Symptoms<'a>, topic: &'a str, problem: &'a v1::Problem, delay: Option<Duration>) {
     let subject = subject_of(problem);
     let subjects = symptoms.entry(topic).or_default();
@@ -158,7 +162,7 @@ fn is_consequence(view: &v1::Diagnosis, problem: &v1::Problem) -> bool {
         return view.breakers.iter().any(|breaker| breaker.state() == v1::BreakerState::Open);
     }
 
-    // A finding that blocks its account says so itself.
+    // A finding that blocks its account is a problem of its own, whose text names the block.
     let account = view.accounts.iter().find(|account| account.account == problem.subject);
     let block = account.and_then(|account| account.closure.as_ref());
     is(problem, Code::AccountClosed)

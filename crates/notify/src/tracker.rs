@@ -62,15 +62,21 @@ impl Tracker {
     /// Takes a diagnosis at a monotonic time. `receivers` are the names of those that get messages.
     pub(crate) fn observe(&mut self, view: &v1::Diagnosis, now: Duration, receivers: &[String]) {
         // A node before `init`, or after its removal, has no cluster to report on.
-        let me = node_where(view, |member| member.id == self.node).filter(|node| !node.removed);
-        let Some(me) = me.filter(|_| !view.cluster_id.is_empty()) else { return };
-        self.ledger.set_leaving(self.node, me.status.as_ref().is_some_and(|status| status.draining));
+        let Some(this_node) = node_where(view, |member| member.id == self.node) else { return };
+        if this_node.removed || view.cluster_id.is_empty() {
+            return;
+        }
 
+        let is_draining = this_node.status.as_ref().is_some_and(|status| status.draining);
+        self.ledger.set_leaving(self.node, is_draining);
+
+        // This node saw nothing during a long gap, as when it was frozen, so only a part of the gap counts.
         let gap = self.observed_at.replace(now).map_or(Duration::ZERO, |last| now - last);
-        let node_name = me.member.as_ref().map(|member| one_line(&member.name)).unwrap_or_default();
+        let node_name = this_node.member.as_ref().map(|member| one_line(&member.name)).unwrap_or_default();
         let symptoms = topic::symptoms(view, |topic, subject| self.ledger.covers(topic, subject));
         let round = Round { view, symptoms, node_name, step: gap.min(ROUND_GAP_MAX) };
 
+        // The quorum may have been lost during such a gap.
         let steady_since = self.quorum_since.filter(|_| gap <= ROUND_GAP_MAX);
         self.quorum_since = round.sees_leader().then(|| steady_since.unwrap_or(now));
 
@@ -78,6 +84,7 @@ impl Tracker {
         self.end_incidents(&round);
         self.begin_incidents(&round);
 
+        // A receiver that was added during an incident gets its messages, too.
         for incident in self.ledger.incidents.iter_mut().filter(|incident| incident.end.is_none()) {
             for receiver in receivers {
                 incident.deliveries.entry(receiver.clone()).or_default();
@@ -90,7 +97,8 @@ impl Tracker {
         // A node that was cut off from peers and receivers returns with the news of a lost quorum. If this node had one all the time,
         // that is a false alarm.
         let is_watching = self.observed_at.is_some_and(|last| now - last <= ROUND_GAP_MAX);
-        if is_watching && self.quorum_since.is_some_and(|since| now - since >= OUTAGE_DELAY) {
+        let had_quorum = is_watching && self.quorum_since.is_some_and(|since| now - since >= OUTAGE_DELAY);
+        if had_quorum {
             for incident in &mut other.incidents {
                 if incident.id.topic == QUORUM && self.ledger.get(&incident.id).is_none() {
                     incident.refute();
@@ -107,7 +115,8 @@ impl Tracker {
         }
     }
 
-    /// Advances the symptoms that have no incident, and lets those fade that are away.
+    /// Updates the progress of the symptoms without an incident: it grows while they are present, and falls
+    /// while they are absent. At 1 an incident begins, and below 0 the symptom is forgotten.
     fn weigh_symptoms(&mut self, round: &Round<'_>) {
         let ledger = &self.ledger;
 
@@ -133,9 +142,10 @@ impl Tracker {
         }
     }
 
+    /// Ends each incident whose subjects no node has seen for the end delay.
     fn end_incidents(&mut self, round: &Round<'_>) {
         let order = self.ledger.next_order();
-        let known = std::mem::take(&mut self.silences);
+        let previous_silences = std::mem::take(&mut self.silences);
 
         for incident in self.ledger.incidents.iter_mut().filter(|incident| incident.end.is_none()) {
             let topic = incident.id.topic.as_str();
@@ -144,23 +154,27 @@ impl Tracker {
             let is_recovering = self.pending.keys().any(|(other, subject)| {
                 is_aftermath(other, topic) && round.delay_of(other, subject).is_some()
             });
-            let end_delay = match () {
-                () if incident.start.is_flapping => FLAPPING_END_DELAY,
-                () if is_recovering => MINOR_DELAY,
-                () => END_DELAY,
+            let end_delay = if incident.start.is_flapping {
+                FLAPPING_END_DELAY
+            } else if is_recovering {
+                MINOR_DELAY
+            } else {
+                END_DELAY
             };
 
             let mut last_silence = Duration::ZERO;
             for (name, subject) in incident.subjects.iter_mut().filter(|(_, subject)| !subject.is_over) {
                 let key = (incident.id.clone(), name.clone());
-                let silence = round.listen(topic, name, subject, known.get(&key).copied());
+                let silence =
+                    round.update_silence(topic, name, subject, previous_silences.get(&key).copied());
                 subject.is_over = silence.length >= end_delay;
                 last_silence = silence.length;
                 self.silences.insert(key, silence);
             }
 
             if incident.subjects.values().all(|subject| subject.is_over) {
-                // After an aftermath all is well only now.
+                // The end is dated back to the last sighting. The time of an aftermath still counts as part
+                // of the incident.
                 let silence =
                     if incident.start.is_flapping { last_silence } else { last_silence.min(END_DELAY) };
                 let at_ms = round.view.at_unix_ms - silence.as_millis() as i64;
@@ -190,6 +204,7 @@ impl Tracker {
                 continue;
             }
 
+            // The incident dates from the first sighting, or from a problem's own start if that is earlier.
             let problems =
                 Vec::from_iter(subjects.values().flat_map(|(_, symptom)| symptom.problems.clone()));
             let seen_ms = subjects.values().map(|(pending, _)| pending.since_ms);
@@ -218,6 +233,7 @@ impl Tracker {
         }
     }
 
+    /// Whether at least [`FLAPPING_REPEATS`] incidents of this subject have ended within [`FLAPPING_WINDOW`].
     fn is_flapping(&self, topic: &str, subject: &str, round: &Round<'_>) -> bool {
         let window_ms = FLAPPING_WINDOW.as_millis() as i64;
         let repeats = self.ledger.incidents.iter().filter(|incident| {
@@ -233,14 +249,14 @@ impl Round<'_> {
     /// Whether the cluster commits, and its leader has answered.
     fn sees_leader(&self) -> bool {
         let leader = node_where(self.view, |member| Some(member.id) == self.view.leader);
-        !self.symptoms.contains_key(QUORUM) && !leader.is_none_or(is_silent)
+        !self.symptoms.contains_key(QUORUM) && leader.is_some_and(|leader| !is_silent(leader))
     }
 
     fn sees(&self, topic: &str, subject: &str) -> bool {
         self.symptoms.get(topic).is_some_and(|subjects| subjects.contains_key(subject))
     }
 
-    /// Whether this diagnosis shows if a symptom is there.
+    /// Whether this diagnosis is reliable about the presence or absence of a symptom.
     fn can_judge(&self, topic: &str, subject: &str) -> bool {
         if topic == QUORUM {
             return true;
@@ -251,6 +267,7 @@ impl Round<'_> {
             return false;
         }
 
+        // A subject that is missing from a truncated list may still have the problem.
         if !self.sees(topic, subject) && topic::is_truncated(self.view, topic) {
             return false;
         }
@@ -266,12 +283,19 @@ impl Round<'_> {
     }
 
     /// Counts a sighting of an incident's subject if there is one, and returns the silence since the last.
-    fn listen(&self, topic: &str, name: &str, subject: &mut Subject, before: Option<Silence>) -> Silence {
+    fn update_silence(
+        &self,
+        topic: &str,
+        name: &str,
+        subject: &mut Subject,
+        before: Option<Silence>,
+    ) -> Silence {
         let can_judge = self.can_judge(topic, name);
         if can_judge && self.sees(topic, name) {
             subject.sightings += 1;
         }
 
+        // Sightings of other nodes arrive with their ledgers, and restart the silence too.
         let unchanged = before.filter(|before| can_judge && before.sightings == subject.sightings);
         let length = unchanged.map_or(Duration::ZERO, |before| before.length + self.step);
         Silence { sightings: subject.sightings, length }
@@ -297,7 +321,7 @@ fn grace(ledger: &Ledger, round: &Round<'_>, topic: &str, subject: &str) -> Dura
     if causes.any(|cause| is_aftermath(topic, cause)) { MINOR_DELAY } else { Duration::ZERO }
 }
 
-/// Returns the share of a delay that has passed. No delay has always passed.
+/// Returns the fraction of a delay that `time` makes up. A delay of zero has always passed in full.
 fn share(time: Duration, delay: Duration) -> f64 {
     if delay.is_zero() { 1.0 } else { time.div_duration_f64(delay) }
 }
@@ -306,7 +330,7 @@ fn node_where(view: &v1::Diagnosis, test: impl Fn(&v1::Member) -> bool) -> Optio
     view.nodes.iter().find(|node| node.member.as_ref().is_some_and(&test))
 }
 
-/// Every node that answers reports its version.
+/// Whether a node has not answered. Every node that answers reports its version.
 fn is_silent(node: &v1::DiagnosedNode) -> bool {
     node.version.is_none()
 }

@@ -103,7 +103,7 @@ impl World {
             return;
         }
 
-        // The ledger takes the same way as at a real node.
+        // The ledger is serialised and parsed, as at a real node.
         let saved = serde_json::to_string(self.facts().disks.entry(node).or_default()).unwrap();
         let seat = Arc::new(Seat { world: self.clone(), node });
         let notifier =
