@@ -104,8 +104,10 @@ pub(crate) async fn accept(
 ) -> Result<Reply<Accepted>, Refusal> {
     let id = id.parse().map_err(|_| invalid_request(format!("{id:?} is not the id of a finding")))?;
     let (reason, request_id) = why.into_wire()?;
-    let accepted =
-        accounts.accept_finding(Request::new(v1::AcceptFindingRequest { id, reason, request_id })).await;
+    let request = v1::AcceptFindingRequest { id, reason, request_id };
+    let accepted = accounts.accept_finding(Request::new(request)).await;
+
+    // The general advice for a missing name is about leases.
     let accepted = accepted.map_err(|status| match status.code() {
         Code::NotFound => Refusal::from(status).with_next("GET /api/v1/findings"),
         _ => status.into(),

@@ -35,6 +35,8 @@ pub(crate) async fn list(
     let request = v1::AuditsRequest { action, subject, before, limit: limit.unwrap_or(0) };
     let v1::AuditsResponse { header, records, next } =
         config.audits(Request::new(request.clone())).await?.into_inner();
+
+    // The link to the next page repeats the parameters that the client gave. `next` is 0 on the last page.
     let parameters = [
         ("action", request.action),
         ("subject", request.subject),
@@ -42,7 +44,8 @@ pub(crate) async fn list(
         ("limit", limit.map(|limit| limit.to_string()).unwrap_or_default()),
     ];
     let parameters = parameters.into_iter().filter(|(_, value)| !value.is_empty());
-    Ok(Paged(List::new(header, records), (next > 0).then(|| next_link("/api/v1/audits", parameters))))
+    let link = (next > 0).then(|| next_link("/api/v1/audits", parameters));
+    Ok(Paged(List::new(header, records), link))
 }
 
 pub(crate) async fn verify(

@@ -46,21 +46,29 @@ pub(crate) async fn refuse_foreign_host(
     next.run(request).await
 }
 
+/// Whether the headers are those of a browser. A page can control some of them, so any one sign is enough.
 fn is_browser(headers: &HeaderMap) -> bool {
     let has = |name| headers.contains_key(name);
+
+    // PowerShell and WinHTTP also call themselves Mozilla.
     let agent = value(headers, "user-agent");
     let is_imitation = agent.contains("PowerShell/") || agent.contains("(compatible;");
-    // In Firefox a page can replace the user agent, but not remove these two. Node sends them with a third, which a page cannot.
+
+    // In Firefox a page can replace the user agent, but cannot remove these two `accept-` headers. Node.js
+    // sends them too, but with `sec-fetch-mode`, which a page cannot add.
     let has_defaults_of_browser = has("accept-language") && has("accept-encoding") && !has("sec-fetch-mode");
+
     has("origin")
         || has("sec-fetch-site")
         || (agent.starts_with("Mozilla/") && !is_imitation)
         || has_defaults_of_browser
 }
 
-/// Whether nobody else can make the host of `HOST:PORT` resolve to this node.
+/// Whether the host of `HOST:PORT` is safe from DNS rebinding: an IP address, `localhost`, or one of `hosts`.
 fn is_own(authority: &str, hosts: &[String]) -> bool {
     let Ok(authority) = authority.parse::<Authority>() else { return false };
+
+    // An IPv6 address has brackets, and a fully qualified name can end with a dot.
     let host = authority.host().trim_matches(['[', ']']).trim_end_matches('.');
     let mut names = hosts.iter().map(|name| name.trim_end_matches('.')).chain(["localhost"]);
     host.parse::<IpAddr>().is_ok() || names.any(|name| name.eq_ignore_ascii_case(host))

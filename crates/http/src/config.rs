@@ -23,7 +23,9 @@ pub(crate) async fn apply(
 ) -> Result<Reply<Applied>, Refusal> {
     let Apply { configuration, dry_run, expected, actor, reason, request_id } = body;
     let request_id = parse_request_id(request_id.as_deref())?;
-    let (configuration, reason) = (Some(configuration.into()), Some(v1::Reason { actor, text: reason }));
+    let configuration = Some(configuration.into());
+    let reason = Some(v1::Reason { actor, text: reason });
+
     let request = v1::ApplyRequest { configuration, dry_run, reason, request_id, expected };
     let response = config.apply(Request::new(request)).await?.into_inner();
     Ok(Reply::new(response.header.clone(), Applied::new(response, dry_run)))

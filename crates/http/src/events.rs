@@ -78,8 +78,11 @@ impl<S: Send + Sync> FromRequestParts<S> for LastEventId {
     type Rejection = Refusal;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Refusal> {
-        let id = parts.headers.get("last-event-id").map(|id| id.to_str().unwrap_or_default().parse());
-        id.transpose().map(Self).map_err(|_| invalid_request("last-event-id: must be the id of an event"))
+        let Some(header) = parts.headers.get("last-event-id") else { return Ok(Self(None)) };
+        match header.to_str().unwrap_or_default().parse::<u64>() {
+            Ok(id) => Ok(Self(Some(id))),
+            Err(_) => Err(invalid_request("last-event-id: must be the id of an event")),
+        }
     }
 }
 

@@ -69,7 +69,7 @@ impl Check {
                 let _ = replica.local().serial();
                 Ok(())
             }
-            Self::Member => member(status),
+            Self::Member => check_membership(status),
             Self::LinearizableRead => {
                 confirm_leader(replica).await.map(drop).map_err(|error| error.to_string())
             }
@@ -92,7 +92,8 @@ impl Check {
     }
 }
 
-fn member(status: &Status) -> Result<(), String> {
+/// Fails unless this node is a voter of a cluster.
+fn check_membership(status: &Status) -> Result<(), String> {
     if status.cluster_id.is_none() {
         return Err(
             "this node does not belong to a cluster: run tenure init to create one, or tenure member add to join one".into(),
@@ -163,6 +164,7 @@ async fn report(
     only: &RawPathParams,
     pairs: Vec<(String, String)>,
 ) -> Result<Results, Refusal> {
+    // A path such as `/readyz/member` selects one check.
     let only = only.iter().next().map(|(_, name)| name);
     let chosen: Vec<Check> =
         checks.iter().copied().filter(|check| only.is_none_or(|only| only == check.name())).collect();
@@ -171,13 +173,15 @@ async fn report(
         let message = format!("{path}: unknown check; known checks: {}", names.join(", "));
         return Err(Refusal::not_found(message, "GET /readyz?verbose"));
     }
-    let wanted = ReportOptions::parse(pairs)?;
+    let options = ReportOptions::parse(pairs)?;
+
+    // A failure does not end the loop: the report lists the result of each check.
     let status = replica.status();
     let mut failed = false;
     let mut text = String::new();
     for check in &chosen {
         let name = check.name();
-        if wanted.excludes(*check) {
+        if options.excludes(*check) {
             text += &format!("[+]{name} excluded: ok\n");
             continue;
         }
@@ -189,10 +193,14 @@ async fn report(
             }
         }
     }
-    for name in wanted.exclude.iter().filter(|name| !chosen.iter().any(|check| check.name() == *name)) {
-        text += &format!("warn: unknown check {name:?} cannot be excluded\n");
+
+    for name in &options.exclude {
+        if !chosen.iter().any(|check| check.name() == name.as_str()) {
+            text += &format!("warn: unknown check {name:?} cannot be excluded\n");
+        }
     }
-    let text = match (failed, wanted.verbose) {
+
+    let text = match (failed, options.verbose) {
         (true, _) => text + &format!("{path} check failed\n"),
         (false, true) => text + &format!("{path} check passed\n"),
         (false, false) => "ok\n".into(),
@@ -214,11 +222,11 @@ struct ReportOptions {
 
 impl ReportOptions {
     fn parse(pairs: Vec<(String, String)>) -> Result<Self, Refusal> {
-        let mut wanted = Self::default();
+        let mut options = Self::default();
         for (name, value) in pairs {
             match name.as_str() {
-                "verbose" => wanted.verbose = true,
-                "exclude" => wanted.exclude.push(value),
+                "verbose" => options.verbose = true,
+                "exclude" => options.exclude.push(value),
                 _ => {
                     return Err(invalid_request(format!(
                         "unknown parameter {name:?}; known parameters: verbose, exclude"
@@ -226,7 +234,7 @@ impl ReportOptions {
                 }
             }
         }
-        Ok(wanted)
+        Ok(options)
     }
 
     fn excludes(&self, check: Check) -> bool {

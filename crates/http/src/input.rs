@@ -89,13 +89,19 @@ impl<T: DeserializeOwned + Default, S: Send + Sync> FromRequest<S> for OptionalB
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Refusal> {
         let is_declared = is_json(&request);
-        let is_of_a_page = request.headers().contains_key(header::ORIGIN);
+        let is_from_browser = request.headers().contains_key(header::ORIGIN);
         let body = read(request, state).await?;
-        match (body.is_empty(), is_declared) {
-            (true, is_declared) if is_declared || !is_of_a_page => Ok(Self(T::default())),
-            (_, true) => Ok(Self(parse(&body)?)),
-            (_, false) => Err(undeclared()),
+
+        // A page of another origin cannot declare JSON without a preflight request, which is never granted.
+        let needs_content_type = is_from_browser || !body.is_empty();
+        if needs_content_type && !is_declared {
+            return Err(undeclared());
         }
+
+        if body.is_empty() {
+            return Ok(Self(T::default()));
+        }
+        Ok(Self(parse(&body)?))
     }
 }
 
@@ -106,12 +112,14 @@ impl<T: ToSchema> Describe for OptionalBody<T> {
     }
 }
 
+/// Reads the whole body, within the limits of time and size.
 async fn read<S: Send + Sync>(request: Request, state: &S) -> Result<Bytes, Refusal> {
     let body = timeout(BODY_TIMEOUT, Bytes::from_request(request, state)).await.map_err(|_| {
         let message =
             format!("timeout: the body did not arrive within {BODY_TIMEOUT:?}; nothing was executed");
         Refusal::invalid(StatusCode::REQUEST_TIMEOUT, message, "send the request again")
     })?;
+
     body.map_err(|rejection| match rejection.status() {
         StatusCode::PAYLOAD_TOO_LARGE => {
             let message = format!("the body exceeds the limit of {BODY_BYTES_MAX} bytes");
@@ -126,6 +134,7 @@ fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {
     if !body.trim_ascii_start().starts_with(b"{") {
         return Err(invalid_request("the body must be a JSON object"));
     }
+
     let parsed = Json::<T>::from_bytes(body);
     parsed.map(|Json(body)| body).map_err(|rejection| match rejection {
         JsonRejection::JsonSyntaxError(error) => {
@@ -143,10 +152,11 @@ fn undeclared() -> Refusal {
     )
 }
 
+/// Whether the request declares its body as JSON. Parameters such as `; charset=utf-8` are ignored.
 fn is_json(request: &Request) -> bool {
     let declared = request.headers().get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    let essence = declared.and_then(|value| value.split(';').next()).map(str::trim);
-    essence.is_some_and(|essence| essence.eq_ignore_ascii_case("application/json"))
+    let media_type = declared.and_then(|value| value.split(';').next()).map(str::trim);
+    media_type.is_some_and(|media_type| media_type.eq_ignore_ascii_case("application/json"))
 }
 
 pub(crate) fn invalid_request(message: impl Into<String>) -> Refusal {

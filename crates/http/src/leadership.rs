@@ -17,20 +17,20 @@ use crate::reply::JSON;
 
 /// The leader, and whether this node has the role that the path names.
 pub(crate) struct Verdict {
-    holds: bool,
+    has_role: bool,
     view: View,
 }
 
 /// Answers 200 if this node leads.
 pub(crate) async fn leader(State(replica): State<Replica>) -> Verdict {
-    let view = look(&replica).await;
-    Verdict { holds: view.leader == Some(view.node), view }
+    let view = confirmed_view(&replica).await;
+    Verdict { has_role: view.leader == Some(view.node), view }
 }
 
 /// Answers 200 if this node is the active leader: it leads and has completed the failover.
 pub(crate) async fn active(State(replica): State<Replica>) -> Verdict {
-    let view = look(&replica).await;
-    Verdict { holds: view.active == Some(view.node), view }
+    let view = confirmed_view(&replica).await;
+    Verdict { has_role: view.active == Some(view.node), view }
 }
 
 /// Makes a quorum round of at most [`PROOF_TIMEOUT`].
@@ -38,7 +38,8 @@ pub(crate) async fn confirm_leader(replica: &Replica) -> Result<Reading, ReadErr
     timeout(PROOF_TIMEOUT, replica.read()).await.unwrap_or(Err(ReadError::NoQuorum))
 }
 
-async fn look(replica: &Replica) -> View {
+/// Returns the leader that a quorum round confirms. Without a quorum it has only this node's id.
+async fn confirmed_view(replica: &Replica) -> View {
     let node = replica.node().0;
     match confirm_leader(replica).await {
         Ok(reading) => View {
@@ -53,7 +54,7 @@ async fn look(replica: &Replica) -> View {
 
 impl IntoResponse for Verdict {
     fn into_response(self) -> Response {
-        let status = if self.holds { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        let status = if self.has_role { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
         (status, Json(self.view)).into_response()
     }
 }

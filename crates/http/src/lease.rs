@@ -88,7 +88,7 @@ pub(crate) async fn report(
     Ok(Reply::new(answer.header, HolderReported { hand_over: answer.hand_over }))
 }
 
-/// Returns the lease with the holder that was asked. Watch it for the next one.
+/// Asks the holder to hand the lease over. Returns the lease with that holder; a watch shows the next one.
 pub(crate) async fn hand_over(
     State(leases): State<Leases>,
     Name(name): Name,
@@ -167,6 +167,7 @@ impl EventData for View {
     const EVENT: &'static str = "lease";
 }
 
+/// Returns the `Link` header to the next page. It repeats the client's prefix and limit, if it gave them.
 fn next_page(prefix: &str, after: &str, limit: Option<u32>) -> HeaderValue {
     let prefix = (!prefix.is_empty()).then(|| ("prefix", prefix.to_owned()));
     let limit = limit.map(|limit| ("limit", limit.to_string()));

@@ -236,12 +236,14 @@ pub(crate) async fn list(
 pub(crate) async fn watch(
     State(orders): State<Orders>,
     Parameters(Watched { after, account, strategy, include_owned }): Parameters<Watched>,
-    LastEventId(seen): LastEventId,
+    LastEventId(last_event_id): LastEventId,
 ) -> Result<Events<View>, Refusal> {
-    let after_serial = match seen.or(after) {
+    // A browser reconnects with the same URL, so its `after` is older than the header.
+    let after_serial = match last_event_id.or(after) {
         Some(after) => after,
         None => present_serial(&orders).await?,
     };
+
     let request = v1::WatchOrdersRequest { account, strategy, after_serial, progress: false, include_owned };
     let changes = orders.watch(Request::new(request)).await?.into_inner();
     let events =
@@ -253,12 +255,14 @@ impl EventData for View {
     const EVENT: &'static str = "order";
 }
 
+/// Looks an order up by its id or its client order id.
 async fn find(orders: &Orders, name: String) -> Result<v1::GetOrderResponse, Refusal> {
     use v1::get_order_request::Which;
     let which = Some(identify_order(name, Which::OrderId, Which::ClientOrderId));
     Ok(orders.get(Request::new(v1::GetOrderRequest { which })).await?.into_inner())
 }
 
+/// Returns the current sequence number. Every reply has it in its header, so a list of one order is enough.
 async fn present_serial(orders: &Orders) -> Result<u64, Refusal> {
     let request = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
     let header = orders.list(Request::new(request)).await?.into_inner().header;
@@ -266,11 +270,29 @@ async fn present_serial(orders: &Orders) -> Result<u64, Refusal> {
 }
 
 /// Identifies the order by its id, or else by its client order id.
-fn identify_order<W>(name: String, number: impl FnOnce(u64) -> W, client: impl FnOnce(String) -> W) -> W {
+/// Each request has its own enum `W` for this choice, so the caller passes the two variants.
+fn identify_order<W>(
+    name: String,
+    by_id: impl FnOnce(u64) -> W,
+    by_client_id: impl FnOnce(String) -> W,
+) -> W {
     match name.parse() {
-        Ok(id) => number(id),
-        Err(_) => client(name),
+        Ok(id) => by_id(id),
+        Err(_) => by_client_id(name),
     }
+}
+
+/// Parses names of statuses, separated by commas, into the numbers of the protobuf enum.
+fn parse_statuses(list: &str) -> Result<Vec<i32>, Refusal> {
+    let mut statuses = Vec::new();
+    for name in list.split(',').map(str::trim).filter(|name| !name.is_empty()) {
+        let variant = format!("ORDER_STATUS_{}", name.to_uppercase());
+        let Some(status) = v1::OrderStatus::from_str_name(&variant) else {
+            return Err(invalid_request(format!("status: unknown value {name:?}")));
+        };
+        statuses.push(i32::from(status));
+    }
+    Ok(statuses)
 }
 
 impl Page {
@@ -287,16 +309,11 @@ impl Page {
             unresolved,
             include_owned,
         } = self;
-        let names = status.split(',').map(str::trim).filter(|name| !name.is_empty());
-        let statuses = names.map(|name| {
-            let status = v1::OrderStatus::from_str_name(&format!("ORDER_STATUS_{}", name.to_uppercase()));
-            status.map(i32::from).ok_or_else(|| invalid_request(format!("status: unknown value {name:?}")))
-        });
         Ok(v1::ListOrdersRequest {
             account: account.clone(),
             strategy: strategy.clone(),
             symbol: symbol.clone(),
-            statuses: statuses.collect::<Result<_, _>>()?,
+            statuses: parse_statuses(status)?,
             from_ms: *from_ms,
             to_ms: *to_ms,
             before: *before,
@@ -321,7 +338,7 @@ impl Page {
             include_owned,
         } = self;
         let texts = [("account", account), ("strategy", strategy), ("symbol", symbol), ("status", status)];
-        let numbers = [
+        let optional = [
             ("from_ms", from_ms.map(|ms| ms.to_string())),
             ("to_ms", to_ms.map(|ms| ms.to_string())),
             ("unresolved", unresolved.then(|| "true".to_owned())),
@@ -329,7 +346,10 @@ impl Page {
             ("before", Some(before.to_string())),
             ("limit", limit.map(|limit| limit.to_string())),
         ];
+
+        // The link leaves out the parameters that the client did not give.
         let texts = texts.into_iter().filter(|(_, text)| !text.is_empty());
-        texts.chain(numbers.into_iter().filter_map(|(name, number)| Some((name, number?))))
+        let optional = optional.into_iter().filter_map(|(name, value)| Some((name, value?)));
+        texts.chain(optional)
     }
 }

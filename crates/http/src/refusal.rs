@@ -127,10 +127,13 @@ fn status_and_next(reason: Reason) -> (StatusCode, &'static str) {
     }
 }
 
+/// Returns the single reasons that a refusal lists in its details.
 fn reasons(refused: &tonic::Status) -> Vec<OneReason> {
     let failure = refused.get_details_precondition_failure();
     let violations = failure.into_iter().flat_map(|failure| failure.violations);
-    violations.map(|one| OneReason { reason: one.r#type, message: one.description }).collect()
+    violations
+        .map(|violation| OneReason { reason: violation.r#type, message: violation.description })
+        .collect()
 }
 
 fn retry_after(refused: &tonic::Status) -> Option<Duration> {
@@ -140,20 +143,24 @@ fn retry_after(refused: &tonic::Status) -> Option<Duration> {
 impl From<tonic::Status> for Refusal {
     fn from(refused: tonic::Status) -> Self {
         let message = refused.message().to_owned();
-        if let Some(reason) = reason_of(&refused) {
-            let (status, next) = status_and_next(reason);
-            let (reasons, retry_after) = (reasons(&refused), retry_after(&refused));
-            // HTTP clients retry a 429 forever, but this order can never succeed.
-            let (status, next) = match status {
-                StatusCode::TOO_MANY_REQUESTS if !reasons.is_empty() && retry_after.is_none() => (
-                    StatusCode::UNPROCESSABLE_ENTITY,
-                    "change the order; GET /api/v1/config shows the limits",
-                ),
-                _ => (status, next),
-            };
-            return Self { reasons, retry_after, ..Self::new(status, reason.name(), message, next) };
+        let Some(reason) = reason_of(&refused) else { return Self::from_code(refused.code(), message) };
+        let (mut status, mut next) = status_and_next(reason);
+        let reasons = reasons(&refused);
+        let retry_after = retry_after(&refused);
+
+        // Without a time for a retry, the order exceeds a limit by itself. It can never succeed, and HTTP
+        // clients would retry a 429 forever.
+        if status == StatusCode::TOO_MANY_REQUESTS && !reasons.is_empty() && retry_after.is_none() {
+            status = StatusCode::UNPROCESSABLE_ENTITY;
+            next = "change the order; GET /api/v1/config shows the limits";
         }
-        let code = refused.code();
+        Self { reasons, retry_after, ..Self::new(status, reason.name(), message, next) }
+    }
+}
+
+impl Refusal {
+    /// Converts a gRPC error that has none of Tenure's reasons, by its code.
+    fn from_code(code: Code, message: String) -> Self {
         let (status, reason) = match code {
             Code::InvalidArgument | Code::OutOfRange => (StatusCode::BAD_REQUEST, "INVALID"),
             Code::NotFound => (StatusCode::NOT_FOUND, "NOT_FOUND"),
@@ -169,9 +176,7 @@ impl From<tonic::Status> for Refusal {
         };
         Self::new(status, reason, message, READY)
     }
-}
 
-impl Refusal {
     fn view(&self) -> View<'_> {
         let Self { status, reason, message, next, reasons, retry_after } = self;
         let retry_after_ms = retry_after.map(|pause| pause.as_millis() as u64);
@@ -188,11 +193,15 @@ impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
         let Self { status, reason, .. } = &self;
         let mut response = (*status, Json(self.view())).into_response();
-        // Conditions that pass soon: a client that waits a moment will be served.
-        let passes = reason == "NO_QUORUM" || *status == StatusCode::TOO_MANY_REQUESTS;
-        let passes = passes.then_some(RETRY_AFTER_S);
-        let known = self.retry_after.map(|pause| pause.as_millis().div_ceil(1_000) as u64);
-        if let Some(seconds) = known.or(passes) {
+
+        // The header has whole seconds. They are rounded up, so that the retry does not come too early.
+        let known_s = self.retry_after.map(|pause| pause.as_millis().div_ceil(1_000) as u64);
+
+        // These conditions pass soon: a client that waits a moment will be served.
+        let is_transient = reason == "NO_QUORUM" || *status == StatusCode::TOO_MANY_REQUESTS;
+        let default_s = is_transient.then_some(RETRY_AFTER_S);
+
+        if let Some(seconds) = known_s.or(default_s) {
             response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(seconds));
         }
         response
@@ -292,12 +301,12 @@ mod tests {
             ("FULL", 507, false),
             ("STALE_REVISION", 409, false),
         ];
-        for (reason, status, again) in expected {
+        for (reason, status, has_retry_after) in expected {
             let details = ErrorDetails::with_error_info(reason, "tenure", []);
             let refused = tonic::Status::with_error_details(Code::Internal, "why", details);
             let response = Refusal::from(refused).into_response();
             assert_eq!(response.status().as_u16(), status, "{reason}");
-            assert_eq!(response.headers().contains_key(header::RETRY_AFTER), again, "{reason}");
+            assert_eq!(response.headers().contains_key(header::RETRY_AFTER), has_retry_after, "{reason}");
         }
     }
 

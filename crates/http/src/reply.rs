@@ -83,7 +83,11 @@ impl<T: ToSchema> Describe for List<T> {
 impl<T: ToSchema> Describe for Paged<T> {
     fn describe(operation: &mut Operation<'_>) {
         let row = operation.schema::<T>();
-        describe_answer(operation, json!({"type": "array", "items": row}))["headers"]["Link"] = json!({"description": "The URL of the next page. The last page has none.", "schema": {"type": "string"}});
+        let response = describe_answer(operation, json!({"type": "array", "items": row}));
+        response["headers"]["Link"] = json!({
+            "description": "The URL of the next page. The last page has none.",
+            "schema": {"type": "string"},
+        });
     }
 }
 
@@ -104,6 +108,7 @@ fn describe_answer<'a>(operation: &'a mut Operation<'_>, schema: Value) -> &'a m
     response
 }
 
+/// Returns the `tenure-…` headers, which name the node and the state that an answer comes from.
 fn headers(header: Option<v1::ReplyHeader>) -> HeaderMap {
     let v1::ReplyHeader { cluster_id, node, term, log_index, serial, repeated } = header.unwrap_or_default();
     let mut headers = HeaderMap::new();
@@ -130,6 +135,7 @@ pub(crate) fn next_link<'a>(
     HeaderValue::try_from(format!("<{path}?{query}>; rel=\"next\"")).expect("everything unusual was encoded")
 }
 
+/// Encodes every byte but the unreserved characters of RFC 3986.
 fn percent_encode(text: &str) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {

@@ -284,9 +284,13 @@ async fn wrong_method(method: Verb, uri: Uri) -> Refusal {
 
 /// Marks the connection as in use, counts the response, and forbids caching and content sniffing.
 async fn finish(State(metrics): State<Arc<Metrics>>, request: Request, next: Next) -> Response {
-    request.extensions().get::<Remote>().inspect(|remote| remote.requested.set());
+    if let Some(remote) = request.extensions().get::<Remote>() {
+        remote.requested.set();
+    }
+
     let mut response = next.run(request).await;
     metrics.count(response.status());
+
     let headers = response.headers_mut();
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));

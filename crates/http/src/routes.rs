@@ -58,7 +58,7 @@ pub(crate) struct Checked {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Row {
     Method(Method),
-    /// Open to every client, unless the node's file closes it.
+    /// Open to every client, unless the config file closes it.
     Endpoint(Endpoint),
     /// The OpenAPI document.
     Document,
@@ -142,8 +142,10 @@ impl Routes {
         Undescribed(self, path, checked)
     }
 
+    /// Returns a router in which each handler runs behind the check of its permission.
     pub(crate) fn into_router(self, gate: &Gate, metrics: &Arc<Metrics>) -> Router<Shared> {
-        self.routes.into_iter().fold(Router::new(), |router, Route { path, checked, .. }| {
+        let mut router = Router::<Shared>::new();
+        for Route { path, checked, .. } in self.routes {
             let Checked { verb, row, handler, .. } = checked;
             let admission = Admission {
                 gate: gate.clone(),
@@ -152,10 +154,12 @@ impl Routes {
                 verb,
                 name: format!("{verb} {path}"),
             };
-            router.route(path, handler.route_layer(from_fn_with_state(admission, observe)))
-        })
+            router = router.route(path, handler.route_layer(from_fn_with_state(admission, observe)));
+        }
+        router
     }
 
+    /// Returns the OpenAPI document. It leaves out the HTML pages.
     pub(crate) fn document(&self) -> Value {
         let mut document = Document::default();
         for Route { path, section, summary, checked } in &self.routes {
@@ -185,18 +189,22 @@ impl Undescribed {
 /// Counts and times a request of the API, and handles it in a span of the client's trace. Probes and scrapes are left out.
 async fn observe(State(admission): State<Admission>, request: Request, next: Next) -> Response {
     let Row::Method(_) = admission.row else { return admit(admission, request, next).await };
+
     let traceparent = request.headers().get("traceparent").and_then(|value| value.to_str().ok());
-    let (span, metrics) = (Span::request(traceparent, &admission.name), admission.metrics.clone());
+    let span = Span::request(traceparent, &admission.name);
+    let metrics = admission.metrics.clone();
     let outcome = |response: &Response| Outcome::of_http(response.status().as_u16());
     metrics.api.serve(span, admit(admission, request, next), outcome).await
 }
 
+/// Logs the request in, checks its permission, and runs its handler within the deadline.
 async fn admit(admission: Admission, request: Request, next: Next) -> Response {
     let Admission { gate, row, verb, name, .. } = admission;
+
     let remote = request.extensions().get::<Remote>();
     let authorization = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let typed = authorization.filter(|_| row == STATUS_PAGE).and_then(password_as_token);
-    let authorization = typed.as_deref().or(authorization);
+    let basic_login = authorization.filter(|_| row == STATUS_PAGE).and_then(password_as_token);
+    let authorization = basic_login.as_deref().or(authorization);
     let caller = Caller {
         login: gate.login(remote.and_then(|remote| remote.identity.as_ref()), authorization),
         address: remote.and_then(|remote| remote.address).map(|address| address.ip()),
@@ -206,20 +214,24 @@ async fn admit(admission: Admission, request: Request, next: Next) -> Response {
             Row::Endpoint(_) | Row::Document | Row::Console => None,
         },
     };
+
     let admitted = match row {
         Row::Method(method) => gate.admit(&caller, access::permission(method)),
         Row::Endpoint(endpoint) => gate.admit_to(&caller, endpoint),
         Row::Document | Row::Console => gate.admit(&caller, access::table::STATIC_FILE),
     };
     if let Err(refused) = admitted {
+        // This header makes a browser ask for a password, which is the access token.
         let challenge =
             (row == STATUS_PAGE).then_some([(header::WWW_AUTHENTICATE, "Basic realm=\"Tenure\"")]);
         return (challenge, refusal(&refused, row)).into_response();
     }
-    let (deadline, changes) = deadline(verb, row);
+
+    // A timeout drops the handler, but a command that it has proposed can still be committed.
+    let (deadline, can_change_state) = deadline(verb, row);
     match timeout(deadline, caller.scope(next.run(request))).await {
         Ok(response) => response,
-        Err(_) if changes => {
+        Err(_) if can_change_state => {
             Refusal::outcome_unknown("timeout: it is unknown whether the request was executed")
                 .into_response()
         }
@@ -248,6 +260,7 @@ fn deadline(verb: &str, row: Row) -> (Duration, bool) {
     }
 }
 
+/// Converts a refusal of the gate. For an endpoint the advice also names the setting that opens it.
 fn refusal(refused: &Refused, row: Row) -> Refusal {
     let refusal = Refusal::from(refused.reason().status(refused.to_string()));
     match row {

@@ -50,6 +50,7 @@ pub async fn serve(
     let (stopping, stopped) = watch::channel(());
     let mut connections = JoinSet::new();
     let mut stop = pin!(stop);
+
     let result = loop {
         let Accepted { socket, remote } = tokio::select! {
             () = &mut stop => break Ok(()),
@@ -63,11 +64,15 @@ pub async fn serve(
                 None => break Ok(()),
             },
         };
-        // Each request of the connection carries its other end. A layer on the router itself would copy every route.
+
+        // Each request gets the client's address and identity as an extension. The shared router is wrapped,
+        // because a layer on it would copy every route.
         let router = Router::new().fallback_service(router.clone()).layer(Extension(remote));
         connections.spawn(serve_connection(socket, router, stopped.clone()));
         metrics.connections_open.store(connections.len() as u64, Relaxed);
     };
+
+    // This signals each connection to finish its pending request and to close.
     drop(stopping);
     while connections.join_next().await.is_some() {}
     metrics.connections_open.store(0, Relaxed);
@@ -85,15 +90,18 @@ async fn serve_connection(socket: Box<dyn Socket>, router: Router, mut stopped: 
         .max_headers(HEADERS_MAX);
     let mut connection =
         pin!(builder.serve_connection(TokioIo::new(socket), TowerToHyperService::new(router)));
+
     let ended = tokio::select! {
         ended = connection.as_mut() => Some(ended),
         () = sleep(CONNECTION_AGE_MAX) => None,
         // Resolves when the sender is dropped.
         _ = stopped.changed() => None,
     };
+
     let ended = match ended {
         Some(ended) => ended,
         None => {
+            // A client that does not read its answer must not keep the connection open for ever.
             connection.as_mut().graceful_shutdown();
             timeout(REQUEST_DEADLINE, connection).await.unwrap_or(Ok(()))
         }
@@ -147,10 +155,10 @@ mod tests {
         let long = || async { "x".repeat(1 << 20) };
         let router = Router::new().route("/", axum::routing::get(long));
         let begun = Instant::now();
-        let converse = tokio::spawn(serve_connection(Box::new(there), router, stopped));
+        let serving = tokio::spawn(serve_connection(Box::new(there), router, stopped));
         let (_reader, mut writer) = tokio::io::split(here);
         writer.write_all(b"GET / HTTP/1.1\r\nhost: n\r\n\r\n").await.unwrap();
-        converse.await.unwrap();
+        serving.await.unwrap();
         assert_eq!(begun.elapsed().as_secs(), (CONNECTION_AGE_MAX + REQUEST_DEADLINE).as_secs());
     }
 }

@@ -11,10 +11,12 @@ use tenure_json::status::{Node, View};
 use crate::leadership::confirm_leader;
 
 pub(crate) async fn show(State(replica): State<Replica>) -> Json<View> {
+    // The leader comes only from a quorum round, never from this node's own belief.
     let proven = confirm_leader(&replica).await.ok();
     let status = replica.status();
     let voter = status.members.iter().any(|member| member.id == status.node && member.voter);
     let level = replica.local().level().0;
+
     Json(View {
         cluster_id: status.cluster_id.map(|id| format!("{:032x}", u128::from_be_bytes(id))),
         term: status.term,

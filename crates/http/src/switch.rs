@@ -70,6 +70,7 @@ pub(crate) async fn release(
     set_kill_switch(&config, &scope, v1::SetKillSwitchRequest::default(), why).await
 }
 
+/// Completes `request` with the scope and the reason, and sends it. The default request releases the switch.
 async fn set_kill_switch(
     config: &Config,
     scope: &str,
@@ -107,8 +108,10 @@ pub(crate) async fn set_mode(
     Body(body): Body<SetMode>,
 ) -> Result<Reply<SwitchedMode>, Refusal> {
     let SetMode { mode, actor, reason, request_id } = body;
-    let (scope, mode): (Scope, Mode) = (parsed("scope", &scope)?, parsed("mode", &mode)?);
+    let scope: Scope = parsed("scope", &scope)?;
+    let mode: Mode = parsed("mode", &mode)?;
     let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
+
     let subject = Some(scope.0.clone());
     let request = v1::SetModeRequest { subject, mode: mode.0.into(), reason, request_id };
     let v1::SetModeResponse { header, changed } = config.set_mode(Request::new(request)).await?.into_inner();
@@ -117,6 +120,7 @@ pub(crate) async fn set_mode(
 }
 
 pub(crate) async fn breakers(State(config): State<Config>) -> Result<List<Breaker>, Refusal> {
+    // The configuration names the venues, so that the list also has the breakers that are closed.
     let shown = config.show(Request::new(v1::ShowRequest {})).await?.into_inner();
     let switches = switches(&config).await?;
     let header = switches.header.clone();

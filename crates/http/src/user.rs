@@ -41,7 +41,9 @@ pub(crate) async fn change_rights(
     let RightsChange { role, revoked, granted, actor, reason, request_id } = body;
     let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
     let role = role.map_or(v1::UserRole::Unspecified, v1::UserRole::from).into();
-    let (revoked, granted) = (Some(revoked.into()), Some(granted.into()));
+    let revoked = Some(revoked.into());
+    let granted = Some(granted.into());
+
     let request = v1::ChangeRightsRequest { user: user.clone(), role, revoked, granted, reason, request_id };
     let v1::ChangeRightsResponse { header, changed } =
         access.change_rights(Request::new(request)).await.map_err(refusal)?.into_inner();
@@ -66,18 +68,21 @@ pub(crate) async fn set_password(
     Body(body): Body<NewPassword>,
 ) -> Result<Reply<Done<'static>>, Refusal> {
     let NewPassword { password_hash, actor, reason, request_id } = body;
+
+    // The service takes an empty hash as the removal of the password. That must not happen by mistake.
     if password_hash.as_deref() == Some("") {
         return Err(invalid_request("password_hash: is empty; use null to remove the password"));
     }
     let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
-    let done_now = if password_hash.is_some() { "password set" } else { "password removed" };
+
+    let done = if password_hash.is_some() { "password set" } else { "password removed" };
     let password_hash = password_hash.unwrap_or_default();
     let request = v1::SetPasswordRequest { user: user.clone(), password_hash, reason, request_id };
     let set = access.set_password(Request::new(request)).await.map_err(refusal)?.into_inner();
-    Ok(Reply::new(set.header, Done { user: &user, done: done_now }))
+    Ok(Reply::new(set.header, Done { user: &user, done }))
 }
 
-/// Converts a refusal. The general advice is about orders and the state of the cluster.
+/// Converts a refusal. Replaces the general advice where that is about orders or the state of the cluster.
 pub(crate) fn refusal(refused: tonic::Status) -> Refusal {
     match wire::reason_of(&refused) {
         Some(wire::Reason::Refused | wire::Reason::Full) => {

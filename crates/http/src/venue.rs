@@ -32,7 +32,8 @@ pub(crate) async fn check(
     Ok(List::new(checked.header, checked.findings))
 }
 
-/// Converts a refusal. The general advice is about the desk and its orders, but these names come from the node's file.
+/// Converts a refusal. Replaces the general advice, which is about the desk and its orders: these names come
+/// from the node's config file.
 fn refusal(refused: Status) -> Refusal {
     let next = match reason_of(&refused) {
         Some(Reason::UnknownName) => "correct the name, or the node's file",

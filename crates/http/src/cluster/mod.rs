@@ -56,6 +56,7 @@ pub(crate) async fn init(
 }
 
 pub(crate) async fn add(State(cluster): State<Cluster>, Body(body): Body<MemberChange>) -> Changed {
+    // The cluster chooses the id of a new member.
     let (member, reason) = body.into_wire(0);
     let added = cluster.add_member(Request::new(v1::AddMemberRequest { member, reason })).await;
     let v1::AddMemberResponse { header, id } = added.map_err(refusal)?.into_inner();
@@ -79,7 +80,8 @@ pub(crate) async fn promote(
     id: Name,
     Body(why): Body<ClusterChange>,
 ) -> Changed {
-    let (id, reason) = (node_id(id)?, why.into_wire());
+    let id = node_id(id)?;
+    let reason = why.into_wire();
     let promoted = cluster.promote_member(Request::new(v1::PromoteMemberRequest { id, reason })).await;
     changed(promoted.map_err(refusal)?.into_inner().header, id, "promoted")
 }
@@ -89,7 +91,8 @@ pub(crate) async fn remove(
     id: Name,
     Body(why): Body<ClusterChange>,
 ) -> Changed {
-    let (id, reason) = (node_id(id)?, why.into_wire());
+    let id = node_id(id)?;
+    let reason = why.into_wire();
     let removed = cluster.remove_member(Request::new(v1::RemoveMemberRequest { id, reason })).await;
     changed(removed.map_err(refusal)?.into_inner().header, id, "removed")
 }
@@ -108,7 +111,8 @@ pub(crate) async fn drain(
     id: Name,
     Body(why): Body<ClusterChange>,
 ) -> Changed {
-    let (node, reason) = (node_id(id)?, why.into_wire());
+    let node = node_id(id)?;
+    let reason = why.into_wire();
     let drained = cluster.drain(Request::new(v1::DrainRequest { node, undo: false, reason })).await;
     changed(drained.map_err(refusal)?.into_inner().header, node, "draining")
 }
@@ -118,7 +122,8 @@ pub(crate) async fn undrain(
     id: Name,
     Body(why): Body<ClusterChange>,
 ) -> Changed {
-    let (node, reason) = (node_id(id)?, why.into_wire());
+    let node = node_id(id)?;
+    let reason = why.into_wire();
     let undrained = cluster.drain(Request::new(v1::DrainRequest { node, undo: true, reason })).await;
     changed(undrained.map_err(refusal)?.into_inner().header, node, "no longer draining")
 }
@@ -150,7 +155,8 @@ fn changed(header: Option<v1::ReplyHeader>, node: u64, done: &'static str) -> Ch
     Ok(Reply::new(header, MemberChanged { node, done }))
 }
 
-/// Converts a refusal. The general advice is about leases, and about a `request_id`.
+/// Converts a refusal. Replaces the general advice where that is about leases, or about a `request_id`,
+/// which these requests lack.
 fn refusal(refused: Status) -> Refusal {
     let next = match reason_of(&refused) {
         Some(Reason::NotFound) => "GET /api/v1/members",

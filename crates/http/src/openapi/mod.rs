@@ -61,12 +61,14 @@ impl Document {
 
 /// Gives unsigned numbers their range. utoipa gives them the formats of signed ones, which lack its upper half.
 fn widen_unsigned(value: &mut Value) {
+    // Only the minimum shows that a number is unsigned.
     for (signed, unsigned, maximum) in [("int32", "uint32", u32::MAX.into()), ("int64", "uint64", u64::MAX)] {
         if value["format"] == signed && value["minimum"].is_u64() {
             value["format"] = unsigned.into();
             value["maximum"] = maximum.into();
         }
     }
+
     match value {
         Value::Object(fields) => fields.values_mut().for_each(widen_unsigned),
         Value::Array(values) => values.iter_mut().for_each(widen_unsigned),

@@ -53,25 +53,31 @@ impl Schemas {
 
     pub(super) fn into_json(mut self) -> Value {
         for (name, schema) in &mut self.by_name {
-            match self.requested.contains(name) {
-                true => complete_request(schema),
-                false => require_nullable_fields(schema),
+            if self.requested.contains(name) {
+                complete_request(schema);
+            } else {
+                require_nullable_fields(schema);
             }
         }
         json!(self.by_name)
     }
 }
 
-/// Describes the common fields, and removes empty defaults: they only stand for a missing field.
+/// Describes the common fields, and removes empty defaults: they only mean that the field is missing.
 fn complete_request(schema: &mut Value) {
     let required = schema["required"].as_array().cloned().unwrap_or_default();
     let Some(fields) = schema.get_mut("properties").and_then(Value::as_object_mut) else { return };
     for (name, field) in fields {
         let Some(field) = field.as_object_mut() else { continue };
-        let is_empty = field.get("default").is_some_and(|default| default.is_null() || default == "");
-        if is_empty || required.iter().any(|required_name| required_name == name) {
+
+        let has_empty_default =
+            field.get("default").is_some_and(|default| default.is_null() || default == "");
+        let is_required = required.iter().any(|required_name| required_name == name);
+        if has_empty_default || is_required {
             field.remove("default");
         }
+
+        // A field's own description takes precedence.
         if let Some((_, about)) = COMMON_FIELDS.iter().find(|(common, _)| common == name) {
             field.entry("description").or_insert_with(|| json!(about));
         }
@@ -84,9 +90,11 @@ fn complete_request(schema: &mut Value) {
 /// Marks the fields that can be null as required, because a response always has them. utoipa takes every `Option` for a field that
 /// can be missing. A field that is left out instead of being null has `#[schema(nullable = false)]`.
 fn require_nullable_fields(schema: &mut Value) {
+    // A type with a flattened field consists of several schemas.
     if let Some(parts) = schema.get_mut("allOf").and_then(Value::as_array_mut) {
         parts.iter_mut().for_each(require_nullable_fields);
     }
+
     let Some(fields) = schema["properties"].as_object() else { return };
     let listed = schema["required"].as_array().cloned().unwrap_or_default();
     let required = fields
@@ -95,9 +103,13 @@ fn require_nullable_fields(schema: &mut Value) {
     schema["required"] = required.map(|(name, _)| name.as_str()).collect();
 }
 
+/// Whether a field can be null. A plain type then lists `null` among its types, and a reference to another
+/// schema has it as an alternative.
 fn is_nullable(field: &Value) -> bool {
-    let any = |key: &str, is_null: fn(&Value) -> bool| {
-        field[key].as_array().is_some_and(|types| types.iter().any(is_null))
-    };
-    any("type", |kind| kind == "null") || any("oneOf", |schema| schema["type"] == "null")
+    if let Some(kinds) = field["type"].as_array()
+        && kinds.iter().any(|kind| kind == "null")
+    {
+        return true;
+    }
+    field["oneOf"].as_array().is_some_and(|schemas| schemas.iter().any(|schema| schema["type"] == "null"))
 }

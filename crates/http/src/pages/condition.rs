@@ -26,18 +26,21 @@ pub(super) fn trading(diagnosis: &v1::Diagnosis) -> Condition {
     }
 }
 
-/// Returns the condition of an exchange by its circuit breaker and the leader's way to it. Without such a way it is unknown.
+/// Returns the condition of an exchange by its circuit breaker, or else by the leader's route to it.
 pub(super) fn exchange(diagnosis: &v1::Diagnosis, venue: &str) -> Condition {
     let is_leader =
         |node: &&v1::DiagnosedNode| node.member.as_ref().map(|member| member.id) == diagnosis.leader;
     let Some(leader) = diagnosis.nodes.iter().find(is_leader) else { return Condition::Unknown };
-    let breaker =
-        diagnosis.breakers.iter().find(|breaker| breaker.venue == venue).map(v1::StandingBreaker::state);
-    match (breaker, leader.ways.iter().find(|way| way.venue == venue)) {
-        (Some(BreakerState::HalfOpen), _) => Condition::Limited,
-        (Some(_), _) | (None, Some(v1::Way { fault: Some(_), .. })) => Condition::Down,
-        (None, Some(_)) => Condition::Up,
-        (None, None) => Condition::Unknown,
+
+    // The diagnosis lists only breakers that are not closed.
+    if let Some(breaker) = diagnosis.breakers.iter().find(|breaker| breaker.venue == venue) {
+        return if breaker.state() == BreakerState::HalfOpen { Condition::Limited } else { Condition::Down };
+    }
+
+    match leader.ways.iter().find(|route| route.venue == venue) {
+        Some(route) if route.fault.is_some() => Condition::Down,
+        Some(_) => Condition::Up,
+        None => Condition::Unknown,
     }
 }
 

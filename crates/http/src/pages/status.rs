@@ -1,7 +1,8 @@
 //! `/status`: a page without scripts for people outside the desk. It shows whether leases, trading and each exchange are up, and 30 days
 //! of availability.
 //!
-//! Every caller gets the same page. It must never name an account, a position or an address: a node's file can open it to everybody.
+//! Every caller gets the same page. It must never name an account, a position or an address: the config file
+//! can open it to everybody.
 
 use access::ReadScope;
 use axum::extract::State;
@@ -22,6 +23,7 @@ pub(crate) async fn show(
     State(cluster): State<Cluster>,
     State(replica): State<Replica>,
 ) -> Result<Page<String>, Refusal> {
+    // The page is the same for every caller, so the services must not filter by the caller's permissions.
     let mut whole_desk = Request::new(v1::DiagnoseRequest {});
     whole_desk.extensions_mut().insert(ReadScope::Everything);
     let mut period = Request::new(v1::AvailabilityRequest::default());
@@ -37,6 +39,11 @@ pub(crate) async fn show(
         // The name of a venue has no character that HTML treats specially.
         rows += &row(&format!("Exchange {venue}"), condition::exchange(&diagnosis, &venue));
     }
+
+    // Whole seconds, as in `2026-01-31 12:00:00 UTC`.
+    let timestamp = rfc3339(diagnosis.at_unix_ms / 1000 * 1000).unwrap_or_default();
+    let at = timestamp.replace('T', " ").replace(".000Z", " UTC");
+
     let availability = availability.into_inner();
     let page = format!(
         include_str!("../../console/status.html"),
@@ -44,10 +51,7 @@ pub(crate) async fn show(
         summary = summary(&availability),
         accounts = accounts(&availability),
         days = days(&availability),
-        at = rfc3339(diagnosis.at_unix_ms / 1000 * 1000)
-            .unwrap_or_default()
-            .replace('T', " ")
-            .replace(".000Z", " UTC"),
+        at = at,
     );
     Ok(Page(HTML, page))
 }
@@ -75,14 +79,18 @@ fn summary(period: &v1::AvailabilityResponse) -> String {
 
 /// Returns a paragraph for each account with records. It has a number in place of its name.
 fn accounts(period: &v1::AvailabilityResponse) -> String {
-    let paragraph = |(account, number): (&v1::AccountAvailability, usize)| {
-        let share = percent(account.availability?);
-        let (down, by_exchange) = (seconds(account.downtime_ms), seconds(account.exchange_downtime_ms));
-        Some(format!(
+    let mut paragraphs = String::new();
+    for (number, account) in (1_usize..).zip(&period.trading) {
+        let Some(availability) = account.availability else { continue };
+
+        let share = percent(availability);
+        let down = seconds(account.downtime_ms);
+        let by_exchange = seconds(account.exchange_downtime_ms);
+        paragraphs += &format!(
             "<p>Account {number} could trade {share} of the recorded time. It was stopped for {down}, {by_exchange} of them by its exchange.</p>\n"
-        ))
-    };
-    period.trading.iter().zip(1..).filter_map(paragraph).collect()
+        );
+    }
+    paragraphs
 }
 
 /// Rounds down, so that a missed objective never looks met.
@@ -92,30 +100,41 @@ fn percent(share: f64) -> String {
 
 /// Returns a list item for each day in UTC, the oldest first. A day is marked if it has missed the objective.
 fn days(period: &v1::AvailabilityResponse) -> String {
-    let day = |number: i64| {
-        let from_ms = (period.to_unix_ms / DAY_MS - number) * DAY_MS;
-        let to_ms = period.to_unix_ms.min(from_ms + DAY_MS);
-        let down_ms = overlap_ms(&period.outages, from_ms, to_ms);
-        let (tone, text) = if overlap_ms(&period.unknown, from_ms, to_ms) == to_ms.abs_diff(from_ms) {
-            ("idle", "no records".into())
-        } else {
-            let is_met = down_ms as f64 <= DAY_MS as f64 * (1.0 - period.objective);
-            (if is_met { "good" } else { "bad" }, format!("down for {}", seconds(down_ms)))
-        };
-        let time = rfc3339(from_ms).unwrap_or_default();
-        let text = format!("{}: {text}", time.split('T').next().unwrap_or_default());
-        format!("<li class=\"{tone}\" title=\"{text}\"><span class=\"unseen\">{text}</span></li>\n")
-    };
-    (0..DAYS).rev().map(day).collect()
+    (0..DAYS).rev().map(|days_ago| day(period, days_ago)).collect()
 }
 
+/// Returns the list item of one day. Day 0 is today, which ends with the period.
+fn day(period: &v1::AvailabilityResponse, days_ago: i64) -> String {
+    let from_ms = (period.to_unix_ms / DAY_MS - days_ago) * DAY_MS;
+    let to_ms = period.to_unix_ms.min(from_ms + DAY_MS);
+
+    let down_ms = overlap_ms(&period.outages, from_ms, to_ms);
+    let has_no_records = overlap_ms(&period.unknown, from_ms, to_ms) == to_ms.abs_diff(from_ms);
+    let (tone, text) = if has_no_records {
+        ("idle", "no records".into())
+    } else {
+        // Today, too, may use the downtime that the objective allows for a whole day.
+        let is_met = down_ms as f64 <= DAY_MS as f64 * (1.0 - period.objective);
+        (if is_met { "good" } else { "bad" }, format!("down for {}", seconds(down_ms)))
+    };
+
+    let timestamp = rfc3339(from_ms).unwrap_or_default();
+    let date = timestamp.split('T').next().unwrap_or_default();
+    let text = format!("{date}: {text}");
+    format!("<li class=\"{tone}\" title=\"{text}\"><span class=\"unseen\">{text}</span></li>\n")
+}
+
+/// Returns the total time of the periods that lies between `from_ms` and `to_ms`.
 fn overlap_ms(periods: &[v1::Outage], from_ms: i64, to_ms: i64) -> u64 {
-    let end_ms =
-        |outage: &v1::Outage| outage.at_unix_ms.saturating_add_unsigned(outage.duration_ms).min(to_ms);
-    periods
-        .iter()
-        .map(|outage| u64::try_from(end_ms(outage) - outage.at_unix_ms.max(from_ms)).unwrap_or(0))
-        .sum()
+    let mut total_ms = 0;
+    for period in periods {
+        let start_ms = period.at_unix_ms.max(from_ms);
+        let end_ms = period.at_unix_ms.saturating_add_unsigned(period.duration_ms).min(to_ms);
+
+        // The difference is negative for a period outside the range.
+        total_ms += u64::try_from(end_ms - start_ms).unwrap_or(0);
+    }
+    total_ms
 }
 
 fn seconds(ms: u64) -> String {
