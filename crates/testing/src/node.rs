@@ -48,6 +48,7 @@ impl Clock for TestClock {
     }
 }
 
+/// Repeatable random numbers: a counter whose step is odd, so that no number comes twice.
 pub(crate) struct Counting(pub(crate) AtomicU64);
 
 impl Random for Counting {
@@ -105,6 +106,7 @@ pub async fn start(
     index: Box<dyn HistoryIndex>,
     newest_level: FeatureLevel,
 ) -> Replica {
+    // Each node counts from its own start, so that the nodes draw different numbers.
     let environment = Environment {
         clock: Arc::new(clock),
         random: Arc::new(Counting(AtomicU64::new(id << 32))),

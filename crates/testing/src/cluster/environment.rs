@@ -33,7 +33,7 @@ pub(super) struct Tasks {
     pub(super) stuck: Arc<Mutex<Stuck>>,
 }
 
-/// File operations that begin and do not end.
+/// Blocking work that a test makes hang: work with this name is stored, and never runs.
 #[derive(Default)]
 pub(super) struct Stuck {
     pub(super) name: Option<&'static str>,

@@ -81,14 +81,14 @@ impl Default for Cluster {
 }
 
 impl Cluster {
-    /// Returns a cluster of `founders` nodes that form a group with a leader.
+    /// Returns an initialised cluster of `founders` nodes, once it has a leader.
     pub async fn founded(founders: u64) -> Self {
         let mut cluster = Self::new();
         cluster.found(founders).await;
         cluster
     }
 
-    /// Founds the group as [`Cluster::founded`] does, after the limits of the cluster were set.
+    /// Initialises the group as [`Cluster::founded`] does, after the limits of the cluster were set.
     pub async fn found(&mut self, founders: u64) {
         for id in 1..=founders {
             self.start(id).await;
@@ -148,6 +148,7 @@ impl Cluster {
             pid: 0,
             first_admins: self.first_admins.clone(),
         };
+
         let contact = member(address).contact();
         let store = self.store(id);
         let state_store = self.keeps_state.then(|| Box::new(store) as Box<dyn StateStore>);
@@ -155,17 +156,20 @@ impl Cluster {
         let start =
             Start { node: NodeId(id), contact, disk, wal, state_store, history_index, options, environment };
         let replica = Replica::start(start).await.expect("started");
+
+        // The node accepts its peers until `Cluster::stop` signals it, or its tasks are aborted.
         let (sockets, incoming) = mpsc::channel(64);
         self.wires.listeners.lock().insert(format!("peer{address}"), (id, sockets));
-        let served = replica.clone();
+        let server = replica.clone();
         let (stop, stopping) = oneshot::channel::<()>();
         let (done, stopped) = oneshot::channel();
         tasks.lock().spawn(async move {
             let stop = async { stopping.await.unwrap_or(()) };
-            let served = served.serve_peers(ReceiverStream::new(incoming), stop).await;
+            let served = server.serve_peers(ReceiverStream::new(incoming), stop).await;
             served.expect("peers are served");
             let _ = done.send(());
         });
+
         self.nodes.insert(id, Node { replica, tasks, alive, stop, stopped });
     }
 
@@ -179,6 +183,7 @@ impl Cluster {
         }
     }
 
+    /// Returns the offset of a node's wall clock. It differs for each node, and outlives a restart.
     fn fast_ns(&self, id: u64) -> Arc<AtomicI64> {
         let skew = || Arc::new(AtomicI64::new(1_234_567_890 * id as i64));
         self.clocks.lock().entry(id).or_insert_with(skew).clone()
@@ -200,7 +205,8 @@ impl Cluster {
 
     /// Makes a stopped node a cluster of its own, as `tenure recover` does.
     pub async fn recover(&self, id: u64) -> Result<[u8; 16], Box<dyn Error>> {
-        let (tasks, alive) = (Arc::default(), Arc::default());
+        let tasks = Arc::default();
+        let alive = Arc::new(AtomicBool::new(false));
         let environment = self.environment(id, &tasks, &alive);
         let stopped = StoppedNode::open(self.disks[&id].mount(), self.log_options(), environment)?;
         Ok(stopped.recover(member(id).contact(), audit()).await?)
@@ -208,7 +214,8 @@ impl Cluster {
 
     /// Stores the new address of another member at a stopped node, as `tenure member update --config` does.
     pub fn tell_moved(&self, id: u64, moved: u64, address: u64) {
-        let (tasks, alive) = (Arc::default(), Arc::default());
+        let tasks = Arc::default();
+        let alive = Arc::new(AtomicBool::new(false));
         let environment = self.environment(id, &tasks, &alive);
         let stopped = StoppedNode::open(self.disks[&id].mount(), self.log_options(), environment);
         let member = member(address).contact().member(NodeId(moved), true);
@@ -239,18 +246,24 @@ impl Cluster {
         self.wires.unplug(id);
         self.disks[&id].kill();
         node.tasks.lock().abort_all();
-        // openraft ends its own tasks itself, without a disk that still answers.
+
+        // openraft's tasks are not among the node's, so it must end them. The disk no longer answers.
         let _ = timeout(Duration::from_secs(5), node.replica.halt()).await;
     }
 
     /// Kills a node and starts it again before its old connections break.
     pub async fn restart_unseen(&mut self, id: u64) {
         self.isolate(id);
+
+        // `kill` breaks the connections that it finds, so they are taken out until the node runs again.
         let old = std::mem::take(&mut *self.wires.pumps.lock());
         self.kill(id).await;
         self.start(id).await;
         self.wires.pumps.lock().extend(old);
-        self.nodes.keys().for_each(|other| self.break_connections(id, *other));
+
+        for other in self.nodes.keys() {
+            self.break_connections(id, *other);
+        }
         self.heal();
     }
 
@@ -311,6 +324,7 @@ impl Cluster {
         self.wires.listeners.lock().retain(|_, (at, _)| *at != to);
     }
 
+    /// Ends every cut: the bytes that were held back are delivered.
     pub fn heal(&self) {
         self.wires.cut.send_modify(BTreeSet::clear);
     }
@@ -329,6 +343,7 @@ impl Cluster {
         self.leader_among(&self.nodes.keys().copied().collect::<Vec<_>>()).await
     }
 
+    /// Asks only these nodes for the active leader, and returns it. It need not be one of them.
     pub async fn leader_among(&self, ids: &[u64]) -> u64 {
         let proven = async {
             loop {
@@ -362,12 +377,12 @@ impl Cluster {
     pub async fn agree(&self) {
         let agreed = async {
             loop {
-                let seen: BTreeSet<_> = self
+                let states: BTreeSet<_> = self
                     .nodes
                     .values()
                     .map(|node| (node.replica.status().applied, node.replica.local().digest()))
                     .collect();
-                if seen.len() == 1 {
+                if states.len() == 1 {
                     return;
                 }
                 tokio::time::sleep(Duration::from_millis(5)).await;

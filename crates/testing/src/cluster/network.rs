@@ -20,7 +20,9 @@ pub(super) type Incoming = mpsc::Sender<io::Result<Accepted>>;
 /// The network of this cluster. A cut connection holds bytes back, as a network that loses packets does to TCP.
 #[derive(Default)]
 pub(super) struct Wires {
+    /// The listeners by address, each with the id of its node.
     pub(super) listeners: Mutex<BTreeMap<String, (u64, Incoming)>>,
+    /// The directions, as `(from, to)`, in which bytes are held back.
     pub(super) cut: watch::Sender<BTreeSet<(u64, u64)>>,
     /// Latency of each direction of a new connection.
     pub(super) latency: Mutex<Duration>,
@@ -41,11 +43,15 @@ impl Wires {
         });
     }
 
+    /// Connects to the listener at an address. `None` if there is none, or if its queue is full.
     fn connect(self: &Arc<Self>, from: u64, address: &str) -> Option<DuplexStream> {
         let (to, listener) = self.listeners.lock().get(address)?.clone();
+
+        // Each side gets a pipe of its own. The pumps between the two delay the bytes, or hold them back.
         let (near, near_end) = duplex(256 * 1024);
         let (far, far_end) = duplex(256 * 1024);
         listener.try_send(Ok(far.into())).ok()?;
+
         let (near_read, near_write) = tokio::io::split(near_end);
         let (far_read, far_write) = tokio::io::split(far_end);
         let latency = *self.latency.lock();
@@ -59,24 +65,27 @@ impl Wires {
 /// Carries bytes in one direction. Each piece arrives `latency` after it was sent, however many are on the way.
 async fn pump(
     mut cut: watch::Receiver<BTreeSet<(u64, u64)>>,
-    way: (u64, u64),
+    direction: (u64, u64),
     latency: Duration,
     mut from: tokio::io::ReadHalf<DuplexStream>,
     mut to: tokio::io::WriteHalf<DuplexStream>,
 ) {
-    let (sent, mut under_way) = mpsc::channel::<(Instant, Vec<u8>)>(1024);
+    let (queue, mut in_flight) = mpsc::channel::<(Instant, Vec<u8>)>(1024);
     let send = async move {
         let mut bytes = vec![0; 64 * 1024];
         while let Ok(count @ 1..) = from.read(&mut bytes).await {
-            if sent.send((Instant::now() + latency, bytes[..count].to_vec())).await.is_err() {
+            if queue.send((Instant::now() + latency, bytes[..count].to_vec())).await.is_err() {
                 return;
             }
         }
     };
+
     let deliver = async move {
-        while let Some((at, bytes)) = under_way.recv().await {
-            tokio::time::sleep_until(at).await;
-            if cut.wait_for(|cut| !cut.contains(&way)).await.is_err() || to.write_all(&bytes).await.is_err() {
+        while let Some((arrival, bytes)) = in_flight.recv().await {
+            tokio::time::sleep_until(arrival).await;
+            if cut.wait_for(|cut| !cut.contains(&direction)).await.is_err()
+                || to.write_all(&bytes).await.is_err()
+            {
                 return;
             }
         }
@@ -84,6 +93,7 @@ async fn pump(
     tokio::join!(send, deliver);
 }
 
+/// One node's access to the network. Once the node is not `alive`, its connections are refused.
 pub(super) struct Cable {
     pub(super) from: u64,
     pub(super) alive: Arc<AtomicBool>,
@@ -92,9 +102,11 @@ pub(super) struct Cable {
 
 impl Connect for Cable {
     fn connect(&self, _: NodeId, address: String) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
-        let (from, wires, alive) = (self.from, self.wires.clone(), self.alive.clone());
+        let from = self.from;
+        let wires = self.wires.clone();
+        let alive = self.alive.clone();
         Box::pin(async move {
-            let socket = alive.load(Ordering::Relaxed).then(|| wires.connect(from, &address)).flatten();
+            let socket = if alive.load(Ordering::Relaxed) { wires.connect(from, &address) } else { None };
             socket
                 .map(|socket| Box::new(socket) as Box<dyn Socket>)
                 .ok_or(io::ErrorKind::ConnectionRefused.into())
