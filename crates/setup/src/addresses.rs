@@ -47,12 +47,14 @@ pub(crate) fn run(to_move: &Move) -> Result<Report> {
         let config = folder.node_config(name)?;
         let flags = Listener::ALL
             .map(|listener| format!("--{} {}", listener.name(), shell::quote(&config.advertise(listener))));
-        let (cluster, id) = (folder.cluster(), config.node.id);
+        let cluster = folder.cluster();
+        let id = config.node.id;
         next.push(format!(
             "tenure --context {cluster} member update {id} {}   # unless init is still to come",
             flags.join(" ")
         ));
     }
+
     let notes = followers(&folder, &mut next)?;
     let mut report = folder.report(notes, next);
     if report.files.iter().any(|file| file.ends_with(CERTIFICATE)) {
@@ -100,15 +102,17 @@ pub(crate) fn check_together(nodes: &[NodeSettings]) -> Result<(), Failure> {
     let is_loopback =
         |node: &NodeSettings| node.host == "localhost" || ip(node).is_some_and(|ip| ip.is_loopback());
 
-    for (at, node) in nodes.iter().enumerate() {
+    for (index, node) in nodes.iter().enumerate() {
         let NodeSettings { name, host, .. } = node;
-        let is_group = |ip: IpAddr| ip.is_multicast() || matches!(ip, IpAddr::V4(v4) if v4.is_broadcast());
-        if ip(node).is_some_and(|ip| ip.is_unspecified() || is_group(ip)) {
+        let is_group_address =
+            |ip: IpAddr| ip.is_multicast() || matches!(ip, IpAddr::V4(v4) if v4.is_broadcast());
+        if ip(node).is_some_and(|ip| ip.is_unspecified() || is_group_address(ip)) {
             return Err(Failure::usage(format!(
                 "nobody can connect to {name} at {host}; pass the address of its machine"
             )));
         }
-        if let Some(other) = nodes[..at].iter().find(|other| other.host == *host) {
+
+        if let Some(other) = nodes[..index].iter().find(|other| other.host == *host) {
             return Err(Failure::usage(format!(
                 "{} and {name} both have the address {host}; on one machine use 127.0.0.1, 127.0.0.2 and 127.0.0.3",
                 other.name
@@ -144,6 +148,8 @@ pub(crate) fn plan(folder: &Folder, hosts: &Hosts) -> Result<Vec<NodeSettings>> 
         )
         .into());
     }
+
+    // `rewrite` must not fail halfway because a file is invalid or the CA's key is missing.
     folder.check_node_files()?;
     certificates::load_authority(folder)?;
 
@@ -154,10 +160,11 @@ pub(crate) fn plan(folder: &Folder, hosts: &Hosts) -> Result<Vec<NodeSettings>> 
         let old_listen = host(&config.listen(Listener::Api)).to_owned();
         let new_host = hosts.host_of(&name).unwrap_or_else(|| old_host.clone());
 
-        // An address behind NAT belongs to the old machine.
+        // A node that moves keeps its listen address only if that is a wildcard: an address behind NAT
+        // belongs to the old machine.
         let listens_on_all = old_listen.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
-        let kept = (listens_on_all || new_host == old_host).then_some(old_listen);
-        let listen = hosts.listen_of(&name).or(kept).filter(|listen| *listen != new_host);
+        let kept_listen = (listens_on_all || new_host == old_host).then_some(old_listen);
+        let listen = hosts.listen_of(&name).or(kept_listen).filter(|listen| *listen != new_host);
         nodes.push(NodeSettings { name, id: config.node.id, host: new_host, listen });
     }
     check_together(&nodes)?;
@@ -195,6 +202,7 @@ pub(crate) fn rewrite(folder: &mut Folder, nodes: Vec<NodeSettings>) -> Result<(
         folder.write_node_file(&node.name, &document)?;
     }
 
+    // `complete` writes the keys, certificates and manifests that were removed above.
     folder.settings.nodes = nodes;
     folder.write_settings()?;
     complete::files(folder)?;

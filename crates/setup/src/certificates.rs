@@ -19,7 +19,7 @@ use crate::{complete, refusal};
 
 pub const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Validity of a new authority. All certificates must be replaced before it ends.
+/// Validity of a new CA. All certificates must be replaced before it expires.
 pub const AUTHORITY_DAYS: u32 = 3650;
 
 /// Default validity of any other certificate.
@@ -109,7 +109,7 @@ pub(crate) fn complete_node(folder: &Folder, name: &str) -> Result<()> {
         return Ok(());
     }
 
-    // A certificate that has lost its key must not stand beside the new one.
+    // The old certificate is removed first: after an interruption it would look complete beside the new key.
     let authority = load_authority(folder)?;
     folder.remove(Path::new(name).join(CERTIFICATE))?;
     issue(folder, &authority, name, DAYS).map(drop)
@@ -135,6 +135,7 @@ fn issue(folder: &Folder, authority: &Pair, name: &str, days: u32) -> Result<boo
     Ok(true)
 }
 
+/// Returns whether the node's config file names the certificate and key that `tenure setup` manages.
 pub(crate) fn uses_own_files(config: &Config) -> bool {
     config
         .tls

@@ -22,11 +22,12 @@ pub(crate) fn files(folder: &Folder) -> Result<()> {
         ("backup", first_token(folder, BACKUP_TOKEN, &[OPERATOR, BACKUP, SECRETS])?),
     ];
 
+    // All nodes share one Redis password. A new one is made only if no copy is left.
     let mut holders = folder.node_names();
     holders.extend([OPERATOR.into(), SECRETS.into()]);
     let copies: Vec<PathBuf> = holders.iter().map(|holder| Path::new(holder).join(REDIS_PASSWORD)).collect();
     let password = first_text(folder, &copies)?.unwrap_or_else(|| random_hex() + "\n");
-    fill(folder, &copies, &password)?;
+    write_missing(folder, &copies, &password)?;
 
     for node in &folder.settings.nodes {
         config_file(folder, node, &admins)?;
@@ -72,8 +73,14 @@ pub(crate) fn first_text(folder: &Folder, copies: &[PathBuf]) -> Result<Option<S
     copies.iter().find_map(|copy| folder.read(copy).transpose()).transpose()
 }
 
-fn fill(folder: &Folder, copies: &[PathBuf], text: &str) -> Result<()> {
-    copies.iter().filter(|copy| !folder.path(copy).exists()).try_for_each(|copy| folder.write(copy, text))
+/// Writes the text to each of these files that does not exist.
+fn write_missing(folder: &Folder, copies: &[PathBuf], text: &str) -> Result<()> {
+    for copy in copies {
+        if !folder.path(copy).exists() {
+            folder.write(copy, text)?;
+        }
+    }
+    Ok(())
 }
 
 /// Completes the copies of a first admin's access token, and returns its hash.
@@ -83,6 +90,7 @@ fn first_token(folder: &Folder, file: &str, holders: &[&str]) -> Result<String> 
 
     let text = match first_text(folder, &copies)? {
         Some(text) => text,
+        // A new token would not match the hash that the nodes have.
         None if is_in_use => {
             let message = format!(
                 "{} is lost, and the nodes' files know only its hash",
@@ -93,7 +101,7 @@ fn first_token(folder: &Folder, file: &str, holders: &[&str]) -> Result<String> 
         }
         None => token::text_of(rand::random()) + "\n",
     };
-    fill(folder, &copies, &text)?;
+    write_missing(folder, &copies, &text)?;
     Ok(token::hex_hash_of(text.trim()))
 }
 
@@ -119,13 +127,14 @@ fn config_file(folder: &Folder, node: &NodeSettings, admins: &[(&str, String)]) 
 fn shared_files(folder: &Folder, name: &str) -> Result<()> {
     let settings = folder.node_file(name)?.to_string().parse()?;
     for file in node_file::relative_files(&settings) {
+        // Each node has its own certificate and key.
         if file == Path::new(CERTIFICATE) || file == Path::new(KEY) {
             continue;
         }
         let copies: Vec<PathBuf> =
             folder.node_names().iter().map(|node| Path::new(node).join(&file)).collect();
         if let Some(text) = first_text(folder, &copies)? {
-            fill(folder, &[Path::new(name).join(&file)], &text)?;
+            write_missing(folder, &[Path::new(name).join(&file)], &text)?;
         }
     }
     Ok(())

@@ -54,6 +54,8 @@ pub(crate) fn run(create: &Create) -> Result<Report> {
     let receivers = Receiver::read_all(&create.receivers)?;
 
     let folder = Folder::open_or_create(&create.directory, &wanted)?;
+
+    // `wanted` has a new random id, which only a folder that was just created can have.
     let is_new = folder.settings.id == wanted.id;
     refuse_differences(&folder, &wanted)?;
     let receivers = missing_receivers(&folder, receivers)?;
@@ -71,6 +73,8 @@ pub(crate) fn run(create: &Create) -> Result<Report> {
     let mut next = vec![format!(
         "tenure setup account {directory} NAME --exchange EXCHANGE --key-file FILE --symbols SYMBOLS   # or later"
     )];
+
+    // With an absolute data directory the nodes are installed on their machines. Otherwise they run in place.
     if std::path::Path::new(&create.data).is_absolute() {
         next.push(install::install_package() + "   # on each node's machine");
         next.extend(folder.install_commands_of_all()?);
@@ -164,6 +168,7 @@ fn parse_port(text: &str) -> Result<(Listener, u16), String> {
 }
 
 fn ports(chosen: &[(Listener, u16)]) -> Result<BTreeMap<String, u16>, Failure> {
+    // A chosen port comes later, and so replaces the default in the map.
     let defaults = Listener::ALL.map(|listener| (listener, listener.default_port()));
     let all = defaults.iter().chain(chosen).map(|(listener, port)| (listener.name().to_owned(), *port));
     let ports = BTreeMap::from_iter(all);
@@ -194,7 +199,8 @@ fn refuse_differences(folder: &Folder, wanted: &Settings) -> Result<()> {
     Err(refusal("DIFFERENT_ARGUMENTS", message, next))
 }
 
-/// Returns the receivers that an unfinished folder can lack. Refuses those that would change a folder.
+/// Returns the receivers to add: all if the folder is unfinished, otherwise none. Fails if one has another
+/// URL in the folder, or if a finished folder lacks it.
 fn missing_receivers(folder: &Folder, receivers: Vec<Receiver>) -> Result<Vec<Receiver>> {
     let is_finished = folder.unfinished().is_none();
     for receiver in &receivers {
@@ -203,7 +209,9 @@ fn missing_receivers(folder: &Folder, receivers: Vec<Receiver>) -> Result<Vec<Re
             None if is_finished => "no",
             _ => continue,
         };
-        let (directory, kind) = (shell::path(folder.directory()), receiver.kind);
+
+        let directory = shell::path(folder.directory());
+        let kind = receiver.kind;
         let message = format!("{directory} has {difference} --notify {kind}; nothing was changed");
         return Err(refusal(
             "DIFFERENT_ARGUMENTS",

@@ -72,7 +72,7 @@ impl DeskFile {
                 Configuration::default().revision()
             ),
         };
-        let desk = parse(&text).map_err(|error| wrong(format!("{path}: {error}")))?;
+        let desk = parse(&text).map_err(|error| invalid(format!("{path}: {error}")))?;
         Ok(Self { path, text, desk })
     }
 
@@ -233,15 +233,17 @@ impl DeskFile {
         self.replace(format!("{}\n{tables}", self.text.trim_end()))
     }
 
+    /// Replaces the text and the parsed desk. If the new text does not parse, both stay as they were.
     fn replace(&mut self, text: String) -> Result<()> {
         self.desk = parse(&text).map_err(|error| {
-            wrong(format!("{} cannot be extended; write its inline tables as [tables]: {error}", self.path))
+            invalid(format!("{} cannot be extended; write its inline tables as [tables]: {error}", self.path))
         })?;
         self.text = text;
         Ok(())
     }
 }
 
+/// Returns the table of a new strategy, whose lease has the same name.
 fn strategy(name: &str, account: &str) -> String {
     let key = Key::new(name);
     format!(
@@ -266,6 +268,7 @@ fn symbol_limits(account: &str, symbol: &v1::Instrument) -> Result<String> {
     let mut add = |key: &str, amount: Decimal, asset: &str, meaning: &str| {
         table += &format!("{:<30}  # {asset} {meaning}\n", format!("{key} = \"{amount}\""));
     };
+
     if symbol.notional_min.parse().is_ok_and(Decimal::is_positive) {
         for (key, factor, meaning) in LIMIT_FACTORS {
             add(key, times(&symbol.notional_min, factor)?, &symbol.quote, meaning);
@@ -281,7 +284,7 @@ fn parse(text: &str) -> Result<v1::Configuration, String> {
     Ok(desk.into())
 }
 
-fn wrong(message: String) -> Failure {
+fn invalid(message: String) -> Failure {
     Failure::new(Exit::Usage, "INVALID", message, "tenure desk schema")
 }
 

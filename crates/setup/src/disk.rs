@@ -66,6 +66,7 @@ pub fn write_checked(
         return Err(error);
     }
 
+    // A rename is atomic, and is durable once the directory is synced.
     let publish = || {
         step()?;
         fs::rename(&temporary, path)?;

@@ -178,6 +178,8 @@ impl Folder {
     /// Returns a node's settings as its file has them, with relative paths. Asks no name server, unless the file is wrong.
     pub fn node_config(&self, name: &str) -> Result<Config> {
         let relative = Path::new(name).join(NODE_FILE);
+
+        // After a parse error the node's own loader reads the file again, since it has the better messages.
         match toml::from_str(&self.require(&relative)?) {
             Ok(config) => Ok(config),
             Err(_) => Ok(Config::load_unresolved(&self.path(relative))?),
@@ -206,8 +208,9 @@ impl Folder {
     pub fn seal(&self, relative: impl AsRef<Path>, kind: Kind, name: &str) -> Result<()> {
         let directory = relative.as_ref();
         let authority = self.require(Path::new(AUTHORITY).join(AUTHORITY_CERTIFICATE))?;
-        let below = if kind == Kind::Node { directory.join("tls") } else { directory.to_owned() };
-        self.write(below.join(AUTHORITY_CERTIFICATE), &authority)?;
+        let certificate_directory =
+            if kind == Kind::Node { directory.join("tls") } else { directory.to_owned() };
+        self.write(certificate_directory.join(AUTHORITY_CERTIFICATE), &authority)?;
 
         let manifest = Manifest {
             kind,
@@ -253,6 +256,7 @@ impl Folder {
     }
 }
 
+/// Waits for an exclusive lock on the directory. It lasts until the returned file is dropped.
 fn lock(directory: &Path) -> Result<File> {
     let locked = File::open(directory).and_then(|file| file.lock().map(|()| file));
     locked.with_context(|| format!("{} cannot be opened", directory.display()))
@@ -266,10 +270,12 @@ fn read_settings(directory: &Path) -> Result<Option<Settings>> {
 
 /// Refuses a directory with files of others: it would become private, and they could be taken for keys of this cluster.
 fn refuse_other_files(directory: &Path) -> Result<()> {
-    let own = disk::temporary(&directory.join(settings::FILE));
+    let own_temporary = disk::temporary(&directory.join(settings::FILE));
     let mut entries =
         directory.read_dir().with_context(|| format!("{} cannot be read", directory.display()))?;
-    if entries.all(|entry| entry.is_ok_and(|entry| entry.path() == own)) {
+
+    // An interrupted `create` can have left the temporary file of the settings.
+    if entries.all(|entry| entry.is_ok_and(|entry| entry.path() == own_temporary)) {
         return Ok(());
     }
     let message =

@@ -33,11 +33,12 @@ pub fn parse_host(text: &str) -> Result<String, String> {
         return Err(format!("{text:?} has a port; pass only the host. `setup create --port` sets ports"));
     }
 
-    // A last label of digits is a mistyped IP address.
     let is_label = |label: &str| {
         label.starts_with(|first: char| first.is_ascii_alphanumeric())
             && label.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-')
     };
+
+    // A last label of digits is a mistyped IP address.
     let ends_with_number =
         text.rsplit('.').next().is_some_and(|last| last.bytes().all(|byte| byte.is_ascii_digit()));
     if text.len() > HOST_BYTES_MAX || !text.split('.').all(is_label) || ends_with_number {

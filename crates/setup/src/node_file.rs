@@ -87,12 +87,15 @@ pub(crate) fn assign(document: &mut DocumentMut, old: &Config, node: &NodeSettin
         let listen_host = node.listen.as_deref().unwrap_or(&node.host);
         let listen = moved(old.listen(listener), old.listen(Listener::Api), listen_host);
         let advertise = moved(old.advertise(listener), old.advertise(Listener::Api), &node.host);
+
+        // An unchanged listener keeps the operator's own spelling.
         if (&listen, &advertise) != (&old.listen(listener), &old.advertise(listener)) {
             set_addresses(document, listener, &listen, &advertise);
         }
     }
 }
 
+/// Sets the addresses of a listener. `[advertise]` has an entry only if it differs from the listen address.
 fn set_addresses(document: &mut DocumentMut, listener: Listener, listen: &str, advertise: &str) {
     set(document.entry("listen").or_insert(toml_edit::table()), listener.name(), listen);
     if advertise != listen {

@@ -100,12 +100,15 @@ pub(crate) fn add(folder: &Folder, receivers: &[Receiver]) -> Result<()> {
         for Receiver { kind, text } in receivers {
             folder.write(Path::new(&node).join(file(*kind)), text)?;
 
+            // An implicit table gets no `[notify]` header of its own.
             let mut parent = Table::new();
             parent.set_implicit(true);
-            let all = document.entry("notify").or_insert(Item::Table(parent));
-            let is_inline = all.is_inline_table();
+            let receiver_tables = document.entry("notify").or_insert(Item::Table(parent));
+
+            // An inline table can contain only inline tables.
+            let is_inline = receiver_tables.is_inline_table();
             let new = if is_inline { toml_edit::value(InlineTable::new()) } else { toml_edit::table() };
-            let receiver = all[kind.as_str()].or_insert(new);
+            let receiver = receiver_tables[kind.as_str()].or_insert(new);
             node_file::set(receiver, "kind", kind.as_str());
             node_file::set(receiver, "url", InlineTable::from_iter([("file", file(*kind))]));
         }
@@ -118,8 +121,8 @@ fn remove(folder: &Folder, kinds: &[Kind]) -> Result<()> {
     for node in folder.node_names() {
         for kind in kinds {
             let mut document = folder.node_file(&node)?;
-            if let Some(all) = document.get_mut("notify").and_then(Item::as_table_like_mut) {
-                all.remove(kind.as_str());
+            if let Some(receiver_tables) = document.get_mut("notify").and_then(Item::as_table_like_mut) {
+                receiver_tables.remove(kind.as_str());
             }
             folder.write_node_file(&node, &document)?;
             folder.remove(Path::new(&node).join(file(*kind)))?;

@@ -51,13 +51,17 @@ pub(crate) fn run(replace: &Replace) -> Result<Report> {
         // On a cluster that lives after all, the folder would lose the ids and keys of its members.
         if !replace.yes && (1..).zip(&nodes).any(|(id, node)| node.id != id) {
             confirmation::ask(
-                &described(&folder)?,
+                &cluster_description(&folder)?,
                 "Are all nodes lost? The folder numbers them from 1 again.",
             )?;
         }
-        (1..).zip(&mut nodes).for_each(|(id, node)| node.id = id);
-        admit_present_tokens(&folder)?;
+
+        for (id, node) in (1..).zip(&mut nodes) {
+            node.id = id;
+        }
+        admit_current_tokens(&folder)?;
         addresses::rewrite(&mut folder, nodes)?;
+
         next.extend(folder.install_commands_of_all()?);
         let backups = backup_directory(folder.cluster());
         next.push(format!("{tenure} backup restore {backups} --reason WHY   # with sudo; do not run init"));
@@ -68,22 +72,25 @@ pub(crate) fn run(replace: &Replace) -> Result<Report> {
         };
         let node =
             nodes.iter_mut().find(|node| node.name == *name).expect("the plan has refused other names");
+
+        // The cluster assigns the new id, so it is changed before the folder.
         let id = block_on(replace_member(&folder, node, replace))?;
         node.id = id;
         addresses::rewrite(&mut folder, nodes)?;
+
         next.extend(folder.install_commands(name)?);
         next.push(format!("{tenure} member promote {id}"));
     }
 
     let mut notes = addresses::followers(&folder, &mut next)?;
     for name in folder.node_names() {
-        notes.extend(old_data(&folder, &name)?);
+        notes.extend(old_data_note(&folder, &name)?);
     }
     Ok(folder.report(notes, next))
 }
 
 /// Returns a note if a node runs in place, and its folder still has the data of its predecessor.
-fn old_data(folder: &Folder, name: &str) -> Result<Option<String>> {
+fn old_data_note(folder: &Folder, name: &str) -> Result<Option<String>> {
     let config = folder.node_config(name)?;
     if config.node.data.is_absolute() {
         return Ok(None);
@@ -97,12 +104,13 @@ fn old_data(folder: &Folder, name: &str) -> Result<Option<String>> {
 }
 
 /// Returns the cluster as a confirmation names it.
-fn described(folder: &Folder) -> Result<String> {
+fn cluster_description(folder: &Folder) -> Result<String> {
     Ok(format!("{}, {}", folder.cluster(), folder.endpoints()?.join(",")))
 }
 
-/// Gives the nodes the hashes of the operator's present tokens. Empty nodes accept no others, and the first ones may have been replaced.
-fn admit_present_tokens(folder: &Folder) -> Result<()> {
+/// Gives the nodes the hashes of the operator's current tokens. Empty nodes accept no others, and the first
+/// tokens may have been replaced.
+fn admit_current_tokens(folder: &Folder) -> Result<()> {
     for node in folder.node_names() {
         let mut document = folder.node_file(&node)?;
         for (user, file) in [("admin", ADMIN_TOKEN), ("backup", BACKUP_TOKEN)] {
@@ -118,14 +126,17 @@ fn admit_present_tokens(folder: &Folder) -> Result<()> {
 async fn replace_member(folder: &Folder, node: &NodeSettings, replace: &Replace) -> Result<u64> {
     let wanted = member(folder, node)?;
     let client = folder.client()?;
-    let members =
-        client.call_any(async |c| Client::cluster(c).members(v1::MembersRequest {}).await).await?.members;
+    let members = client
+        .call_any(async |channel| Client::cluster(channel).members(v1::MembersRequest {}).await)
+        .await?
+        .members;
 
     // The folder's id is behind if this command was interrupted, or if the node was replaced by hand.
     let old = members.iter().find(|member| member.id == node.id || member.name == node.name);
     if let Some(added) = old.filter(|old| old.peer == wanted.peer && (!old.voter || old.id != node.id)) {
         return Ok(added.id);
     }
+
     if let Some(other) = members.iter().find(|member| member.peer == wanted.peer && Some(*member) != old) {
         let message =
             format!("node {} ({}) has the address {}; nothing was changed", other.id, other.name, other.peer);
@@ -144,20 +155,21 @@ async fn replace_member(folder: &Folder, node: &NodeSettings, replace: &Replace)
                 "Remove node {} ({}), and add a new one at {}? The old id can never be used again.",
                 old.id, old.name, node.host
             );
-            confirmation::ask(&described(folder)?, &question)?;
+            confirmation::ask(&cluster_description(folder)?, &question)?;
         }
         let request = v1::RemoveMemberRequest { id: old.id, reason: reason.clone() };
         client
-            .call(async |c| Client::cluster(c).remove_member(request.clone()).await)
+            .call(async |channel| Client::cluster(channel).remove_member(request.clone()).await)
             .await
             .map_err(repeatable)?;
     }
 
     let request = v1::AddMemberRequest { member: Some(wanted), reason };
-    let added = client.call(async |c| Client::cluster(c).add_member(request.clone()).await).await;
+    let added = client.call(async |channel| Client::cluster(channel).add_member(request.clone()).await).await;
     Ok(added.map_err(repeatable)?.id)
 }
 
+/// Returns the member to add for a node: a learner with the planned addresses, and no id yet.
 fn member(folder: &Folder, node: &NodeSettings) -> Result<v1::Member> {
     let config = addresses::planned_config(folder, node)?;
     Ok(v1::Member {
@@ -184,13 +196,15 @@ async fn refuse_if_working(
     let statuses: Vec<v1::StatusResponse> =
         answers.into_iter().filter_map(|(_, answer)| answer.ok()).collect();
 
-    let own_verdict = |status: &v1::StatusResponse| {
+    // The node's own status decides, if it has answered.
+    let works_by_own_status = |status: &v1::StatusResponse| {
         let node = status.node.as_ref()?;
         (node.member.as_ref()?.id == member.id).then_some(!status.members.is_empty() && !node.out_of_service)
     };
     // A firewall can hide the node from this machine, but not from its leader.
     let serves_leader = || statuses.iter().any(|status| status.up.contains(&member.id));
-    if !statuses.iter().find_map(own_verdict).unwrap_or_else(serves_leader) {
+    let is_working = statuses.iter().find_map(works_by_own_status).unwrap_or_else(serves_leader);
+    if !is_working {
         return Ok(());
     }
 
@@ -204,6 +218,7 @@ async fn refuse_if_working(
     Err(refusal("NODE_ALIVE", message, &next))
 }
 
+/// Adds the advice to repeat the command, which is safe after any step of the replacement.
 fn repeatable(error: tenure_client::Error) -> Failure {
     let next = "run the command again when `tenure status` shows a quorum: it continues where it has stopped";
     Failure { next: next.into(), ..error.into() }

@@ -50,7 +50,8 @@ impl Flags {
             )
         })?;
 
-        let (mode, margin_type) = (word(mode), word(self.margin_type.unwrap_or(MarginType::Cross)));
+        let mode = word(mode);
+        let margin_type = word(self.margin_type.unwrap_or(MarginType::Cross));
         let leverage = self.leverage.unwrap_or(FIRST_LEVERAGE);
         Ok(Some(format!(
             "# After a change of the next three, `tenure venue configure` sets them at the exchange.\n\

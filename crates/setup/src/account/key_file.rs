@@ -48,6 +48,8 @@ pub(super) fn read(file: &Path) -> Result<Key, String> {
     };
 
     let mut bytes = Vec::new();
+
+    // One byte more than the limit shows that the file exceeds it.
     input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(format!("it has more than {FILE_BYTES_MAX} bytes"));
@@ -56,6 +58,7 @@ pub(super) fn read(file: &Path) -> Result<Key, String> {
 }
 
 fn parse(file: &str) -> Result<Key, String> {
+    // PEM blocks span several lines, so they are taken out before the rest is read line by line.
     let file = file.replace("\r\n", "\n").replace('\r', "\n");
     let (file, mut values) = take_private_keys(&file)?;
     values.extend(values_of(&file));
@@ -84,7 +87,9 @@ fn parse(file: &str) -> Result<Key, String> {
     check(id, secret)
 }
 
+/// Returns the key unless a part is masked, both parts are equal, or the adapter cannot use them.
 fn check(id: &Value, secret: &Value) -> Result<Key, String> {
+    // A private key in PEM has other characters, and `ApiKey::new` checks it.
     for value in [id, secret].into_iter().filter(|value| !value.text.starts_with("-----")) {
         let is_whole = value.text.chars().all(|char| char.is_ascii_alphanumeric() || "+/=_-".contains(char));
         if !is_whole {
@@ -161,6 +166,7 @@ fn values_of(file: &str) -> Vec<Value> {
             }
 
             for word in rest.split_whitespace() {
+                // Each word takes the oldest label that has no value yet.
                 let part = (!labels.is_empty()).then(|| labels.remove(0));
                 let text = word.trim_matches(|char| "\"'`“”‘’\u{200b}\u{feff}".contains(char));
                 if !text.is_empty() {
@@ -177,6 +183,7 @@ fn values_of(file: &str) -> Vec<Value> {
     values
 }
 
+/// Returns a line without its `#` comment. A `//` comment and a `[section]` header become empty.
 fn without_comment(line: &str) -> &str {
     let code = line.split('#').next().unwrap_or_default().trim();
     let is_section = code.starts_with('[') && code.ends_with(']') && !code.contains('"');
@@ -189,10 +196,15 @@ fn split_label(field: &str) -> (Option<&str>, &str) {
         return (Some(label), rest);
     }
 
+    // Without a separator, the label is the whole field or all but its last word. It must consist of
+    // `LABEL_WORDS` only, so that a title such as "My key" is not taken for one.
     let field = field.trim();
     let last_word_at = field.rfind(char::is_whitespace).unwrap_or_default();
     for (label, rest) in [(field, ""), field.split_at(last_word_at)] {
-        let other_words = LABEL_WORDS.iter().fold(letters(label), |rest, word| rest.replace(word, ""));
+        let mut other_words = letters(label);
+        for word in LABEL_WORDS {
+            other_words = other_words.replace(word, "");
+        }
         if other_words.is_empty() && part_of(label).is_some() {
             return (Some(label), rest);
         }
@@ -200,6 +212,7 @@ fn split_label(field: &str) -> (Option<&str>, &str) {
     (None, field)
 }
 
+/// Returns the part of a key that a label names, or `None` for the label of another setting.
 fn part_of(label: &str) -> Option<Part> {
     // The exchange's page adds the kind of key, as in `API Key (HMAC)`.
     let label = letters(label.split('(').next().unwrap_or_default());

@@ -100,7 +100,8 @@ pub(crate) fn run(options: &Account, format: Format) -> Result<()> {
         (add_to_folder(options, &exchange)?, None)
     };
 
-    let (account, live) = (&options.name, exchange.settings.live);
+    let account = &options.name;
+    let live = exchange.settings.live;
     let added = Added { account, venue: &exchange.name, live, node_lines, report };
     format.one(&added, |added| {
         format!("{}{}", added.report, added.node_lines.as_deref().unwrap_or_default())
@@ -140,6 +141,8 @@ fn exchange_of(options: &Account) -> Result<Exchange> {
 
 fn add_to_folder(options: &Account, exchange: &Exchange) -> Result<Report> {
     let folder = Folder::open(&options.directory).map_err(mention_desk_only)?;
+
+    // All config files are extended in memory first, so that a refusal leaves the folder unchanged.
     let mut documents: Vec<(String, DocumentMut)> = Vec::new();
     let mut key_holders = Vec::new();
     for node in folder.node_names() {
@@ -158,6 +161,7 @@ fn add_to_folder(options: &Account, exchange: &Exchange) -> Result<Report> {
             folder.write(Path::new(node).join(file), &text)?;
         }
     }
+
     let mut next = Vec::new();
     for (node, document) in &documents {
         folder.write_node_file(node, document)?;
@@ -206,7 +210,8 @@ fn plan(
     key_holders: &[PathBuf],
     folder: Option<&Folder>,
 ) -> Result<Plan> {
-    let (name, venue) = (&options.name, &exchange.name);
+    let name = &options.name;
+    let venue = &exchange.name;
     let path = options.directory.join(desk_file::NAME);
     let mut desk = DeskFile::open(path.display().to_string(), disk::read(&path)?)?;
     if let Some(account) = desk.account(name).filter(|account| account.venue != *venue) {
@@ -222,7 +227,9 @@ fn plan(
         );
         return Err(conflict(message, "give the other exchange a name with --venue"));
     }
-    let futures = match desk.account(name) {
+
+    // An account that exists keeps its settings, and the flags must agree with them.
+    let new_futures_settings = match desk.account(name) {
         Some(account) => options.futures.check_against(account).map(|()| None)?,
         None => options.futures.lines(market)?,
     };
@@ -248,7 +255,7 @@ fn plan(
     desk.add_symbols(venue, exchange.settings.kind.kind(), &symbols)?;
 
     let strategies_before = desk.strategies().len();
-    match futures {
+    match new_futures_settings {
         Some(_) if desk.strategy(name).is_some() => {
             let message = format!(
                 "a futures account gets a strategy of its name, and the desk file has a strategy {name}"
@@ -265,6 +272,7 @@ fn plan(
         None => {}
     }
 
+    // A running cluster below the feature level of `protect_positions` would refuse the new strategy.
     let has_new_strategy = desk.strategies().len() > strategies_before;
     if has_new_strategy && !desk.was_never_applied() && folder.is_some_and(lacks_protection) {
         notes.push(desk.postpone_protection()?);
@@ -295,7 +303,7 @@ fn lacks_protection(folder: &Folder) -> bool {
 
 fn read_key(file: &Path) -> Result<Key, Failure> {
     key_file::read(file).map_err(|error| {
-        // A name that is no file may be the key itself.
+        // An argument that names no file may be the key itself, so the message does not repeat it.
         let name = if file.exists() { file.display().to_string() } else { "--key-file".to_owned() };
         let next = "pass a file with the API key on its first line, and the secret or private key below it";
         Failure::new(Exit::Usage, "INVALID", format!("{name}: {error}"), next)
@@ -325,7 +333,8 @@ fn new_symbols(given: &[String], desk: &DeskFile, venue: &str) -> Result<BTreeSe
 
 /// Returns the commands that bring the account into the cluster's desk, and its futures settings to the exchange.
 fn desk_commands(options: &Account, exchange: &Exchange) -> Vec<String> {
-    let (name, file) = (&options.name, shell::path(&options.directory.join(desk_file::NAME)));
+    let name = &options.name;
+    let file = shell::path(&options.directory.join(desk_file::NAME));
     let mut commands = vec![format!("desk apply {file} --reason 'account {name}'")];
     if exchange.settings.kind.market() == Market::Linear {
         commands.push(format!("venue configure {} --account {name}", exchange.name));
@@ -333,6 +342,7 @@ fn desk_commands(options: &Account, exchange: &Exchange) -> Vec<String> {
     commands
 }
 
+/// Adds the advice to pass `--desk-only` to the error about a missing set-up folder.
 fn mention_desk_only(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref::<Failure>() {
         Some(failure) if failure.exit == Exit::NotFound => {

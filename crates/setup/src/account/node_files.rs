@@ -35,7 +35,8 @@ pub(super) fn extended(
     let config = folder.node_config(node)?;
     let mut text = folder.node_file(node)?.to_string();
 
-    let (venue, url) = (&exchange.name, &exchange.settings.url);
+    let venue = &exchange.name;
+    let url = &exchange.settings.url;
     match config.venues.get(venue) {
         None => text += &venue_table(exchange),
         Some(known) if known.kind != exchange.settings.kind => {
@@ -68,7 +69,8 @@ pub(super) fn other_venue(account: &str, venue: &str, file: &Path) -> anyhow::Er
 }
 
 pub(super) fn venue_table(exchange: &Exchange) -> String {
-    let (name, url) = (toml_edit::Key::new(&exchange.name), value(&exchange.settings.url));
+    let name = toml_edit::Key::new(&exchange.name);
+    let url = value(&exchange.settings.url);
     let live = if exchange.settings.live { "live = true  # REAL MONEY\n" } else { "" };
 
     // Nodes of an earlier version refuse the key, so the default is left out.
@@ -112,9 +114,11 @@ pub(super) fn choose_key(
     may_share: &dyn Fn(&str) -> bool,
 ) -> Result<Option<ChosenKey>> {
     if holders.is_empty() {
+        if given.is_none() {
+            return Ok(None);
+        }
         let message = format!("the nodes take the key of {account} from outside the folder");
-        return given
-            .map_or(Ok(None), |_| Err(conflict(message, "leave --key-file out, and store the key there")));
+        return Err(conflict(message, "leave --key-file out, and store the key there"));
     }
 
     let mut stored = Vec::new();
@@ -139,15 +143,15 @@ pub(super) fn choose_key(
     Ok(Some(ChosenKey { is_new: !stored.contains(&key), key }))
 }
 
-/// Returns `None` also for the half of a key that an interrupted run has left.
+/// Returns an account's key in a directory. Half a key, as an interrupted run leaves it, counts as none.
 fn stored_key(holder: &Path, account: &str) -> Result<Option<Key>> {
     let [id, secret] = file_names(account).map(|file| disk::read(&holder.join(file)));
-    Ok(id?
-        .zip(secret?)
-        .map(|(id, secret)| Key { id: id.trim().to_owned(), secret: secret.trim().to_owned() }))
+    let (Some(id), Some(secret)) = (id?, secret?) else { return Ok(None) };
+    Ok(Some(Key { id: id.trim().to_owned(), secret: secret.trim().to_owned() }))
 }
 
-/// The cluster refuses two names for one account at the exchange, but only when it first trades.
+/// Refuses a key that another account has. The cluster also refuses two names for one account at the
+/// exchange, but only when it first trades.
 fn refuse_key_of_other_account(
     account: &str,
     key: &Key,

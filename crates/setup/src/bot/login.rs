@@ -56,7 +56,8 @@ impl<'a> Login<'a> {
 
     /// Adds what is missing of user and token, and returns the descriptions of these changes.
     pub(super) async fn create(self, directory: &Path) -> Result<Vec<String>> {
-        let (name, account) = (&self.bot.name, &self.bot.account);
+        let name = &self.bot.name;
+        let account = &self.bot.account;
         let mut changes = Vec::new();
         if self.user.is_none() {
             self.add_user().await?;
@@ -65,7 +66,8 @@ impl<'a> Login<'a> {
             ));
         }
 
-        let (file, pending_file) = (directory.join(TOKEN), directory.join(PENDING_TOKEN));
+        let file = directory.join(TOKEN);
+        let pending_file = directory.join(PENDING_TOKEN);
         if let Some(token) = self.folder.read(&file)?
             && self.is_accepted(&token).await?
         {
@@ -73,6 +75,8 @@ impl<'a> Login<'a> {
             return Ok(changes);
         }
 
+        // An interrupted run may have issued the pending token already, so it is reused, and issued only if
+        // the cluster does not accept it.
         let pending = self.folder.read(&pending_file)?;
         let token = pending.unwrap_or_else(|| access::token::text_of(rand::random()) + "\n");
         self.folder.write(&pending_file, &token)?;
@@ -125,6 +129,7 @@ impl<'a> Login<'a> {
             return Ok(false);
         }
 
+        // A node that lags could refuse a token that was just issued.
         let client = self.folder.client_with(token)?.at(vec![self.current_node.clone()])?;
         match client.call_any(async |node| Client::access(node).who_am_i(v1::WhoAmIRequest {}).await).await {
             Ok(answer) => Ok(answer.user.is_some_and(|user| user.name == self.bot.name)),

@@ -41,6 +41,9 @@ impl BotUser {
         // Joining an absolute path returns that path.
         let candidates = SERVICE_PATH.iter().map(|directory| Path::new(directory).join(program));
         let obstacles = candidates.filter(|path| path.exists()).map(|path| self.obstacle_to_running(&path));
+
+        // `None` sorts first, so one candidate without an obstacle is enough. With a drop-in the user may be
+        // another one, and an obstacle is only a note.
         let obstacle = match obstacles.min() {
             None => return Err(no_program(program, "it is missing on this machine")),
             Some(Some(why)) if !self.has_drop_in => return Err(no_program(program, &why)),
@@ -53,6 +56,8 @@ impl BotUser {
         Ok(obstacles.map(|why| format!("{why}: the bot fails if it needs that file")).collect())
     }
 
+    /// Returns why this user cannot run a program. A script must also be readable, and its interpreter
+    /// executable.
     fn obstacle_to_running(&self, program: &Path) -> Option<String> {
         match interpreter_of(program) {
             Some(interpreter) => {
@@ -87,7 +92,8 @@ impl BotUser {
         })
     }
 
-    /// The directory is a link into one that only root can enter from outside the unit.
+    /// Returns whether a path is in the bot's own directory, or in its target: that directory is a link into
+    /// one that only root can enter from outside the unit.
     fn owns(&self, path: &Path) -> bool {
         path.starts_with(&self.own_directory)
             || self.own_directory.canonicalize().is_ok_and(|own| path.starts_with(own))

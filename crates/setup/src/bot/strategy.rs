@@ -47,9 +47,11 @@ impl<'a> Strategy<'a> {
         }
 
         for strategy in desk.strategies.iter().chain(file.strategies()) {
-            check_beside(strategy, bot)?;
+            check_compatible(strategy, bot)?;
         }
 
+        // A strategy that the cluster has can lack only its standby. A new one is added to the file, unless
+        // the file has it already.
         let mut notes = vec![format!("the desk has the new strategy {}", bot.name)];
         let has_new_standby = file.add_standby(&bot.name)?;
         if let Some(strategy) = desk.strategies.iter_mut().find(|strategy| strategy.id == bot.name) {
@@ -65,6 +67,7 @@ impl<'a> Strategy<'a> {
             }
         }
 
+        // Only this strategy is copied from the file, so its other edits stay unapplied.
         if !desk.strategies.iter().any(|strategy| strategy.id == bot.name) {
             check_owner(&desk, &file, bot)?;
             desk.strategies.extend(file.strategy(&bot.name).cloned());
@@ -101,7 +104,7 @@ impl<'a> Strategy<'a> {
 }
 
 /// Refuses a bot that does not fit a strategy of its name, or that could acquire the lease of another one, or the reverse.
-fn check_beside(strategy: &v1::Strategy, bot: &Bot) -> Result<()> {
+fn check_compatible(strategy: &v1::Strategy, bot: &Bot) -> Result<()> {
     let v1::Strategy { id, lease, accounts, .. } = strategy;
     if *id == bot.name {
         if *lease == bot.name && accounts.contains(&bot.account) {

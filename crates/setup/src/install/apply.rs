@@ -31,7 +31,7 @@ pub(crate) fn apply(changes: &Changes<'_>, manifest: &Manifest, machine: &Machin
     };
     let outcome = match run.roll_back(changes) {
         Ok(()) => "the installation was rolled back".to_owned(),
-        Err(second) => format!("the rollback failed too: {second:#}"),
+        Err(rollback_error) => format!("the rollback failed too: {rollback_error:#}"),
     };
     Err(Failure::new(Exit::Error, "INSTALL_FAILED", format!("{error:#}\n{outcome}"), &next).into())
 }
@@ -59,6 +59,8 @@ struct Content {
 
 impl Run<'_> {
     fn make(&mut self, changes: &Changes<'_>, manifest: &Manifest) -> Result<()> {
+        // With both the old and the new hashes, the run after an interruption takes neither text for a hand
+        // edit.
         let mut unfinished = Record { is_unfinished: true, ..changes.new_record.clone() };
         for (path, hashes) in changes.old_record.iter().flat_map(|old| &old.files) {
             unfinished.files.entry(path.clone()).or_default().extend(hashes.iter().cloned());
@@ -85,6 +87,7 @@ impl Run<'_> {
             disk::set_access(&place, directory.mode, owner)?;
         }
 
+        // A hand edit is saved under another name before its file is replaced or removed.
         for path in &changes.edited {
             let edited = read(&self.machine.path(path))?;
             self.replace(&kept_name(path), edited)?;
@@ -140,10 +143,10 @@ impl Run<'_> {
 
     fn roll_back(&self, changes: &Changes<'_>) -> Result<()> {
         // A unit is stopped and disabled while its file exists, and reloaded when the old files are back.
-        let (ending, repeated): (Vec<_>, Vec<_>) =
+        let (before_restore, after_restore): (Vec<_>, Vec<_>) =
             self.commands.iter().rev().partition(|(verb, _)| matches!(*verb, "stop" | "disable"));
         let mut failures: Vec<_> =
-            ending.iter().filter_map(|(verb, unit)| self.systemctl(&[verb, unit]).err()).collect();
+            before_restore.iter().filter_map(|(verb, unit)| self.systemctl(&[verb, unit]).err()).collect();
 
         for (place, before) in self.files.iter().rev() {
             self.put(place, before.as_ref())?;
@@ -156,7 +159,9 @@ impl Run<'_> {
         if changes.has_new_units {
             failures.extend(self.systemctl(&["daemon-reload"]).err());
         }
-        failures.extend(repeated.iter().filter_map(|(verb, unit)| self.systemctl(&[verb, unit]).err()));
+        failures.extend(after_restore.iter().filter_map(|(verb, unit)| self.systemctl(&[verb, unit]).err()));
+
+        // A failed `systemctl` has not stopped the rollback. The first such failure is reported.
         failures.into_iter().next().map_or(Ok(()), Err)
     }
 

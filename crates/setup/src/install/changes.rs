@@ -23,9 +23,9 @@ pub(crate) struct Changes<'a> {
     pub files: Vec<&'a File>,
     /// Files of the last installation that this one lacks.
     pub obsolete: Vec<PathBuf>,
-    /// Files among these two that the last installation did not leave so.
+    /// Those of `files` and `obsolete` that were edited by hand on this machine.
     pub edited: Vec<PathBuf>,
-    /// Certificates and keys that would get a text which a later one has replaced.
+    /// Certificates and keys that would return to a text that an earlier installation has replaced.
     pub older: Vec<PathBuf>,
     /// Whether systemd must read its unit files again.
     pub has_new_units: bool,
@@ -94,28 +94,28 @@ impl<'a> Changes<'a> {
 
     fn compare_files(&mut self, installation: &'a Installation, machine: &Machine) -> Result<()> {
         let installed = self.old_record.as_ref().map(|old| old.files.clone()).unwrap_or_default();
-        let is_ours =
+
+        // The record has the hashes of the texts that were installed. Any other text is a hand edit.
+        let is_unedited =
             |path: &Path, text: &str| installed.get(path).is_some_and(|hashes| hashes.contains(&hash(text)));
 
         for file in &installation.files {
             let place = machine.path(&file.path);
-            match disk::read(&place)? {
-                Some(text)
-                    if text == file.text && has_access(&place, file.mode, machine.settable(file.owner)) =>
-                {
+            if let Some(text) = disk::read(&place)? {
+                if text == file.text && has_access(&place, file.mode, machine.settable(file.owner)) {
                     continue;
                 }
-                Some(text) if text != file.text && !is_ours(&file.path, &text) => {
-                    self.edited.push(file.path.clone())
+                if text != file.text && !is_unedited(&file.path, &text) {
+                    self.edited.push(file.path.clone());
                 }
-                _ => {}
             }
             self.files.push(file);
         }
 
+        // Files of the last installation that this one lacks are removed.
         for path in installed.keys().filter(|path| !self.new_record.files.contains_key(*path)) {
             let Some(text) = disk::read(&machine.path(path))? else { continue };
-            if !is_ours(path, &text) {
+            if !is_unedited(path, &text) {
                 self.edited.push(path.clone());
             }
             self.obsolete.push(path.clone());
@@ -145,6 +145,8 @@ impl<'a> Changes<'a> {
         let Some(systemd) = &machine.systemd else { return Ok(()) };
         let has_new_files = self.has_new_files();
         let old = self.old_record.clone().unwrap_or_default();
+
+        // An interrupted run may have written unit files without making systemd read them.
         let has_unit_files =
             old.files.keys().chain(self.new_record.files.keys()).any(|path| path.starts_with(UNITS));
         self.has_new_units =
@@ -159,6 +161,8 @@ impl<'a> Changes<'a> {
                 self.starting.push(name);
             }
 
+            // The invocation id changes with each start. While it is the recorded one, the restart is still
+            // due.
             let was_outdated =
                 state.activity != Activity::Stopped && old.outdated.get(name) == Some(&state.invocation);
             if was_outdated || (has_new_files && state.misses_new_files(unit)) {
@@ -174,6 +178,7 @@ fn is_credential(path: &Path) -> bool {
     path.extension().is_some_and(|extension| matches!(extension.to_str(), Some("crt" | "key" | "secret")))
 }
 
+/// Refuses a unit that is masked, or that neither the package nor this installation provides.
 fn check_loaded(unit: &str, state: &UnitState, installation: &Installation) -> Result<()> {
     let is_written = installation.files.iter().any(|file| file.path == Path::new(UNITS).join(unit));
     match state.load.as_str() {
@@ -210,6 +215,7 @@ fn needs_change(directory: &Directory, machine: &Machine) -> Result<bool> {
     Err(refusal("DIRECTORY_IN_USE", message, &next))
 }
 
+/// Returns whether a file has this mode and, if one is given, this owner.
 fn has_access(path: &Path, mode: u32, owner: Option<Owner>) -> bool {
     path.metadata().is_ok_and(|found| {
         let is_owned = owner.is_none_or(|owner| owner == Owner { uid: found.uid(), gid: found.gid() });

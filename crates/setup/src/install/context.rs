@@ -73,10 +73,15 @@ impl Change {
 
         // The identity in the name keeps the token of an older cluster from being overwritten.
         let copies = directory.join(format!("{}-{:.8}", manifest.cluster, manifest.id));
-        let (authority, token) = (copies.join(AUTHORITY_CERTIFICATE), copies.join(ADMIN_TOKEN));
+        let authority = copies.join(AUTHORITY_CERTIFICATE);
+        let token = copies.join(ADMIN_TOKEN);
+
+        // A token that differs may be the only valid one. It is replaced only with `--overwrite`, and a copy
+        // is kept.
         let mut files = Vec::new();
         for (path, name) in [(&authority, AUTHORITY_CERTIFICATE), (&token, ADMIN_TOKEN)] {
-            let (place, text) = (machine.path(path), source.read(name)?);
+            let place = machine.path(path);
+            let text = source.read(name)?;
             match as_user(user, || disk::read(&place))? {
                 Some(old) if old == text => continue,
                 Some(old) if name == ADMIN_TOKEN && options.overwrite => files.push((kept_name(&place), old)),
@@ -86,6 +91,7 @@ impl Change {
             files.push((place, text));
         }
 
+        // A context is from this folder if it names this folder's copy of the CA's certificate.
         let name = &manifest.cluster;
         let old = as_user(user, || Ok(store.read()?))?.contexts.remove(name);
         if old.as_ref().is_some_and(|old| old.tls_authority.as_ref() != Some(&authority)) {
@@ -97,7 +103,7 @@ impl Change {
             return Err(refusal("OTHER_CLUSTER", message, &next));
         }
 
-        // A user can have given the context a login of their own.
+        // An existing context gets only new endpoints, since a user can have given it a login of their own.
         let first = Context { tls_authority: Some(authority), token_file: Some(token), ..Context::default() };
         let new = Context { endpoints: manifest.endpoints.clone(), ..old.clone().unwrap_or(first) };
         let context = (old.as_ref() != Some(&new)).then(|| (new, store.file()));

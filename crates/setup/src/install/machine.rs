@@ -89,7 +89,7 @@ impl Machine {
 
     pub(crate) fn find_user(&self, name: &str) -> Result<Option<User>> {
         let database = match &self.root {
-            // It also knows the users of LDAP.
+            // Unlike `/etc/passwd`, `getent` also knows the users of LDAP.
             None => {
                 let output = Command::new("getent").args(["passwd", "--", name]).output();
                 String::from_utf8_lossy(&output.context("getent cannot be run")?.stdout).into_owned()

@@ -91,6 +91,8 @@ pub(crate) fn run(options: &Install, format: Format) -> Result<()> {
 pub(crate) fn install(options: &Install, machine: &Machine) -> Result<Installed> {
     let source = Source::open(&options.folder)?;
     let manifest = &source.manifest;
+
+    // The contexts are checked before the services are installed, so that a refusal changes nothing.
     let contexts = if manifest.kind == Kind::Operator {
         context::changes(&source, machine, options)?
     } else {
@@ -169,14 +171,14 @@ fn refuse_other_cluster(manifest: &Manifest, machine: &Machine) -> Result<()> {
         "this machine has the folder {} of {which} {}; this folder belongs to {} ({}); nothing was changed",
         record.name, record.cluster, manifest.cluster, manifest.id
     );
-    let way_out = match manifest.kind {
+    let remedy = match manifest.kind {
         Kind::Node => node::how_to_clear(Path::new(crate::node_file::DATA)),
         _ => format!(
             "To give the old one up, remove {}, and pass --overwrite",
             Record::path(manifest).display()
         ),
     };
-    Err(refusal("OTHER_CLUSTER", message, &format!("use the folder of that cluster. {way_out}")))
+    Err(refusal("OTHER_CLUSTER", message, &format!("use the folder of that cluster. {remedy}")))
 }
 
 fn refuse_edits(changes: &Changes<'_>, machine: &Machine) -> Result<()> {
@@ -206,6 +208,7 @@ fn refuse_older_copy(changes: &Changes<'_>, machine: &Machine) -> Result<()> {
     Err(refusal("OLDER_COPY", message, next))
 }
 
+/// Returns the output of the command: the changes, with their notes and the operator's next commands.
 fn describe(
     manifest: &Manifest,
     installation: &Installation,
@@ -215,16 +218,14 @@ fn describe(
 ) -> Installed {
     let shown = |path: &Path| machine.path(path).display().to_string();
     let mut notes = installation.notes.clone();
-    notes.extend(
-        changes
-            .edited
-            .iter()
-            .map(|path| format!("the hand edit is kept as {}", shown(&apply::kept_name(path)))),
-    );
-    notes.extend(
-        changes.starting.iter().map(|unit| format!("{unit} is still starting: see journalctl --unit {unit}")),
-    );
+    for path in &changes.edited {
+        notes.push(format!("the hand edit is kept as {}", shown(&apply::kept_name(path))));
+    }
+    for unit in &changes.starting {
+        notes.push(format!("{unit} is still starting: see journalctl --unit {unit}"));
+    }
 
+    // The restart of a node can cost the quorum, so it is left to the operator.
     let mut next = Vec::new();
     for unit in changes.new_record.outdated.keys() {
         notes.push(format!("{unit} needs a restart, and was not restarted; restart one machine at a time"));

@@ -26,6 +26,7 @@ const FILE_MODE: u32 = 0o640;
 /// Lets the unit write a data directory other than its own.
 const DATA_DROP_IN: &str = "/etc/systemd/system/tenure.service.d/setup-data.conf";
 
+/// Returns the files, directories and unit that a node's folder needs, after all checks. Changes nothing.
 pub(super) fn installation(source: &Source, machine: &Machine, options: &Install) -> Result<Installation> {
     let user = super::service_user(machine)?;
     let text = source.read(NODE_FILE)?;
@@ -51,11 +52,11 @@ pub(super) fn installation(source: &Source, machine: &Machine, options: &Install
 
     let cause = installed.and_then(|installed| restart_cause(&installed, &text, &installation, machine));
     let on_change = if cause.is_some() { OnChange::Restart } else { OnChange::Reload };
-    installation
-        .notes
-        .extend(cause.filter(|_| is_running).map(|cause| format!("a reload is not enough: {cause}")));
+    if is_running && let Some(cause) = cause {
+        installation.notes.push(format!("a reload is not enough: {cause}"));
+    }
     installation.units.push(Unit { name: UNIT.into(), on_change });
-    installation.next = next(source, &config, has_data);
+    installation.next = next_commands(source, &config, has_data);
     Ok(installation)
 }
 
@@ -123,7 +124,9 @@ fn check_occupant(
     is_running: bool,
     options: &Install,
 ) -> Result<bool> {
-    let (name, id, data) = (&source.manifest.name, config.node.id, &config.node.data);
+    let name = &source.manifest.name;
+    let id = config.node.id;
+    let data = &config.node.data;
     let record = Record::read(&source.manifest, machine)?;
     let occupied = |what: String| {
         let message = format!("{what}; nothing was changed");
@@ -189,6 +192,9 @@ fn check_occupant(
             &format!("if that node was replaced: {}", how_to_empty(data)),
         ));
     }
+
+    // The id alone does not prove that this is the node's current data. It could be that of another cluster,
+    // or an older copy.
     if record.is_none() && !options.keep_data {
         let message = format!(
             "{} has the data of a node {id} that this folder has not installed; nothing was changed",
@@ -256,6 +262,7 @@ fn check_addresses(source: &Source, config: &Config, is_running: bool) -> Result
         }
     }
 
+    // The remaining checks compare this machine with the addresses of the other nodes.
     let own = config.advertise(Listener::Api);
     let others = source.manifest.endpoints.iter().filter(|endpoint| host(endpoint) != host(&own));
     let remote: Vec<(&String, IpAddr)> = others
@@ -287,6 +294,7 @@ fn check_addresses(source: &Source, config: &Config, is_running: bool) -> Result
     }
 }
 
+/// Returns whether an address belongs to this machine: only then can a socket be bound to it.
 fn is_local(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()
 }
@@ -336,7 +344,7 @@ fn restart_cause(
     let (Ok(old), Ok(new)) = (old_text.parse::<Table>(), new_text.parse::<Table>()) else {
         return Some("the old config file was not valid".into());
     };
-    let (old, new) = (fixed_settings(old), fixed_settings(new));
+    let (old, new) = (settings_needing_restart(old), settings_needing_restart(new));
     if let Some(section) = old.keys().chain(new.keys()).find(|section| old.get(*section) != new.get(*section))
     {
         return Some(format!("[{section}] has changed"));
@@ -350,21 +358,18 @@ fn restart_cause(
 
     // A node reads its passwords once.
     let passwords = ["redis", "sentinel"].map(|section| new.get(section)?.get("password_file")?.as_str());
-    let is_password = |file: &&File| {
-        passwords.iter().flatten().any(|name| file.path == Path::new(CONFIG_DIRECTORY).join(name))
-    };
-    let is_new =
-        |file: &&File| disk::read(&machine.path(&file.path)).ok().flatten().as_ref() != Some(&file.text);
-    installation
-        .files
-        .iter()
-        .filter(is_password)
-        .find(is_new)
-        .map(|file| format!("{} has changed", file.path.display()))
+    for file in &installation.files {
+        let is_password =
+            passwords.iter().flatten().any(|name| file.path == Path::new(CONFIG_DIRECTORY).join(name));
+        if is_password && disk::read(&machine.path(&file.path)).ok().flatten().as_ref() != Some(&file.text) {
+            return Some(format!("{} has changed", file.path.display()));
+        }
+    }
+    None
 }
 
 /// Returns the settings without those that SIGHUP reads.
-fn fixed_settings(mut settings: Table) -> Table {
+fn settings_needing_restart(mut settings: Table) -> Table {
     settings.retain(|section, _| !matches!(section, "venues" | "accounts" | "notify"));
     if let Some(Value::Table(node)) = settings.get_mut("node") {
         node.retain(|key, _| !matches!(key, "log" | "cluster"));
@@ -372,9 +377,12 @@ fn fixed_settings(mut settings: Table) -> Table {
     settings
 }
 
-fn next(source: &Source, config: &Config, has_data: bool) -> Vec<String> {
+/// Returns the commands that the operator runs after the installation.
+fn next_commands(source: &Source, config: &Config, has_data: bool) -> Vec<String> {
     let tenure = format!("tenure --context {}", source.manifest.cluster);
     let id = config.node.id;
+
+    // The initial members are numbered from 1, so a higher id than their count belongs to a replacement.
     let is_replacement = id > source.manifest.endpoints.len() as u64;
     let name = &source.manifest.name;
     match (has_data, is_replacement) {

@@ -53,6 +53,8 @@ impl Source {
     /// Closes an installed copy to other users, and returns the advice to remove it. It stays, so that the command can be repeated.
     pub(crate) fn protect(&self) -> Option<String> {
         let directory = self.directory.canonicalize().ok()?;
+
+        // A sub-folder inside the set-up folder is the original, not a copy. The deepest is `bots/BOT`.
         if directory.ancestors().take(3).any(|above| above.join(settings::FILE).exists()) {
             return None;
         }
