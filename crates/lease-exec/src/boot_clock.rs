@@ -37,12 +37,13 @@ impl BootTimer {
         Ok(())
     }
 
+    /// Waits until the timer fires.
     pub(crate) async fn expired(&self) -> io::Result<()> {
         loop {
             let mut ready = self.0.readable().await?;
             let read = ready.try_io(|timer| {
-                let mut times = [0; 8];
-                Ok(rustix::io::read(timer.get_ref(), &mut times)?)
+                let mut expirations = [0; 8];
+                Ok(rustix::io::read(timer.get_ref(), &mut expirations)?)
             });
             // On an error the timer was set again after it had fired.
             if let Ok(read) = read {

@@ -39,33 +39,39 @@ pub(crate) fn start(
     environment: &[(String, String)],
     hidden: &[&str],
 ) -> io::Result<GuardLink> {
-    let (ours, theirs) = UnixStream::pair()?;
+    let (keeper_end, guard_end) = UnixStream::pair()?;
     let mut guard = Command::new(SELF);
     guard.arg0("tenure").args(["--output", if format.is_json() { "json" } else { "table" }]).arg(VERB);
     guard.arg("--").args(command).envs(environment.iter().map(|(name, value)| (name, value)));
     for name in hidden {
         guard.env_remove(name);
     }
+
     // Its own process group: the keeper decides what to do with signals from the terminal.
-    guard.stdin(OwnedFd::from(theirs)).process_group(0);
+    guard.stdin(OwnedFd::from(guard_end)).process_group(0);
     guard.spawn()?;
     // A copy of the guard's end here would keep the connection open after its death.
     drop(guard);
+
+    // The guard's own standard input is the connection, so the program's input is passed over it as a file.
     let stdin = io::stdin();
     if stdin.is_terminal() {
         // The kernel stops a background program that reads from a terminal.
-        send_file(&ours, std::fs::File::open("/dev/null")?.as_fd())?;
+        send_file(&keeper_end, std::fs::File::open("/dev/null")?.as_fd())?;
     } else {
-        send_file(&ours, stdin.as_fd())?;
+        send_file(&keeper_end, stdin.as_fd())?;
     }
-    GuardLink::over(ours)
+    GuardLink::over(keeper_end)
 }
 
 pub fn run(guard: &Guard, format: Format) -> Result<ExitCode> {
+    // With `--end-with`, this is the process that `spawn` started: it becomes the program, and dies with the
+    // guard.
     if let Some(parent) = guard.end_with {
         host::end_with_parent(parent)?;
         return Err(become_program(&guard.command).into());
     }
+
     // Otherwise the process would have the name of the link `exe`.
     rustix::thread::set_name(c"tenure")?;
     // One thread: the program dies with the thread that started it.
@@ -91,45 +97,51 @@ fn become_program(command: &[OsString]) -> Failure {
 async fn watch(command: &[OsString], format: Format) -> Result<()> {
     // A service manager signals every process of a service, but the keeper decides which signals reach the program. Catch them
     // instead of ignoring them, because a program inherits ignored signals.
-    let _deaf = StopSignals::listen()?;
-    let mut ended = signal(SignalKind::child())?;
+    let _caught_signals = StopSignals::listen()?;
+    let mut child_exits = signal(SignalKind::child())?;
     process_tree::adopt_orphans()?;
     let alarm = BootTimer::new()?;
+
+    // Standard input is the connection to the keeper, which first sends the input for the program.
     let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let stdin = receive_file(&socket).context("this command is only for `tenure lease exec`")?;
-    let mut line = GuardLink::over(socket)?;
+    let mut link = GuardLink::over(socket)?;
 
     // Do not start the program if the keeper has exited, or if its deadline has passed because a process was stopped for too long.
-    let Some(GuardCommand::Hold(leash)) = line.next().await else { return Ok(()) };
-    let mut custody = Supervision::under(leash);
-    if custody.due(BootTime::now()).is_some() {
-        return Ok(line.tell(&ExitReport { code: 0, overdue: true })?);
+    let Some(GuardCommand::Hold(deadlines)) = link.next().await else { return Ok(()) };
+    let mut supervision = Supervision::under(deadlines);
+    if supervision.due(BootTime::now()).is_some() {
+        return Ok(link.tell(&ExitReport { code: 0, overdue: true })?);
     }
+
     let program = spawn(command, stdin, format)?;
     let mut overdue = false;
     let mut has_keeper = true;
     loop {
-        if let Some(at) = custody.wakes_at() {
+        if let Some(at) = supervision.wakes_at() {
             alarm.set(at)?;
         }
-        let deed = tokio::select! {
+
+        // The deadline comes first, so that no stream of messages or signals can delay it.
+        let termination = tokio::select! {
             biased;
-            rang = alarm.expired() => {
-                rang?;
-                let deed = custody.due(BootTime::now());
-                overdue |= deed.is_some();
-                deed
+            expiry = alarm.expired() => {
+                expiry?;
+                let termination = supervision.due(BootTime::now());
+                overdue |= termination.is_some();
+                termination
             }
-            _ = ended.recv() => {
+            _ = child_exits.recv() => {
+                // SIGCHLD can also come from an adopted orphan.
                 if process_tree::has_ended(program)? {
                     break;
                 }
                 process_tree::reap_adopted(program)?;
                 None
             }
-            order = line.next(), if has_keeper => match order {
-                Some(GuardCommand::Hold(leash)) => {
-                    custody.renewed(leash);
+            message = link.next(), if has_keeper => match message {
+                Some(GuardCommand::Hold(deadlines)) => {
+                    supervision.renewed(deadlines);
                     None
                 }
                 Some(GuardCommand::Signal(number)) => {
@@ -138,15 +150,17 @@ async fn watch(command: &[OsString], format: Format) -> Result<()> {
                     }
                     None
                 }
-                Some(GuardCommand::Stop) => custody.stop(BootTime::now()),
-                Some(GuardCommand::Kill) => custody.kill(),
+                Some(GuardCommand::Stop) => supervision.stop(BootTime::now()),
+                Some(GuardCommand::Kill) => supervision.kill(),
                 None => {
+                    // The keeper has exited, so no renewal will follow.
                     has_keeper = false;
-                    custody.stop(BootTime::now())
+                    supervision.stop(BootTime::now())
                 }
             },
         };
-        match deed {
+
+        match termination {
             None => {}
             Some(Termination::Stop) => {
                 process_tree::signal_group(program, Signal::TERM)?;
@@ -156,11 +170,14 @@ async fn watch(command: &[OsString], format: Format) -> Result<()> {
             Some(Termination::Kill) => break,
         }
     }
+
+    // This is also the SIGKILL of `Termination::Kill`. The report is sent only when no process is left,
+    // because the keeper then releases the lease.
     let status = process_tree::end_all(Some(program))?
         .context("another process has already waited for the program")?;
     if has_keeper {
         // The keeper may have exited.
-        let _ = line.tell(&ExitReport { code: process_tree::code_of(status), overdue });
+        let _ = link.tell(&ExitReport { code: process_tree::code_of(status), overdue });
     }
     Ok(())
 }
@@ -176,6 +193,7 @@ fn spawn(command: &[OsString], stdin: OwnedFd, format: Format) -> Result<Pid> {
 
 /// Returns the processes of the programs that run under a `lease exec` below this process.
 pub fn programs_below(root: Pid) -> Vec<Pid> {
+    // The arguments in `cmdline` end with NUL. Those after `--` belong to the program, and do not count.
     let is_guard = |pid: &Pid| {
         let command = std::fs::read(format!("/proc/{}/cmdline", pid.as_raw_nonzero())).unwrap_or_default();
         command.split(|byte| *byte == 0).take_while(|word| *word != b"--").any(|word| word == VERB.as_bytes())

@@ -110,8 +110,8 @@ mod tests {
             send_file(&keeper, file.as_fd()).unwrap();
             drop(file);
             let keeper = GuardLink::over(keeper).unwrap();
-            let leash = Terms::of(Duration::from_secs(10)).leash(tenure_client::BootTime::now());
-            keeper.tell(&GuardCommand::Hold(leash)).unwrap();
+            let deadlines = Terms::of(Duration::from_secs(10)).leash(tenure_client::BootTime::now());
+            keeper.tell(&GuardCommand::Hold(deadlines)).unwrap();
             keeper.tell(&GuardCommand::Signal(15)).unwrap();
 
             let file = UnixStream::from(receive_file(&guard).unwrap());
@@ -119,7 +119,9 @@ mod tests {
             let mut byte = [0];
             other.read_exact(&mut byte).unwrap();
             let mut guard = GuardLink::over(guard).unwrap();
-            assert!(matches!(guard.next().await, Some(GuardCommand::Hold(told)) if told == leash));
+            assert!(
+                matches!(guard.next().await, Some(GuardCommand::Hold(received)) if received == deadlines)
+            );
             assert!(matches!(guard.next().await, Some(GuardCommand::Signal(15))));
             drop(keeper);
             assert!(guard.next::<GuardCommand>().await.is_none());

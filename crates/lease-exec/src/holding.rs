@@ -61,7 +61,7 @@ pub(crate) struct Holder<'a> {
     /// The time at which a program that ignores a hand-over is killed.
     kill_at: Option<BootTime>,
     /// Deadline for the guard's report that the program has ended. After it the keeper kills the program itself.
-    cover_at: Option<BootTime>,
+    exit_report_due_at: Option<BootTime>,
     is_asked_to_stop: bool,
     is_killed: bool,
 }
@@ -77,7 +77,7 @@ impl<'a> Holder<'a> {
             cause: None,
             pending_signal: None,
             kill_at: None,
-            cover_at: None,
+            exit_report_due_at: None,
             is_asked_to_stop: false,
             is_killed: false,
         }
@@ -106,16 +106,21 @@ impl<'a> Holder<'a> {
         let mut is_report_due = true;
         let mut reported_phase = self.progress.phase();
 
-        let mut told = self.guard.tell(&GuardCommand::Hold(self.deadlines));
+        // The first deadlines make the guard start the program.
+        let mut sent = self.guard.tell(&GuardCommand::Hold(self.deadlines));
         loop {
             let now = BootTime::now();
-            if told.and_then(|()| self.check_lease(now)).is_err() {
-                return Ok(self.last_word().await);
+
+            // A message that cannot be sent means that the guard has exited or no longer reads.
+            if sent.and_then(|()| self.check_lease(now)).is_err() {
+                return Ok(self.final_report().await);
             }
-            if self.cover_at.is_some_and(|at| now >= at) {
+
+            // The guard's report is late, so the caller kills the program itself.
+            if self.exit_report_due_at.is_some_and(|at| now >= at) {
                 return Ok(None);
             }
-            alarm.set(self.cover_at.unwrap_or(self.deadlines.stop_at))?;
+            alarm.set(self.exit_report_due_at.unwrap_or(self.deadlines.stop_at))?;
 
             // The cluster times a take-over by the changes of phase.
             if std::mem::take(&mut is_report_due) || self.progress.phase() != reported_phase {
@@ -123,7 +128,7 @@ impl<'a> Holder<'a> {
                 report.set(client.report_holder(lease, self.progress.report()).fuse());
             }
 
-            told = tokio::select! {
+            sent = tokio::select! {
                 biased;
                 ended = self.guard.next() => return Ok(ended),
                 signal = stops.next() => self.on_signal(signal),
@@ -131,7 +136,7 @@ impl<'a> Holder<'a> {
                     Ok(valid_until) => self.on_renewal(valid_until),
                     Err(loss) => self.lose(BootTime::now(), loss.to_string()),
                 },
-                rang = alarm.expired() => Ok(rang?),
+                expiry = alarm.expired() => Ok(expiry?),
                 answer = &mut report => {
                     // After a request to hand over or a hang, a node would answer each report at once.
                     let answer = answer.unwrap_or_default();
@@ -147,6 +152,7 @@ impl<'a> Holder<'a> {
         matches!(self.cause, Some(Cause::Lost(_)))
     }
 
+    /// Stops the program if the lease is lost and that was not yet known.
     fn check_lease(&mut self, now: BootTime) -> io::Result<()> {
         match self.lease.check() {
             Err(loss) if !self.is_lost() => self.lose(now, loss.to_string()),
@@ -164,6 +170,8 @@ impl<'a> Holder<'a> {
         if signal == Signal::HUP {
             return self.guard.tell(&GuardCommand::Signal(signal.as_raw()));
         }
+
+        // The first request plans a stop, and a second one kills.
         if std::mem::replace(&mut self.is_asked_to_stop, true) {
             return self.kill();
         }
@@ -175,8 +183,10 @@ impl<'a> Holder<'a> {
         if answer.hand_over { self.hand_over("an operator has asked for it") } else { Ok(()) }
     }
 
+    /// The periodic check: stops a hung program, enforces the deadline of a hand-over, and begins one if it
+    /// is due.
     fn look(&mut self, now: BootTime) -> io::Result<()> {
-        let is_stopped_at_once = self.cover_at.is_some();
+        let is_stopped_at_once = self.exit_report_due_at.is_some();
         if let Some(why) = self.progress.look(now).filter(|_| !is_stopped_at_once) {
             tracing::error!(target: LOG_TARGET, lease = self.lease.name(), why, "the program hangs; stopping it");
             return self.stop_at_once(now, Cause::Hung(why));
@@ -206,6 +216,7 @@ impl<'a> Holder<'a> {
         self.plan_stop(Cause::HandedOver(why), Signal::TERM)
     }
 
+    /// Schedules a signal for the next quiet moment. An earlier cause and an earlier pending signal are kept.
     fn plan_stop(&mut self, cause: Cause, signal: Signal) -> io::Result<()> {
         let now = BootTime::now();
         self.cause.get_or_insert(cause);
@@ -213,6 +224,7 @@ impl<'a> Holder<'a> {
         self.send_pending_signal(now)
     }
 
+    /// Sends the signal of a planned stop if the bot can stop safely, or the wait for that has timed out.
     fn send_pending_signal(&mut self, now: BootTime) -> io::Result<()> {
         let due = self.pending_signal.take_if(|(_, until)| now >= *until || self.progress.can_stop());
         let Some((signal, _)) = due else { return Ok(()) };
@@ -234,7 +246,10 @@ impl<'a> Holder<'a> {
 
         self.cause = Some(cause);
         self.pending_signal = None;
-        self.cover_at = Some(self.deadlines.killed_if_stopped(now) + self.deadlines.slack / 2);
+
+        // Half of the slack is for the guard's report. The other half lets the keeper kill before the lease
+        // expires.
+        self.exit_report_due_at = Some(self.deadlines.killed_if_stopped(now) + self.deadlines.slack / 2);
 
         self.progress.note_stop(phase);
         self.guard.tell(&GuardCommand::Stop)
@@ -242,21 +257,24 @@ impl<'a> Holder<'a> {
 
     fn kill(&mut self) -> io::Result<()> {
         self.is_killed = true;
-        self.cover_at.get_or_insert(BootTime::now() + KILLS_WITHIN);
+        self.exit_report_due_at.get_or_insert(BootTime::now() + KILLS_WITHIN);
         self.guard.tell(&GuardCommand::Kill)
     }
 
     /// Returns the report that a guard has made before it stopped reading.
-    async fn last_word(&mut self) -> Option<ExitReport> {
+    async fn final_report(&mut self) -> Option<ExitReport> {
         timeout(LAST_WORD_WITHIN, self.guard.next()).await.ok().flatten()
     }
 
+    /// Combines the keeper's cause with the guard's report. A lost lease or a hang takes precedence.
     fn end(self, report: Option<ExitReport>) -> End {
         let cause = match (self.cause, report) {
             (Some(cause @ (Cause::Lost(_) | Cause::Hung(_))), _) => cause,
             (_, Some(ExitReport { overdue: true, .. })) => {
                 Cause::Lost("no renewal succeeded in time, or this process was stopped".into())
             }
+
+            // Without a report, the guard has died, unless the keeper gave up on it after an order to kill.
             (_, None) if !self.is_killed => Cause::Unguarded,
             (cause, _) => cause.unwrap_or(Cause::Exited),
         };

@@ -65,6 +65,8 @@ async fn keep(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> 
 
     // After a normal end only the guard is left.
     let ended = process_tree::end_all(None);
+
+    // The lease is released only if no process of the program is left. Otherwise it must expire.
     if ended.is_ok() {
         keeper.save_last_changes(&grant.lease, &end).await;
         release(grant.lease, has_failed(&end)).await;
@@ -84,7 +86,7 @@ impl Keeper<'_> {
             unless_stopped(exec, stops, port.check(client)).await?;
         }
 
-        let holder = exec.holder.clone().unwrap_or_else(some_holder);
+        let holder = exec.holder.clone().unwrap_or_else(unique_holder_name);
         let wanted = Terms::of(exec.ttl).lease(&exec.name, &holder);
         let needs = Needs {
             client,
@@ -105,6 +107,9 @@ impl Keeper<'_> {
         let report_start = async {
             let report = v1::HolderReport { phase: v1::BotPhase::Starting.into(), ..Default::default() };
             let _ = client.report_holder(&grant.lease, report).await;
+
+            // The start of the program must not wait for the report, nor be cancelled when the report is
+            // done.
             std::future::pending().await
         };
 
@@ -147,6 +152,7 @@ impl Keeper<'_> {
             return Err(stopped(exec, signal).into());
         }
 
+        // Without a cooldown, two machines with flapping routes would pass the lease back and forth.
         let cooldown = if grant.follows_cut_off_holder { GIVE_WAY_COOLDOWN } else { Duration::ZERO };
         Ok((guard, Progress::new(watchdog, traffic, self.saver.clone(), cooldown)))
     }
@@ -169,7 +175,8 @@ impl Keeper<'_> {
             }
         }
 
-        // A watchdog of systemd names this process there, and the bot would take ours for not its own.
+        // Under a watchdog of systemd, this variable names the keeper. A bot that inherited it would conclude
+        // that our watchdog is for another process, and send no signs of life.
         hidden.extend(self.exec.watchdog.map(|_| "WATCHDOG_PID"));
         Ok((environment, hidden))
     }
@@ -225,7 +232,7 @@ impl Keeper<'_> {
 }
 
 /// Returns a unique name for the holder.
-fn some_holder() -> String {
+fn unique_holder_name() -> String {
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let host = if host.trim().is_empty() { "host" } else { host.trim() };
     format!("{host}:{}:{:08x}", std::process::id(), rand::random::<u32>())

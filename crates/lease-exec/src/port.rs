@@ -75,6 +75,7 @@ impl PortFlags {
         else {
             return Ok(None);
         };
+
         let trader = self.trader.clone().or_else(|| std::env::var("TENURE_TRADER").ok()).or_else(user);
         let [algorithm, trader] =
             [self.algorithm.clone(), trader].map(|name| name.unwrap_or_else(|| strategy.clone()));
@@ -82,10 +83,12 @@ impl PortFlags {
             name.parse::<domain::StrategyId>()
                 .map_err(|error| Failure::usage(format!("{flag} {name:?}: {error}")))?;
         }
+
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
             let message = format!("the exchange port cannot listen on 127.0.0.1:{port}: {error}");
             Failure::new(Exit::Error, "LISTEN", message, "pass another --exchange-port, or 0 for a free one")
         })?;
+
         let settings = Settings {
             lease: lease.to_owned(),
             strategy: strategy.clone(),

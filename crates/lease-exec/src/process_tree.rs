@@ -64,6 +64,8 @@ pub fn end_all(leader: Option<Pid>) -> io::Result<Option<WaitStatus>> {
         match wait(WaitOptions::empty()) {
             Ok(Some((ended, how))) if Some(ended) == leader => status = Some(how),
             Ok(_) | Err(Errno::INTR) => {}
+
+            // No child is left.
             Err(Errno::CHILD) => return Ok(status),
             Err(error) => return Err(error.into()),
         }
@@ -78,7 +80,10 @@ pub fn code_of(status: WaitStatus) -> u8 {
 
 /// Lists all descendants of a process, parents first. Leaves out those that exit during the listing.
 pub fn descendants(of: Pid) -> Vec<Pid> {
-    let (mut found, mut next) = (vec![of], 0);
+    // A breadth-first search in which `found` is also the queue. Its first entry is the root, which is left
+    // out.
+    let mut found = vec![of];
+    let mut next = 0;
     while let Some(parent) = found.get(next) {
         found.extend(children_of(&parent.as_raw_nonzero().to_string()).unwrap_or_default());
         next += 1;

@@ -51,12 +51,15 @@ impl Progress {
         }
     }
 
-    /// Takes the bot's signs of life. Returns why the bot counts as hung.
+    /// Counts the time since the last call, and takes the bot's signs of life. Returns the reason if it is
+    /// hung.
     pub(crate) fn look(&mut self, now: BootTime) -> Option<String> {
         let passed = std::mem::replace(&mut self.looked_at, now).until(now);
         let is_waiting = self.is_waiting_for_port();
         let (watchdog, signs) = self.watchdog.as_mut()?;
 
+        // Waiting for the port is no silence. Nor is a long gap between two calls: the whole machine stood
+        // still.
         if !is_waiting {
             watchdog.count(passed.min(LOOK_GAP_MAX));
         }
@@ -74,6 +77,7 @@ impl Progress {
         let is_better = |standby: &v1::Standby| standby.reaches_exchange && standby.unfit.is_empty();
         let has_better = self.traffic.cut_off_time().is_some() && standbys.iter().any(is_better);
 
+        // One answer without such a standby resets the time for which it has been seen.
         let first_seen = self.better_standby.map_or(now, |(first_seen, _)| first_seen);
         self.better_standby = has_better.then_some((first_seen, now));
     }
@@ -123,6 +127,8 @@ impl Progress {
     pub(crate) fn report(&self) -> v1::HolderReport {
         let watchdog = self.watchdog.as_ref().map(|(watchdog, _)| watchdog);
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+
+        // Once the bot is being stopped, the report keeps the silence of that moment.
         let silence = self.ending.map_or(watchdog.map(Watchdog::silence), |(_, silence)| silence);
 
         v1::HolderReport {
@@ -134,6 +140,7 @@ impl Progress {
         }
     }
 
+    /// Returns whether the bot has a request pending at its port, or is backing off after a temporary error.
     fn is_waiting_for_port(&self) -> bool {
         let is_backing_off =
             self.traffic.time_since_temporary_error().is_some_and(|time| time < PAUSE_AFTER_TEMPORARY_ERROR);

@@ -130,6 +130,7 @@ impl Check {
             return Ok(status?.success());
         }
 
+        // The whole group is killed, so that no child of the shell is left.
         if let Some(leader) = child.id().and_then(|id| Pid::from_raw(id.cast_signed())) {
             process_tree::signal_group(leader, Signal::KILL)?;
         }

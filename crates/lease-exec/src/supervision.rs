@@ -15,7 +15,7 @@ use crate::terms::Deadlines;
 
 #[derive(Debug)]
 pub(crate) struct Supervision {
-    leash: Deadlines,
+    deadlines: Deadlines,
     state: State,
 }
 
@@ -37,14 +37,14 @@ pub(crate) enum Termination {
 
 impl Supervision {
     /// Returns the state of a program that was just started.
-    pub(crate) fn under(leash: Deadlines) -> Self {
-        Self { leash, state: State::Running }
+    pub(crate) fn under(deadlines: Deadlines) -> Self {
+        Self { deadlines, state: State::Running }
     }
 
     /// Applies the deadlines of a renewal, unless they are older than the current ones.
-    pub(crate) fn renewed(&mut self, leash: Deadlines) {
-        if leash.kill_at > self.leash.kill_at {
-            self.leash = leash;
+    pub(crate) fn renewed(&mut self, deadlines: Deadlines) {
+        if deadlines.kill_at > self.deadlines.kill_at {
+            self.deadlines = deadlines;
         }
     }
 
@@ -53,7 +53,7 @@ impl Supervision {
         if self.state != State::Running {
             return None;
         }
-        self.state = State::Stopping { kill_at: self.leash.killed_if_stopped(now) };
+        self.state = State::Stopping { kill_at: self.deadlines.killed_if_stopped(now) };
         Some(Termination::Stop)
     }
 
@@ -61,9 +61,9 @@ impl Supervision {
     pub(crate) fn due(&mut self, now: BootTime) -> Option<Termination> {
         match self.state {
             // If this process was suspended beyond `kill_at`, there is no grace period.
-            State::Running if now >= self.leash.kill_at => self.kill(),
-            State::Running if now >= self.leash.stop_at => {
-                self.state = State::Stopping { kill_at: self.leash.kill_at };
+            State::Running if now >= self.deadlines.kill_at => self.kill(),
+            State::Running if now >= self.deadlines.stop_at => {
+                self.state = State::Stopping { kill_at: self.deadlines.kill_at };
                 Some(Termination::Stop)
             }
             State::Stopping { kill_at } if now >= kill_at => self.kill(),
@@ -79,7 +79,7 @@ impl Supervision {
     /// Returns the time of the next deadline.
     pub(crate) fn wakes_at(&self) -> Option<BootTime> {
         match self.state {
-            State::Running => Some(self.leash.stop_at),
+            State::Running => Some(self.deadlines.stop_at),
             State::Stopping { kill_at } => Some(kill_at),
             State::Killed => None,
         }
@@ -101,70 +101,70 @@ mod tests {
         serde_json::from_str("5000000000000").unwrap()
     }
 
-    fn leash(sent: BootTime) -> Deadlines {
+    fn deadlines(sent: BootTime) -> Deadlines {
         Terms::of(Duration::from_secs(10)).leash_of_request(sent)
     }
 
-    fn custody() -> Supervision {
-        Supervision::under(leash(start()))
+    fn supervision() -> Supervision {
+        Supervision::under(deadlines(start()))
     }
 
     #[test]
     fn unrenewed_program_is_stopped_then_killed() {
-        let (mut custody, leash) = (custody(), leash(start()));
-        assert_eq!(custody.wakes_at(), Some(leash.stop_at));
-        assert_eq!(custody.due(leash.stop_at - ms(1)), None);
-        assert_eq!(custody.due(leash.stop_at), Some(Termination::Stop));
-        assert_eq!(custody.due(leash.stop_at + ms(1)), None);
-        assert_eq!(custody.wakes_at(), Some(leash.kill_at));
-        assert_eq!(custody.due(leash.kill_at), Some(Termination::Kill));
-        assert_eq!((custody.due(leash.kill_at + ms(1)), custody.wakes_at()), (None, None));
+        let (mut supervision, deadlines) = (supervision(), deadlines(start()));
+        assert_eq!(supervision.wakes_at(), Some(deadlines.stop_at));
+        assert_eq!(supervision.due(deadlines.stop_at - ms(1)), None);
+        assert_eq!(supervision.due(deadlines.stop_at), Some(Termination::Stop));
+        assert_eq!(supervision.due(deadlines.stop_at + ms(1)), None);
+        assert_eq!(supervision.wakes_at(), Some(deadlines.kill_at));
+        assert_eq!(supervision.due(deadlines.kill_at), Some(Termination::Kill));
+        assert_eq!((supervision.due(deadlines.kill_at + ms(1)), supervision.wakes_at()), (None, None));
     }
 
     #[test]
     fn older_renewal_does_not_shorten_deadline() {
-        let mut custody = custody();
-        custody.renewed(leash(start() + ms(3333)));
-        custody.renewed(leash(start() + ms(3000)));
-        assert_eq!(custody.due(leash(start()).kill_at), None);
-        assert_eq!(custody.wakes_at(), Some(leash(start() + ms(3333)).stop_at));
+        let mut supervision = supervision();
+        supervision.renewed(deadlines(start() + ms(3333)));
+        supervision.renewed(deadlines(start() + ms(3000)));
+        assert_eq!(supervision.due(deadlines(start()).kill_at), None);
+        assert_eq!(supervision.wakes_at(), Some(deadlines(start() + ms(3333)).stop_at));
     }
 
     #[test]
     fn renewal_after_sigterm_has_no_effect() {
-        let mut custody = custody();
-        let leash_of_start = leash(start());
-        assert_eq!(custody.due(leash_of_start.stop_at), Some(Termination::Stop));
-        custody.renewed(leash(leash_of_start.stop_at));
-        assert_eq!(custody.due(leash_of_start.kill_at), Some(Termination::Kill));
+        let mut supervision = supervision();
+        let first_deadlines = deadlines(start());
+        assert_eq!(supervision.due(first_deadlines.stop_at), Some(Termination::Stop));
+        supervision.renewed(deadlines(first_deadlines.stop_at));
+        assert_eq!(supervision.due(first_deadlines.kill_at), Some(Termination::Kill));
     }
 
     #[test]
     fn grace_period_ends_before_lease() {
-        let mut early = custody();
+        let mut early = supervision();
         assert_eq!(early.stop(start() + ms(1000)), Some(Termination::Stop));
         assert_eq!(early.wakes_at(), Some(start() + ms(3000)));
         assert_eq!(early.stop(start() + ms(2000)), None, "once");
         assert_eq!(early.due(start() + ms(3000)), Some(Termination::Kill));
-        let mut late = custody();
+        let mut late = supervision();
         assert_eq!(late.stop(start() + ms(6900)), Some(Termination::Stop));
         assert_eq!(late.wakes_at(), Some(start() + ms(8900)));
-        let mut latest = custody();
+        let mut latest = supervision();
         assert_eq!(latest.stop(start() + ms(8000)), Some(Termination::Stop));
-        assert_eq!(latest.wakes_at(), Some(leash(start()).kill_at));
+        assert_eq!(latest.wakes_at(), Some(deadlines(start()).kill_at));
     }
 
     #[test]
     fn suspended_guard_kills_at_once() {
-        let mut custody = custody();
-        assert_eq!(custody.due(start() + ms(60_000)), Some(Termination::Kill));
+        let mut supervision = supervision();
+        assert_eq!(supervision.due(start() + ms(60_000)), Some(Termination::Kill));
     }
 
     #[test]
     fn kill_order_works_in_every_state() {
-        let mut running = custody();
+        let mut running = supervision();
         assert_eq!(running.kill(), Some(Termination::Kill));
-        let mut stopping = custody();
+        let mut stopping = supervision();
         stopping.stop(start());
         assert_eq!(stopping.kill(), Some(Termination::Kill));
         assert_eq!(stopping.wakes_at(), None);

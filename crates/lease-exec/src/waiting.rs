@@ -64,7 +64,7 @@ pub(crate) async fn acquire(
 impl Waiter<'_> {
     async fn wait(&self, stops: &mut StopSignals) -> Result<Grant, Failure> {
         let give_up_at = self.exec.wait.map(|wait| BootTime::now() + wait);
-        let mut logged = String::new();
+        let mut last_logged = String::new();
         loop {
             let obstacle = match self.attempt(stops).await? {
                 Ok(grant) => return Ok(grant),
@@ -76,9 +76,11 @@ impl Waiter<'_> {
             if left.is_zero() {
                 return Err(failure);
             }
-            if logged != failure.message {
+
+            // A standby can wait for days, so an obstacle is logged only when it changes.
+            if last_logged != failure.message {
                 tracing::info!(target: LOG_TARGET, lease = self.exec.name, why = failure.message, "waiting for the lease");
-                logged = failure.message;
+                last_logged = failure.message;
             }
 
             tokio::select! {
@@ -108,15 +110,17 @@ impl Waiter<'_> {
 
     /// Sends the request. After a signal to stop, a grant that still arrives is released.
     async fn request(&self, stops: &mut StopSignals) -> Result<Result<Acquisition, Error>, Failure> {
-        let mut asking = pin!(self.client.try_acquire(self.wanted));
+        let mut request = pin!(self.client.try_acquire(self.wanted));
         let signal = tokio::select! {
             biased;
-            answer = &mut asking => return Ok(answer),
+            answer = &mut request => return Ok(answer),
             signal = stops.next() => signal,
         };
 
+        // The request may be granted all the same. Unless it is released, the lease stays blocked until it
+        // expires.
         let last = tokio::select! {
-            last = timeout(LAST_ANSWER_WITHIN, &mut asking) => last,
+            last = timeout(LAST_ANSWER_WITHIN, &mut request) => last,
             _ = stops.next() => return Err(stopped(self.exec, signal)),
         };
         if let Ok(Ok(Acquisition::Granted(lease))) = last {
@@ -125,7 +129,8 @@ impl Waiter<'_> {
         Err(stopped(self.exec, signal))
     }
 
-    /// Waits until the next attempt is due. A standby is listed meanwhile, also an unfit one.
+    /// Waits until the next attempt is due. During the wait the cluster lists this standby, even if it is
+    /// unfit.
     async fn pause(&self, obstacle: &Obstacle) {
         let describe = |seen: &v1::Lease| {
             self.is_holder_cut_off
