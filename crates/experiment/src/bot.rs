@@ -47,9 +47,11 @@ pub(crate) fn variables(base_port: u16, copy: u16, directory: &Path) -> Variable
 
 /// Replaces each `${TENURE_…}` by its value. Other text stays as it is, for a shell.
 pub(crate) fn expand(text: &str, variables: &Variables) -> Result<String, String> {
-    let replace =
-        |text: String, (name, value): (&&str, &String)| text.replace(&format!("${{{name}}}"), value);
-    let expanded = variables.iter().fold(text.to_owned(), replace);
+    let mut expanded = text.to_owned();
+    for (name, value) in variables {
+        expanded = expanded.replace(&format!("${{{name}}}"), value);
+    }
+
     if expanded.contains("${TENURE_") {
         let known = variables.keys().copied().collect::<Vec<_>>().join(", ");
         return Err(format!(
@@ -72,20 +74,26 @@ impl BotCopy {
     pub(crate) fn new(plan: &Plan, number: u16, base_port: u16, logs: &Path) -> Result<BotCopy> {
         let variables = variables(base_port, number, &std::path::absolute(&plan.directory)?);
         let expand = |text: &String| expand(text, &variables).map_err(anyhow::Error::msg);
-        let (home, log) = (logs.join(format!("bot{number}")), logs.join(format!("bot{number}.log")));
+
+        let home = logs.join(format!("bot{number}"));
+        let log = logs.join(format!("bot{number}.log"));
         std::fs::create_dir(&home)?;
         let output = File::options().create(true).append(true).open(&log)?;
+
         let program = std::env::current_exe()?;
         let mut command = Command::new(&program);
         command.args(["experiment", "keeper", "--"]);
         command.current_dir(if plan.bot.own_directories { &home } else { &plan.directory });
         command.args(plan.bot.command.iter().map(expand).collect::<Result<Vec<_>>>()?);
+
+        // Only `PATH` is inherited, so that no endpoint, token or key of the caller reaches the bot.
         command.env_clear().envs(&variables).env("PATH", search_path(&program)?).env("HOME", home);
         // Python would lose its buffered output when it is killed.
         command.env("LANG", "C.UTF-8").env("PYTHONUNBUFFERED", "1");
         for (name, value) in &plan.bot.environment {
             command.env(name, expand(value)?);
         }
+
         // Its own process group: Ctrl-C is for the runner.
         command.stdin(Stdio::piped()).stdout(output.try_clone()?).stderr(output).process_group(0);
         Ok(BotCopy { log, command, keeper: None })
@@ -107,6 +115,7 @@ impl BotCopy {
             return Ok(None);
         };
         self.keeper = None;
+
         let mut log = File::open(&self.log)?;
         log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
         let mut tail = Vec::new();
@@ -137,8 +146,11 @@ impl BotCopy {
     /// Freezes the programs that the copy runs under `lease exec`. Returns whether it has any.
     pub(crate) fn hang(&self) -> bool {
         let programs = self.pid().map(lease_exec::programs_below).unwrap_or_default();
-        let frozen = programs.into_iter().filter(|pid| kill_process(*pid, Signal::STOP).is_ok());
-        frozen.count() > 0
+        let mut has_frozen = false;
+        for pid in programs {
+            has_frozen |= kill_process(pid, Signal::STOP).is_ok();
+        }
+        has_frozen
     }
 
     /// Kills every process of the copy and waits for them.

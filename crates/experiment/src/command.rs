@@ -53,11 +53,13 @@ fn run_file(args: &Run, format: Format) -> Result<ExitCode> {
         format.one(&verdict::Outline::of(&plan), ToString::to_string)?;
         return Ok(ExitCode::SUCCESS);
     }
+
     let parent = std::path::absolute(args.logs.clone().unwrap_or_else(std::env::temp_dir))?;
     let directory = std::fs::create_dir_all(&parent)
         .and_then(|()| tempfile::Builder::new().prefix("tenure-experiment-").tempdir_in(&parent))
         .with_context(|| format!("no directory can be created in {parent:?}; choose another with --logs"))?
         .keep();
+
     let verdict = runtime.block_on(trial::run(&plan, &directory, format))?;
     format.one(&verdict, ToString::to_string)?;
     std::fs::write(directory.join("verdict.json"), serde_json::to_string_pretty(&verdict)?)?;

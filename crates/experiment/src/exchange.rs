@@ -95,10 +95,14 @@ pub(crate) async fn rehearse(control: &Control) -> Result<(), String> {
     tokio::spawn(serve);
     for (key, body) in [("body", Some(&control.body)), ("undo", control.undo.as_ref())] {
         let Some(mut body) = body.map(|body| body.0.clone()) else { continue };
+
+        // The run supplies the id of an open order. Here any id lets the exchange check the rest of the body.
         if lacks_order(&control.path, &body) {
             body["order_id"] = json!(0);
         }
         let Err(error) = exchange.operate("POST", &control.path, &body).await else { continue };
+
+        // The error holds the HTTP answer. The problem is `error` in its JSON body, or else the first line.
         let error = error.to_string();
         let answer =
             error.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str::<Value>(body).ok());
@@ -112,12 +116,14 @@ pub(crate) async fn rehearse(control: &Control) -> Result<(), String> {
             return Err(format!("the exchange refuses exchange.{key} for {}: {problem}", control.path));
         }
     }
+
     if control.is_script() && control.body.0["faults"] == json!([]) {
         return Err("exchange.body has no fault in its list".into());
     }
     Ok(())
 }
 
+/// Returns whether the path acts on an order, and the body names none.
 fn lacks_order(path: &str, body: &Value) -> bool {
     ON_ORDER.contains(&path) && body["order_id"].is_null() && body["client_order_id"].is_null()
 }
@@ -172,6 +178,8 @@ pub(crate) async fn http(
     };
     let answer = tokio::time::timeout(limit, exchange).await.map_err(Into::into).and_then(|result| result);
     let answer = answer.with_context(|| format!("{method} {path} at {to} got no answer"))?;
+
+    // The status code is the second word of the first line.
     let (head, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
     ensure!(head.split(' ').nth(1) == Some("200"), "{method} {path} was refused: {body}");
     Ok(body.to_owned())

@@ -108,15 +108,17 @@ impl Written {
     /// Returns the fault, or the reason why a run with this number of bots cannot inject it.
     pub(crate) fn check(self, copies: u16) -> Result<Fault, String> {
         let actions = [
-            self.kill.map(|target| process(target, copies).map(Action::Kill)),
-            self.freeze.map(|target| process(target, copies).map(Action::Freeze)),
-            self.hang.map(|target| bot(target, copies).map(Action::Hang)),
-            self.cut.map(|ends| link(&ends, Impairment::Cut, copies)),
-            self.delay.map(|delay| link(&delay.between, Impairment::Delay(delay.by.0), copies)),
-            self.narrow
-                .map(|narrow| link(&narrow.between, Impairment::Narrow(narrow.bytes_per_second), copies)),
-            self.exchange.map(|fault| control(fault, self.lasts.is_some())),
+            self.kill.map(|target| check_stoppable(target, copies).map(Action::Kill)),
+            self.freeze.map(|target| check_stoppable(target, copies).map(Action::Freeze)),
+            self.hang.map(|target| check_bot(target, copies).map(Action::Hang)),
+            self.cut.map(|ends| check_link(&ends, Impairment::Cut, copies)),
+            self.delay.map(|delay| check_link(&delay.between, Impairment::Delay(delay.by.0), copies)),
+            self.narrow.map(|narrow| {
+                check_link(&narrow.between, Impairment::Narrow(narrow.bytes_per_second), copies)
+            }),
+            self.exchange.map(|fault| check_control(fault, self.lasts.is_some())),
         ];
+
         let mut actions = actions.into_iter().flatten();
         let (Some(action), None) = (actions.next(), actions.next()) else {
             return Err("set exactly one of kill, freeze, hang, cut, delay, narrow and exchange".into());
@@ -128,23 +130,23 @@ impl Written {
     }
 }
 
-fn process(target: Target, copies: u16) -> Result<Target, String> {
+fn check_stoppable(target: Target, copies: u16) -> Result<Target, String> {
     if target == Target::One(Party::Exchange) {
         return Err(
             "the exchange keeps the evidence and must run; use `cut`, or `exchange` with /firewall".into()
         );
     }
-    existing(target, copies)
+    check_exists(target, copies)
 }
 
-fn bot(target: Target, copies: u16) -> Result<Target, String> {
+fn check_bot(target: Target, copies: u16) -> Result<Target, String> {
     if !target.is_bot() {
         return Err(format!("only a bot can hang; use `freeze` for {target}"));
     }
-    existing(target, copies)
+    check_exists(target, copies)
 }
 
-fn existing(target: Target, copies: u16) -> Result<Target, String> {
+fn check_exists(target: Target, copies: u16) -> Result<Target, String> {
     let needed = match target {
         Target::One(Party::Bot(copy)) => copy,
         Target::StandbyBot => 2,
@@ -156,32 +158,36 @@ fn existing(target: Target, copies: u16) -> Result<Target, String> {
     Ok(target)
 }
 
-fn link(ends: &[Target], impairment: Impairment, copies: u16) -> Result<Action, String> {
+fn check_link(ends: &[Target], impairment: Impairment, copies: u16) -> Result<Action, String> {
     let &[one, other] = ends else {
         return Err(format!(
             "a link has 2 ends, not {}; write for example [\"leader\", \"followers\"]",
             ends.len()
         ));
     };
+
+    // A group of nodes has links among its members. Bots have no links to each other.
     let is_group = matches!(one, Target::Nodes | Target::Followers);
     if (one.is_bot() && other.is_bot()) || (one == other && !is_group) {
         return Err(format!("there is no link between {one} and {other}"));
     }
+
     match impairment {
         Impairment::Delay(by) if by.is_zero() || by > DELAY_MAX => {
             Err(format!("delay.by is {by:?}; it must be above 0s and at most {DELAY_MAX:?}"))
         }
         Impairment::Narrow(0) => Err("narrow.bytes_per_second must be at least 1; use `cut` for 0".into()),
-        _ => Ok(Action::Link([existing(one, copies)?, existing(other, copies)?], impairment)),
+        _ => Ok(Action::Link([check_exists(one, copies)?, check_exists(other, copies)?], impairment)),
     }
 }
 
-fn control(control: Control, ends: bool) -> Result<Action, String> {
+fn check_control(control: Control, has_end: bool) -> Result<Action, String> {
     let is_path = |name: &str| name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-');
     if !control.path.strip_prefix('/').is_some_and(is_path) {
         return Err(format!("exchange.path {:?} is not a path such as \"/firewall\"", control.path));
     }
-    match (control.is_script(), ends, control.undo.is_some()) {
+
+    match (control.is_script(), has_end, control.undo.is_some()) {
         (true, _, true) => Err("/faults takes no exchange.undo: `for` removes the faults".into()),
         (false, true, false) => Err("`for` needs exchange.undo, the body that ends the fault".into()),
         (false, false, true) => Err("exchange.undo needs `for`, the time after which it is sent".into()),

@@ -54,15 +54,20 @@ impl<'a> Injector<'a> {
 
     /// Ends or begins one fault if it is due. Returns the line for the timeline.
     pub(crate) async fn step(&mut self, testbed: &mut Testbed, steady: Instant) -> Result<Option<String>> {
-        let (faults, now) = (&self.plan.faults, Instant::now());
+        let faults = &self.plan.faults;
+        let now = Instant::now();
+
         let due = self.active.iter().find(|(_, active)| active.ends.is_some_and(|ends| ends <= now));
         if let Some(number) = due.map(|(number, _)| *number) {
             let action = &faults[number].action;
             let detail = self.end(testbed, number).await.with_context(|| action.to_string())?;
             return Ok(Some(format!("end of {action}{detail}")));
         }
+
+        // A fault that still waits for its target does not delay the later ones.
         for number in self.pending.clone().into_iter().filter(|number| steady + faults[*number].at <= now) {
-            let (action, may_wait) = (&faults[number].action, now < steady + faults[number].at + ROLE_WITHIN);
+            let action = &faults[number].action;
+            let may_wait = now < steady + faults[number].at + ROLE_WITHIN;
             if let Some(detail) =
                 self.begin(testbed, number, may_wait).await.with_context(|| action.to_string())?
             {
@@ -86,14 +91,18 @@ impl<'a> Injector<'a> {
         Ok(())
     }
 
-    /// Returns `None` if the fault still waits for its target.
+    /// Begins a fault, and returns the detail for the timeline. If its target is missing, returns `None`
+    /// while `may_wait` is true, and fails after that.
     async fn begin(
         &mut self,
         testbed: &mut Testbed,
         number: usize,
         may_wait: bool,
     ) -> Result<Option<String>> {
-        let (fault, mut victims, mut hung) = (&self.plan.faults[number], Vec::new(), Vec::new());
+        let fault = &self.plan.faults[number];
+        let mut victims = Vec::new();
+        let mut hung = Vec::new();
+
         let detail = match &fault.action {
             Action::Kill(target) | Action::Freeze(target) => {
                 let Some([parties]) = self.resolve(testbed, [*target], may_wait).await? else {
@@ -104,6 +113,7 @@ impl<'a> Injector<'a> {
                     ensure!(may_wait, "it does not run after {ROLE_WITHIN:?}");
                     return Ok(None);
                 }
+
                 if matches!(fault.action, Action::Kill(_)) {
                     self.kill(testbed, &victims).await;
                 } else {
@@ -139,9 +149,10 @@ impl<'a> Injector<'a> {
                 String::new()
             }
         };
+
         self.pending.remove(&number);
-        self.active
-            .insert(number, Active { ends: fault.lasts.map(|lasts| Instant::now() + lasts), victims, hung });
+        let ends = fault.lasts.map(|lasts| Instant::now() + lasts);
+        self.active.insert(number, Active { ends, victims, hung });
         Ok(Some(detail))
     }
 
@@ -159,10 +170,13 @@ impl<'a> Injector<'a> {
         }
     }
 
+    /// Undoes a fault, and returns the detail for the timeline.
     async fn end(&mut self, testbed: &mut Testbed, number: usize) -> Result<String> {
         let Some(Active { mut victims, mut hung, .. }) = self.active.remove(&number) else {
             return Ok(String::new());
         };
+
+        // A process that another active fault has killed or frozen stays so.
         victims.retain(|party| !self.holds(*party));
         hung.retain(|party| !self.holds(*party));
 
@@ -203,14 +217,18 @@ impl<'a> Injector<'a> {
         } else {
             None
         };
+
         let active = self.observer.evidence.borrow().holder().and_then(|tenure| tenure.copy).map(Party::Bot);
         let parties = targets.map(|target| self.parties(testbed, target, leader.map(Party::Node), active));
+
         let Some(missing) = parties.iter().position(Vec::is_empty) else { return Ok(Some(parties)) };
         let hint = if targets[missing].is_bot() { "; each copy needs a holder name of its own" } else { "" };
         ensure!(may_wait, "no {} is known after {ROLE_WITHIN:?}{hint}", targets[missing]);
         Ok(None)
     }
 
+    /// Returns the parties that a target names, given the leader and the holder. Empty if the role is not
+    /// taken.
     fn parties(
         &self,
         testbed: &Testbed,
@@ -218,10 +236,12 @@ impl<'a> Injector<'a> {
         leader: Option<Party>,
         active: Option<Party>,
     ) -> Vec<Party> {
-        let (nodes, bots) = ((1..=NODES).map(Party::Node), (1..=self.plan.bot.copies).map(Party::Bot));
+        let nodes = (1..=NODES).map(Party::Node);
+        let bots = (1..=self.plan.bot.copies).map(Party::Bot);
         let works = |party: &Party| testbed.is_running(*party) && !self.holds(*party);
         let mut followers = nodes.clone().filter(|node| leader.is_some_and(|leader| leader != *node));
         let mut standbys = bots.clone().filter(|bot| active.is_some_and(|active| active != *bot));
+
         match target {
             Target::One(party) => vec![party],
             Target::Nodes => nodes.collect(),
@@ -241,6 +261,8 @@ fn name(number: usize) -> String {
     format!("fault-{}", number + 1)
 }
 
+/// Returns the body of a control request with a name on each scripted fault, by which it is found and
+/// deleted.
 fn named(control: &Control, number: usize) -> serde_json::Value {
     let mut body = control.body.0.clone();
     let faults = body.get_mut("faults").and_then(|faults| faults.as_array_mut());

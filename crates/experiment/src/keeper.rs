@@ -28,24 +28,29 @@ async fn keep(command: &[OsString]) -> Result<ExitCode> {
     let mut runner = Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)
         .context("this command is only for `tenure experiment run`")?;
     process_tree::adopt_orphans()?;
-    let bot =
-        match Command::new(&command[0]).args(&command[1..]).stdin(Stdio::null()).process_group(0).spawn() {
-            Ok(child) => Pid::from_child(&child),
-            Err(error) => {
-                eprintln!("{:?} cannot be executed: {error}", command[0]);
-                return Ok(ExitCode::from(Exit::NoSuchProgram as u8));
-            }
-        };
+
+    let spawned = Command::new(&command[0]).args(&command[1..]).stdin(Stdio::null()).process_group(0).spawn();
+    let bot = match spawned {
+        Ok(child) => Pid::from_child(&child),
+        Err(error) => {
+            eprintln!("{:?} cannot be executed: {error}", command[0]);
+            return Ok(ExitCode::from(Exit::NoSuchProgram as u8));
+        }
+    };
+
     // After an error the descendants must be killed all the same.
     while process_tree::has_ended(bot).is_ok_and(|has_ended| !has_ended)
         && process_tree::reap_adopted(bot).is_ok()
     {
         tokio::select! {
             _ = exits.recv() => {}
+
+            // The runner never writes, so the read returns only when the pipe closes.
             _ = runner.read_u8() => break,
             _ = stops.next() => break,
         }
     }
+
     let status = process_tree::end_all(Some(bot))?;
     Ok(status.map_or(ExitCode::FAILURE, |status| process_tree::code_of(status).into()))
 }

@@ -40,12 +40,13 @@ impl Check {
         Check { name: name.into(), value, limit, unit, passed, evidence: Vec::new() }
     }
 
+    /// Returns a check whose value is the number of cases. `None` means that they could not be counted.
     fn count(name: &str, cases: Option<Vec<String>>, limit: Option<u64>) -> Check {
         let value = cases.as_ref().map(|cases| Decimal::from(cases.len() as u64));
-        Check::new(name, "", value, limit.map(Decimal::from)).with(cases.unwrap_or_default())
+        Check::new(name, "", value, limit.map(Decimal::from)).with_evidence(cases.unwrap_or_default())
     }
 
-    fn with(self, evidence: impl IntoIterator<Item = String>) -> Check {
+    fn with_evidence(self, evidence: impl IntoIterator<Item = String>) -> Check {
         Check { evidence: evidence.into_iter().take(EVIDENCE_MAX).collect(), ..self }
     }
 }
@@ -77,13 +78,17 @@ impl Run<'_> {
     pub(crate) fn checks(&self, limits: &Limits, defaults: bool) -> Vec<Check> {
         let Evidence { ledger, bot_exits, .. } = self.evidence;
         let zero = defaults.then_some(0);
-        let is_whole = ledger.requests_forgotten == 0;
+
+        // If the ledger has dropped requests, a count from it could be too low. Such values count as not
+        // measured.
+        let is_ledger_complete = ledger.requests_forgotten == 0;
         let compared = |part: fn(&Comparison) -> &BTreeMap<String, String>| {
             self.comparison
-                .filter(|_| is_whole)
+                .filter(|_| is_ledger_complete)
                 .map(|comparison| part(comparison).values().cloned().collect())
         };
-        let without_lease = self.log.filter(|_| is_whole).map(|log| self.without_lease(log));
+        let without_lease = self.log.filter(|_| is_ledger_complete).map(|log| self.without_lease(log));
+
         let mut checks = vec![
             self.longest("trading_pause", self.pauses(), limits.trading_pause_max),
             self.longest("lease_vacancy", self.vacancies(), limits.lease_vacancy_max),
@@ -91,7 +96,7 @@ impl Run<'_> {
             self.fenced(limits.fenced_requests_max, defaults),
             Check::count(
                 "duplicate_orders",
-                is_whole.then(|| self.duplicates()),
+                is_ledger_complete.then(|| self.duplicates()),
                 limits.duplicate_orders_max.or(zero),
             ),
             Check::count("mismatches", compared(|comparison| &comparison.mismatches), limits.mismatches_max),
@@ -102,12 +107,19 @@ impl Run<'_> {
             ),
             Check::count("bot_exits", Some(bot_exits.clone()), limits.bot_exits_max),
         ];
+
+        // A position is reported only for a symbol that has a limit or was traded.
         for symbol in exchange::symbols() {
             let limit =
                 limits.position_max.iter().find(|(name, _)| name.0 == symbol).map(|(_, limit)| limit.0);
             let peak = peak(&ledger.spot, &symbol).max(peak(&ledger.futures, &symbol));
             if limit.is_some() || !peak.is_zero() {
-                checks.push(Check::new(&format!("position.{symbol}"), "", is_whole.then_some(peak), limit));
+                checks.push(Check::new(
+                    &format!("position.{symbol}"),
+                    "",
+                    is_ledger_complete.then_some(peak),
+                    limit,
+                ));
             }
         }
         checks
@@ -117,6 +129,7 @@ impl Run<'_> {
         self.evidence.ledger.requests.iter().filter(|request| request.placed_order())
     }
 
+    /// Formats a time as seconds since the steady state first held.
     fn at(&self, at_ms: i64) -> String {
         format!("{:.1}s", (at_ms - self.steady_ms) as f64 / 1000.0)
     }
@@ -129,6 +142,7 @@ impl Run<'_> {
         times.windows(2).map(|pair| (pair[0], pair[1])).collect()
     }
 
+    /// Returns the start and end of each time without a confirmed holder. An open one ends at the last read.
     fn vacancies(&self) -> Vec<(i64, i64)> {
         let now_ms = self.evidence.lease_read_ms.max(self.evidence.ledger_read_ms);
         self.evidence
@@ -138,13 +152,17 @@ impl Run<'_> {
             .collect()
     }
 
+    /// Checks the longest of the spans, each a start and an end. Time before the steady state does not count.
     fn longest(&self, name: &str, spans: Vec<(i64, i64)>, limit: Option<Time>) -> Check {
         let spans = spans.into_iter().map(|(from_ms, until_ms)| (from_ms.max(self.steady_ms), until_ms));
         let longest = spans.filter(|(from, until)| until > from).max_by_key(|(from, until)| until - from);
+
         let seconds = |ms: u64| Decimal::from(ms).divided_by(1000.into());
         let value = seconds(longest.map_or(0, |(from, until)| until.abs_diff(from)));
         Check::new(name, "s", value, limit.and_then(|limit| seconds(limit.0.as_millis() as u64)))
-            .with(longest.map(|(from, until)| format!("from {} to {}", self.at(from), self.at(until))))
+            .with_evidence(
+                longest.map(|(from, until)| format!("from {} to {}", self.at(from), self.at(until))),
+            )
     }
 
     /// Returns the orders that a copy placed with neither an authorisation for their window nor the lease.
@@ -153,73 +171,101 @@ impl Run<'_> {
         let deadlines: BTreeMap<&str, i64> = authorized
             .map(|order| (&*order.client_order_id, order.timestamp_ms() + order.window_ms() as i64))
             .collect();
-        let tenures = &self.evidence.tenures;
-        let judge = |request: &Request| {
-            let address = request.address.parse::<std::net::Ipv4Addr>().ok()?;
-            let copy = u16::from(address.octets()[3]);
-            // The cluster sends only authorised orders.
-            if address == address_of(Some(Party::Node(copy))) {
-                return None;
-            }
-            let copy = (address == address_of(Some(Party::Bot(copy)))).then_some(copy);
-            let (id, at_ms) =
-                (request.client_order_id.as_deref().unwrap_or("without id"), request.arrived_ms);
-            let number = |text: &Option<String>| text.as_ref()?.parse::<i64>().ok();
-            let signed_until = number(&request.timestamp).zip(number(&request.receive_window));
-            let signed_until = signed_until.map(|(at_ms, window_ms)| at_ms.saturating_add(window_ms));
-            if deadlines
-                .get(id)
-                .is_some_and(|end| at_ms <= *end || signed_until.is_some_and(|until| until <= *end))
-            {
-                return None;
-            }
-            let mut holders = tenures.iter().filter(|tenure| {
-                tenure.from_ms <= at_ms && tenure.until_ms.is_none_or(|until| at_ms <= until + IN_FLIGHT_MS)
-            });
-            // An order after the last reads is judged later.
-            if at_ms > self.evidence.lease_read_ms.min(log.read_ms)
-                || holders.clone().any(|tenure| copy.is_some() && tenure.copy == copy)
-            {
-                return None;
-            }
-            let state = match holders.next_back().map(|tenure| (tenure.copy, &tenure.holder)) {
-                None => "the lease was free".to_owned(),
-                Some((Some(copy), _)) => format!("bot {copy} held the lease"),
-                Some((None, holder)) => format!("the holder was {holder:?}, whose copy is unknown"),
-            };
-            let sender = copy.map_or("an unknown process".into(), |copy| format!("bot {copy}"));
-            Some(format!("{}: {sender} placed order {id} without authorisation; {state}", self.at(at_ms)))
-        };
-        self.placed().filter_map(judge).collect()
+
+        self.placed().filter_map(|request| self.lease_violation(request, &deadlines, log.read_ms)).collect()
     }
 
+    /// Describes an order that was placed with neither an authorisation nor the lease. Returns `None` for any
+    /// other. `deadlines` has the end of each authorised order's window, by client order id.
+    fn lease_violation(
+        &self,
+        request: &Request,
+        deadlines: &BTreeMap<&str, i64>,
+        log_read_ms: i64,
+    ) -> Option<String> {
+        // The relay gives each sender its own address, which ends in the number of the node or copy.
+        let address = request.address.parse::<std::net::Ipv4Addr>().ok()?;
+        let number = u16::from(address.octets()[3]);
+
+        // The cluster sends only authorised orders.
+        if address == address_of(Some(Party::Node(number))) {
+            return None;
+        }
+        let copy = (address == address_of(Some(Party::Bot(number)))).then_some(number);
+
+        // An authorisation covers an order that arrives within its window, or whose signature expires within
+        // it.
+        let id = request.client_order_id.as_deref().unwrap_or("without id");
+        let at_ms = request.arrived_ms;
+        if let Some(&deadline_ms) = deadlines.get(id)
+            && (at_ms <= deadline_ms
+                || signed_until_ms(request).is_some_and(|until_ms| until_ms <= deadline_ms))
+        {
+            return None;
+        }
+
+        // An order after the last reads is judged later.
+        if at_ms > self.evidence.lease_read_ms.min(log_read_ms) {
+            return None;
+        }
+
+        // Around a take-over, both the old and the new holder count.
+        let mut holders = self.evidence.tenures.iter().filter(|tenure| {
+            tenure.from_ms <= at_ms && tenure.until_ms.is_none_or(|until| at_ms <= until + IN_FLIGHT_MS)
+        });
+        if copy.is_some() && holders.clone().any(|tenure| tenure.copy == copy) {
+            return None;
+        }
+
+        let state = match holders.next_back().map(|tenure| (tenure.copy, &tenure.holder)) {
+            None => "the lease was free".to_owned(),
+            Some((Some(copy), _)) => format!("bot {copy} held the lease"),
+            Some((None, holder)) => format!("the holder was {holder:?}, whose copy is unknown"),
+        };
+        let sender = copy.map_or("an unknown process".into(), |copy| format!("bot {copy}"));
+        Some(format!("{}: {sender} placed order {id} without authorisation; {state}", self.at(at_ms)))
+    }
+
+    /// Checks the requests that the nodes have fenced. The value is unknown if no node's metrics were read.
     fn fenced(&self, limit: Option<u64>, defaults: bool) -> Check {
         let Evidence { fenced, tenures, .. } = self.evidence;
         let value = (!fenced.is_empty()).then(|| fenced.values().sum::<u64>());
         let lost = tenures.iter().filter(|tenure| tenure.until_ms.is_some()).count() as u64;
         let default = defaults.then_some(FENCED_PER_LOSS * lost.max(1));
         Check::new("fenced_requests", "", value.map(Decimal::from), limit.or(default).map(Decimal::from))
-            .with((lost > 0).then(|| format!("leases lost or released: {lost}")))
+            .with_evidence((lost > 0).then(|| format!("leases lost or released: {lost}")))
     }
 
     fn duplicates(&self) -> Vec<String> {
-        let mut seen = BTreeSet::new();
         // The ledger has the id of the replaced order for a replacement.
-        let new = self.placed().filter(|request| !request.endpoint.ends_with("cancelReplace"));
-        new.filter_map(|request| {
-            let id = request.client_order_id.as_ref()?;
-            let is_repeat = !seen.insert((&request.account, id));
-            is_repeat.then(|| format!("{}: order {id} was placed again", self.at(request.arrived_ms)))
-        })
-        .collect()
+        let new_orders = self.placed().filter(|request| !request.endpoint.ends_with("cancelReplace"));
+
+        let mut seen = BTreeSet::new();
+        let mut duplicates = Vec::new();
+        for request in new_orders {
+            let Some(id) = &request.client_order_id else { continue };
+            if !seen.insert((&request.account, id)) {
+                duplicates.push(format!("{}: order {id} was placed again", self.at(request.arrived_ms)));
+            }
+        }
+        duplicates
     }
+}
+
+/// Returns the last time at which the exchange accepts a signed request: its timestamp plus its receive
+/// window.
+fn signed_until_ms(request: &Request) -> Option<i64> {
+    let timestamp_ms: i64 = request.timestamp.as_ref()?.parse().ok()?;
+    let window_ms: i64 = request.receive_window.as_ref()?.parse().ok()?;
+    Some(timestamp_ms.saturating_add(window_ms))
 }
 
 /// Returns the largest position, long or short and before fees, that an account had in a symbol.
 fn peak(market: &Market, symbol: &str) -> Decimal {
     let mut positions: BTreeMap<&str, Decimal> = BTreeMap::new();
     let after_trades = market.trades.iter().filter(|trade| trade.symbol == symbol).map(|trade| {
-        let (position, quantity) = (positions.entry(&trade.account).or_default(), decimal(&trade.qty));
+        let position = positions.entry(&trade.account).or_default();
+        let quantity = decimal(&trade.qty);
         *position = position.saturating_plus(if trade.is_buyer { quantity } else { quantity.negated() });
         position.absolute()
     });
@@ -240,12 +286,17 @@ pub(crate) fn compare(log: &[v1::Order], evidence: &Evidence) -> Comparison {
     // An amendment changes the client order id.
     let by_id: BTreeMap<_, _> =
         evidence.ledger.spot.orders.iter().map(|order| ((&order.symbol, order.order_id), order)).collect();
-    let (mut comparison, mut matched) = (Comparison::default(), BTreeSet::new());
+
+    let mut comparison = Comparison::default();
+    let mut matched = BTreeSet::new();
+
+    // An order that was never authorised must not be at the exchange. If it is, the second loop reports it.
     for order in log.iter().filter(|order| !matches!(order.status(), Intent | Denied)) {
-        let found =
+        let found_by_id =
             order.venue_order_id.as_ref().and_then(|id| by_id.get(&(&order.symbol, id.parse().ok()?)));
-        let found = by_name.get(&order.client_order_id).or(found);
+        let found = by_name.get(&order.client_order_id).or(found_by_id);
         matched.extend(found.map(|order| &order.client_order_id));
+
         let is_open = matches!(order.status(), Open | PartiallyFilled | PendingCancel);
         let agrees = match found {
             None => matches!(order.status(), Rejected | NeverPlaced),
@@ -260,8 +311,9 @@ pub(crate) fn compare(log: &[v1::Order], evidence: &Evidence) -> Comparison {
             _ if agrees => continue,
             _ => &mut comparison.mismatches,
         };
-        let (id, status) =
-            (&order.client_order_id, order.status().as_str_name().trim_start_matches("ORDER_STATUS_"));
+
+        let id = &order.client_order_id;
+        let status = order.status().as_str_name().trim_start_matches("ORDER_STATUS_");
         let there = found.map_or("missing".into(), |order| {
             format!("{} (filled {})", order.status, decimal(&order.executed_qty))
         });
@@ -271,6 +323,8 @@ pub(crate) fn compare(log: &[v1::Order], evidence: &Evidence) -> Comparison {
         );
         list.insert(id.clone(), text);
     }
+
+    // Orders that only the exchange has. One that a fault placed there is no mismatch.
     for id in by_name.into_keys().filter(|id| !matched.contains(id) && !evidence.by_hand.contains(*id)) {
         comparison
             .mismatches

@@ -57,9 +57,14 @@ impl Network {
         let mut condition = Condition::default();
         let (Some(from), Some(to)) = direction else { return condition };
         for ([one, other], impairment) in self.faults.borrow().values() {
+            // A fault applies in both directions, but never between a party and itself.
             let joins = |a, b| one.contains(a) && other.contains(b);
+            if from == to || !(joins(&from, &to) || joins(&to, &from)) {
+                continue;
+            }
+
+            // Delays add up, and the lowest rate applies.
             match *impairment {
-                _ if from == to || !(joins(&from, &to) || joins(&to, &from)) => {}
                 Impairment::Cut => condition.is_cut = true,
                 Impairment::Delay(by) => condition.delay += by,
                 Impairment::Narrow(rate) => {
@@ -97,6 +102,8 @@ impl Network {
             processes.remove(&party);
             processes.extend(pid.map(|pid| (party, pid)));
         });
+
+        // A bot that starts again must not be identified by the requests of its previous process.
         if let (Party::Bot(copy), Some(_)) = (party, pid) {
             self.requests.send_modify(|requests| drop(requests.remove(&copy)));
         }
@@ -104,6 +111,7 @@ impl Network {
 
     /// Returns the party that has the socket of a connection open. It reads `/proc`, so it blocks.
     pub(crate) fn owner(&self, client: SocketAddr, relay: SocketAddr) -> Option<Party> {
+        // In `/proc/PID/fd`, an open socket is a link to `socket:[INODE]`.
         let socket = format!("socket:[{}]", (0..LOOKUPS).find_map(|_| inode(client, relay))?);
         let has_socket = |pid: Pid| {
             let files = std::fs::read_dir(format!("/proc/{}/fd", pid.as_raw_nonzero()));
@@ -111,6 +119,7 @@ impl Network {
                 files.into_iter().flatten().flatten().flat_map(|file| std::fs::read_link(file.path()));
             targets.any(|target| target.as_os_str() == socket.as_str())
         };
+
         let processes = self.processes.borrow().clone();
         // Bots connect most often, and sort last.
         let owner = processes.into_iter().rev().find(|(party, pid)| match party {
@@ -145,6 +154,8 @@ impl Network {
 
 /// Returns the inode of the client's socket. Java and others reach IPv4 through sockets for IPv6.
 fn inode(client: SocketAddr, relay: SocketAddr) -> Option<String> {
+    // The tables show an address as `HOST:PORT` in hexadecimal. The inode is the tenth column, and is 0 for a
+    // socket that no process has open.
     let [local, remote] = [client, relay].map(|address| format!(":{:04X}", address.port()));
     ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().find_map(|table| {
         let table = std::fs::read_to_string(table).ok()?;

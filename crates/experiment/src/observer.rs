@@ -73,12 +73,19 @@ impl Evidence {
     /// Records a read of the lease. `lease` is `None` without an answer.
     fn saw_lease(&mut self, lease: Option<v1::Lease>, asked_ms: i64, now_ms: i64) {
         let token = lease.as_ref().and_then(|lease| lease.token);
-        match (self.vacancies.last_mut().filter(|(_, end)| end.is_none()), token) {
+
+        // A vacancy lasts from the first read that shows no holder to the first that shows one.
+        let open_vacancy = self.vacancies.last_mut().filter(|(_, end)| end.is_none());
+        match (open_vacancy, token) {
             (Some((_, end)), Some(_)) => *end = Some(now_ms),
             (None, None) => self.vacancies.push((asked_ms, None)),
             _ => {}
         }
+
+        // A read without an answer does not show that a tenure has ended.
         let Some(lease) = lease else { return };
+
+        // A new grant was made at some time after the start of the previous answered read.
         let from_ms = std::mem::replace(&mut self.lease_read_ms, asked_ms);
         if let Some(last) = self.tenures.last_mut().filter(|last| last.until_ms.is_none()) {
             if Some(last.token) == token {
@@ -86,6 +93,7 @@ impl Evidence {
             }
             last.until_ms = Some(now_ms);
         }
+
         let holder = lease.holder.unwrap_or_default();
         self.tenures.extend(token.map(|token| Tenure { token, holder, copy: None, from_ms, until_ms: None }));
     }
@@ -168,13 +176,17 @@ impl Observer {
 
     pub(crate) async fn read_ledger(&self) -> Result<()> {
         let _lock = self.ledger_lock.lock().await;
-        let (asked_ms, mut ledger) = (wall_ms(), self.exchange.ledger().await?);
+        let asked_ms = wall_ms();
+        let mut ledger = self.exchange.ledger().await?;
         self.evidence.send_modify(|evidence| {
+            // A fault can skew the exchange's clock. Each request is corrected by the last skew set before
+            // it.
             for request in &mut ledger.requests {
-                request.arrived_ms -=
-                    evidence.skews_ms.range(..request.number).next_back().map_or(0, |skew| *skew.1);
+                let last_skew = evidence.skews_ms.range(..request.number).next_back();
+                request.arrived_ms -= last_skew.map_or(0, |(_, skew_ms)| *skew_ms);
             }
-            (evidence.ledger, evidence.ledger_read_ms) = (ledger, asked_ms);
+            evidence.ledger = ledger;
+            evidence.ledger_read_ms = asked_ms;
         });
         Ok(())
     }
@@ -185,9 +197,12 @@ impl Observer {
         let skew_ms = body["clock_skew_ms"].as_i64();
         let before_ms = wall_ms() + self.evidence.borrow().skews_ms.values().last().unwrap_or(&0);
         let answer = self.exchange.post(path, body).await?;
+
+        // A new skew applies to the requests after the last one that has a time of the old clock.
         if let Some(skew_ms) = skew_ms {
             // Requests since the change are nearer to the new clock than to the old one.
-            let (after_ms, requests) = (wall_ms() + skew_ms, self.exchange.ledger().await?.requests);
+            let after_ms = wall_ms() + skew_ms;
+            let requests = self.exchange.ledger().await?.requests;
             let is_new = |at_ms: i64| at_ms.abs_diff(after_ms) < at_ms.abs_diff(before_ms);
             let known = self.evidence.borrow().ledger.requests.last().map_or(0, |request| request.number);
             let last_old =
@@ -196,14 +211,18 @@ impl Observer {
                 evidence.skews_ms.extend([(last_old.map_or(0, |request| request.number), skew_ms)])
             });
         }
+
+        // An order that a fault places is not in the log, and must not count as a mismatch.
         if let ("/orders", Some(id)) = (path, answer["clientOrderId"].as_str()) {
             self.evidence.send_modify(|evidence| evidence.by_hand.extend([id.to_owned()]));
         }
         Ok(answer)
     }
 
+    /// Reads each node's count of fenced requests. A node that does not answer keeps its last count.
     pub(crate) async fn read_metrics(&self) {
         let read = async |&(id, address): &(u16, SocketAddr)| {
+            // The counter restarts with the node, so each of its processes has an entry.
             let process = self.evidence.borrow().kills.get(&id).copied().unwrap_or(0);
             let text = exchange::http(address, "GET", "/metrics", "", ANSWER_WITHIN).await.ok()?;
             let line = text.lines().find(|line| line.starts_with(FENCED_METRIC))?;
@@ -228,7 +247,8 @@ impl Observer {
 
     /// Returns all orders of the log.
     pub(crate) async fn orders(&self) -> Result<Vec<v1::Order>> {
-        let (mut orders, mut before) = (Vec::new(), 0);
+        let mut orders = Vec::new();
+        let mut before = 0;
         loop {
             let request = v1::ListOrdersRequest { before, limit: 1000, ..Default::default() };
             let page =

@@ -151,15 +151,20 @@ impl Plan {
     pub(crate) async fn read(path: &Path, command: &[String]) -> Result<Plan, Failure> {
         let name = path.display();
         let text =
-            text::file::read(path).map_err(|error| wrong(format!("{name}: cannot be read: {error}")))?;
+            text::file::read(path).map_err(|error| invalid(format!("{name}: cannot be read: {error}")))?;
+
+        // Paths in the file are relative to its directory. The parent of a bare file name is empty.
         let directory = path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
         let mut plan = Plan::parse(&text, directory).await.map_err(|(span, problem)| {
             let line = 1 + text.bytes().take(span.start).filter(|byte| *byte == b'\n').count();
-            wrong(format!("{name}:{line}: {problem}"))
+            invalid(format!("{name}:{line}: {problem}"))
         })?;
+
+        // A bot from the command line runs in the current directory.
         if !command.is_empty() {
-            (plan.bot.command, plan.directory) = (command.to_vec(), ".".into());
-            plan.bot.check().map_err(wrong)?;
+            plan.bot.command = command.to_vec();
+            plan.directory = ".".into();
+            plan.bot.check().map_err(invalid)?;
         }
         Ok(plan)
     }
@@ -167,6 +172,7 @@ impl Plan {
     pub(crate) async fn parse(text: &str, directory: &Path) -> Result<Plan, Problem> {
         let file: File = toml::from_str(text)
             .map_err(|error| (error.span().unwrap_or_default(), error.to_string().trim_end().to_owned()))?;
+
         if file.hypothesis.get_ref().trim().is_empty() {
             return Err((
                 file.hypothesis.span(),
@@ -181,6 +187,7 @@ impl Plan {
                 "mismatches_max and unknown_orders_max are measured at the end; move them to [expect]";
             return Err((abort.span(), problem.into()));
         }
+
         let desk = file
             .desk
             .map(|desk| check_desk(directory.join(desk.get_ref())).map_err(|message| (desk.span(), message)));
@@ -213,7 +220,8 @@ impl Bot {
         {
             return Err(format!("bot.environment: {name:?} is not the name of a variable"));
         }
-        // Only the names count here.
+
+        // This only checks that each variable is known, so the values do not matter.
         let variables = bot::variables(0, 1, Path::new("/"));
         self.command
             .iter()
@@ -246,11 +254,14 @@ async fn check_faults(
     if written.get_ref().is_empty() {
         return Err((written.span(), "an experiment needs at least one [[fault]]".into()));
     }
+
     let mut faults = Vec::new();
     for written in written.into_inner() {
         let span = written.span();
         let located = |problem: String| (span.clone(), format!("fault: {problem}"));
         let fault = written.into_inner().check(copies).map_err(located)?;
+
+        // The end of the fault must be within `TIME_MAX`, too.
         Time::try_from(Span(fault.at.saturating_add(fault.lasts.unwrap_or_default())))
             .map_err(|problem| located(format!("`at` plus `for`: {problem}")))?;
         if let Action::Exchange(control) = &fault.action {
@@ -262,7 +273,7 @@ async fn check_faults(
     Ok(faults)
 }
 
-fn wrong(message: String) -> Failure {
+fn invalid(message: String) -> Failure {
     Failure::new(
         Exit::Usage,
         "INVALID",

@@ -66,6 +66,7 @@ impl Relay {
         }
     }
 
+    /// Waits until the server accepts connections again, and then listens again.
     async fn reopen(&self, address: SocketAddr) -> TcpListener {
         loop {
             if TcpStream::connect(self.upstream).await.is_ok()
@@ -77,10 +78,16 @@ impl Relay {
         }
     }
 
+    /// Connects an accepted client to the server, and relays both directions until they close.
     async fn connect(self, mut client: TcpStream) -> io::Result<()> {
-        let (network, from, to) = (self.network.clone(), client.peer_addr()?, client.local_addr()?);
+        // Faults apply between parties, so the relay must know which process has connected.
+        let network = self.network.clone();
+        let from = client.peer_addr()?;
+        let to = client.local_addr()?;
         let owner = tokio::task::spawn_blocking(move || network.owner(from, to)).await?;
-        let (inward, outward) = ((owner, Some(self.server)), (Some(self.server), owner));
+        let inward = (owner, Some(self.server));
+        let outward = (Some(self.server), owner);
+
         if self.network.condition(inward).is_cut {
             self.network.passable(inward).await;
             // On a real network this client would have given up before it could send anything.
@@ -89,6 +96,8 @@ impl Relay {
                 return Ok(());
             }
         }
+
+        // The exchange's ledger identifies the sender of an order by its source address.
         let socket = TcpSocket::new_v4()?;
         if self.server == Party::Exchange {
             socket.bind((address_of(owner), 0).into())?;
@@ -96,7 +105,9 @@ impl Relay {
         let mut server = socket.connect(self.upstream).await?;
         client.set_nodelay(true)?;
         server.set_nodelay(true)?;
-        let ((from_client, to_client), (from_server, to_server)) = (client.split(), server.split());
+
+        let (from_client, to_client) = client.split();
+        let (from_server, to_server) = server.split();
         tokio::join!(self.carry(inward, from_client, to_server), self.carry(outward, from_server, to_client));
         Ok(())
     }
@@ -104,6 +115,7 @@ impl Relay {
     /// Carries one direction until the sender closes it or the receiver is gone. The end travels like data, as an empty piece.
     async fn carry(&self, direction: Direction, mut from: ReadHalf<'_>, mut to: WriteHalf<'_>) {
         let (queue, mut pieces) = mpsc::channel::<(Instant, Vec<u8>)>(PIECES_MAX);
+
         let read = async {
             let mut buffer = vec![0; PIECE_BYTES];
             loop {
@@ -111,10 +123,12 @@ impl Relay {
                 self.network.overhear(direction, &buffer[..length]);
                 let due = Instant::now() + self.network.condition(direction).delay;
                 if queue.send((due, buffer[..length].to_vec())).await.is_err() || length == 0 {
+                    // Returning would cancel the writer, which must still deliver the queued pieces.
                     return std::future::pending().await;
                 }
             }
         };
+
         let write = async {
             while let Some((due, piece)) = pieces.recv().await {
                 // A timer would add a millisecond to a link without faults.
@@ -125,6 +139,8 @@ impl Relay {
                     break;
                 }
             }
+
+            // A cut link also holds back the close.
             self.network.passable(direction).await;
             // The receiver may be gone.
             let _ = to.shutdown().await;
@@ -135,6 +151,8 @@ impl Relay {
         }
     }
 
+    /// Writes the bytes once the link is not cut. On a narrow link each slice first waits for its time of
+    /// transfer.
     async fn deliver(
         &self,
         direction: Direction,

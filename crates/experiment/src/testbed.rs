@@ -60,6 +60,7 @@ impl Testbed {
         let (base_port, listeners) = bind_relays().await?;
         let relayed = Ports::from_base(base_port, NODES);
         let [listen, control] = layout.ports.exchange().context("no port for the exchange")?;
+
         let nodes = layout.ports.ids().map(|id| layout.node(id, [settings(plan, directory, &relayed, id)?]));
         let bots = (1..=plan.bot.copies).map(|number| BotCopy::new(plan, number, base_port, directory));
         let mut testbed = Testbed {
@@ -72,6 +73,8 @@ impl Testbed {
             exchange: Exchange(control),
             layout,
         };
+
+        // Each relay starts to serve once its server listens.
         testbed.venue.start()?;
         (1..=NODES).try_for_each(|id| testbed.start(Party::Node(id)))?;
         for ((server, upstream), listener) in servers(&testbed.layout.ports).into_iter().zip(listeners) {
@@ -80,11 +83,14 @@ impl Testbed {
                 .relays
                 .spawn(Relay { network: testbed.network.clone(), server, upstream }.serve(listener));
         }
+
         local_cluster::found(&testbed.client, None, Some(listen)).await?;
         match &plan.desk {
             Some(file) => testbed.apply_desk(file).await?,
             None => local_cluster::set_up_example(&testbed.client).await?,
         }
+
+        // The gateway sends no order before its account is reconciled.
         let shown = requests::show_desk(&testbed.client).await?.configuration.unwrap_or_default();
         if shown.accounts.iter().any(|account| account.mode() == wire::v1::AccountMode::Gateway) {
             local_cluster::wait_reconciled(&testbed.client).await;
@@ -117,6 +123,9 @@ impl Testbed {
         if output.status.success() {
             return Ok(());
         }
+
+        // With `-o json`, the failure is the last line of standard error. `INVALID` is a mistake in the
+        // user's file.
         let error = String::from_utf8_lossy(&output.stderr);
         let json: serde_json::Value =
             serde_json::from_str(error.lines().last().unwrap_or("")).unwrap_or_default();
@@ -178,6 +187,7 @@ impl Testbed {
                 bail!(exit);
             }
         }
+
         let mut exits = Vec::new();
         for (copy, party) in self.bots.iter_mut().zip((1..).map(Party::Bot)) {
             if let Some(exit) = copy.exited()? {
@@ -202,6 +212,7 @@ impl Drop for Testbed {
     }
 }
 
+/// Returns the index of a node or a copy, whose numbers begin at 1.
 fn index(number: u16) -> usize {
     usize::from(number - 1)
 }

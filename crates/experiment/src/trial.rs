@@ -63,6 +63,7 @@ pub(crate) async fn run(plan: &Plan, directory: &Path, format: Format) -> Result
     let mut signals = StopSignals::listen()?;
     let interrupted = || anyhow::Error::from(Stop(Outcome::Interrupted, "a signal stopped the run".into()));
     progress(format, &format!("starting a cluster in {}", directory.display()));
+
     let opened = tokio::select! {
         biased;
         _ = signals.next() => Err(interrupted()),
@@ -70,11 +71,13 @@ pub(crate) async fn run(plan: &Plan, directory: &Path, format: Format) -> Result
     };
     let testbed = match opened {
         Ok(testbed) => testbed,
+        // An invalid desk file is an error of usage. Any other failure to start makes the run inconclusive.
         Err(error) if error.downcast_ref::<Failure>().is_some_and(|failure| failure.reason == "INVALID") => {
             return Err(error);
         }
         Err(error) => return Ok(verdict(plan, directory, Err(error), Vec::new(), Vec::new())),
     };
+
     let observer = Observer::new(plan, &testbed);
     let mut trial = Trial {
         plan,
@@ -99,16 +102,23 @@ pub(crate) async fn run(plan: &Plan, directory: &Path, format: Format) -> Result
     };
     // Ctrl-C also reaches the nodes, whose exit can be noticed first.
     let ended = if signals.arrived().await.is_some() { Err(interrupted()) } else { ended };
+
+    // A run that ended early still reports the evidence that it has.
     let checks = trial.checks(&plan.expect, true, trial.log.as_ref());
     if let Ok(ledger) = trial.testbed.exchange.ledger_text().await {
         std::fs::write(directory.join("ledger.json"), ledger)?;
     }
+
+    // The verdict shows times relative to the steady state, or to the first event if there was none.
     let origin_ms = trial.steady_ms.or(trial.timeline.first().map(|event| event.at_ms)).unwrap_or_default();
-    trial.timeline.iter_mut().for_each(|event| event.at_ms -= origin_ms);
+    for event in &mut trial.timeline {
+        event.at_ms -= origin_ms;
+    }
     Ok(verdict(plan, directory, ended, checks, trial.timeline))
 }
 
 fn verdict(plan: &Plan, logs: &Path, ended: Result<()>, checks: Vec<Check>, timeline: Vec<Event>) -> Verdict {
+    // If no value exceeds its limit, a check can have failed only because it has no value.
     let unmeasured = checks.iter().find(|check| !check.passed);
     let Stop(outcome, reason) = match (ended, exceeded(&checks), unmeasured) {
         (Err(error), ..) => {
@@ -140,6 +150,7 @@ fn progress(format: Format, line: &str) {
 }
 
 impl Trial<'_> {
+    /// Runs the phases in order. An error is a [`Stop`] with the outcome, or makes the run inconclusive.
     async fn conduct(&mut self) -> Result<()> {
         let within = self.plan.steady_state.within.0;
         self.bots().try_for_each(|bot| self.testbed.start(bot))?;
@@ -149,11 +160,14 @@ impl Trial<'_> {
         }
         self.steady_ms = Some(wall_ms());
         self.note("steady state".into());
+
         self.inject().await?;
         let lack = self.wait_steady().await?;
         if lack.is_none() {
             self.note("steady state again".into());
         }
+
+        // The final evidence is read even if the steady state has not returned, since the verdict shows it.
         let settled = self.settle().await;
         if let Some(lack) = lack {
             let reason = format!("the steady state did not return within {within:?}: {lack}");
@@ -174,7 +188,8 @@ impl Trial<'_> {
 
     /// Waits for the steady state. After the timeout, returns the condition that it lacks.
     async fn wait_steady(&mut self) -> Result<Option<String>> {
-        let (since_ms, deadline) = (wall_ms(), Instant::now() + self.plan.steady_state.within.0);
+        let since_ms = wall_ms();
+        let deadline = Instant::now() + self.plan.steady_state.within.0;
         loop {
             self.tick().await?;
             let lack = self.lack(since_ms);
@@ -184,15 +199,19 @@ impl Trial<'_> {
         }
     }
 
+    /// Returns the first condition of the steady state that does not hold. Orders count from `since_ms`.
     fn lack(&self, since_ms: i64) -> Option<String> {
-        let stranger = (1..=self.plan.bot.copies).find(|copy| !self.testbed.network.has_connected(*copy));
-        if let (Some(copy), None) = (stranger, self.steady_ms) {
+        // A bot that has never connected here may be using another cluster, so no fault may begin.
+        let unconnected = (1..=self.plan.bot.copies).find(|copy| !self.testbed.network.has_connected(*copy));
+        if let (Some(copy), None) = (unconnected, self.steady_ms) {
             return Some(format!(
                 "bot {copy} has not connected to this cluster; it must take its addresses from TENURE_BASE_PORT, \
                  TENURE_ENDPOINTS or the like"
             ));
         }
-        let (evidence, lease) = (self.observer.evidence.borrow(), &self.plan.bot.lease);
+
+        let evidence = self.observer.evidence.borrow();
+        let lease = &self.plan.bot.lease;
         let Some(holder) = evidence.holder() else {
             return Some(format!("the lease {lease:?} has no confirmed holder"));
         };
@@ -203,6 +222,7 @@ impl Trial<'_> {
         {
             return Some(format!("{bot} holds the lease {lease:?}, and does not run"));
         }
+
         let orders = evidence
             .ledger
             .requests
@@ -213,13 +233,14 @@ impl Trial<'_> {
         (orders < needed).then(|| format!("the exchange accepted {orders} of {needed} new orders"))
     }
 
+    /// Begins and ends all faults, and goes on observing for `observe_for` after the last of these events.
     async fn inject(&mut self) -> Result<()> {
         let steady = Instant::now();
-        let mut last = steady;
-        while !self.injector.is_done() || last.elapsed() < self.plan.observe_for {
+        let mut last_event = steady;
+        while !self.injector.is_done() || last_event.elapsed() < self.plan.observe_for {
             while let Some(event) = self.injector.step(&mut self.testbed, steady).await? {
                 self.note(event);
-                last = Instant::now();
+                last_event = Instant::now();
             }
             self.tick().await?;
         }
@@ -229,12 +250,15 @@ impl Trial<'_> {
     /// Waits a moment. Then records what has happened, restarts bots and checks the abort conditions.
     async fn tick(&mut self) -> Result<()> {
         sleep(TICK).await;
+
+        // The exit of a bot ends the run before the steady state. After it, the exit is evidence.
         for (bot, exit) in self.testbed.exits()? {
             self.note(exit.clone());
             ensure!(self.steady_ms.is_some(), "no fault was injected: {exit}");
             self.observer.evidence.send_modify(|evidence| evidence.bot_exits.push(exit));
             self.restarts.extend(self.plan.bot.restart_after.map(|after| (bot, Instant::now() + after.0)));
         }
+
         for bot in self.bots() {
             if self.restarts.get(&bot).is_some_and(|at| *at <= Instant::now()) {
                 self.restarts.remove(&bot);
@@ -242,12 +266,15 @@ impl Trial<'_> {
                 self.note(format!("{bot} restarted"));
             }
         }
+
+        // Only the grants that the timeline does not have yet.
         let tenures = self.observer.evidence.borrow().tenures[self.tenures..].to_vec();
         for tenure in tenures {
             let holder = tenure.copy.map_or(format!("{:?}", tenure.holder), |copy| format!("bot {copy}"));
             self.note(format!("{holder} holds the lease under token {}", tenure.token));
             self.tenures += 1;
         }
+
         if self.abort_checked.elapsed() >= ABORT_CHECK_EVERY {
             self.check_abort().await?;
             self.abort_checked = Instant::now();
@@ -255,17 +282,21 @@ impl Trial<'_> {
         Ok(())
     }
 
+    /// Fails with a [`Stop`] if a limit of `[abort]` is exceeded.
     async fn check_abort(&mut self) -> Result<()> {
         let abort = &self.plan.abort;
         // An older log lacks authorisations, so this can suspect too much, but misses nothing.
         if exceeded(&self.checks(abort, false, Some(&self.older_log))).is_none() {
             return Ok(());
         }
+
+        // Only the current log can confirm the suspicion.
         let log = tokio::time::timeout(ABORT_READ_WITHIN, self.read_log()).await.ok().and_then(Result::ok);
         let Some(reason) = exceeded(&self.checks(abort, false, log.as_ref())) else {
             self.older_log.orders = log.map(|log| log.orders).unwrap_or_default();
             return Ok(());
         };
+
         self.log = log;
         self.note(format!("abort: {reason}"));
         Err(Stop(Outcome::Aborted, reason).into())
@@ -278,22 +309,26 @@ impl Trial<'_> {
         loop {
             self.observer.read_ledger().await?;
             let log = self.observer.orders().await?;
-            let mut now = measure::compare(&log, &self.observer.evidence.borrow());
+            let mut current = measure::compare(&log, &self.observer.evidence.borrow());
+
+            // A difference that the previous round did not have may belong to a new order in flight.
             if let Some(before) = &lasting {
                 let differed =
                     |id: &String| before.mismatches.contains_key(id) || before.unknown.contains_key(id);
-                now.mismatches.retain(|id, _| differed(id));
-                now.unknown.retain(|id, _| differed(id));
+                current.mismatches.retain(|id, _| differed(id));
+                current.unknown.retain(|id, _| differed(id));
             }
-            if (now.mismatches.is_empty() && now.unknown.is_empty()) || Instant::now() > deadline {
-                self.comparison = Some(now);
+            if (current.mismatches.is_empty() && current.unknown.is_empty()) || Instant::now() > deadline {
+                self.comparison = Some(current);
                 break;
             }
-            lasting = Some(now);
+
+            lasting = Some(current);
             sleep(ABORT_CHECK_EVERY).await;
             self.tick().await?;
         }
-        // The bots add no order that the last reads would miss.
+
+        // Frozen bots add no order that the last reads would miss.
         self.bots().for_each(|bot| self.testbed.signal(bot, Signal::STOP));
         self.observer.read_metrics().await;
         self.observer.read_ledger().await?;

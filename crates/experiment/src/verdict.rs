@@ -46,10 +46,12 @@ pub(crate) struct Event {
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "hypothesis: {}\n", text::printable(&self.hypothesis))?;
+
         let mut timeline = Table::with_head(&["time", "event"]);
         for Event { at_ms, event } in &self.timeline {
             timeline.row([format!("{:.1}s", *at_ms as f64 / 1000.0), event.clone()]);
         }
+
         let mut checks = Table::with_head(&["check", "value", "limit", "result", "evidence"]);
         for Check { name, value, limit, unit, passed, evidence } in &self.checks {
             let [value, shown_limit] =
@@ -57,10 +59,13 @@ impl fmt::Display for Verdict {
             let failure = if value.is_some() { "FAILED" } else { "not measured" };
             let result = limit.as_ref().map(|_| if *passed { "ok" } else { failure });
             let value = value.unwrap_or("unknown".into());
+
+            // Each further line of evidence gets a row of its own.
             let first = evidence.first().cloned().unwrap_or_default();
             checks.row([name.clone(), value, or_dash(shown_limit), or_dash(result), first]);
             evidence.iter().skip(1).for_each(|line| checks.row(["", "", "", "", line]));
         }
+
         for (table, is_empty) in [(timeline, self.timeline.is_empty()), (checks, self.checks.is_empty())] {
             if !is_empty {
                 writeln!(f, "{table}")?;
