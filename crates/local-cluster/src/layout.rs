@@ -40,6 +40,7 @@ impl Layout {
     pub fn node(&self, id: u16, overrides: impl IntoIterator<Item = toml::Table>) -> Result<Process> {
         let directory = self.directory_of(id);
         std::fs::create_dir_all(&directory)?;
+
         let address =
             |listener: Listener| format!("{} = \"{}\"\n", listener.name(), self.ports.node(id, listener));
         let mut settings: toml::Table = toml::from_str(&format!(
@@ -50,6 +51,7 @@ impl Layout {
         for more in overrides {
             merge(&mut settings, more);
         }
+
         let file = self.file_of(id);
         std::fs::write(&file, toml::to_string(&settings)?)?;
         let arguments = vec!["node".into(), "--config".into(), file.into_os_string()];
@@ -106,6 +108,7 @@ impl Layout {
     }
 }
 
+/// Merges tables key by key, at every depth. Any other value of `more` replaces the old one.
 fn merge(into: &mut toml::Table, more: toml::Table) {
     for (key, value) in more {
         match (into.get_mut(&key), value) {

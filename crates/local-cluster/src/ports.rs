@@ -33,20 +33,17 @@ impl Ports {
     /// Returns free ports, also for an exchange. They stay reserved until the value is dropped.
     pub fn free(nodes: u16) -> io::Result<Ports> {
         let mut reserved = Vec::new();
-        let mut reserve = |ports: &mut [u16]| {
-            ports.iter_mut().try_for_each(|port| {
-                let socket = TcpSocket::new_v4()?;
-                // A child sets the same option, and so can listen on the port.
-                socket.set_reuseaddr(true)?;
-                socket.bind(loopback(0))?;
-                *port = socket.local_addr()?.port();
-                reserved.push(socket);
-                io::Result::Ok(())
-            })
-        };
-        let (mut nodes, mut exchange) = (vec![[0; 5]; nodes.into()], [0; 2]);
-        reserve(nodes.as_flattened_mut())?;
-        reserve(&mut exchange)?;
+        let mut nodes: Vec<[u16; 5]> = vec![[0; 5]; nodes.into()];
+        let mut exchange: [u16; 2] = [0; 2];
+
+        for port in nodes.as_flattened_mut().iter_mut().chain(&mut exchange) {
+            let socket = TcpSocket::new_v4()?;
+            // A child sets the same option, and so can listen on the port.
+            socket.set_reuseaddr(true)?;
+            socket.bind(loopback(0))?;
+            *port = socket.local_addr()?.port();
+            reserved.push(socket);
+        }
         Ok(Ports { nodes, exchange: Some(exchange), _reserved: reserved })
     }
 

@@ -52,6 +52,8 @@ impl Process {
             Environment::Inherited => command.env_remove("RUNTIME_DIRECTORY"),
             Environment::Cleared => command.env_clear(),
         };
+
+        // `--end-with` ends the child when this process dies, even of SIGKILL.
         command.args(&self.arguments).arg("--end-with").arg(std::process::id().to_string());
         let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn();
         self.child = Some(child.with_context(|| format!("{} cannot be started", self.name))?);
@@ -80,7 +82,8 @@ impl Process {
             Some(signal) => format!("signal {signal}"),
             None => format!("exit code {}", status.code().unwrap_or_default()),
         };
-        (self.child, self.died) = (None, Some(Instant::now()));
+        self.child = None;
+        self.died = Some(Instant::now());
         Ok(Some(format!("{} exited ({how}); its log: {}", self.name, self.log.display())))
     }
 
@@ -117,6 +120,8 @@ pub async fn stop(processes: &mut [Process]) -> Result<()> {
     for process in processes.iter().rev() {
         process.signal(Signal::TERM);
     }
+
+    // `exited` reaps a process that has ended, which then has no process id.
     let deadline = Instant::now() + STOP_WITHIN;
     while processes.iter_mut().any(|process| process.exited().is_ok() && process.pid().is_some()) {
         if Instant::now() > deadline {

@@ -35,12 +35,15 @@ pub async fn found<'a>(
         {
             return Ok((leader, client));
         }
-        let fresh = |status: &&v1::StatusResponse| {
+
+        // The cluster is initialised only if every node has answered, and none belongs to a cluster yet.
+        let is_uninitialised = |status: &&v1::StatusResponse| {
             status.header.as_ref().is_some_and(|header| header.cluster_id.is_empty())
         };
-        if statuses.len() == answers.len() && statuses.iter().all(fresh) {
+        if statuses.len() == answers.len() && statuses.iter().all(is_uninitialised) {
             requests::create_cluster(client, &statuses, None).await?;
         }
+
         if Instant::now() > deadline {
             if login::is_required(&answers) {
                 bail!("rights are enforced in this data; set TENURE_TOKEN to the access token of an admin");
