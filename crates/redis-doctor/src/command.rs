@@ -36,15 +36,17 @@ pub struct Doctor {
 /// Tests the servers, with TLS if there is a client for it, and prints the report. Exit code 0: everything works. 1: something does
 /// not, as the report shows. 4: the password is wrong or missing. 5: a server is unreachable.
 pub async fn run(doctor: Doctor, tls: Option<tls::Client>, format: Format) -> Result<()> {
-    let libraries = chosen(&doctor.only)?;
+    let libraries = chosen_libraries(&doctor.only)?;
     let login = Login { user: doctor.user.clone(), password: password(&doctor)?, tls };
+
     let mut endpoints = Vec::new();
     let mut remarks = Remarks::default();
     for address in &doctor.servers {
-        let endpoint = look(address, &login, &libraries, &mut remarks).await;
-        endpoints.push(endpoint.map_err(|trouble| unreachable(address, trouble))?);
+        let endpoint = examine_server(address, &login, &libraries, &mut remarks).await;
+        endpoints.push(endpoint.map_err(|error| unreachable(address, error))?);
     }
     remarks.warnings.extend(server::same_server_warning(&doctor.servers, &login).await?);
+
     let report = Report::new(endpoints, remarks);
     format.one(&report, Report::table)?;
     if report.works {
@@ -55,16 +57,16 @@ pub async fn run(doctor: Doctor, tls: Option<tls::Client>, format: Format) -> Re
     Err(Failure::new(Exit::Error, "INCOMPATIBLE", message, next).into())
 }
 
-fn chosen(only: &[String]) -> Result<Vec<Library>, Failure> {
+fn chosen_libraries(only: &[String]) -> Result<Vec<Library>, Failure> {
     let wanted = |name: &str| {
         let name = name.to_lowercase();
         only.is_empty() || only.iter().any(|word| name.contains(&word.to_lowercase()))
     };
-    let chosen: Vec<_> = catalogue::all().into_iter().filter(|library| wanted(library.name)).collect();
-    if chosen.is_empty() {
+    let libraries: Vec<_> = catalogue::all().into_iter().filter(|library| wanted(library.name)).collect();
+    if libraries.is_empty() {
         return Err(Failure::usage(format!("no library in the catalogue matches {only:?}")));
     }
-    Ok(chosen)
+    Ok(libraries)
 }
 
 fn password(doctor: &Doctor) -> Result<Option<String>> {
@@ -73,7 +75,7 @@ fn password(doctor: &Doctor) -> Result<Option<String>> {
     Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()))
 }
 
-async fn look(
+async fn examine_server(
     address: &str,
     login: &Login,
     libraries: &[Library],
@@ -101,8 +103,9 @@ async fn look(
     Ok(Endpoint { server, findings, fit })
 }
 
-pub(crate) fn unreachable(address: &str, trouble: ServerError) -> Failure {
-    match trouble {
+/// Returns the failure for a server that cannot be tested, with its exit code and the next step.
+pub(crate) fn unreachable(address: &str, server_error: ServerError) -> Failure {
+    match server_error {
         ServerError::Io(error) => {
             let next = "check the address, that the server runs, and whether it speaks TLS: then set --tls-authority";
             Failure::new(Exit::NoQuorum, "UNREACHABLE", format!("{address}: {error}"), next)

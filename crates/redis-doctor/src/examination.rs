@@ -57,7 +57,8 @@ impl Names {
         self.0.iter().find(|(what, _)| *what == word).map(|(_, value)| value.as_str())
     }
 
-    fn put_in<'a>(&'a self, word: &'a str) -> &'a str {
+    /// Returns the value of a placeholder such as `{key}`. Any other word stays as it is.
+    fn substitute<'a>(&'a self, word: &'a str) -> &'a str {
         self.of(word).unwrap_or(word)
     }
 }
@@ -65,19 +66,28 @@ impl Names {
 /// Tests a library and deletes its keys afterwards.
 pub(crate) async fn examine(address: &str, login: &Login, library: &Library) -> Result<Finding, ServerError> {
     let names = Names::new();
-    let failed = ask(address, login, library, &names).await?;
+    let failed = run_steps(address, login, library, &names).await?;
     if library.locks() {
         let mut connection = Connection::open(address, login).await?;
         for key in ["{key}", "{key2}"] {
-            connection.call(&["DEL", names.put_in(key)]).await?;
+            connection.call(&["DEL", names.substitute(key)]).await?;
         }
     }
+
     let what = if library.locks() { "locks" } else { "connects" };
-    let (name, version, as_sent) = (library.name, library.version, library.as_sent());
-    Ok(Finding { library: name, version, what, as_sent, works: failed.is_none(), failed })
+    let as_sent = library.as_sent();
+    Ok(Finding {
+        library: library.name,
+        version: library.version,
+        what,
+        as_sent,
+        works: failed.is_none(),
+        failed,
+    })
 }
 
-async fn ask(
+/// Runs the library's steps on two connections, and returns the first that fails.
+async fn run_steps(
     address: &str,
     login: &Login,
     library: &Library,
@@ -85,25 +95,27 @@ async fn ask(
 ) -> Result<Option<FailedStep>, ServerError> {
     let mut first = Connection::open(address, login).await?;
     let mut second = Connection::open(address, login).await?;
+
     if library.kind == (Kind::Locks { resp3: true }) {
         let step =
             Step { name: "protocol", second: false, request: vec!["HELLO", "3"], wants: vec![Want::Map] };
-        if let Some(unanswered) = take(&mut first, &step, names).await {
-            return Ok(Some(unanswered));
+        if let Some(failed) = run_step(&mut first, &step, names).await {
+            return Ok(Some(failed));
         }
     }
+
     for step in &library.steps {
         let connection = if step.second { &mut second } else { &mut first };
-        if let Some(unanswered) = take(connection, step, names).await {
-            return Ok(Some(unanswered));
+        if let Some(failed) = run_step(connection, step, names).await {
+            return Ok(Some(failed));
         }
     }
     Ok(None)
 }
 
 /// Executes one step. A closed connection or a timeout counts as a wrong answer.
-async fn take(connection: &mut Connection, step: &Step, names: &Names) -> Option<FailedStep> {
-    let said = match said(connection, step, names).await {
+async fn run_step(connection: &mut Connection, step: &Step, names: &Names) -> Option<FailedStep> {
+    let said = match send_step(connection, step, names).await {
         Ok(value) if step.wants.iter().any(|want| fits(want, &value, names)) => return None,
         Ok(value) => value.to_string(),
         Err(error) => error.to_string(),
@@ -117,7 +129,8 @@ async fn take(connection: &mut Connection, step: &Step, names: &Names) -> Option
     })
 }
 
-async fn said(connection: &mut Connection, step: &Step, names: &Names) -> std::io::Result<Value> {
+/// Sends the request of a step, and returns the answer. `@heard` sends nothing, and waits for a message.
+async fn send_step(connection: &mut Connection, step: &Step, names: &Names) -> std::io::Result<Value> {
     let command = step.request[0];
     if command == "@heard" {
         return connection.next().await;
@@ -125,6 +138,8 @@ async fn said(connection: &mut Connection, step: &Step, names: &Names) -> std::i
     let Some(when_unknown) = command.strip_prefix("EVALSHA/") else {
         return connection.call(&words(&step.request, names)).await;
     };
+
+    // The script is first called by its digest.
     let source = step.request[1].strip_prefix('@').and_then(catalogue::script).unwrap_or_default();
     let sha = sha(source);
     let mut request = words(&step.request, names);
@@ -133,6 +148,9 @@ async fn said(connection: &mut Connection, step: &Step, names: &Names) -> std::i
     if !matches!(&value, Value::Error(error) if error.starts_with("NOSCRIPT")) {
         return Ok(value);
     }
+
+    // The server lacks the script. As the step names it, the library now sends `EVAL`, or loads the script
+    // and repeats the call.
     if when_unknown == "EVAL" {
         (request[0], request[1]) = ("EVAL", source);
     } else if let Value::Error(error) = connection.call(&["SCRIPT", "LOAD", source]).await? {
@@ -141,10 +159,11 @@ async fn said(connection: &mut Connection, step: &Step, names: &Names) -> std::i
     connection.call(&request).await
 }
 
+/// Returns a request with the source of each `@script` and the value of each placeholder.
 fn words<'a>(request: &[&'a str], names: &'a Names) -> Vec<&'a str> {
     let word = |word: &&'a str| match word.strip_prefix('@').and_then(catalogue::script) {
         Some(source) => source,
-        None => names.put_in(word),
+        None => names.substitute(word),
     };
     request.iter().map(word).collect()
 }
@@ -153,12 +172,12 @@ fn fits(want: &Want, value: &Value, names: &Names) -> bool {
     match (want, value) {
         (Want::Any, _) | (Want::Null, Value::Null) | (Want::Text, Value::Text(_)) => true,
         (Want::Array, Value::Array(_)) | (Want::Map, Value::Map(_)) => true,
-        (Want::Simple(line), Value::Simple(said)) => line == said,
-        (Want::Error(start), Value::Error(said)) => said.starts_with(start),
-        (Want::Integer(number), Value::Integer(said)) => number == said,
-        (Want::Positive, Value::Integer(said)) => *said > 0,
-        (Want::Is(text), Value::Text(said)) => names.put_in(text) == said,
-        (Want::Contains(part), Value::Text(said)) => said.contains(part),
+        (Want::Simple(line), Value::Simple(answer)) => line == answer,
+        (Want::Error(start), Value::Error(answer)) => answer.starts_with(start),
+        (Want::Integer(number), Value::Integer(answer)) => number == answer,
+        (Want::Positive, Value::Integer(answer)) => *answer > 0,
+        (Want::Is(text), Value::Text(answer)) => names.substitute(text) == answer,
+        (Want::Contains(part), Value::Text(answer)) => answer.contains(part),
         _ => false,
     }
 }
@@ -179,7 +198,7 @@ mod tests {
     #[test]
     fn answer_matches_only_its_want() {
         let names = Names::new();
-        let me = Value::Text(names.put_in("{me}").into());
+        let me = Value::Text(names.substitute("{me}").into());
         let error = Value::Error("ERR unknown command 'X'".into());
         let values = [
             Value::Simple("OK".into()),

@@ -30,7 +30,9 @@ pub(crate) async fn check_locking(server: &Server, login: &Login) -> Result<(), 
     let key = format!("tenure-doctor:{}:rights", uuid::Uuid::now_v7().simple());
     let mut connection = Connection::open(&server.address, login).await?;
     match connection.call(&["DEL", &key]).await? {
-        Value::Error(said) if server::is_refusal(&said) => Err(ServerError::TooFewRights { said, grant }),
+        Value::Error(error) if server::is_refusal(&error) => {
+            Err(ServerError::TooFewRights { said: error, grant })
+        }
         _ => Ok(()),
     }
 }
@@ -60,9 +62,9 @@ pub(crate) async fn examine_flush(
                     next,
                 );
             }
-            Permission::Unknown(said) => {
+            Permission::Unknown(answer) => {
                 let next = "ask as an administrator: ACL GETUSER NAME";
-                remarks.unknown(address, "whether this user may run FLUSHALL or FLUSHDB", said, next);
+                remarks.unknown(address, "whether this user may run FLUSHALL or FLUSHDB", answer, next);
             }
         }
         break;
@@ -80,7 +82,7 @@ async fn permission(
         return Ok(match server::setting(connection, "tenure-allow-flush").await? {
             Ok(value) if value == "no" => Permission::Denied,
             Ok(_) => Permission::Allowed,
-            Err(said) => Permission::Unknown(said),
+            Err(answer) => Permission::Unknown(answer),
         });
     }
 
@@ -97,9 +99,11 @@ async fn permission(
 
     // Without a password the doctor does not log in, whatever `--user` says.
     let user = login.user.as_deref().filter(|_| login.password.is_some()).unwrap_or("default");
+
+    // `ACL DRYRUN` answers OK, or a string with the reason for the refusal.
     Ok(match connection.call(&["ACL", "DRYRUN", user, command]).await? {
-        Value::Simple(said) if said == "OK" => Permission::Allowed,
+        Value::Simple(answer) if answer == "OK" => Permission::Allowed,
         Value::Text(_) => Permission::Denied,
-        said => Permission::Unknown(said),
+        answer => Permission::Unknown(answer),
     })
 }

@@ -89,6 +89,7 @@ impl Report {
                 text += &format!("{}\n", table_of(findings));
             }
         }
+
         let remarks: Vec<_> = self.remarks.warnings.iter().chain(&self.remarks.unexamined).collect();
         if !remarks.is_empty() {
             let mut warnings = Table::with_head(&["severity", "endpoint", "warning", "next"]);
@@ -97,6 +98,7 @@ impl Report {
             }
             text += &warnings.to_string();
         }
+
         let mut all = Table::default();
         for line in text.lines() {
             all.row([line]);

@@ -92,20 +92,21 @@ impl Connection {
     pub(crate) async fn open(address: &str, login: &Login) -> Result<Self, ServerError> {
         let stream = match &login.tls {
             Some(client) => {
-                in_time(client.connect(Protocol::Redis, address)).await.map_err(ServerError::Tls)?
+                with_timeout(client.connect(Protocol::Redis, address)).await.map_err(ServerError::Tls)?
             }
             None => {
-                let stream = in_time(TcpStream::connect(address)).await?;
+                let stream = with_timeout(TcpStream::connect(address)).await?;
                 stream.set_nodelay(true)?;
                 tls::Stream::Left(stream)
             }
         };
         let mut connection = Self { stream, read: Vec::new() };
+
         let Some(password) = &login.password else { return Ok(connection) };
         let request: Vec<&str> =
             ["AUTH"].into_iter().chain(login.user.as_deref()).chain([password.as_str()]).collect();
         match connection.call(&request).await? {
-            Value::Error(said) => Err(ServerError::NotPermitted(said)),
+            Value::Error(message) => Err(ServerError::NotPermitted(message)),
             _ => Ok(connection),
         }
     }
@@ -136,7 +137,7 @@ impl Connection {
                 bytes.extend_from_slice(b"\r\n");
             }
         }
-        in_time(self.stream.write_all(&bytes)).await
+        with_timeout(self.stream.write_all(&bytes)).await
     }
 
     /// Receives the next answer or push message.
@@ -149,25 +150,27 @@ impl Connection {
             if self.read.len() > ANSWER_BYTES_MAX {
                 return Err(invalid("an endless answer"));
             }
-            if in_time(self.stream.read_buf(&mut self.read)).await? == 0 {
+            if with_timeout(self.stream.read_buf(&mut self.read)).await? == 0 {
                 return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the server closed the connection"));
             }
         }
     }
 }
 
-async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+async fn with_timeout<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let late = || io::Error::new(io::ErrorKind::TimedOut, format!("timeout: no answer within {TIMEOUT:?}"));
     timeout(TIMEOUT, work).await.unwrap_or_else(|_| Err(late()))
 }
 
 /// Parses the first answer in `bytes`. Returns it with its length, or `None` if it is incomplete.
 fn parse(bytes: &[u8], depth: usize) -> io::Result<Option<(Value, usize)>> {
-    let Some(end) = bytes.windows(2).position(|two| two == b"\r\n") else { return Ok(None) };
+    // Every answer begins with a line: one byte for its type, then its value or its length.
+    let Some(end) = bytes.windows(2).position(|pair| pair == b"\r\n") else { return Ok(None) };
     if end == 0 {
         return Err(invalid(""));
     }
-    let (kind, head) = (bytes[0], end + 2);
+    let kind = bytes[0];
+    let header_bytes = end + 2;
     let line = String::from_utf8_lossy(&bytes[1..end]).into_owned();
     let number = || line.parse::<i64>().map_err(|_| invalid(&line));
     let value = match kind {
@@ -175,28 +178,37 @@ fn parse(bytes: &[u8], depth: usize) -> io::Result<Option<(Value, usize)>> {
         b'-' => Value::Error(line),
         b':' => Value::Integer(number()?),
         b'_' => Value::Null,
+        // Boolean, double and big number.
         b'#' | b',' | b'(' => Value::Other(line),
+        // Bulk string, verbatim string and bulk error. A negative length is the null of RESP2.
         b'$' | b'=' | b'!' => {
-            let Ok(length) = usize::try_from(number()?) else { return Ok(Some((Value::Null, head))) };
+            let Ok(length) = usize::try_from(number()?) else { return Ok(Some((Value::Null, header_bytes))) };
             let length = length.min(ANSWER_BYTES_MAX);
-            let Some(body) = bytes.get(head..head + length + 2) else { return Ok(None) };
+            let Some(body) = bytes.get(header_bytes..header_bytes + length + 2) else { return Ok(None) };
             let text = String::from_utf8_lossy(&body[..length]).into_owned();
             let value = match kind {
                 b'!' => Value::Error(text),
                 // Skip the type, which is three letters and a colon.
                 b'=' => Value::Text(text.chars().skip(4).collect()),
+                // The lossy conversion has changed nothing, so the bytes are UTF-8.
                 _ if text.as_bytes() == &body[..length] => Value::Text(text),
                 _ => Value::Binary(body[..length].to_vec()),
             };
-            return Ok(Some((value, head + length + 2)));
+            return Ok(Some((value, header_bytes + length + 2)));
         }
+
+        // Array, set, push message and map.
         b'*' | b'~' | b'>' | b'%' => {
-            let Ok(count) = usize::try_from(number()?) else { return Ok(Some((Value::Null, head))) };
+            let Ok(count) = usize::try_from(number()?) else { return Ok(Some((Value::Null, header_bytes))) };
             if depth == DEPTH_MAX {
                 return Err(invalid(&line));
             }
-            let (mut items, mut used) = (Vec::new(), head);
-            for _ in 0..if kind == b'%' { count.saturating_mul(2) } else { count } {
+
+            // The count of a map is that of its pairs.
+            let item_count = if kind == b'%' { count.saturating_mul(2) } else { count };
+            let mut items = Vec::new();
+            let mut used = header_bytes;
+            for _ in 0..item_count {
                 let Some((item, length)) = parse(&bytes[used..], depth + 1)? else { return Ok(None) };
                 items.push(item);
                 used += length;
@@ -206,7 +218,7 @@ fn parse(bytes: &[u8], depth: usize) -> io::Result<Option<(Value, usize)>> {
         }
         _ => return Err(invalid(&line)),
     };
-    Ok(Some((value, head)))
+    Ok(Some((value, header_bytes)))
 }
 
 fn invalid(line: &str) -> io::Error {
@@ -218,7 +230,7 @@ impl std::fmt::Display for Value {
     /// Formats the value on one line of limited length. An error keeps the server's own words.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         const LENGTH_MAX: usize = 160;
-        let said = match self {
+        let text = match self {
             Self::Simple(text) => format!("+{text}"),
             Self::Error(text) => text.clone(),
             Self::Integer(number) => format!(":{number}"),
@@ -229,7 +241,7 @@ impl std::fmt::Display for Value {
             Self::Map(items) => format!("a map of {}", items.len() / 2),
             Self::Other(text) => text.clone(),
         };
-        f.write_str(&said.chars().take(LENGTH_MAX).collect::<String>())
+        f.write_str(&text.chars().take(LENGTH_MAX).collect::<String>())
     }
 }
 

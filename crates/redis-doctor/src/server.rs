@@ -38,11 +38,13 @@ pub(crate) async fn look(address: &str, login: &Login, remarks: &mut Remarks) ->
         Value::Text(text) => fields(&text),
         Value::Error(error) if is_refusal(&error) => return Err(ServerError::NotPermitted(error)),
         // A server without INFO can still be good for locks.
-        said => {
-            remarks.unknown(address, "its role, persistence and eviction", said, "enable the command INFO");
+        answer => {
+            remarks.unknown(address, "its role, persistence and eviction", answer, "enable the command INFO");
             BTreeMap::new()
         }
     };
+
+    // Valkey and Tenure name themselves in `server_name`. Redis has no such field.
     let field = |name: &str| info.get(name).cloned();
     let name = field("server_name").unwrap_or_else(|| "redis".into());
     let version = field(&format!("{name}_version")).or_else(|| field("redis_version"));
@@ -54,6 +56,7 @@ pub(crate) async fn look(address: &str, login: &Login, remarks: &mut Remarks) ->
         role: field("role").unwrap_or_else(|| "-".into()),
         resp3: matches!(connection.call(&["HELLO", "3"]).await?, Value::Map(_)),
     };
+
     remarks.warnings.extend(warnings(&server, &info));
     if !server.is_tenure() && field("aof_enabled").is_some_and(|enabled| enabled == "1") {
         examine_sync(&mut connection, address, remarks).await?;
@@ -73,9 +76,11 @@ pub(crate) fn fields(text: &str) -> BTreeMap<String, String> {
 
 fn warnings(server: &Server, info: &BTreeMap<String, String>) -> Vec<Warning> {
     let at = &server.address;
-    let is = |name: &str, value: &str| info.get(name).is_some_and(|said| said == value);
+    let is = |name: &str, value: &str| info.get(name).is_some_and(|actual| actual == value);
     let mut warnings = Vec::new();
     let mut warn = |severity, what: &str, next: &str| warnings.push(Warning::new(severity, at, what, next));
+
+    // A Sentinel stores no keys, so no other warning applies.
     if server.mode == "sentinel" {
         warn(
             "critical",
@@ -96,6 +101,8 @@ fn warnings(server: &Server, info: &BTreeMap<String, String>) -> Vec<Warning> {
             "it does not support RESP3: redis-py 8 and node-redis 6 cannot connect with their defaults";
         warn("warning", what, "set protocol=2 (redis-py) or RESP: 2 (node-redis), or use a newer server");
     }
+
+    // Ways in which the server can lose a lock that is still held.
     if info.get("connected_slaves").is_some_and(|count| count != "0") {
         let what = "it replicates asynchronously: after a failover a lock that is held may be granted again";
         warn(
@@ -112,6 +119,8 @@ fn warnings(server: &Server, info: &BTreeMap<String, String>) -> Vec<Warning> {
             "set appendonly yes and appendfsync always, or wait for the longest lease after each start",
         );
     }
+
+    // With `maxmemory` 0 there is no memory limit, and the policy never applies.
     let evicts = info.get("maxmemory_policy").is_some_and(|policy| policy != "noeviction");
     if evicts && !is("maxmemory", "0") {
         warn("warning", "it may evict locks when memory is low", "set maxmemory-policy noeviction");
@@ -130,9 +139,9 @@ async fn examine_sync(connection: &mut Connection, address: &str, remarks: &mut 
                 remarks.warn(address, &what, &format!("set {name} {safe}"));
                 break;
             }
-            Err(said) => {
+            Err(answer) => {
                 let next = format!("allow CONFIG GET for this user, or check that {name} is {safe}");
-                remarks.unknown(address, "whether it syncs each write", said, &next);
+                remarks.unknown(address, "whether it syncs each write", answer, &next);
                 break;
             }
         }
@@ -142,13 +151,13 @@ async fn examine_sync(connection: &mut Connection, address: &str, remarks: &mut 
 
 /// Returns the value of a setting, or the answer that the server gave instead.
 pub(crate) async fn setting(connection: &mut Connection, name: &str) -> io::Result<Result<String, Value>> {
-    let said = connection.call(&["CONFIG", "GET", name]).await?;
-    if let Value::Array(pair) | Value::Map(pair) = &said
+    let answer = connection.call(&["CONFIG", "GET", name]).await?;
+    if let Value::Array(pair) | Value::Map(pair) = &answer
         && let [_, Value::Text(value)] = pair.as_slice()
     {
         return Ok(Ok(value.clone()));
     }
-    Ok(Err(said))
+    Ok(Err(answer))
 }
 
 /// Returns a warning if several addresses show the same keys. They are then one server, not several masters for Redlock.
@@ -157,22 +166,25 @@ pub(crate) async fn same_server_warning(
     login: &Login,
 ) -> Result<Option<Warning>, Failure> {
     let [first, others @ ..] = addresses else { return Ok(None) };
+    if others.is_empty() {
+        return Ok(None);
+    }
+
+    // A key is written at the first address and looked for at the others. It expires if the doctor fails
+    // here.
     let key = format!("tenure-doctor:{}:one", uuid::Uuid::now_v7().simple());
     let mut same = vec![first.as_str()];
-    if !others.is_empty() {
-        ask(first, login, &["SET", &key, "here", "PX", "10000"]).await?;
-    }
+    ask(first, login, &["SET", &key, "here", "PX", "10000"]).await?;
     for other in others {
         if ask(other, login, &["GET", &key]).await? == Value::Text("here".into()) {
             same.push(other);
         }
     }
-    if !others.is_empty() {
-        ask(first, login, &["DEL", &key]).await?;
-    }
+    ask(first, login, &["DEL", &key]).await?;
     if same.len() == 1 {
         return Ok(None);
     }
+
     let what = "these addresses show the same keys: they are one server, not independent masters for Redlock, which would \
                 never get a majority from them";
     let next = "configure a Redlock client with one of them, or a client with failover with all of them";
@@ -181,14 +193,14 @@ pub(crate) async fn same_server_warning(
 
 async fn ask(address: &str, login: &Login, request: &[&str]) -> Result<Value, Failure> {
     let asked = async { Ok(Connection::open(address, login).await?.call(request).await?) };
-    asked.await.map_err(|trouble| unreachable(address, trouble))
+    asked.await.map_err(|error| unreachable(address, error))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn said(mode: &str, role: &str, resp3: bool, info: &str) -> Vec<String> {
+    fn warning_texts(mode: &str, role: &str, resp3: bool, info: &str) -> Vec<String> {
         let server = Server {
             address: "h:1".into(),
             server: "redis".into(),
@@ -202,18 +214,19 @@ mod tests {
 
     #[test]
     fn risks_for_locks_are_reported() {
-        let well = "maxmemory:0\r\nmaxmemory_policy:allkeys-lru\r\naof_enabled:1\r\nconnected_slaves:0\r\n";
-        assert_eq!(said("standalone", "master", true, well), Vec::<String>::new());
-        let tells = |mode, role, resp3, info, word: &str| {
-            let said = said(mode, role, resp3, info);
-            assert!(said.len() == 1 && said[0].contains(word), "{word}: {said:?}");
+        let safe_info =
+            "maxmemory:0\r\nmaxmemory_policy:allkeys-lru\r\naof_enabled:1\r\nconnected_slaves:0\r\n";
+        assert_eq!(warning_texts("standalone", "master", true, safe_info), Vec::<String>::new());
+        let assert_warns = |mode, role, resp3, info, word: &str| {
+            let texts = warning_texts(mode, role, resp3, info);
+            assert!(texts.len() == 1 && texts[0].contains(word), "{word}: {texts:?}");
         };
-        tells("sentinel", "-", false, "aof_enabled:0", "Sentinel");
-        tells("cluster", "master", true, well, "MOVED");
-        tells("standalone", "slave", true, well, "replica");
-        tells("standalone", "master", false, well, "RESP3");
-        tells("standalone", "master", true, "connected_slaves:2", "failover");
-        tells("standalone", "master", true, "aof_enabled:0", "restart");
-        tells("standalone", "master", true, "maxmemory:1\nmaxmemory_policy:allkeys-lru", "evict");
+        assert_warns("sentinel", "-", false, "aof_enabled:0", "Sentinel");
+        assert_warns("cluster", "master", true, safe_info, "MOVED");
+        assert_warns("standalone", "slave", true, safe_info, "replica");
+        assert_warns("standalone", "master", false, safe_info, "RESP3");
+        assert_warns("standalone", "master", true, "connected_slaves:2", "failover");
+        assert_warns("standalone", "master", true, "aof_enabled:0", "restart");
+        assert_warns("standalone", "master", true, "maxmemory:1\nmaxmemory_policy:allkeys-lru", "evict");
     }
 }

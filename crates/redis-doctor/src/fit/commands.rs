@@ -18,13 +18,13 @@ pub(super) async fn examine(
     address: &str,
     remarks: &mut Remarks,
 ) -> io::Result<()> {
-    let said = connection.call(&["INFO", "commandstats"]).await?;
+    let answer = connection.call(&["INFO", "commandstats"]).await?;
 
     // The doctor's own commands are counted, so a server with statistics has at least one line.
-    let statistics = match said {
+    let statistics = match answer {
         Value::Text(info) if info.contains("cmdstat_") => info,
-        said => {
-            remarks.unknown(address, "the commands in use", said, "enable INFO commandstats");
+        answer => {
+            remarks.unknown(address, "the commands in use", answer, "enable INFO commandstats");
             return Ok(());
         }
     };

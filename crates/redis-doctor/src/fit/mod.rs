@@ -35,9 +35,10 @@ pub(crate) struct Fit {
 
 /// Examines the commands in use and the keys. Only reads.
 pub(crate) async fn examine(address: &str, login: &Login, remarks: &mut Remarks) -> Result<Fit, ServerError> {
-    let mut own = Remarks::default();
+    // Kept apart at first, so that the remarks of other tests do not decide whether the server fits.
+    let mut fit_remarks = Remarks::default();
     let mut connection = Connection::open(address, login).await?;
-    commands::examine(&mut connection, address, &mut own).await?;
+    commands::examine(&mut connection, address, &mut fit_remarks).await?;
 
     let mut scan = Scan::default();
     let mut keys = None;
@@ -45,16 +46,20 @@ pub(crate) async fn examine(address: &str, login: &Login, remarks: &mut Remarks)
         Value::Text(info) => {
             let databases = databases(&info);
             keys = Some(total(&databases));
-            judge_databases(&databases, address, &mut own);
+            judge_databases(&databases, address, &mut fit_remarks);
             scan.run(&mut connection, &databases).await;
-            scan.report(address, &mut own);
+            scan.report(address, &mut fit_remarks);
         }
-        said => own.unknown(address, "its keys", said, "enable the command INFO"),
+        answer => fit_remarks.unknown(address, "its keys", answer, "enable the command INFO"),
     }
 
-    let fits = if own.warnings.is_empty() { own.unexamined.is_empty().then_some(true) } else { Some(false) };
-    remarks.warnings.extend(own.warnings);
-    remarks.unexamined.extend(own.unexamined);
+    let fits = if fit_remarks.warnings.is_empty() {
+        fit_remarks.unexamined.is_empty().then_some(true)
+    } else {
+        Some(false)
+    };
+    remarks.warnings.extend(fit_remarks.warnings);
+    remarks.unexamined.extend(fit_remarks.unexamined);
     Ok(Fit { fits, keys, keys_examined: scan.keys_examined })
 }
 

@@ -71,13 +71,14 @@ impl Scan {
         let mut steps_left = STEPS_MAX;
         for (place, &database) in order.iter().enumerate() {
             if database != selected
-                && let said @ Value::Error(_) = connection.call(&["SELECT", &database.to_string()]).await?
+                && let answer @ Value::Error(_) = connection.call(&["SELECT", &database.to_string()]).await?
             {
-                self.gap.get_or_insert(Gap::Refused(said));
+                self.gap.get_or_insert(Gap::Refused(answer));
                 continue;
             }
             selected = database;
 
+            // Each remaining database gets an equal share of the remaining steps.
             let share = steps_left / (order.len() - place);
             steps_left -= self.walk_database(connection, database, share, deadline).await?;
         }
@@ -96,15 +97,17 @@ impl Scan {
         let mut steps = 0;
         while steps < steps_max && Instant::now() < deadline {
             steps += 1;
-            let said = connection.call(&["SCAN", &cursor, "COUNT", &STEP_KEYS.to_string()]).await?;
-            let Some((next, keys)) = page(&said) else {
-                self.gap.get_or_insert(Gap::Refused(said));
+            let answer = connection.call(&["SCAN", &cursor, "COUNT", &STEP_KEYS.to_string()]).await?;
+            let Some((next, keys)) = page(&answer) else {
+                self.gap.get_or_insert(Gap::Refused(answer));
                 return Ok(steps);
             };
 
             for (key, verdict) in size::judge(connection, &keys, deadline).await? {
                 self.count(database, key, verdict);
             }
+
+            // Redis returns the cursor 0 when the iteration is complete.
             if next == "0" {
                 return Ok(steps);
             }
@@ -122,8 +125,8 @@ impl Scan {
                 let first = || Found { count: 0, example: example(database, key) };
                 self.misfits.entry(misfit).or_insert_with(first).count += 1;
             }
-            Verdict::Unknown(said) => {
-                self.gap.get_or_insert(Gap::Refused(said));
+            Verdict::Unknown(answer) => {
+                self.gap.get_or_insert(Gap::Refused(answer));
             }
             Verdict::Late => {
                 self.gap.get_or_insert(Gap::Bound);
@@ -142,8 +145,8 @@ impl Scan {
                 format!("the scan ends after {STEPS_MAX} steps of {STEP_KEYS} keys, or after {TIME_MAX:?}"),
                 "check the keys of the clients that move with TYPE and MEMORY USAGE",
             ),
-            Some(Gap::Refused(said)) => {
-                (said.to_string(), "allow SCAN, MEMORY and reads for this user: +@read +select ~*")
+            Some(Gap::Refused(answer)) => {
+                (answer.to_string(), "allow SCAN, MEMORY and reads for this user: +@read +select ~*")
             }
             Some(Gap::Broken(error)) => (error.to_string(), "run the doctor again"),
         };
@@ -152,8 +155,8 @@ impl Scan {
 }
 
 /// Returns the next cursor and the keys of an answer to `SCAN`.
-fn page(said: &Value) -> Option<(&str, Vec<&[u8]>)> {
-    let Value::Array(parts) = said else { return None };
+fn page(answer: &Value) -> Option<(&str, Vec<&[u8]>)> {
+    let Value::Array(parts) = answer else { return None };
     let [Value::Text(cursor), Value::Array(keys)] = parts.as_slice() else { return None };
     Some((cursor, keys.iter().filter_map(Value::bytes).collect()))
 }

@@ -82,35 +82,36 @@ struct Collection<'a> {
 
 impl<'a> Judge<'_, 'a> {
     fn by_name(&mut self, keys: &[&'a [u8]]) -> Vec<&'a [u8]> {
-        let mut open = Vec::new();
+        let mut undecided = Vec::new();
         for &key in keys {
             if key.len() > KEY_BYTES_MAX {
                 self.verdicts.push((key, Verdict::Misfit(Misfit::LongName)));
             } else if key.starts_with(redis::VIRTUAL_PREFIX) {
                 self.verdicts.push((key, Verdict::Misfit(Misfit::ReservedName)));
             } else {
-                open.push(key);
+                undecided.push(key);
             }
         }
-        open
+        undecided
     }
 
     async fn by_type(&mut self, keys: Vec<&'a [u8]>) -> io::Result<Vec<(&'a [u8], Kind)>> {
         let requests: Vec<_> = keys.iter().map(|key| request(&["TYPE"], key, &[])).collect();
         let answers = self.connection.pipeline(&requests).await?;
 
-        let mut open = Vec::new();
-        for (key, said) in keys.into_iter().zip(answers) {
-            match said {
+        let mut undecided = Vec::new();
+        for (key, answer) in keys.into_iter().zip(answers) {
+            match answer {
+                // The key has expired or was deleted since the scan.
                 Value::Simple(name) if name == "none" => {}
                 Value::Simple(name) => match redis::type_named(name.as_bytes()) {
-                    Some(kind) => open.push((key, kind)),
+                    Some(kind) => undecided.push((key, kind)),
                     None => self.verdicts.push((key, Verdict::Misfit(Misfit::Type(name)))),
                 },
-                said => self.verdicts.push((key, Verdict::Unknown(said))),
+                answer => self.verdicts.push((key, Verdict::Unknown(answer))),
             }
         }
-        Ok(open)
+        Ok(undecided)
     }
 
     async fn by_memory(&mut self, keys: Vec<(&'a [u8], Kind)>) -> io::Result<Vec<Measured<'a>>> {
@@ -122,18 +123,19 @@ impl<'a> Judge<'_, 'a> {
             .collect();
         let answers = self.connection.pipeline(&requests).await?;
 
-        let mut open = Vec::new();
-        for ((key, kind), said) in keys.into_iter().zip(answers) {
-            match said.count() {
-                None if said == Value::Null => {}
-                None => self.verdicts.push((key, Verdict::Unknown(said))),
+        let mut undecided = Vec::new();
+        for ((key, kind), answer) in keys.into_iter().zip(answers) {
+            match answer.count() {
+                // The key no longer exists.
+                None if answer == Value::Null => {}
+                None => self.verdicts.push((key, Verdict::Unknown(answer))),
                 Some(memory) => match of_memory(kind, memory) {
                     Some(verdict) => self.verdicts.push((key, verdict)),
-                    None => open.push(Measured { key, kind, memory }),
+                    None => undecided.push(Measured { key, kind, memory }),
                 },
             }
         }
-        Ok(open)
+        Ok(undecided)
     }
 
     async fn by_length(&mut self, keys: Vec<Measured<'a>>) -> io::Result<Vec<Collection<'a>>> {
@@ -141,18 +143,18 @@ impl<'a> Judge<'_, 'a> {
             keys.iter().map(|measured| length_request(measured.key, measured.kind)).collect();
         let answers = self.connection.pipeline(&requests).await?;
 
-        let mut open = Vec::new();
-        for (Measured { key, kind, memory }, said) in keys.into_iter().zip(answers) {
-            match said.count() {
-                None => self.verdicts.push((key, Verdict::Unknown(said))),
+        let mut undecided = Vec::new();
+        for (Measured { key, kind, memory }, answer) in keys.into_iter().zip(answers) {
+            match answer.count() {
+                None => self.verdicts.push((key, Verdict::Unknown(answer))),
                 Some(bytes) if kind == Kind::String => self.verdicts.push((key, of_size(bytes))),
                 Some(elements) => match of_length(memory, elements) {
                     Some(verdict) => self.verdicts.push((key, verdict)),
-                    None => open.push(Collection { key, kind, elements }),
+                    None => undecided.push(Collection { key, kind, elements }),
                 },
             }
         }
-        Ok(open)
+        Ok(undecided)
     }
 
     /// Reads one collection at a time, so that the server serves its other clients between them.
@@ -163,13 +165,13 @@ impl<'a> Judge<'_, 'a> {
                 continue;
             }
 
-            for said in self.connection.pipeline(&[content_request(key, kind)]).await? {
-                let verdict = match said {
+            for answer in self.connection.pipeline(&[content_request(key, kind)]).await? {
+                let verdict = match answer {
                     Value::Array(parts) => {
                         let bytes: usize = parts.iter().filter_map(Value::bytes).map(<[u8]>::len).sum();
                         of_size(bytes + elements * ELEMENT_BYTES)
                     }
-                    said => Verdict::Unknown(said),
+                    answer => Verdict::Unknown(answer),
                 };
                 self.verdicts.push((key, verdict));
             }
