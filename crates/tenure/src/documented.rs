@@ -14,6 +14,7 @@ use crate::args::Args;
 const PLACEHOLDERS: [(&str, &str); 6] =
     [("ID", "1"), ("TOKEN", "1"), ("N", "1"), ("DURATION", "1s"), ("SCOPE", "all"), ("…", "1")];
 
+/// Returns the path and the text of the README and of each page in `docs`.
 fn pages() -> Vec<(String, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let docs = std::fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
@@ -43,6 +44,7 @@ fn documented_commands_parse() {
 fn documented_json_parses() {
     let mut parsed = 0;
     for (page, text) in pages() {
+        // Every second piece between the fences is a code block.
         for example in text.split("```").skip(1).step_by(2).flat_map(json_examples) {
             if let Err(error) = serde_json::from_str::<serde_json::Value>(&example) {
                 panic!("{page}: {error}: {example}");
@@ -82,7 +84,12 @@ fn json_examples(block: &str) -> Vec<String> {
 
 /// Splits a command as a shell does, up to a pipe, a redirection or a comment. `$(…)` is one word.
 fn words(command: &str) -> Vec<String> {
-    let (mut words, mut word, mut quote, mut depth) = (Vec::new(), None::<String>, None, 0);
+    let mut words = Vec::new();
+    // `None` between words, so that `""` still counts as a word.
+    let mut word = None::<String>;
+    let mut quote = None;
+    // The number of open parentheses. A space within them does not end the word.
+    let mut depth = 0;
     for character in command.chars() {
         match (quote, character) {
             (Some(open), _) if open == character => quote = None,
@@ -99,6 +106,7 @@ fn words(command: &str) -> Vec<String> {
         }
     }
     words.extend(word);
+
     let value = |word: String| {
         PLACEHOLDERS.iter().find(|(name, _)| *name == word).map_or(word, |(_, value)| (*value).to_owned())
     };

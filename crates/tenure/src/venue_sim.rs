@@ -134,16 +134,19 @@ async fn serve(args: &VenueSim) -> Result<()> {
     let bind = async |address: &str| {
         TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))
     };
-    let (exchange, control) = (bind(&args.listen).await?, bind(&args.control).await?);
+    let exchange = bind(&args.listen).await?;
+    let control = bind(&args.control).await?;
     let options = args.options()?;
     let (venue, journal) = match &args.data {
         Some(data) => open(data, options)?,
         None => (Venue::new(options, host::wall_ms()), None),
     };
+
     for line in announcement(&exchange.local_addr()?.to_string(), &control.local_addr()?.to_string()) {
         say(&line);
     }
     say("ready");
+
     let stop = async {
         if let Err(error) = host::wait_for_signal().await {
             tracing::warn!(%error, "cannot receive signals; stop this process with SIGKILL");
@@ -207,13 +210,16 @@ impl Storage for JournalFile {
         Ok(())
     }
 
+    /// Syncs a new file and renames it over the journal, so that a crash leaves the old or the new one whole.
     fn replace(&mut self, bytes: &[u8]) -> io::Result<()> {
         let file = self.disk.open(NEW_JOURNAL, OpenMode::Truncate)?;
         file.write_at(bytes, 0)?;
         file.sync()?;
         self.disk.rename(NEW_JOURNAL, JOURNAL)?;
         self.disk.sync_dir("")?;
-        (self.file, self.length) = (file, bytes.len() as u64);
+
+        self.file = file;
+        self.length = bytes.len() as u64;
         Ok(())
     }
 }
@@ -249,6 +255,8 @@ fn accept_unless_refused(
             if let Some(client) = accepted {
                 return Ok(Some((client?, (clients, network))));
             }
+
+            // This closes the listener, so that the kernel refuses connections until the fault ends.
             drop(clients);
             network.wait_for(|network| !network.refuses_all()).await.map_err(io::Error::other)?;
             clients = accept(TcpListener::bind(address).await?).boxed();

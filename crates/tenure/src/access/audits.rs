@@ -122,8 +122,10 @@ struct Verified {
     broken_file: Option<u64>,
 }
 
+/// Lets every member check its history files. Prints the results of those that answer, even if others fail.
 async fn verify(client: &Client, format: Format) -> Result<()> {
-    let (mut nodes, mut failed) = (Vec::new(), Ok(()));
+    let mut nodes = Vec::new();
+    let mut failed = Ok(());
     for (address, channel) in members(client).await?.channels() {
         // Reading all files can take minutes, so there is no timeout.
         let checked = Client::access(channel.clone()).verify_audits(v1::VerifyAuditsRequest {}).await;
@@ -137,6 +139,7 @@ async fn verify(client: &Client, format: Format) -> Result<()> {
         let v1::VerifyAuditsResponse { files, records, broken_file, .. } = checked;
         nodes.push(Verified { node: address.clone(), files, records, broken_file });
     }
+
     format.many(&nodes, |nodes| {
         let mut table = Table::with_head(&["node", "files", "records", "state"]);
         for Verified { node, files, records, broken_file } in nodes {
@@ -146,6 +149,8 @@ async fn verify(client: &Client, format: Format) -> Result<()> {
         }
         table
     })?;
+
+    // A changed file is reported in preference to a node that could not be asked.
     let Some(broken) = nodes.iter().find(|node| node.broken_file.is_some()) else { return Ok(failed?) };
     let message = format!("the audit history of {} differs from the hash chain", broken.node);
     Err(Failure::new(Exit::Error, "ERROR", message, "restore the file from another node").into())

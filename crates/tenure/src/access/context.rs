@@ -66,7 +66,9 @@ pub fn run(command: &ContextCommand, flags: &TargetFlags, format: Format) -> Res
             let unnamed = || {
                 Failure::new(Exit::NotFound, "UNKNOWN_CONTEXT", "no context applies", "tenure context list")
             };
-            Ok(format.one(&view(&store.read()?, &name.ok_or_else(unnamed)?)?, details)?)
+            let all = store.read()?;
+            let name = name.ok_or_else(unnamed)?;
+            Ok(format.one(&view(&all, &name)?, details)?)
         }
         ContextCommand::Use { name } => select(&store, name, format),
         ContextCommand::Remove { name } => {
@@ -98,6 +100,8 @@ fn context_of(name: &str, flags: &TargetFlags) -> Result<Context, Failure> {
         tls_key: absolute(&flags.tls.tls_key)?,
         token_file: absolute(&flags.token_file)?,
     };
+
+    // Build the options once, so that an unusable file is found now and not by a later command.
     Target::of_context(name, &context).options()?;
     Ok(context)
 }

@@ -160,8 +160,10 @@ pub async fn init(client: &Client, tokens_above: Option<u64>, format: Format) ->
         let next = "start all nodes, then run tenure init again";
         found.push(status.map_err(|status| founder_failure(&address, &status, next))?);
     }
+
     create_cluster(client, &found.iter().collect::<Vec<_>>(), tokens_above).await?;
     wait_until_joined(client).await;
+
     let count = found.len() as u64;
     print_as(
         format,
@@ -174,6 +176,7 @@ pub async fn member(client: &Client, member: Member, format: Format) -> Result<(
     match member {
         Member::List => list(client, format).await,
         Member::Add { peer, api, more, why } => {
+            // The cluster chooses the id.
             let member = member_of(0, peer, api, more);
             let request = v1::AddMemberRequest { member: Some(member), reason: Some(reason(why)) };
             let response =

@@ -86,7 +86,9 @@ fn from_versions(cluster: &Diagnosis) -> Upgrade {
             version: version.clone(),
             newest_level: FeatureLevel(newest),
         };
-        (contact.member(NodeId(node.id), node.voter), node.version.as_ref().zip(node.newest_level).map(build))
+        // A node that does not answer has no known build.
+        let reported = node.version.as_ref().zip(node.newest_level);
+        (contact.member(NodeId(node.id), node.voter), reported.map(build))
     };
     let members = cluster.nodes.iter().filter(|node| node.member).map(member).collect();
     consensus::Upgrade { level: FeatureLevel(cluster.level), members }.into()
@@ -97,15 +99,14 @@ async fn finish(client: &Client, why: Why, format: Format) -> Result<()> {
     let reason = confirmed(client, why, question).await?;
     let request = v1::FinishUpgradeRequest { reason: Some(reason) };
     let ask = async |channel| Client::cluster(channel).finish_upgrade(request.clone()).await;
-    let answer =
-        client.call(ask).await.map_err(Failure::from).map_err(|failure| match is_unsupported(&failure) {
-            true => {
-                let message = "the nodes at the endpoints run version 0.1.0, which cannot finish an upgrade";
-                Failure::new(Exit::Conflict, "REFUSED", message, "tenure upgrade plan")
-            }
-            false => failure,
-        });
-    let finished = Finished { level: answer?.level };
+    let finished = match client.call(ask).await.map_err(Failure::from) {
+        Ok(answer) => Finished { level: answer.level },
+        Err(failure) if is_unsupported(&failure) => {
+            let message = "the nodes at the endpoints run version 0.1.0, which cannot finish an upgrade";
+            return Err(Failure::new(Exit::Conflict, "REFUSED", message, "tenure upgrade plan").into());
+        }
+        Err(failure) => return Err(failure.into()),
+    };
     Ok(format.one(&finished, |finished| {
         let mut table = Table::default();
         table.row([format!("the cluster has feature level {}", finished.level)]);
@@ -119,6 +120,7 @@ fn table(upgrade: &Upgrade) -> Table {
         let version = member.version.clone().unwrap_or_else(|| "(no answer)".into());
         members.row([member.id.to_string(), member.name.clone(), version, or_dash(member.newest_level)]);
     }
+
     let mut text = format!("cluster: feature level {}\n\n{members}\n", upgrade.level);
     text += &match (&upgrade.blocked, &upgrade.next) {
         (Some(blocked), Some(next)) => format!("{blocked}\nnext: {next}\n"),
@@ -130,6 +132,7 @@ fn table(upgrade: &Upgrade) -> Table {
         }
         (_, None) => "the upgrade is finished\n".into(),
     };
+
     let mut all = Table::default();
     for line in for_target(&text).lines() {
         all.row([line]);

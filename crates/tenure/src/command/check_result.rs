@@ -42,7 +42,8 @@ impl CheckResult {
         message: impl Into<String>,
         next: impl Into<String>,
     ) -> Self {
-        let (message, next) = (message.into(), for_target(&next.into()));
+        let message = message.into();
+        let next = for_target(&next.into());
         Self { node: node.into(), check: check.into(), subject: None, status, message, next }
     }
 }

@@ -114,9 +114,11 @@ async fn set_day(client: &Client, reason: String, format: Format) -> Result<()> 
 async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> {
     let Apply { file: path, dry_run, expected, reason, yes } = arguments;
     let file = DeskFile::read(&path)?;
+
+    // The revision that the desk must still have: that of --expected, else of the file, else the current one.
     let is_revision_given = expected.is_some();
-    let of_file = file.revision().filter(|_| expected.is_none());
-    let expected = match expected.or_else(|| of_file.map(|(revision, _)| revision.to_string())) {
+    let file_revision = file.revision().filter(|_| expected.is_none());
+    let expected = match expected.or_else(|| file_revision.map(|(revision, _)| revision.to_string())) {
         Some(expected) => expected,
         None => show_desk(client).await?.revision,
     };
@@ -127,24 +129,28 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
         request_id: request_id(),
         expected: Some(expected),
     };
+
     // A node of 0.3.0 would skip the settings, and apply an account without them.
     let mut accounts = request.configuration.iter().flat_map(|desk| &desk.accounts);
     if let Some(account) = accounts.find(|account| account.futures.is_some()) {
         require_futures(client, &format!("accounts.{}.position_mode", account.id)).await?;
     }
 
-    let outdated = |failure: Failure| match of_file {
+    // If the stale revision came from the file, the error names its line.
+    let outdated = |failure: Failure| match file_revision {
         Some((_, line)) if failure.reason == Reason::StaleRevision.name() => file.outdated(line),
         _ => failure,
     };
     let tried = send(client, &file, &request).await.map_err(outdated)?;
     require_protection(client, &request).await?;
+
     if !is_revision_given
         && let Some(conflict) = file.untracked_changes(request.expected(), &tried.changes)
         && !is_example(client, request.expected.clone()).await
     {
         return Err(conflict.into());
     }
+
     file.warnings()
         .into_iter()
         .chain(tried.warnings.iter().map(|warning| file.located(warning)))
@@ -152,28 +158,27 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
     if dry_run {
         return print(format, &Applied::new(tried, true));
     }
-    let mut gone: Vec<&str> =
+
+    let mut removals: Vec<&str> =
         tried.changes.iter().map(String::as_str).filter(|change| change.starts_with("- ")).collect();
     // The example needs no confirmation: nobody wrote it, and `tenure desk schema` prints it again.
-    if !gone.is_empty() && is_example(client, request.expected.clone()).await {
-        gone.clear();
+    if !removals.is_empty() && is_example(client, request.expected.clone()).await {
+        removals.clear();
     }
     let why = Why { reason: reason.unwrap_or_default(), yes };
-    request.reason = Some(match gone.is_empty() {
-        true => crate::command::reason(why),
-        false => {
-            confirmed(
-                client,
-                why,
-                &format!("{}\nThese entries are not in the file. Remove them?", gone.join("\n")),
-            )
-            .await?
-        }
+    request.reason = Some(if removals.is_empty() {
+        crate::command::reason(why)
+    } else {
+        let question = format!("{}\nThese entries are not in the file. Remove them?", removals.join("\n"));
+        confirmed(client, why, &question).await?
     });
     request.dry_run = false;
     let response = send(client, &file, &request).await.map_err(outdated)?;
+
+    // The desk is applied, so a file that cannot take the new revision is only a warning.
     if let Err(error) = file.track(&path, &response.revision) {
-        let (path, revision) = (path.display(), &response.revision);
+        let path = path.display();
+        let revision = &response.revision;
         output::warn(format_args!(
             "{path} cannot be updated ({error}); write {revision} into its line \"{TRACKS}…\""
         ));
@@ -222,6 +227,7 @@ async fn is_example(client: &Client, revision: Option<String>) -> bool {
     tried.is_ok_and(|tried| Some(tried.revision) == revision)
 }
 
+/// Sends the request, and reports errors in the desk with their lines in the file.
 async fn send(
     client: &Client,
     file: &DeskFile,
@@ -229,11 +235,13 @@ async fn send(
 ) -> Result<v1::ApplyResponse, Failure> {
     let call = async |channel| {
         match Client::config(channel).apply(request.clone()).await {
-            // Errors in the file are reported with their line numbers.
+            // An invalid desk passes through the client as an answer, so that its status is kept whole.
             Err(status) if api::reason_of(&status) == Some(Reason::Invalid) => Ok(Response::new(Err(status))),
             answered => answered.map(|response| response.map(Ok)),
         }
     };
+
+    // A dry run changes nothing, so it can be repeated at any node.
     let answered = if request.dry_run { client.call_any(call).await? } else { client.call(call).await? };
     answered.map_err(|status| {
         let all: Vec<String> = api::all_reasons(&status).into_iter().map(|(_, message)| message).collect();

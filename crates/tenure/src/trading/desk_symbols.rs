@@ -67,10 +67,12 @@ pub async fn run(client: &Client, arguments: Symbols, format: Format) -> Result<
             client.call_any(call).await.map(|answer| answer.symbols).map_err(Failure::from)
         }
     };
+
     let listed: Vec<Listed> = listed.map_err(with_remedy)?.into_iter().map(Listed::from).collect();
     for Listed { symbol, .. } in listed.iter().filter(|entry| !entry.trading) {
         output::warn(format_args!("{venue} takes no orders for {symbol} now"));
     }
+
     match format {
         Format::Table => Ok(format.one(&listed, |listed| render(&venue, listed))?),
         Format::Json | Format::Jsonl => Ok(format.many(&listed, |_| Table::default())?),

@@ -140,37 +140,17 @@ pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Fo
             let question =
                 if why.yes { String::new() } else { flatten::question(client, &scope.scope).await? };
             let reason = Some(confirmed(client, why, &question).await?);
-            (
-                scope,
-                v1::SetKillSwitchRequest {
-                    engaged: true,
-                    cancel: true,
-                    flatten: true,
-                    reason,
-                    ..Default::default()
-                },
-            )
+            let request = v1::SetKillSwitchRequest {
+                engaged: true,
+                cancel: true,
+                flatten: true,
+                reason,
+                ..Default::default()
+            };
+            (scope, request)
         }
         KillSwitchCommand::Engage { scope, cancel, keep_stops, why, .. } => {
-            let question = match (cancel, keep_stops) {
-                (true, true) => format!(
-                    "Stop all new orders, and cancel the open ones except protective stops ({})?",
-                    scope.scope
-                ),
-                (true, false) => {
-                    // An operator who has confirmed already must not wait for a list.
-                    let stops = if why.yes {
-                        String::new()
-                    } else {
-                        mass_cancel::stops_at_stake(client, &scope.scope).await
-                    };
-                    format!("Stop all new orders, and cancel the open ones ({})?{stops}", scope.scope)
-                }
-                (false, _) => format!(
-                    "Stop all new orders ({})? Cancels still work, unless the mode is halted.",
-                    scope.scope
-                ),
-            };
+            let question = question_to_engage(client, &scope.scope, cancel, keep_stops, why.yes).await;
             let request = v1::SetKillSwitchRequest {
                 engaged: true,
                 // A node of 0.3.0 would ignore the wish to keep stops, so it must not hear of a cancel then.
@@ -193,11 +173,33 @@ pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Fo
     if !switched.warning.is_empty() {
         warn(&switched.warning);
     }
+
+    // The switch is committed. The leader cancels in the background, and the command waits for that.
     if request.cancel || request.cancel_except_stops {
         return mass_cancel::follow(client, &scope, switched, request.flatten, format).await;
     }
     let state = if request.engaged { "engaged" } else { "released" };
     print(format, &switched, &switched.scope, state, switched.changed)
+}
+
+/// Returns the question that confirms a kill switch without a flatten. `is_confirmed` is the flag `--yes`.
+async fn question_to_engage(
+    client: &Client,
+    scope: &Scope,
+    cancel: bool,
+    keep_stops: bool,
+    is_confirmed: bool,
+) -> String {
+    if !cancel {
+        return format!("Stop all new orders ({scope})? Cancels still work, unless the mode is halted.");
+    }
+    if keep_stops {
+        return format!("Stop all new orders, and cancel the open ones except protective stops ({scope})?");
+    }
+
+    // An operator who has confirmed already must not wait for a list.
+    let stops = if is_confirmed { String::new() } else { mass_cancel::stops_at_stake(client, scope).await };
+    format!("Stop all new orders, and cancel the open ones ({scope})?{stops}")
 }
 
 pub async fn mode(client: &Client, command: ModeCommand, format: Format) -> Result<()> {
@@ -209,20 +211,20 @@ pub async fn mode(client: &Client, command: ModeCommand, format: Format) -> Resu
         // Normal mode interrupts nothing, so it needs no confirmation.
         v1::TradingMode::Normal => reason(why),
         v1::TradingMode::Halted => {
-            confirmed(
-                client,
-                why,
-                &format!("Set the mode of {scope} to halted? Bots can then not even cancel orders."),
-            )
-            .await?
+            let question =
+                format!("Set the mode of {scope} to halted? Bots can then not even cancel orders.");
+            confirmed(client, why, &question).await?
         }
         _ => confirmed(client, why, &format!("Set the mode of {scope} to {mode}?")).await?,
     };
-    let (subject, reason) = (Some(scope.0.clone()), Some(reason));
+
+    let subject = Some(scope.0.clone());
+    let reason = Some(reason);
     let request = v1::SetModeRequest { subject, mode: mode.0.into(), reason, request_id: request_id() };
     let response = client.set_mode(request).await?;
-    let (scope, mode) = (scope.to_string(), mode.to_string());
-    let switched = SwitchedMode { scope, mode, changed: response.changed };
+
+    let switched =
+        SwitchedMode { scope: scope.to_string(), mode: mode.to_string(), changed: response.changed };
     print(format, &switched, &switched.scope, &switched.mode, switched.changed)
 }
 
@@ -243,6 +245,7 @@ pub async fn breaker(client: &Client, command: BreakerCommand, format: Format) -
     let reason = Some(reason);
     let request = v1::SetBreakerRequest { venue, forced_open, reason, request_id: request_id() };
     let response = client.set_breaker(request.clone()).await?;
+
     let switched = SwitchedBreaker::new(request.venue, forced_open, &response);
     if !forced_open && switched.state != "closed" {
         warn("a reset ends neither a ban nor an outage; `tenure breaker list` shows the cause");
@@ -253,8 +256,8 @@ pub async fn breaker(client: &Client, command: BreakerCommand, format: Format) -
 /// Prints the new state, and `, unchanged` if it is the old one.
 fn print<T: Serialize>(format: Format, switched: &T, scope: &str, state: &str, changed: bool) -> Result<()> {
     Ok(format.one(switched, |_| {
-        let before = if changed { "" } else { ", unchanged" };
-        format!("{scope}: {state}{before}")
+        let suffix = if changed { "" } else { ", unchanged" };
+        format!("{scope}: {state}{suffix}")
     })?)
 }
 
@@ -329,7 +332,7 @@ async fn effective_switch<T>(
     let (own, others): (Vec<T>, Vec<T>) = switched.into_iter().partition(|switch| *scope_of(switch) == text);
     let own = match own.into_iter().next() {
         Some(own) => own,
-        None if is_there(&desk, &scope.0) => default(text),
+        None if exists_in_desk(&desk, &scope.0) => default(text),
         None => {
             let message = format!("{text} does not exist");
             let failure =
@@ -337,12 +340,13 @@ async fn effective_switch<T>(
             return Err(failure.into());
         }
     };
+
     let wider = wider(&desk, &scope.0);
     let covered_by = others.into_iter().filter(|switch| wider.contains(scope_of(switch))).collect();
     Ok(EffectiveSwitch { own, covered_by })
 }
 
-fn is_there(desk: &v1::Configuration, subject: &v1::Subject) -> bool {
+fn exists_in_desk(desk: &v1::Configuration, subject: &v1::Subject) -> bool {
     let name = &subject.name;
     match subject.scope() {
         // Every name is a possible trader.

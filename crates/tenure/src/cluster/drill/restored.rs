@@ -20,7 +20,8 @@ pub async fn first_token(client: &Client) -> Result<u64, Failure> {
     retried(async || {
         // A new name each time: every lease of the backup is blocked, and so is one that was granted to a lost answer.
         let name = format!("{LEASE}/{:016x}", rand::random::<u64>());
-        let (holder, ttl_ms) = (LEASE.to_owned(), millis(LEASE_TTL));
+        let holder = LEASE.to_owned();
+        let ttl_ms = millis(LEASE_TTL);
         let request = v1::AcquireRequest { name, holder, ttl_ms, take_over: false, request_id: request_id() };
         let granted = client.call(async |node| Client::leases(node).acquire(request.clone()).await).await?;
         let token = granted.lease.filter(|_| granted.acquired).and_then(|lease| lease.token);
@@ -49,17 +50,23 @@ pub async fn digest(client: &Client) -> Result<String, Failure> {
         let point = described.map_err(Failure::from_status)?.into_inner().point;
         point.ok_or_else(|| failed("a node has not received the state", VERIFY))
     };
+
+    // Digests can be compared only at the same log index, so wait until all nodes are there.
     let points = retried(async || {
         let points = try_join_all(client.channels().map(describe)).await?;
-        let is_level = points.iter().all(|point| point.index == points[0].index);
-        is_level.then_some(points).ok_or_else(|| failed("a node does not catch up with the log", VERIFY))
+        let have_same_index = points.iter().all(|point| point.index == points[0].index);
+        have_same_index
+            .then_some(points)
+            .ok_or_else(|| failed("a node does not catch up with the log", VERIFY))
     })
     .await?;
-    let (count, index) = (points.len(), points[0].index);
-    match points.iter().all(|point| point.digest == points[0].digest) {
-        true => Ok(format!("{count} nodes have the same state at log index {index}")),
-        false => Err(failed(format!("the nodes have different states at log index {index}"), VERIFY)),
+
+    let count = points.len();
+    let index = points[0].index;
+    if points.iter().any(|point| point.digest != points[0].digest) {
+        return Err(failed(format!("the nodes have different states at log index {index}"), VERIFY));
     }
+    Ok(format!("{count} nodes have the same state at log index {index}"))
 }
 
 /// Checks that each node has all `files` of the backup's history, and that they match their hash chain.
@@ -71,7 +78,9 @@ pub async fn history(client: &Client, files: u64, missing: u64) -> Result<String
             "tenure backup run DIR fetches them anew; then: tenure backup verify DIR",
         ));
     }
-    let (started, mut records) = (Instant::now(), 0);
+
+    let started = Instant::now();
+    let mut records = 0;
     for (_, channel) in client.channels() {
         let checked = loop {
             // It fails while a follower still fetches the files from its peers.

@@ -177,12 +177,13 @@ pub async fn run(client: &Client, lease: Lease, format: Format) -> Result<()> {
         }
         Lease::List => list(client, format).await,
         Lease::Watch { name } => watch(client, name, format).await,
-        Lease::HandOver(asked) => hand_over::run(client, asked, format).await,
+        Lease::HandOver(arguments) => hand_over::run(client, arguments, format).await,
         Lease::State(state) => state::run(client, state, format).await,
         Lease::Exec(_) => unreachable!("handled before"),
     }
 }
 
+/// Acquires a lease and prints it. With `wait` it retries until the lease is free or that time has passed.
 async fn acquire(
     client: &Client,
     name: String,
@@ -207,6 +208,7 @@ async fn acquire(
         };
         let answer =
             client.call_repeatable(|c| async { Client::leases(c).acquire(request.clone()).await }).await;
+
         let can_retry = Instant::now() + ACQUIRE_RETRY_PAUSE < deadline;
         let response = match answer {
             Ok(response) => response,
@@ -223,10 +225,14 @@ async fn acquire(
 
         let lease = response.lease.unwrap_or_default();
         let left = deadline.saturating_duration_since(Instant::now());
+
+        // Wait as a standby. Whether the lease became free or the time ran out, the next attempt decides.
         if !response.acquired && !left.is_zero() {
             let _ = tokio::time::timeout(left, client.stand_by(&lease, &holder)).await;
             continue;
         }
+
+        // If this holder has the lease, that can be the grant of the attempt whose outcome is unknown.
         if let Some(unknown) = unknown.filter(|_| !response.acquired && lease.holder() == holder) {
             return Err(unknown.into());
         }

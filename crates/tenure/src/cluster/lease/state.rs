@@ -143,6 +143,8 @@ async fn get(client: &Client, name: String, key: String, format: Format) -> Resu
         with_files: true,
         ..Default::default()
     };
+
+    // The request selects by prefix, so its first value can have a longer key.
     let Some(value) = client.read_state(request).await?.values.into_iter().find(|value| value.key == key)
     else {
         let message = format!("lease {name} has no value with the key {key:?}");
@@ -186,6 +188,7 @@ fn table(values: &[StateValue]) -> Table {
     table
 }
 
+/// Returns the value as text, or in Base64 if it is no text.
 fn shown(value: &StateValue) -> &str {
     value.value.as_deref().or(value.value_base64.as_deref()).unwrap_or_default()
 }
@@ -197,6 +200,7 @@ async fn export(client: &Client, name: String) -> Result<()> {
         let all = client.read_all_state(request.clone()).await?;
         let began_at = all.header.unwrap_or_default().serial;
 
+        // The values come in pages. A revision after the first page shows that the bot wrote during the read.
         if all.values.iter().all(|value| value.revision <= began_at) {
             return Ok(
                 Format::Jsonl.many(&Vec::from_iter(all.values.into_iter().map(StateValue::from)), table)?
@@ -245,6 +249,7 @@ async fn require_memory_for(client: &Client, entries: &[v1::StateEntry]) -> Resu
     let sizes = entries.iter().map(|entry| domain::lease_state::size_of(&entry.key, entry.value()));
     let needed = sizes.sum::<usize>() as u64;
 
+    // Every node holds the whole state, so the one with the least room decides.
     let statuses = client.statuses(Duration::ZERO).await;
     let memories = statuses.into_iter().filter_map(|(_, status)| status.ok()?.node?.memory);
     let free = memories.map(|memory| memory.capacity_bytes.saturating_sub(memory.state_bytes)).min();
@@ -268,10 +273,8 @@ async fn replace(
     format: Format,
 ) -> Result<()> {
     client.require_state_level("the state of a lease").await?;
-    let lease = match client
-        .try_acquire(&LeaseOptions::new(name, format!("tenure lease state ({})", actor()), TTL))
-        .await?
-    {
+    let holder = format!("tenure lease state ({})", actor());
+    let lease = match client.try_acquire(&LeaseOptions::new(name, holder, TTL)).await? {
         Acquisition::Granted(lease) => lease,
         Acquisition::Held(held) => {
             let message = format!("{name} is held by {}; nothing was changed", held.holder());
@@ -284,6 +287,8 @@ async fn replace(
     entries.iter_mut().for_each(|entry| state_file::adopt(entry, lease.token()));
 
     let request = v1::WriteStateRequest { name: name.into(), token: lease.token(), ..Default::default() };
+
+    // The block catches every early return, so that the lease is released after a failure too.
     let written = async {
         let mut reply = client
             .write_state(v1::WriteStateRequest { clear: true, reason: Some(reason), ..request.clone() })
@@ -300,6 +305,7 @@ async fn replace(
     print_written(written?, format)
 }
 
+/// Splits the entries into writes, in their order. The last entry of a batch can exceed its byte limit.
 fn batches(entries: Vec<v1::StateEntry>) -> Vec<Vec<v1::StateEntry>> {
     let mut batches: Vec<Vec<v1::StateEntry>> = Vec::new();
     let mut bytes = 0;

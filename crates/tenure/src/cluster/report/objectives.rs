@@ -43,9 +43,12 @@ type Verdict = (Option<bool>, String);
 pub(super) fn judge(records: &Records, outages: &[Outage]) -> Vec<Objective> {
     let latency = (None, "not in the history; the metrics have it".to_owned());
     let leases = restore(records).unwrap_or_else(|| leases(&records.leases));
+
+    // Without records of stops, the outages give at least a bound.
     let accounts = restore(records)
         .or_else(|| worst_account(&records.leases))
         .unwrap_or_else(|| closures_by_outages(records, outages));
+
     let rows = [
         ("lease_availability", "leases available 99.99 % of the time", leases),
         ("accounts_open", "gateway accounts open 99.9 % of the time", accounts),
@@ -72,7 +75,8 @@ fn worst_account(period: &v1::AvailabilityResponse) -> Option<Verdict> {
     let recorded = period.trading.iter().filter_map(|account| Some((account.availability?, account)));
     let (availability, worst) = recorded.min_by(|(one, _), (other, _)| one.total_cmp(other))?;
 
-    let (share, down) = (percent(availability), duration(worst.downtime_ms));
+    let share = percent(availability);
+    let down = duration(worst.downtime_ms);
     let measured = format!("{share} for account {}, which was stopped for {down}", worst.account);
     Some((Some(availability >= ACCOUNTS_OPEN_MIN), measured))
 }
@@ -91,13 +95,18 @@ fn closures_by_outages(records: &Records, outages: &[Outage]) -> Verdict {
     let mut closed: BTreeMap<&str, (u64, i64)> = BTreeMap::new();
     for outage in outages {
         for recovery in &outage.trading {
-            let (closed_ms, counted_ms) = closed.entry(&recovery.account).or_default();
+            let (closed_ms, counted_until_ms) = closed.entry(&recovery.account).or_default();
+
+            // Count only the part after the last closure, and within the period. An account that has not
+            // recovered is closed until the period ends.
             let end_ms = outage.at_ms.saturating_add_unsigned(recovery.recovered_ms.unwrap_or(u64::MAX));
-            let start_ms = outage.at_ms.max(*counted_ms);
-            *counted_ms = end_ms.min(to_unix_ms).max(start_ms);
-            *closed_ms += counted_ms.abs_diff(start_ms);
+            let start_ms = outage.at_ms.max(*counted_until_ms);
+            *counted_until_ms = end_ms.min(to_unix_ms).max(start_ms);
+            *closed_ms += counted_until_ms.abs_diff(start_ms);
         }
     }
+
+    // The account that was closed longest decides.
     let Some((account, (closed_ms, _))) = closed.into_iter().max_by_key(|(_, (closed_ms, _))| *closed_ms)
     else {
         return (None, "no closure by an outage is known; the metrics have the others".into());
@@ -111,19 +120,21 @@ fn closures_by_outages(records: &Records, outages: &[Outage]) -> Verdict {
 fn failover_time(records: &Records, outages: &[Outage]) -> Verdict {
     let failures = || outages.iter().filter(|outage| !outage.planned);
     let to_ms = records.leases.to_unix_ms;
+
     // An outage can still go on, or lie partly outside the period.
     let is_whole =
         !records.cuts_outage() && records.leases.unknown.iter().all(|gap| gap.cause != "unconfirmed");
     let Some(longest_ms) = failures().map(|outage| outage.least_recovery_ms(to_ms)).max() else {
-        return (
-            records.leases.availability.filter(|_| is_whole).map(|_| true),
-            "no failure is recorded".into(),
-        );
+        let has_full_records = records.leases.availability.is_some() && is_whole;
+        return (has_full_records.then_some(true), "no failure is recorded".into());
     };
+
+    // One late failure disproves the objective. Only complete records can prove it.
     let late = failures().filter(|outage| outage.is_late(to_ms)).count();
     let is_complete =
         is_whole && records.audits.is_some() && failures().all(|outage| outage.recovered_ms.is_some());
-    let (count, longest) = (failures().count(), duration(longest_ms));
+    let count = failures().count();
+    let longest = duration(longest_ms);
     let at_least = if is_complete { "" } else { "at least " };
     let measured = format!("{late} of {count} failures took longer; the longest took {at_least}{longest}");
     (if late > 0 { Some(false) } else { is_complete.then_some(true) }, measured)
@@ -151,7 +162,8 @@ fn take_over_time(period: &v1::AvailabilityResponse) -> Verdict {
 
     let late = failures.iter().filter(|take_over| is_late(take_over)).count();
     let is_complete = failures.iter().all(|take_over| !take_over.ongoing);
-    let (count, longest) = (failures.len(), duration(longest_ms));
+    let count = failures.len();
+    let longest = duration(longest_ms);
     let at_least = if is_complete { "" } else { "at least " };
     let measured = format!("{late} of {count} take-overs took longer; the longest took {at_least}{longest}");
     (if late > 0 { Some(false) } else { is_complete.then_some(true) }, measured)
@@ -162,31 +174,29 @@ fn restore_time(records: &Records) -> Verdict {
     let Some(drill) = records.audits_of("drill restore").last() else {
         return (None, "no restore drill is known in the period".into());
     };
-    // It may have passed under a wider objective of its own. The cluster keeps the duration of the last drill only.
-    let last = records
-        .leases
-        .jobs
-        .iter()
-        .filter(|last| last.at_unix_ms == drill.at_ms)
-        .find_map(|last| last.job.as_ref());
-    match last
-        .map(|job| job.duration_ms)
-        .filter(|took_ms| *took_ms > RESTORE_MS_MAX && drill.subject == "passed")
+    let has_passed = drill.subject == "passed";
+
+    // It may have passed under a wider objective of its own. The cluster keeps the duration of the last
+    // drill only.
+    let mut jobs = records.leases.jobs.iter().filter(|last| last.at_unix_ms == drill.at_ms);
+    if has_passed
+        && let Some(job) = jobs.find_map(|last| last.job.as_ref())
+        && job.duration_ms > RESTORE_MS_MAX
     {
-        Some(took_ms) => (None, format!("the last restore drill passed, but took {}", duration(took_ms))),
-        None => (Some(drill.subject == "passed"), format!("the last restore drill {}", drill.subject)),
+        return (None, format!("the last restore drill passed, but took {}", duration(job.duration_ms)));
     }
+    (Some(has_passed), format!("the last restore drill {}", drill.subject))
 }
 
+/// Judges the age of the last successful backup at the end of the period.
 fn data_loss(records: &Records) -> Verdict {
     let is_backup =
         |last: &&v1::LastJob| last.job.as_ref().is_some_and(|job| job.kind() == v1::JobKind::Backup);
     let passed_ms = records.leases.jobs.iter().find(is_backup).and_then(|last| last.passed_unix_ms);
-    match passed_ms.map(|at_ms| u64::try_from(records.leases.to_unix_ms.saturating_sub(at_ms))) {
-        Some(Ok(age_ms)) => {
-            (Some(age_ms <= BACKUP_AGE_MS_MAX), format!("the last backup is {} old", duration(age_ms)))
-        }
-        Some(Err(_)) => (None, "only the last backup is recorded, and it is later than the period".into()),
-        None => (None, "no backup is recorded".into()),
-    }
+    let Some(passed_ms) = passed_ms else { return (None, "no backup is recorded".into()) };
+
+    let Ok(age_ms) = u64::try_from(records.leases.to_unix_ms.saturating_sub(passed_ms)) else {
+        return (None, "only the last backup is recorded, and it is later than the period".into());
+    };
+    (Some(age_ms <= BACKUP_AGE_MS_MAX), format!("the last backup is {} old", duration(age_ms)))
 }

@@ -98,6 +98,7 @@ impl Account {
         account
     }
 
+    /// Reads the lists from the exchange. Those that were read before an error stay.
     async fn fill(&mut self, exchange: &dyn Exchange) -> Result<(), ReadError> {
         exchange.measure_clock().await?;
 
@@ -105,7 +106,8 @@ impl Account {
         let holdings = exchange.holdings().await;
         match &holdings {
             Ok(holdings) => {
-                (self.balances, self.positions) = (Some(balances(holdings)), Some(positions(holdings)))
+                self.balances = Some(balances(holdings));
+                self.positions = Some(positions(holdings));
             }
             Err(ReadError {
                 signal: Signal::Throttled(_) | Signal::Blocked(_) | Signal::Banned(_), ..

@@ -50,6 +50,7 @@ pub(super) struct Pages<'a> {
     client: &'a Client,
     /// The request for the next page. `None` after the last.
     request: Option<v1::ListOrdersRequest>,
+    /// The number of orders that may still be fetched.
     left: u64,
 }
 
@@ -64,6 +65,7 @@ impl<'a> Pages<'a> {
         let Some(mut request) = self.request.take().filter(|_| self.left > 0) else { return Ok(None) };
         request.limit = u32::try_from(self.left.min(PAGE_ROWS)).expect("a page is small");
         let page = self.client.list_orders(request.clone()).await?;
+
         self.left = self.left.saturating_sub(page.orders.len() as u64);
         if page.next_before > 0 {
             self.request = Some(v1::ListOrdersRequest { before: page.next_before, ..request });

@@ -105,19 +105,22 @@ fn describe(order: &View, table: &mut Table) {
         "timestamp_ms" | "window_ms" => false,
         _ => !value.is_empty(),
     };
+
     let columns = order_columns(order).into_iter().filter(is_shown);
     let (first, rest): (Vec<_>, Vec<_>) = columns.partition(|(name, _)| FIRST.contains(name));
     for (name, value) in first.into_iter().chain(rest) {
         table.row([name.to_owned(), value]);
     }
+
     if let Some((timestamp_ms, window_ms)) = order.timestamp_ms.zip(order.window_ms) {
         table.row(["sign at".to_owned(), format!("{timestamp_ms} ms, for {window_ms} ms")]);
     }
+
     for Fill { trade_id, quantity, price, at, bust, realized_profit, .. } in &order.fills {
-        let what = if *bust { "bust" } else { "fill" };
+        let kind = if *bust { "bust" } else { "fill" };
         let at = at.as_ref().map(|at| format!(" at {at}")).unwrap_or_default();
         let profit =
             realized_profit.as_ref().map(|profit| format!(", realised {profit}")).unwrap_or_default();
-        table.row([what.to_owned(), format!("{trade_id}: {quantity} for {price}{at}{profit}")]);
+        table.row([kind.to_owned(), format!("{trade_id}: {quantity} for {price}{at}{profit}")]);
     }
 }

@@ -34,8 +34,9 @@ pub async fn make(
     level: u32,
     witness: &mut Witness,
 ) -> Result<(Plan, Trader), Failure> {
-    let (venue, name, symbol) =
-        (exchange.venue.as_str(), exchange.account.as_str(), exchange.symbol.as_str());
+    let venue = exchange.venue.as_str();
+    let name = exchange.account.as_str();
+    let symbol = exchange.symbol.as_str();
     let desk = show_desk(client).await?.configuration.unwrap_or_default();
 
     let is_wanted = |account: &&v1::Account| {
@@ -49,6 +50,7 @@ pub async fn make(
     let instrument = symbols.find(|instrument| instrument.symbol == symbol);
     let instrument = instrument.ok_or_else(|| missing(format!("symbol {symbol} at {venue}")))?;
 
+    // The exchange's own rules can be stricter than those in the desk.
     let request = v1::SymbolsRequest { venue: venue.into(), symbols: vec![symbol.into()] };
     let listed = client.call(async |node| Client::venues(node).symbols(request.clone()).await).await?;
     let listed = listed.symbols.into_iter().find_map(|listed| listed.instrument).unwrap_or_default();
@@ -61,6 +63,7 @@ pub async fn make(
         require_no_position(witness, exchange).await?;
     }
 
+    // The first strategy whose lease is free is used.
     let mut held = Vec::new();
     for strategy in strategies(&desk, exchange) {
         match client.try_acquire(&LeaseOptions::new(&strategy.lease, holder(), LEASE_TTL)).await? {
@@ -126,7 +129,8 @@ fn distance_bps(account: &v1::Account, strategy: &v1::Strategy, symbol: &str) ->
     let by_symbol = account.symbol_limits.iter().chain(&strategy.symbol_limits);
     let of_symbol = by_symbol.filter(|limits| limits.symbol == symbol).map(|limits| &limits.limits);
     let all = [&account.limits, &strategy.limits].into_iter().chain(of_symbol).flatten();
-    all.filter_map(|limits| limits.price_collar_bps).map(|collar| collar / 2).fold(DISTANCE_BPS_MAX, u32::min)
+    let collars_bps = all.filter_map(|limits| limits.price_collar_bps);
+    collars_bps.map(|collar| collar / 2).fold(DISTANCE_BPS_MAX, u32::min)
 }
 
 /// Returns the stricter of the desk's and the exchange's rules: an order must pass both.
