@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn exchange_follows_breaker_and_way() {
+    fn exchange_follows_breaker_and_route() {
         let breaker = |state: BreakerState| {
             let open =
                 v1::StandingBreaker { venue: "sim".into(), state: state.into(), reason: String::new() };

@@ -9,7 +9,7 @@ use crate::nodes::{Network, pair, single, start};
 const MEMBERS: &str = "/api/v1/members";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cluster_is_founded_once() {
+async fn cluster_is_initialised_once() {
     let node = start(1, &Network::default(), &FaultyDisk::new(1)).await;
     assert_eq!(node.get("/api/v1/node").await.json()["proven"], json!(null));
     assert_eq!(node.get("/api/v1/backup").await.json()["point"], json!(null));
@@ -76,6 +76,8 @@ async fn audit_history_is_paged() {
     }
     let first = node.get("/api/v1/audits?action=user&limit=1").await;
     assert_eq!(first.json()[0]["reason"], "bob has joined");
+
+    // The header has the form `<URL>; rel="next"`.
     let (next, _) = first.header("link").unwrap()[1..].split_once('>').unwrap();
     assert!(next.contains("action=user") && next.contains("limit=1"), "{next}");
     assert_eq!(node.get(next).await.json()[0]["reason"], "ann has joined");

@@ -80,6 +80,7 @@ async fn outdated_revision_is_rejected() {
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_desk_names_the_field() {
     let node = single().await;
+    // Returns a valid body in which one value, at a JSON pointer, is replaced.
     let but = |pointer: &str, value: Value| {
         let mut body = json!({"configuration": desk(), "reason": "open"});
         let (parent, key) = pointer.rsplit_once('/').unwrap();
@@ -136,6 +137,7 @@ async fn switches_are_set_and_reset() {
     assert_eq!(node.get("/api/v1/breakers").await.json(), closed);
 
     let why = r#"{"actor": "ann", "reason": "drill"}"#;
+    // Each case: the list, the request that stops trading, its body, the one that resumes, the listed fields.
     let cases = [
         (
             "/api/v1/kill-switches",
@@ -160,16 +162,18 @@ async fn switches_are_set_and_reset() {
         ),
         ("/api/v1/breakers", "sim/trip", why, "sim/reset", json!({"venue": "sim", "state": "forced_open"})),
     ];
-    for (path, stop, body, go_on, expected) in cases {
-        let is_expected = |told: &Value| {
+    for (path, stop, body, resume, expected) in cases {
+        let is_expected = |switch: &Value| {
             let expected = expected.as_object().unwrap();
-            expected.iter().all(|(key, value)| told[key] == *value)
+            expected.iter().all(|(key, value)| switch[key] == *value)
         };
+
+        // The second request finds the switch set already.
         for changed in [true, false] {
             let answer = node.post(&format!("{path}/{stop}"), body).await;
             assert_eq!(answer.status, 200, "{answer:?}");
-            let told = answer.json();
-            assert!(is_expected(&told) && told["changed"] == changed, "{told}");
+            let switched = answer.json();
+            assert!(is_expected(&switched) && switched["changed"] == changed, "{switched}");
         }
         let listed = node.get(path).await.json();
         assert_eq!(listed.as_array().unwrap().len(), 1, "{listed}");
@@ -179,11 +183,17 @@ async fn switches_are_set_and_reset() {
             assert_eq!((&listed[0]["actor"], &listed[0]["reason"]), (&json!("ann"), &json!("drill")));
         }
 
+        // Resuming needs a reason.
         let is_mode = path.ends_with("modes");
-        let silent = if is_mode { r#"{"mode": "normal"}"# } else { "{}" };
-        node.post(&format!("{path}/{go_on}"), silent).await.assert_refused(400, "INVALID", "reason: missing");
-        let over = if is_mode { r#"{"mode": "normal", "reason": "over"}"# } else { r#"{"reason": "over"}"# };
-        let answer = node.post(&format!("{path}/{go_on}"), over).await;
+        let without_reason = if is_mode { r#"{"mode": "normal"}"# } else { "{}" };
+        node.post(&format!("{path}/{resume}"), without_reason).await.assert_refused(
+            400,
+            "INVALID",
+            "reason: missing",
+        );
+        let with_reason =
+            if is_mode { r#"{"mode": "normal", "reason": "over"}"# } else { r#"{"reason": "over"}"# };
+        let answer = node.post(&format!("{path}/{resume}"), with_reason).await;
         assert_eq!((answer.status, &answer.json()["changed"]), (200, &json!(true)));
     }
     assert_eq!(node.get("/api/v1/breakers").await.json(), closed);
@@ -216,20 +226,22 @@ async fn stopping_trading_needs_no_body() {
     let node = single().await;
     set(&node, json!({"configuration": desk(), "reason": "open"})).await;
     for path in ["/api/v1/kill-switches/all", "/api/v1/breakers/sim"] {
-        let [stop, go_on] = if path.contains("kill") { ["engage", "release"] } else { ["trip", "reset"] };
+        let [stop, resume] = if path.contains("kill") { ["engage", "release"] } else { ["trip", "reset"] };
         let stop = format!("{path}/{stop}");
         // Any web page could make a browser send these.
-        let of_a_page = "origin: http://evil.example\r\n";
-        node.post_as(of_a_page, &stop, "").await.assert_refused(415, "INVALID", "content type");
+        let from_browser = "origin: http://evil.example\r\n";
+        node.post_as(from_browser, &stop, "").await.assert_refused(415, "INVALID", "content type");
         let plain = "content-type: text/plain\r\n";
         node.post_as(plain, &stop, "{}").await.assert_refused(415, "INVALID", "content type");
+
+        // Both are accepted, and only the first changes the switch.
         for headers in ["", "content-type: application/json\r\n"] {
             let answer = node.post_as(headers, &stop, "").await;
             assert_eq!((answer.status, &answer.json()["changed"]), (200, &json!(headers.is_empty())));
         }
         node.post(&stop, "[]").await.assert_refused(400, "INVALID", "must be a JSON object");
-        let go_on = format!("{path}/{go_on}");
-        node.post_as("", &go_on, "").await.assert_refused(415, "INVALID", "content type");
+        let resume = format!("{path}/{resume}");
+        node.post_as("", &resume, "").await.assert_refused(415, "INVALID", "content type");
     }
 }
 

@@ -41,12 +41,14 @@ async fn stop_answers_pending_requests() {
     let node = start(1, &Network::default(), &FaultyDisk::new(1)).await;
     let mut idle = node.open();
     assert_eq!(ask(&mut idle).await, 200);
-    // Takes a second, because there is no leader.
+
+    // The readiness check takes a second, because there is no leader. The stop falls into that time.
     let mut asking = node.open();
     asking.write_all(b"GET /readyz HTTP/1.1\r\nhost: n\r\n\r\n").await.unwrap();
     wait_for_open(&node, 2).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
     node.stop();
+
     let mut rest = Vec::new();
     assert_eq!(idle.read_to_end(&mut rest).await.unwrap(), 0);
     asking.read_to_end(&mut rest).await.unwrap();

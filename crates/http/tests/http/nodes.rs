@@ -74,6 +74,7 @@ pub(crate) async fn start(id: u64, network: &Network, disk: &FaultyDisk) -> Node
     start_guarded(id, network, disk, access::Gate::default()).await
 }
 
+/// Starts such a node with the users and permissions of `gate`.
 pub(crate) async fn start_guarded(id: u64, network: &Network, disk: &FaultyDisk, gate: access::Gate) -> Node {
     let index = Box::<MemoryIndex>::default();
     let replica = node::start(
@@ -87,8 +88,12 @@ pub(crate) async fn start_guarded(id: u64, network: &Network, disk: &FaultyDisk,
     .await;
 
     let (stop, stopped) = watch::channel(false);
-    let peers = (replica.clone(), network.listen(&format!("peer{id}")), until(stopped.clone()));
-    let peers = tokio::spawn(async move { peers.0.serve_peers(peers.1, peers.2).await.unwrap() });
+    let peer_replica = replica.clone();
+    let peer_listener = network.listen(&format!("peer{id}"));
+    let peer_stop = until(stopped.clone());
+    let peers =
+        tokio::spawn(async move { peer_replica.serve_peers(peer_listener, peer_stop).await.unwrap() });
+
     let metrics = Arc::new(Metrics::default());
     let options = http::Options {
         metrics_text: Arc::new(|| {
@@ -111,8 +116,9 @@ pub(crate) async fn start_guarded(id: u64, network: &Network, disk: &FaultyDisk,
         backups: Arc::new(services.backups),
         venues: Arc::new(services.venues),
     };
-    let (doors, incoming) = (replica.clone(), network.listen(&address));
-    let served = tokio::spawn(http::serve(doors, services, options, incoming, until(stopped)));
+
+    let incoming = network.listen(&address);
+    let served = tokio::spawn(http::serve(replica.clone(), services, options, incoming, until(stopped)));
     Node { replica, metrics, network: network.clone(), address, stop, served, peers: Mutex::new(Some(peers)) }
 }
 
@@ -155,6 +161,7 @@ impl Node {
         self.post_as("content-type: application/json\r\n", path, body).await
     }
 
+    /// Posts with these header lines in place of the content type. Each must end with `\r\n`.
     pub(crate) async fn post_as(&self, headers: &str, path: &str, body: &str) -> Answer {
         let length = body.len();
         let head = format!("POST {path} HTTP/1.1\r\nhost: node\r\nconnection: close\r\n{headers}");

@@ -17,7 +17,8 @@ async fn single_node_leads_and_is_active() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_confirmed_leader_answers_200() {
     let (leader, follower) = pair().await;
-    let (leads, follows) = (leader.replica.node().0, follower.replica.node().0);
+    let leader_id = leader.replica.node().0;
+    let follower_id = follower.replica.node().0;
     for path in ["/leader", "/active"] {
         assert_eq!(leader.get(path).await.status, 200, "{path}");
         let answer = follower.get(path).await;
@@ -25,23 +26,25 @@ async fn only_confirmed_leader_answers_200() {
         let json = answer.json();
         assert_eq!(
             (&json["node"], &json["leader"], &json["active"]),
-            (&json!(follows), &json!(leads), &json!(leads))
+            (&json!(follower_id), &json!(leader_id), &json!(leader_id))
         );
     }
+
+    // Without its follower the leader has no quorum, although it may still believe that it leads.
     follower.kill().await;
     for path in ["/leader", "/active"] {
         let answer = leader.get(path).await;
         assert_eq!(answer.status, 503, "{path}");
         assert_eq!(
             answer.json(),
-            json!({"node": leads, "term": null, "leader": null, "active": null}),
+            json!({"node": leader_id, "term": null, "leader": null, "active": null}),
             "{path}"
         );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn status_works_without_quorum() {
+async fn status_shows_leader_and_members() {
     let node = single().await;
     let answer = node.get("/api/v1/status").await;
     assert_eq!(answer.status, 200);
@@ -53,7 +56,10 @@ async fn status_works_without_quorum() {
     assert_eq!(json["node"]["version"], "0.0.0-test");
     assert_eq!(json["members"][0]["http"], "http1");
     assert!(json["node"]["applied"].as_u64() > Some(0), "{json}");
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn status_works_without_quorum() {
     let alone = start(7, &Network::default(), &FaultyDisk::new(7)).await;
     let answer = alone.get("/api/v1/status").await;
     assert_eq!(answer.status, 200);

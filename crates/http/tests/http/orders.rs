@@ -23,8 +23,8 @@ fn unreconciled() -> Draft {
 /// Starts a node with a desk. Returns it with the fencing token for trading.
 async fn desk() -> (Node, u64) {
     let node = single().await;
-    let (draft, expected) = (unreconciled(), None);
-    trading(&node, TradingAction::Configure { draft, expected, tag: Tag::of(1), audit: audit() }).await;
+    let draft = unreconciled();
+    trading(&node, TradingAction::Configure { draft, expected: None, tag: Tag::of(1), audit: audit() }).await;
     let acquired = node.post("/api/v1/leases/lead/acquire", r#"{"holder": "bot", "ttl_ms": 600000}"#).await;
     let token = acquired.json()["token"].as_u64().unwrap();
     (node, token)
@@ -45,6 +45,8 @@ async fn order_has_documented_json() {
     assert_eq!(answer.status, 200, "{answer:?}");
     let mut json = answer.json();
     let serial = answer.header("tenure-serial").unwrap().parse::<u64>().unwrap();
+
+    // These two values are checked by their form, and leave null behind.
     let client = json["client_order_id"].take();
     assert!(client.as_str().unwrap().starts_with('q'));
     let at = json["updated_at"].take();
@@ -78,7 +80,7 @@ async fn order_has_documented_json() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn list_has_documented_json() {
+async fn oco_list_has_documented_json() {
     let (node, token) = desk().await;
     for (account, path) in [("desk", "/api/v1/orders/oco"), ("bots", "/api/v1/orders/oco/authorize")] {
         let mut stop = order(&format!("{account}-stop"), account, token);
@@ -189,7 +191,7 @@ async fn venue_ids_can_be_numbers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn refusal_lists_all_reasons() {
+async fn malformed_order_names_its_faults() {
     let (node, token) = desk().await;
     let empty = node.post("/api/v1/orders", "{}").await;
     empty.assert_refused(400, "INVALID_ORDER", "quantity: missing");
@@ -211,8 +213,13 @@ async fn refusal_lists_all_reasons() {
         "INVALID",
         "once for the whole batch",
     );
+}
 
-    let (subject, venue) = (Subject::All, name("sim"));
+#[tokio::test(flavor = "multi_thread")]
+async fn refusal_lists_all_reasons() {
+    let (node, token) = desk().await;
+    let subject = Subject::All;
+    let venue = name("sim");
     trading(&node, TradingAction::SetKillSwitch { subject, engaged: true, audit: audit() }).await;
     trading(&node, TradingAction::SetBreaker { venue, forced_open: true, audit: audit() }).await;
     let refused = node.post("/api/v1/orders", &order("k1", "desk", token).to_string()).await;
@@ -220,6 +227,8 @@ async fn refusal_lists_all_reasons() {
     let reasons: Vec<_> =
         refused.json()["reasons"].as_array().unwrap().iter().map(|reason| reason["reason"].clone()).collect();
     assert_eq!(reasons, ["KILLED", "BREAKER_OPEN"]);
+
+    // A held order lists the same reasons.
     let mut held = order("k1", "desk", token);
     held["hold_ms"] = json!(60_000);
     let held = node.post("/api/v1/orders", &held.to_string()).await.json();
@@ -255,17 +264,25 @@ async fn changes_are_sent_as_events() {
     let (node, token) = desk().await;
     let path = "/api/v1/orders/authorize";
     let first = node.post(path, &order("k1", "bots", token).to_string()).await.json();
+
+    // The stream starts just before the first order, so it has that past change and then the new one.
     let after = first["serial"].as_u64().unwrap() - 1;
     let mut events = EventStream::open(node.open(), &format!("/api/v1/orders/watch?after={after}")).await;
     events.read_until(&format!("id: {}\n", after + 1)).await;
     let second = node.post(path, &order("k2", "bots", token).to_string()).await.json();
     events.read_until(&format!("id: {}\n", second["serial"])).await;
+
+    // A drain ends the stream with an error event.
     node.replica.drain().await;
     events.read_until("event: error").await;
     events.read_until("DRAINING").await;
-    let told = events.text;
-    assert!(told.contains("text/event-stream") && told.contains("\"key\":\"k2\""), "{told:?}");
+    let received = events.text;
+    assert!(received.contains("text/event-stream") && received.contains("\"key\":\"k2\""), "{received:?}");
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn malformed_last_event_id_is_refused() {
+    let (node, _) = desk().await;
     let bad =
         "GET /api/v1/orders/watch HTTP/1.1\r\nhost: node\r\nconnection: close\r\nlast-event-id: x\r\n\r\n";
     node.send(bad).await.assert_refused(400, "INVALID", "last-event-id");

@@ -106,7 +106,9 @@ async fn invalid_user_requests_are_refused() {
         node.post(&format!("/api/v1/{path}"), body).await.assert_refused(status, reason, about);
     }
     // Any web page could make a browser send this.
-    let of_a_page = "origin: http://evil.example\r\n";
-    node.post_as(of_a_page, "/api/v1/users/ann/remove", "").await.assert_refused(415, "INVALID", "content");
+    let from_browser = "origin: http://evil.example\r\n";
+    node.post_as(from_browser, "/api/v1/users/ann/remove", "")
+        .await
+        .assert_refused(415, "INVALID", "content");
     assert_eq!(node.get(USERS).await.json().as_array().unwrap().len(), 1);
 }
