@@ -41,6 +41,7 @@ fn answer(id: u64) -> v1::StatusResponse {
     }
 }
 
+/// Returns the diagnosis of three healthy nodes after a change of their answers. Node 1 has index 0.
 fn changed(change: impl FnOnce(&mut Vec<v1::StatusResponse>)) -> v1::Diagnosis {
     let mut answers = (1..=3).map(answer).collect();
     change(&mut answers);
@@ -77,6 +78,10 @@ fn silent_node_costs_the_tolerance() {
     let one_down = changed(|answers| answers.truncate(2));
     assert_eq!(codes(&one_down), ["node_unreachable", "no_failure_tolerance"]);
     assert_eq!(one_down.problems[0].what, "node3 does not answer at host3:7101");
+}
+
+#[test]
+fn node_that_stops_replicating_costs_tolerance() {
     let not_replicating = changed(|answers| answers[0].up = vec![1, 2]);
     assert_eq!(codes(&not_replicating), ["node_not_replicating", "no_failure_tolerance"]);
 }
@@ -116,7 +121,7 @@ fn upgrade_waits_for_silent_node() {
 }
 
 #[test]
-fn strangers_count_as_no_voters() {
+fn outsider_is_no_voter() {
     for (id, cluster, code) in
         [(3, "theirs", "node_of_other_cluster"), (3, "", "node_data_lost"), (4, "", "node_not_added")]
     {
@@ -126,6 +131,10 @@ fn strangers_count_as_no_voters() {
         });
         assert_eq!(codes(&diagnosis), ["node_unreachable", "no_failure_tolerance", code]);
     }
+}
+
+#[test]
+fn running_removed_node_is_reported() {
     let removed = changed(|answers| answers.push(answer(4)));
     assert_eq!((codes(&removed), removed.failure_tolerance), (vec!["node_removed"], 1));
 }
@@ -134,8 +143,10 @@ fn strangers_count_as_no_voters() {
 fn thresholds_hold_at_their_values() {
     for (excess, expected) in [(0, vec![]), (1, vec!["node_lagging", "exchange_clock_skew"])] {
         let diagnosis = changed(|answers| {
+            // Node 3 stays at index 0, so it lags by the length of the others' logs.
             for answer in &mut answers[..2] {
-                (node(answer).last_log, node(answer).applied) = (LAG_MAX + excess, LAG_MAX + excess);
+                node(answer).last_log = LAG_MAX + excess;
+                node(answer).applied = LAG_MAX + excess;
             }
             let ahead_ms = -(EXCHANGE_CLOCK_DIFFERENCE_MAX_MS + excess).cast_signed();
             answers[1].exchange_clocks.push(v1::ExchangeClock { venue: "sim".into(), ahead_ms });
@@ -175,6 +186,7 @@ fn closed_symbols_make_one_problem() {
             ..Default::default()
         };
         let diagnosis = changed(|answers| {
+            // The diagnosis takes the accounts from the node that has applied the most.
             node(&mut answers[1]).applied = 1;
             answers[1].accounts.push(account);
         });
@@ -222,6 +234,7 @@ fn rows(diagnosis: &v1::Diagnosis) -> Vec<&str> {
         .collect()
 }
 
+/// Adds the verdict that the account `main` can trade.
 fn trading_account(answer: &mut v1::StatusResponse) {
     let state = v1::TradingState::Trading.into();
     answer.verdicts =
