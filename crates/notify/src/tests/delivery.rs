@@ -67,6 +67,8 @@ async fn failing_receiver_is_reported_and_catches_up() {
     world.facts().desk.kill_switches.clear();
     pass(300).await;
     assert_eq!(world.notifier(1).notes()[0].what, "notifications to broken fail: it answered HTTP 500");
+
+    // The backoff has reached its maximum.
     let of_first = Vec::from_iter(world.requests("broken").into_iter().filter(|request| request.node == 1));
     let pause = of_first[of_first.len() - 1].at - of_first[of_first.len() - 2].at;
     assert!(of_first.len() <= 10 && pause.as_secs().abs_diff(RETRY_PAUSE_MAX.as_secs()) <= 2, "{pause:?}");
@@ -99,6 +101,8 @@ async fn queue_keeps_the_newest_incidents() {
         ledger.incidents.iter().filter(|incident| incident.end.is_some()).count(),
         ENDED_INCIDENTS_MAX
     );
+
+    // Incidents 1 to 3 were dropped.
     assert_eq!(ledger.due(HOOK).unwrap().id.number, 4);
 }
 

@@ -203,6 +203,8 @@ async fn crowded_out_switch_does_not_end() {
     pass(5).await;
 
     (0..SUBJECTS_MAX).for_each(|number| engage_kill_switch(&world, &format!("account{number}")));
+
+    // The reported switch moves to the end of the list, beyond the limit of subjects.
     world.facts().desk.kill_switches.rotate_left(1);
     pass(30).await;
     assert_eq!(world.messages(), ["start kill_switch_engaged"; 2]);
