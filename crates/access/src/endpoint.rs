@@ -1,4 +1,5 @@
-//! [`Endpoint`]: the health checks, the metrics and the status page of a node. The node's file decides which need no login.
+//! [`Endpoint`]: the health checks, the metrics and the status page of a node. Its config file decides which
+//! need no login.
 //!
 //! `access.without_login` in that file lists the open ones. [`Gate::admit_to`](crate::Gate::admit_to) decides.
 
@@ -29,7 +30,7 @@ impl Endpoint {
         Self::Status,
     ];
 
-    /// Returns the name in the node's file: the HTTP path without its slash, or `grpc-health`.
+    /// Returns the name in the config file: the HTTP path without its slash, or `grpc-health`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Livez => "livez",
@@ -42,6 +43,7 @@ impl Endpoint {
         }
     }
 
+    /// Returns the endpoints that need no login unless the config file sets `access.without_login`.
     pub fn open_by_default() -> BTreeSet<Self> {
         Self::ALL.into_iter().filter(|endpoint| *endpoint != Self::Status).collect()
     }

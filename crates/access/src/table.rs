@@ -7,7 +7,8 @@ use domain::Permission::{self, Administer, Connect, Open, Operate, Read, Trade};
 use domain::access::Role;
 use wire::Method;
 
-/// Permission for health checks and metrics that the config file closes: a login, as for the status of the cluster.
+/// Permission for health checks and metrics that the config file closes: a login, as for the status of the
+/// cluster.
 pub(crate) const CLOSED_ENDPOINT: Permission = Connect;
 
 /// Permission for the OpenAPI document and the files of the console: none. They are the same on every cluster, and a client needs
