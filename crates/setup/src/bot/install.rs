@@ -19,13 +19,14 @@ pub(crate) fn installation(source: &Source, machine: &Machine) -> Result<Install
     names::check("the bot's name", bot)?;
     machine.require_root()?;
 
-    // Below another root directory, the bot's program is installed by other means.
     let Settings { command } =
         toml::from_str(&source.read(SETTINGS)?).context("the bot's settings are damaged")?;
     let user = BotUser {
         own_directory: unit::own_directory(bot).into(),
         has_drop_in: Path::new(UNITS).join(format!("{}.d", unit::name(bot))).exists(),
     };
+
+    // Below another root directory, the bot's program is installed by other means.
     let is_this_machine = machine.path("/") == Path::new("/");
     let notes = if is_this_machine { user.check(&command)? } else { Vec::new() };
 

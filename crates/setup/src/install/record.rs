@@ -1,6 +1,7 @@
 //! The record of an installed folder, in `/etc/tenure/installed`: whose it is, and the hashes of its files.
 //!
-//! It tells a hand edit from an older version, and a repeated run what an interrupted one still owes.
+//! It distinguishes a hand edit from an older version, and shows a repeated run what an interrupted one left
+//! undone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

@@ -64,7 +64,8 @@ impl UnitState {
             (_, OnChange::RestartNow) if has_new_files => Some(Verb::Restart),
             _ => None,
         };
-        (!self.is_enabled).then_some(Verb::Enable).into_iter().chain(action).collect()
+        let enable = (!self.is_enabled).then_some(Verb::Enable);
+        enable.into_iter().chain(action).collect()
     }
 
     /// Whether only a restart by the operator brings new files into effect.

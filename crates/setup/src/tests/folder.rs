@@ -58,7 +58,11 @@ fn wrong_arguments_write_nothing() {
         assert_has(&refusal, cause);
         assert!(!refusal.contains("secret-path") && !desk.path("").exists(), "{refusal}");
     }
+}
 
+#[test]
+fn foreign_directory_is_refused() {
+    let desk = Desk::empty();
     assert_has(&refused(desk.run("create HOME --name x --node a=::1 --node b=x --node c=y")), "NOT_EMPTY");
     assert_has(&refused(desk.run("renew HOME")), "NO_FOLDER");
 }
@@ -151,7 +155,7 @@ fn total_loss_numbers_nodes_anew() {
 }
 
 #[test]
-fn receiver_comes_and_goes() {
+fn removed_receiver_leaves_no_trace() {
     let desk = Desk::created();
     desk.edit("a/node.toml", "kind = \"slack\"", "kind = \"slack\" # mine");
     let before = desk.files();

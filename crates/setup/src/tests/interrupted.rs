@@ -33,15 +33,18 @@ fn repeated_commands_finish_killed_ones() {
 
 fn run(seed: u64) {
     let mut random = StdRng::seed_from_u64(seed);
-    let calm = Desk::empty();
-    let desk = Desk { network: calm.network.clone(), ..Desk::empty() };
-    let (calm_host, host) = (Host::new(), Host::new());
+
+    // The reference runs the same commands on the same addresses, and is never killed.
+    let reference = Desk::empty();
+    let desk = Desk { network: reference.network.clone(), ..Desk::empty() };
+    let reference_host = Host::new();
+    let host = Host::new();
 
     let mut lines = vec!["CREATE"];
     lines.extend((0..COMMANDS_OF_SEED).map(|_| COMMANDS[random.random_range(..COMMANDS.len())]));
     for line in lines {
         println!("seed {seed}: {line}");
-        let steps = count_steps(|| calm.run(line).map(drop));
+        let steps = count_steps(|| reference.run(line).map(drop));
         let before = desk.files();
         kill(steps, &mut random, || desk.run(line).map(drop));
         let killed = desk.files();
@@ -51,24 +54,26 @@ fn run(seed: u64) {
         for (path, text) in before.iter().chain(&killed).filter(|(path, _)| is_secret(path)) {
             assert_eq!(finished.get(path), Some(text), "{path} has changed");
         }
-        assert_eq!(comparable(&desk, finished), comparable(&calm, calm.files()));
+        assert_eq!(comparable(&desk, finished), comparable(&reference, reference.files()));
         ["a", "b", "c"].into_iter().for_each(|node| desk.assert_certified(node));
 
         // Both machines get the same folder, so that their files can be compared as they are.
         let folder = ["a", "a", "operator"][random.random_range(..3usize)];
-        let steps = count_steps(|| calm_host.install(&desk, folder).map(drop));
+        let steps = count_steps(|| reference_host.install(&desk, folder).map(drop));
         kill(steps, &mut random, || host.install(&desk, folder).map(drop));
         assert!(!host.install(&desk, folder).unwrap().restart_needed);
-        assert_same(&host, &calm_host, steps > 0);
+        assert_same(&host, &reference_host, steps > 0);
     }
 }
 
+/// Runs a command to its end, and returns the number of points at which it could have been interrupted.
 fn count_steps(command: impl FnOnce() -> Result<()>) -> usize {
     STEPS_LEFT.set(usize::MAX);
     command().unwrap();
     usize::MAX - STEPS_LEFT.get()
 }
 
+/// Runs a command, and interrupts it at a random one of its steps.
 fn kill(steps: usize, random: &mut StdRng, command: impl FnOnce() -> Result<()>) {
     if steps > 0 {
         STEPS_LEFT.set(random.random_range(..steps));
@@ -97,10 +102,10 @@ fn comparable(desk: &Desk, files: Files) -> Files {
     files.iter().map(replace).collect()
 }
 
-fn assert_same(host: &Host, calm: &Host, has_changed: bool) {
-    assert_eq!(differing(&host.files(), &calm.files()), [""; 0]);
-    assert_eq!(host.systemd.enabled, calm.systemd.enabled);
-    assert!(host.systemd.active.borrow().keys().eq(calm.systemd.active.borrow().keys()));
+fn assert_same(host: &Host, reference: &Host, has_changed: bool) {
+    assert_eq!(differing(&host.files(), &reference.files()), [""; 0]);
+    assert_eq!(host.systemd.enabled, reference.systemd.enabled);
+    assert!(host.systemd.active.borrow().keys().eq(reference.systemd.active.borrow().keys()));
 
     // The units must have read the new files, also if the killed run had written all of them.
     let stale = differing(&host.systemd.loaded.borrow(), &files(&host.path("etc/tenure")));
@@ -108,6 +113,6 @@ fn assert_same(host: &Host, calm: &Host, has_changed: bool) {
 
     for directory in ["var/backups/tenure/desk", "root/.config/tenure"] {
         let mode = |host: &Host| fs::metadata(host.path(directory)).ok().map(|found| found.permissions());
-        assert_eq!(mode(host), mode(calm), "{directory}");
+        assert_eq!(mode(host), mode(reference), "{directory}");
     }
 }
