@@ -90,6 +90,7 @@ pub(crate) fn script(name: &str) -> Option<&'static str> {
     SCRIPTS.iter().find(|(known, _)| *known == name).map(|(_, source)| *source)
 }
 
+/// Parses a catalogue file: a `[header]` line for each library, followed by a line for each of its steps.
 fn read(text: &'static str) -> Result<Vec<Library>, String> {
     let mut libraries: Vec<Library> = Vec::new();
     for (number, line) in text.lines().enumerate() {
@@ -99,18 +100,20 @@ fn read(text: &'static str) -> Result<Vec<Library>, String> {
         }
         let wrong = || format!("line {}: {line}", number + 1);
         if let Some(head) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
-            libraries.push(head_of(head).ok_or_else(wrong)?);
+            libraries.push(parse_library(head).ok_or_else(wrong)?);
         } else {
             let library = libraries.last_mut().ok_or_else(wrong)?;
-            library.steps.push(step(line).ok_or_else(wrong)?);
+            library.steps.push(parse_step(line).ok_or_else(wrong)?);
         }
     }
     Ok(libraries)
 }
 
-fn head_of(head: &'static str) -> Option<Library> {
+/// Parses a header without its brackets: `name | version | kind`.
+fn parse_library(head: &'static str) -> Option<Library> {
     let mut parts = head.split(" | ");
-    let (name, version) = (parts.next()?, parts.next()?);
+    let name = parts.next()?;
+    let version = parts.next()?;
     let kind = match parts.next()? {
         "connects" => Kind::Connects,
         "locks" => Kind::Locks { resp3: false },
@@ -120,7 +123,9 @@ fn head_of(head: &'static str) -> Option<Library> {
     Some(Library { name, version, kind, steps: Vec::new() })
 }
 
-fn step(line: &'static str) -> Option<Step> {
+/// Parses `name: request => answer | answer`. A name that begins with `second, ` selects the second
+/// connection.
+fn parse_step(line: &'static str) -> Option<Step> {
     let (name, rest) = line.split_once(": ")?;
     let (request, wants) = rest.split_once(" => ")?;
     let second = name.strip_prefix("second, ");
@@ -128,11 +133,12 @@ fn step(line: &'static str) -> Option<Step> {
         name: second.unwrap_or(name),
         second: second.is_some(),
         request: request.split(' ').collect(),
-        wants: wants.split(" | ").map(want).collect(),
+        wants: wants.split(" | ").map(parse_want).collect(),
     })
 }
 
-fn want(text: &'static str) -> Want {
+/// Parses an accepted answer. The prefixes `+`, `-` and `:` are those of RESP, and `~` marks a substring.
+fn parse_want(text: &'static str) -> Want {
     let after = |sign: char| text.strip_prefix(sign);
     match text {
         "any" => Want::Any,
@@ -179,8 +185,10 @@ mod tests {
     fn catalogue_parses() {
         let all = all();
         assert!(all.len() > 35, "{}", all.len());
-        let named: BTreeSet<_> =
-            all.iter().map(|of| (of.name, of.version, of.kind == Kind::Connects)).collect();
+        let named: BTreeSet<_> = all
+            .iter()
+            .map(|library| (library.name, library.version, library.kind == Kind::Connects))
+            .collect();
         assert_eq!(named.len(), all.len(), "none is there twice");
         for library in &all {
             assert!(!library.steps.is_empty(), "{}", library.name);
