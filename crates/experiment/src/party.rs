@@ -62,9 +62,12 @@ impl TryFrom<String> for Target {
 
     fn try_from(text: String) -> Result<Self, String> {
         let words = text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
+
+        // `node 2` or `bot 1`. The number of copies is not known here, so a bot's number is checked later.
         let number = |kind| words.strip_prefix(kind)?.trim().parse().ok().filter(|number| *number > 0);
         let node = number("node").filter(|id| *id <= NODES).map(Party::Node);
         let numbered = node.or(number("bot").map(Party::Bot)).map(Self::One);
+
         let named = WORDS.iter().find(|(word, _)| *word == words).map(|(_, target)| *target);
         numbered.or(named).ok_or_else(|| {
             let words = WORDS.map(|(word, _)| word).join(", ");
