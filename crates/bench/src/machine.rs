@@ -52,12 +52,14 @@ pub(crate) fn field(file: &str, name: &str) -> Result<String> {
     let text = std::fs::read_to_string(file)?;
     let mut pairs = text.lines().filter_map(|line| line.split_once(':'));
     let pair = pairs.find(|(found, _)| found.trim() == name);
-    Ok(pair.with_context(|| format!("no {name} in {file}"))?.1.trim().into())
+    let (_, value) = pair.with_context(|| format!("no {name} in {file}"))?;
+    Ok(value.trim().into())
 }
 
 /// Returns the file system type of the innermost mount that contains a path. If several are mounted at one place, the
 /// last counts.
 fn file_system(mounts: &str, path: &Path) -> Option<String> {
+    // A line begins with the device, the mount point and the type.
     let mounts = mounts.lines().filter_map(|line| {
         let mut fields = line.split(' ').skip(1);
         Some((fields.next()?, fields.next()?))

@@ -43,10 +43,15 @@ pub(crate) struct Etcd {
 impl Etcd {
     /// Starts a new cluster with one lease, and a key for each client.
     pub(crate) async fn start(program: &Path, directory: &Path, clients: usize) -> Result<Self> {
-        let (program, directory) = (program.into(), directory.into());
-        let mut etcd = Self { nodes: Vec::new(), program, directory, ports: Ports::claim()? };
+        let mut etcd = Self {
+            nodes: Vec::new(),
+            program: program.into(),
+            directory: directory.into(),
+            ports: Ports::claim()?,
+        };
         etcd.nodes = (0..NODES).map(|node| etcd.spawn(node)).collect::<Result<_>>()?;
         etcd.wait_ready().await?;
+
         let channel = grpc::channel(etcd.client_port(0))?;
         LeaseClient::new(channel.clone()).lease_grant(LeaseGrantRequest { ttl: TTL_SECONDS }).await?;
         for client in 0..clients {
@@ -137,8 +142,8 @@ impl EtcdClient {
                 let Self { kv, key, value } = self;
                 let got =
                     kv.range(RangeRequest { key: key.clone(), serializable: false }).await?.into_inner();
-                let is_it = got.kvs.first().is_some_and(|pair| pair.value == *value);
-                ensure!(is_it, "key {key:?} has the wrong value: {:?}", got.kvs);
+                let has_value = got.kvs.first().is_some_and(|pair| pair.value == *value);
+                ensure!(has_value, "key {key:?} has the wrong value: {:?}", got.kvs);
             }
         }
         Ok(())

@@ -50,8 +50,9 @@ pub(super) async fn measure(scenario: &Scenario, programs: &[&Program], data: &P
         let before = usages()?;
         sleep(TURN).await;
 
-        for (((system, _), before), after) in clusters.iter().zip(before).zip(usages()?) {
-            results.add(scenario, *system, &after.since(&before));
+        let after = usages()?;
+        for (index, (system, _)) in clusters.iter().enumerate() {
+            results.add(scenario, *system, &after[index].since(&before[index]));
         }
     }
 

@@ -17,16 +17,20 @@ const LINE_HEIGHT: usize = 18;
 pub(super) fn draw(scenarios: &[Scenario], results: &Results) -> String {
     let mut lines = headlines(scenarios, results);
     lines.retain(|line| line.row.value(System::Etcd).is_some());
+
+    // Every panel has the height of the tallest: its bars, a title and a gap.
     let bars = lines.iter().map(|line| line.row.systems().len()).max().unwrap_or_default();
     let panel_height = (bars + 2) * LINE_HEIGHT;
-    let (width, height) =
-        (MARGIN + COLUMNS * PANEL_WIDTH, MARGIN + lines.len().div_ceil(COLUMNS) * panel_height);
+    let width = MARGIN + COLUMNS * PANEL_WIDTH;
+    let height = MARGIN + lines.len().div_ceil(COLUMNS) * panel_height;
+
     let mut svg = format!(
         "<svg xmlns='http://www.w3.org/2000/svg' width='{width}' height='{height}' font-family='sans-serif' font-size='12'>\n\
          <rect width='100%' height='100%' fill='white'/>\n"
     );
     for (index, line) in lines.iter().enumerate() {
-        let (x, y) = (MARGIN + index % COLUMNS * PANEL_WIDTH, MARGIN + index / COLUMNS * panel_height);
+        let x = MARGIN + index % COLUMNS * PANEL_WIDTH;
+        let y = MARGIN + index / COLUMNS * panel_height;
         svg += &format!("<g transform='translate({x} {y})'>\n{}</g>\n", panel(line));
     }
     svg + "</svg>\n"
@@ -34,12 +38,18 @@ pub(super) fn draw(scenarios: &[Scenario], results: &Results) -> String {
 
 /// Draws the bars of one figure. Their scale begins at 0.
 fn panel(Line { label, row }: &Line<'_>) -> String {
-    let bars = Vec::from_iter(row.systems().into_iter().filter_map(|it| Some((it, row.value(it)?))));
+    let bars =
+        Vec::from_iter(row.systems().into_iter().filter_map(|system| Some((system, row.value(system)?))));
+
+    // The scale is never 0, even if all values are.
     let greatest = bars.iter().map(|(_, value)| *value).fold(f64::MIN_POSITIVE, f64::max);
+
     let mut svg = format!("<text y='10' font-weight='bold'>{}</text>\n", label.replace('`', ""));
     for (index, (system, value)) in bars.into_iter().enumerate() {
-        let (top, width) = ((index + 1) * LINE_HEIGHT, (value / greatest * BAR_WIDTH_MAX).ceil() as usize);
-        let (baseline, end) = (top + 11, NAME_WIDTH + width + 6);
+        let top = (index + 1) * LINE_HEIGHT;
+        let width = (value / greatest * BAR_WIDTH_MAX).ceil() as usize;
+        let baseline = top + 11;
+        let end = NAME_WIDTH + width + 6;
         let colour = match system {
             System::Tenure => "#0b62c4",
             System::Other => "#9cc3ee",

@@ -33,14 +33,18 @@ fn sync(directory: &Path) -> Result<String> {
     let zeroed = File::create(&path)?;
     zeroed.write_all_at(&vec![0; TIMES * BLOCK], 0)?;
     zeroed.sync_all()?;
+
     let flags = OFlags::DIRECT.bits().try_into()?;
     let file = OpenOptions::new()
         .write(true)
         .custom_flags(flags)
         .open(&path)
         .context("cannot open the file for direct I/O")?;
+
+    // Direct I/O needs an aligned buffer. Two blocks of memory always contain one aligned block.
     let room = [1; 2 * BLOCK];
     let block = &room[room.as_ptr().align_offset(BLOCK)..][..BLOCK];
+
     let mut latencies = Latencies::default();
     for time in 0..TIMES {
         let started = Instant::now();
@@ -58,11 +62,13 @@ fn tcp_round_trip() -> Result<String> {
     client.set_nodelay(true)?;
     let (mut server, _) = listener.accept()?;
     server.set_nodelay(true)?;
+
     // The thread ends when the client closes the connection.
     std::thread::spawn(move || {
         let mut bytes = [0; VALUE_BYTES];
         while server.read_exact(&mut bytes).and_then(|()| server.write_all(&bytes)).is_ok() {}
     });
+
     let mut bytes = [0; VALUE_BYTES];
     let mut latencies = Latencies::default();
     for _ in 0..TIMES {

@@ -19,10 +19,12 @@ pub(super) struct Redis {
 impl Redis {
     /// Starts the server that lies beside `cli`.
     pub(super) async fn start(cli: &Path, directory: &Path) -> Result<Self> {
-        let (ports, directory) = (Ports::claim()?, directory.canonicalize()?);
+        let ports = Ports::claim()?;
+        let directory = directory.canonicalize()?;
         let options =
             ["--appendonly", "yes", "--appendfsync", "always", "--dir", &directory.to_string_lossy()];
         let server = RedisServer::start_at(cli, port(&ports), &options).await?;
+
         let info = resp::ask(port(&ports), &["INFO", "server"]).await?;
         let pid = info.text()?.lines().find_map(|line| line.strip_prefix("process_id:"));
         Ok(Self { pid: pid.context("Redis reports no process id")?.parse()?, _server: server, ports })

@@ -75,21 +75,27 @@ pub(super) enum Metric {
 /// Returns the scenarios with one of these names, or with one of these parts in their name; all for no parts.
 pub(super) fn select(parts: &[String]) -> Result<Vec<Scenario>> {
     let mut scenarios = all();
-    let is_name = |part: &String| all().iter().any(|it| it.name == *part);
-    let is_in = |part: &String, it: &Scenario| {
-        if is_name(part) { it.name == *part } else { format!("-{}-", it.name).contains(&format!("-{part}-")) }
+
+    // A full name selects only itself. Any other part must match whole words between hyphens.
+    let is_name = |part: &String| all().iter().any(|scenario| scenario.name == *part);
+    let is_in = |part: &String, scenario: &Scenario| {
+        if is_name(part) {
+            scenario.name == *part
+        } else {
+            format!("-{}-", scenario.name).contains(&format!("-{part}-"))
+        }
     };
 
     for part in parts {
-        let is_known = scenarios.iter().any(|it| is_in(part, it));
+        let is_known = scenarios.iter().any(|scenario| is_in(part, scenario));
         ensure!(is_known, "unknown scenario {part:?}; use one of these, or a part of one: {}", names());
     }
-    scenarios.retain(|it| parts.is_empty() || parts.iter().any(|part| is_in(part, it)));
+    scenarios.retain(|scenario| parts.is_empty() || parts.iter().any(|part| is_in(part, scenario)));
     Ok(scenarios)
 }
 
 pub(super) fn names() -> String {
-    Vec::from_iter(all().into_iter().map(|it| it.name)).join(", ")
+    Vec::from_iter(all().into_iter().map(|scenario| scenario.name)).join(", ")
 }
 
 fn all() -> Vec<Scenario> {
@@ -190,7 +196,7 @@ mod tests {
     use super::*;
 
     fn selected(part: &str) -> Result<Vec<String>> {
-        Ok(select(&[part.into()])?.into_iter().map(|it| it.name).collect())
+        Ok(select(&[part.into()])?.into_iter().map(|scenario| scenario.name).collect())
     }
 
     #[test]

@@ -67,8 +67,11 @@ pub(super) fn programs(settings: &Settings, build: String) -> Result<Vec<Program
             System::Redis => from("TENURE_REDIS_CLI"),
             System::Floor => (Some(std::env::current_exe()?), "the benchmark"),
         };
+
+        // A system that was asked for must have a program. The others run only without `--systems`, and if
+        // they have one.
         let is_named =
-            settings.systems.contains(&system) || system == System::Other && settings.other.is_some();
+            settings.systems.contains(&system) || (system == System::Other && settings.other.is_some());
         ensure!(path.is_some() || !is_named, "{} has no program; set {source} to its path", system.name());
         let Some(path) = path.filter(|_| is_named || settings.systems.is_empty()) else { continue };
 

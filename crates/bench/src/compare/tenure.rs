@@ -32,7 +32,7 @@ pub(super) struct Tenure {
 }
 
 impl Tenure {
-    /// Starts a new cluster with a lease for each client. `settings` are lines for the nodes' files.
+    /// Starts a new cluster with a lease for each client. `settings` are lines for the nodes' config files.
     pub(super) async fn start(
         program: &Path,
         directory: &Path,
@@ -45,6 +45,7 @@ impl Tenure {
         let mut tenure = Self { nodes, tokens: Vec::new(), _ports: ports };
         tenure.cli().json(&["init"]).await?;
         tenure.wait_ready().await?;
+
         let mut leases = grpc::leases(tenure.nodes[0].file.first_port)?;
         for client in 0..clients {
             let granted = leases.acquire(grpc::acquire(&key(client), &value(), TTL_MS)).await?;
@@ -56,10 +57,14 @@ impl Tenure {
     /// Waits until the logs stop growing. A new node fills its next segment and its ballast file once, while it is idle.
     pub(super) async fn wait_for_full_logs(&self) -> Result<()> {
         let mut before = None;
-        while before.replace(self.log_blocks()?) != before {
+        loop {
+            let blocks = self.log_blocks()?;
+            if before == Some(blocks) {
+                return Ok(());
+            }
+            before = Some(blocks);
             sleep(GROWTH_PAUSE).await;
         }
-        Ok(())
     }
 
     fn log_blocks(&self) -> Result<u64> {
@@ -80,7 +85,10 @@ impl Tenure {
         let mut client = grpc::cluster(self.nodes[0].file.first_port)?;
         let status = client.status(StatusRequest { quorum_wait_ms: 0 }).await?.into_inner();
         let node = status.node.context("the status names no node")?;
-        Ok((usize::try_from(node.leader.context("Tenure has no leader")?)? - 1, node.term))
+        let leader_id = node.leader.context("Tenure has no leader")?;
+
+        // Node ids count from 1, indices from 0.
+        Ok((usize::try_from(leader_id)? - 1, node.term))
     }
 
     pub(super) async fn restart(&mut self, node: usize) -> Result<()> {

@@ -118,7 +118,8 @@ impl Trade<'_> {
     }
 
     async fn place(self, connection: &mut Connection) -> Result<()> {
-        let (symbol, (side, price)) = (self.symbol, self.terms());
+        let symbol = self.symbol;
+        let (side, price) = self.terms();
         let terms = format!(
             "symbol={symbol}&side={side}&type=LIMIT&timeInForce=IOC&quantity={QUANTITY}&price={price}"
         );
@@ -131,9 +132,13 @@ impl Trade<'_> {
 
 impl GrpcBot {
     async fn trade(&mut self, Trade { symbol, buys }: Trade<'_>) -> Result<()> {
-        let (symbol, strategy, lease) = (symbol.into(), GRPC.into(), GRPC.into());
-        let order =
-            v1::NewOrder { symbol, strategy, lease, token: self.token, ..self.orders.next_filled(buys) };
+        let order = v1::NewOrder {
+            symbol: symbol.into(),
+            strategy: GRPC.into(),
+            lease: GRPC.into(),
+            token: self.token,
+            ..self.orders.next_filled(buys)
+        };
         let submitted = self
             .client
             .submit(v1::SubmitRequest { order: Some(order), request_id: grpc::request_id() })
