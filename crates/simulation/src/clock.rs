@@ -44,6 +44,7 @@ impl NodeClock {
         self.boot_ns.fetch_add(by.as_nanos() as u64, Ordering::Relaxed);
     }
 
+    /// Returns the time since the start of the run as this node's drifting clock measures it.
     fn run_ns(&self) -> u64 {
         let true_ns = i128::from(now_ns());
         (true_ns + true_ns * i128::from(self.drift_ppm) / 1_000_000) as u64

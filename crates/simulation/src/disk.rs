@@ -78,10 +78,14 @@ impl KeptState {
             let mut keep = |key: &[u8], value: &[u8]| drop(now.insert((table, key.to_vec()), value.to_vec()));
             kept.now.scan(table, &mut keep).expect("reading memory cannot fail");
         }
+
+        // A row can be torn only if its old value differs from its present one.
         let is_stale = |(table, key, value): &&(String, Vec<u8>, Vec<u8>)| {
             now.get(&(table.as_str(), key.clone())).is_some_and(|other| other != value)
         };
         let stale = kept.replaced.iter().filter(is_stale).choose(random).cloned();
+
+        // The version stays as it is, so the store still looks complete.
         let stored = kept.now.load().expect("reading memory cannot fail");
         if let (Some(stored), Some((table, key, value))) = (stored, stale) {
             let mut torn = Changes::default();

@@ -49,10 +49,12 @@ fn main() -> ExitCode {
         eprintln!("{error:#}");
         return ExitCode::from(2);
     }
-    log();
+    init_logging();
 
-    let plan =
-        protection_level.map_or_else(|| Plan::from_seed(seed), |level| Plan::of_protection(seed, level));
+    let plan = match protection_level {
+        Some(level) => Plan::of_protection(seed, level),
+        None => Plan::from_seed(seed),
+    };
     match run::run(plan) {
         Ok(report) => {
             println!("{}", report.summary);
@@ -84,7 +86,7 @@ fn list_futures_seeds(first: &str, count: &str) -> ExitCode {
 
 /// Initializes logging if `SIMULATION_LOG` holds a filter. It does so in a thread of its own: the order of hash maps is
 /// drawn for each thread, and a run with logging must equal the same run without.
-fn log() {
+fn init_logging() {
     let Ok(filter) = std::env::var("SIMULATION_LOG") else { return };
     let init = move || {
         tracing_subscriber::fmt()

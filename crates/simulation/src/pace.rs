@@ -31,6 +31,8 @@ impl Pace {
     /// Pauses a client between two requests: for `time` under full load, and longer otherwise.
     pub(crate) async fn pause(&self, time: Duration) {
         sleep(time).await;
+
+        // The rest of a long pause ends as soon as the pace becomes full.
         let _ =
             timeout(time * (CALM_FACTOR - 1), self.is_full.subscribe().wait_for(|is_full| *is_full)).await;
     }

@@ -49,7 +49,8 @@ impl Dialect {
         }
     }
 
-    /// Sends `request`, which is `call` as a command, and returns the answer. An empty array means that nothing was
+    /// Sends `request`, which is `call` as a command, and returns the answer. A null array means that nothing
+    /// was
     /// done because a watched key had changed.
     pub(super) async fn say(
         self,
@@ -68,6 +69,7 @@ impl Dialect {
                 let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
                 match self {
                     Self::LoadedScript(number) => {
+                        // The Lua comment gives each variant a digest of its own.
                         loaded.call(connection, &format!("{source} -- {number}"), key, &arguments).await
                     }
                     _ => connection.call(&[&["EVAL", source, "1", key], &arguments[..]].concat()).await,
@@ -97,9 +99,12 @@ fn script(call: &Call) -> Option<(&'static str, Vec<String>)> {
 }
 
 impl Loaded {
+    /// Calls a script by its digest, after loading it if no client has done so.
+    ///
     /// # Panics
     ///
-    /// If a node does not know a script whose load was acknowledged before the call: nobody flushes scripts.
+    /// If a node does not know a script whose load was acknowledged before the call: no client flushes
+    /// scripts.
     async fn call(
         &self,
         connection: &mut Connection,
@@ -116,11 +121,12 @@ impl Loaded {
             },
         };
         self.0.lock().insert(source.to_owned(), sha.clone());
-        let said = connection.call(&[&["EVALSHA", &sha, "1", key], arguments].concat()).await?;
-        if matches!(&said, Value::Error(error) if error.starts_with("NOSCRIPT")) {
+
+        let reply = connection.call(&[&["EVALSHA", &sha, "1", key], arguments].concat()).await?;
+        if matches!(&reply, Value::Error(error) if error.starts_with("NOSCRIPT")) {
             panic!("an acknowledged script is lost: {sha}");
         }
-        Ok(said)
+        Ok(reply)
     }
 }
 
@@ -135,11 +141,14 @@ async fn transaction(connection: &mut Connection, read: &[&str], request: &[&str
     exec(connection).await
 }
 
+/// Executes `write` only if the key has `value`, with `WATCH`. Returns 0 for another value, as the scripts
+/// do.
 async fn watch(connection: &mut Connection, key: &str, value: &str, write: &[&str]) -> io::Result<Value> {
     let watched = connection.call(&["WATCH", key]).await?;
     if matches!(watched, Value::Error(_)) {
         return Ok(watched);
     }
+
     match connection.call(&["GET", key]).await? {
         Value::Bulk(Some(present)) if present == value.as_bytes() => {}
         Value::Bulk(_) => {
@@ -148,6 +157,7 @@ async fn watch(connection: &mut Connection, key: &str, value: &str, write: &[&st
         }
         other => return Ok(other),
     }
+
     for request in [&["MULTI"][..], write] {
         match connection.call(request).await? {
             Value::Simple(_) => {}

@@ -361,6 +361,9 @@ impl Client {
         let invoked_ns = now_ns();
         let id = self.random.random();
         let mut may_have_run = false;
+
+        // Once an attempt may have run, a refusal of a later one proves nothing: only an answer settles the
+        // call.
         let outcome = loop {
             let (_, host) = self.node();
             let answered = timeout(ANSWER_WITHIN, protocol.call(&host, id, &key, &call)).await;
@@ -374,15 +377,18 @@ impl Client {
                 }
                 Answered::Refused | Answered::Unreachable => {}
             }
+
             protocol.disconnect();
             if !protocol.repeats() || now_ns() - invoked_ns > REPEAT_WITHIN_NS {
                 break Outcome::Unknown;
             }
             self.move_on().await;
         };
+
         if let Outcome::Returned { serial: Some(serial), .. } = outcome {
             self.shared.shown_serial.fetch_max(serial, Ordering::Relaxed);
         }
+
         let (node, _) = self.node();
         let operation = Operation { client: self.id, node, key, call, invoked_ns, outcome };
         let is_answered = operation.reply().is_some();
@@ -392,6 +398,7 @@ impl Client {
         }
         tracing::debug!(?operation, "answered");
         self.shared.operations.lock().push(operation);
+
         if !is_answered {
             self.move_on().await;
         }
@@ -403,6 +410,7 @@ impl Client {
         hosts[self.at % hosts.len()].clone()
     }
 
+    /// Changes to a random node, and pauses.
     async fn move_on(&mut self) {
         self.at = self.random.random_range(0..1 << 16);
         sleep(PAUSE).await;
@@ -414,6 +422,7 @@ impl Client {
         (family, key)
     }
 
+    /// Returns a value that no client has written before.
     fn fresh(&mut self) -> String {
         self.count += 1;
         self.latest()
@@ -433,6 +442,7 @@ trait Calls {
     /// Returns one read of every key.
     fn last(&self, plan: &Plan) -> Vec<(String, Call)>;
 
+    /// Remembers the token if the operation was a grant.
     fn learn(&self, tokens: &mut BTreeMap<String, u64>, operation: &Operation);
 }
 

@@ -61,6 +61,7 @@ impl Connection {
             "+" => Value::Simple(rest.to_owned()),
             "-" => Value::Error(rest.to_owned()),
             ":" => Value::Integer(integer()?),
+            // A negative length is the null bulk string. Otherwise the bytes are followed by CRLF.
             "$" => match usize::try_from(integer()?) {
                 Ok(len) => {
                     let mut bytes = vec![0; len + 2];

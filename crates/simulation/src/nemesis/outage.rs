@@ -15,7 +15,8 @@ impl Nemesis {
     /// Begins a disturbance, if it is one of the cluster.
     pub(crate) fn disturb(&mut self, sim: &mut Sim<'_>, disturbance: Disturbance, end: Duration) {
         let members = self.members();
-        let (first, peers) = (members[0], &members[1..]);
+        let first = members[0];
+        let peers = &members[1..];
         let leader = self.leader().unwrap_or(first);
 
         match disturbance {

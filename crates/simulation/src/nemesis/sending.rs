@@ -56,15 +56,19 @@ impl Nemesis {
                 *self.done.entry(Fault::Kill).or_default() += 1;
             }
         }
-        // Outside of the phase with faults.
+
+        // Outside the phase with faults, `next` is `Duration::MAX`.
         if self.next == Duration::MAX || now < self.next_trap {
             return;
         }
+
+        // The first call only starts the interval, so that some orders pass before the first trap.
         let is_first = self.next_trap.is_zero();
         self.next_trap = now + draw(&mut self.random, TRAP_PAUSE_MS);
         if is_first {
             return;
         }
+
         let boundary = Boundary::ALL.choose(&mut self.random).copied();
         tracing::info!(?boundary, "the next node that sends an order will be killed");
         self.set_traps(boundary);

@@ -15,7 +15,8 @@ use super::Plan;
 /// Length of a step, and latency of every message.
 pub(super) const TICK: Duration = Duration::from_millis(20);
 
-/// Time in which disturbances begin. Before it the cluster is founded, and the bots open their first positions.
+/// Time in which disturbances begin. Before it the cluster is initialised, and the bots open their first
+/// positions.
 const DISTURBED_MS: Range<u64> = 12_000..80_000;
 
 /// Time from the start of one disturbance to that of the next. Some overlap.
@@ -172,19 +173,15 @@ impl Protection {
         let is_spot = market == Market::Spot;
         let shares_symbol = is_spot && random.random_ratio(1, 3);
 
+        let second_symbol = if shares_symbol { Self::SYMBOLS[0] } else { Self::SYMBOLS[1] };
         let bots = vec![
             Habits::draw("trend", Self::SYMBOLS[0], !is_spot, random),
-            Habits::draw(
-                "swing",
-                Self::SYMBOLS[usize::from(!shares_symbol)],
-                !is_spot || shares_symbol,
-                random,
-            ),
+            Habits::draw("swing", second_symbol, !is_spot || shares_symbol, random),
         ];
 
         let disturbances = draw_disturbances(random);
         let has_history = is_spot && !shares_symbol && random.random_ratio(1, 4);
-        let calm_ms = disturbances.iter().map(|(_, time)| time.end).fold(DISTURBED_MS.end, u64::max);
+        let last_end_ms = disturbances.iter().map(|(_, time)| time.end).fold(DISTURBED_MS.end, u64::max);
         Self {
             level,
             market,
@@ -192,7 +189,7 @@ impl Protection {
             has_history,
             has_restore: !shares_symbol && !has_history && random.random_ratio(1, 3),
             disturbances,
-            end_ms: calm_ms + AFTERMATH_MS,
+            end_ms: last_end_ms + AFTERMATH_MS,
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::clock::EPOCH_MS;
 use crate::judge::protection::{Excuse, Harm, examine};
 use crate::nodes::{Backup, NodeRequest, audit, contact};
 
-/// Interval between two looks at the plan, the operator's wishes and the invariants.
+/// Interval between two checks of the plan, the operator's requests and the invariants.
 pub(super) const TURN: Duration = Duration::from_millis(200);
 
 /// Timeout of the final reads.
@@ -76,6 +76,9 @@ impl Run {
 
     fn restore(&mut self, mut backup: Backup) -> Result<()> {
         self.nemesis.replace_all(&mut self.sim);
+
+        // The new cluster uses the same node ids again, so the invariants start afresh. Their violations are
+        // kept.
         let lost = std::mem::take(&mut self.invariants);
         self.invariants.violations = lost.violations;
         self.steps_until(FOUNDED_WITHIN, |run| run.members().all(|node| node.replica().is_some()))?;
@@ -95,6 +98,8 @@ impl Run {
         let mut violations = self.nemesis.take_violations();
         violations.append(&mut self.invariants.violations);
 
+        // Only the first violation of each harm and subject is reported. The summary marks with 1 which harms
+        // and excuses occurred.
         let mut harms: BTreeMap<String, u64> = BTreeMap::new();
         let mut excuses: BTreeMap<&str, u64> = Excuse::ALL.iter().map(|excuse| (excuse.name, 0)).collect();
         let mut reported: Vec<(Harm, String)> = Vec::new();

@@ -21,12 +21,13 @@ const CALLS_AT_A_NODE: u32 = 8;
 pub(super) struct Caller {
     shared: Arc<Shared>,
     pub(super) random: StdRng,
+    /// Position in the list of hosts of the node that is called next.
     at: usize,
-    line: Option<(String, Channel)>,
+    connection: Option<(String, Channel)>,
 }
 
 /// Outcome of a call that returned an error.
-enum Fate {
+enum Failure {
     /// Refused for these reasons, by the log or because the request is invalid.
     Refused(Vec<String>),
     NotRun,
@@ -35,7 +36,7 @@ enum Fate {
 
 impl Caller {
     pub(super) fn new(shared: Arc<Shared>, random: StdRng) -> Self {
-        Self { shared, random, at: 0, line: None }
+        Self { shared, random, at: 0, connection: None }
     }
 
     /// Returns a new request id.
@@ -54,24 +55,30 @@ impl Caller {
         if self.random.random_ratio(1, CALLS_AT_A_NODE) {
             self.move_on();
         }
+
         loop {
-            let (node, answered) = self.ask(&ask).await;
-            let fate = match answered {
+            let (node, answered) = self.attempt(&ask).await;
+            let failure = match answered {
                 Ok(response) => {
                     return (node, CallOutcome::Answer { at_ns: now_ns(), value: response.into_inner() });
                 }
-                Err(status) => fate(&status),
+                Err(status) => classify(&status),
             };
-            match fate {
-                Fate::Refused(reasons) => return (node, CallOutcome::Refused { at_ns: now_ns(), reasons }),
-                Fate::NotRun if !may_have_run => {
+
+            match failure {
+                Failure::Refused(reasons) => {
+                    return (node, CallOutcome::Refused { at_ns: now_ns(), reasons });
+                }
+                Failure::NotRun if !may_have_run => {
                     self.move_on();
                     sleep(PAUSE).await;
                     return (node, CallOutcome::NotRun);
                 }
-                Fate::NotRun => {}
-                Fate::Unknown => may_have_run = true,
+                // An earlier attempt may have run, so the outcome is still unknown.
+                Failure::NotRun => {}
+                Failure::Unknown => may_have_run = true,
             }
+
             self.move_on();
             if now_ns() - invoked_ns > REPEAT_WITHIN_NS {
                 return (node, CallOutcome::Unknown);
@@ -108,10 +115,11 @@ impl Caller {
 
     fn move_on(&mut self) {
         self.at = self.random.random_range(0..1 << 16);
-        self.line = None;
+        self.connection = None;
     }
 
-    async fn ask<T>(
+    /// Makes one attempt at the present node, and returns that node with the result.
+    async fn attempt<T>(
         &mut self,
         ask: &impl AsyncFn(Channel) -> Result<Response<T>, Status>,
     ) -> (u64, Result<Response<T>, Status>) {
@@ -119,27 +127,31 @@ impl Caller {
             let hosts = self.shared.hosts.lock();
             hosts[self.at % hosts.len()].clone()
         };
-        if self.line.as_ref().is_none_or(|(at, _)| *at != host) {
-            self.line = Some((host.clone(), grpc::connect(&host)));
+        if self.connection.as_ref().is_none_or(|(at, _)| *at != host) {
+            self.connection = Some((host.clone(), grpc::connect(&host)));
         }
-        let channel = self.line.as_ref().expect("it was just set").1.clone();
+        let channel = self.connection.as_ref().expect("it was just set").1.clone();
+
         let answered = timeout(ANSWER_WITHIN, ask(channel)).await;
         (node, answered.unwrap_or_else(|_| Err(Status::unknown("timed out waiting for an answer"))))
     }
 }
 
-fn fate(status: &Status) -> Fate {
+/// Returns what an error shows about the effect of a call.
+fn classify(status: &Status) -> Failure {
     coverage::count_refusal(status);
     let reasons: Vec<String> = all_reasons(status).into_iter().map(|(name, _)| name).collect();
     match reason_of(status) {
-        Some(_) if !reasons.is_empty() => Fate::Refused(reasons),
-        Some(Reason::OutcomeUnknown) => Fate::Unknown,
-        Some(reason @ (Reason::Invalid | Reason::InvalidOrder)) => Fate::Refused(vec![reason.name().into()]),
-        Some(_) => Fate::NotRun,
+        Some(_) if !reasons.is_empty() => Failure::Refused(reasons),
+        Some(Reason::OutcomeUnknown) => Failure::Unknown,
+        Some(reason @ (Reason::Invalid | Reason::InvalidOrder)) => {
+            Failure::Refused(vec![reason.name().into()])
+        }
+        Some(_) => Failure::NotRun,
         // This error comes from the connection, not from a node.
         None if status.code() == Code::Unavailable && status.message().contains("tcp connect error") => {
-            Fate::NotRun
+            Failure::NotRun
         }
-        None => Fate::Unknown,
+        None => Failure::Unknown,
     }
 }

@@ -16,7 +16,7 @@ use crate::plan::Trading;
 /// Account whose orders the traders send; it has the same name at the exchange and in the configuration.
 pub(super) const ACCOUNT: &str = venue_sim::identity::ACCOUNT;
 
-/// Gateway account in runs without controllers: nobody sends its orders.
+/// Gateway account in runs without controllers: its orders are never sent.
 const UNSENT: &str = "gate";
 
 pub(super) const VENUE: &str = crate::gateway::VENUE;
@@ -37,6 +37,7 @@ pub(super) fn number(text: &str) -> Decimal {
     text.parse().unwrap_or_else(|_| panic!("{text:?} is not a number"))
 }
 
+/// Returns the name of a protobuf enum value without its prefix; empty for `UNSPECIFIED`.
 pub(super) fn of_enum(name: &str, prefix: &str) -> String {
     name.strip_prefix(prefix).filter(|name| *name != "UNSPECIFIED").unwrap_or_default().to_owned()
 }
@@ -72,10 +73,14 @@ pub(super) fn shown(order: v1::Order) -> OrderView {
     }
 }
 
-fn fills(fills: &[v1::Fill], of: Option<&String>) -> Fills {
+/// Converts fills. One that names no order of the venue belongs to `default_order`.
+fn fills(fills: &[v1::Fill], default_order: Option<&String>) -> Fills {
     let fill = |fill: &v1::Fill| {
-        let order =
-            if fill.venue_order_id.is_empty() { of.cloned() } else { Some(fill.venue_order_id.clone()) };
+        let order = if fill.venue_order_id.is_empty() {
+            default_order.cloned()
+        } else {
+            Some(fill.venue_order_id.clone())
+        };
         ((fill.trade_id.clone(), order.unwrap_or_default()), (number(&fill.quantity), number(&fill.price)))
     };
     fills.iter().map(fill).collect()
@@ -178,30 +183,39 @@ pub(super) fn text(value: &Value) -> String {
 pub(super) fn ledger(value: &Value) -> (Ledger, Vec<v1::OrderReport>) {
     let none = Vec::new();
     let rows = |name: &str| value[name].as_array().unwrap_or(&none).clone();
+
+    // The exchange counts order ids for each symbol, so only both together identify an order.
     let mut trades: BTreeMap<(String, String), Vec<Value>> = BTreeMap::new();
     for trade in rows("trades") {
         trades.entry((text(&trade["symbol"]), text(&trade["orderId"]))).or_default().push(trade);
     }
-    let (mut ledger, mut reports) = (Ledger::default(), Vec::new());
+
+    let mut ledger = Ledger::default();
+    let mut reports = Vec::new();
     let requests = rows("requests");
     for order in rows("orders").into_iter().map(|order| as_placed(order, &requests)) {
         let client_order_id = text(&order["clientOrderId"]);
-        let of = trades.remove(&(text(&order["symbol"]), text(&order["orderId"]))).unwrap_or_default();
-        let report = report_of_shown(&client_order_id, &order, &of);
+        let own_trades =
+            trades.remove(&(text(&order["symbol"]), text(&order["orderId"]))).unwrap_or_default();
+        let report = report_of_shown(&client_order_id, &order, &own_trades);
         ledger.fills.entry(client_order_id.clone()).or_default().extend(said(&report).fills);
-        ledger.trades.extend(of.iter().map(|trade| VenueTrade {
+        ledger.trades.extend(own_trades.iter().map(|trade| VenueTrade {
             client_order_id: client_order_id.clone(),
             quantity: number(&text(&trade["qty"])),
             at_ms: trade["time"].as_i64().unwrap_or_default(),
         }));
+
         let account = text(&order["account"]);
         let symbol = text(&order["symbol"]);
-        for trade in &of {
-            let (quantity, fee) = (number(&text(&trade["qty"])), number(&text(&trade["commission"])));
+        for trade in &own_trades {
+            let quantity = number(&text(&trade["qty"]));
+            let fee = number(&text(&trade["commission"]));
             // A buyer pays its fee in the base asset.
             let change = if order["side"] == "BUY" { quantity - fee } else { -quantity };
             *ledger.positions.entry((account.clone(), symbol.clone())).or_default() += change;
         }
+
+        // The cluster must find the outcomes on the gateway account by itself, so those get no report.
         if account == ACCOUNT {
             reports.push(report);
         }

@@ -22,7 +22,7 @@ use crate::judge::orders::record::{ADJUSTED_BY, ADJUSTED_SYMBOL, CallOutcome};
 use crate::plan::Fault;
 
 /// Pause between two corrections, in milliseconds.
-const CALM_MS: std::ops::Range<u64> = 1000..6000;
+const PAUSE_MS: std::ops::Range<u64> = 1000..6000;
 
 /// Age from which an order that the exchange does not have will never enter it: beyond its window and the engine's longest delay.
 const MISSING_FOR_GOOD_MS: i64 = 15_000;
@@ -33,7 +33,7 @@ const CANDIDATES: u32 = 100;
 pub(super) async fn work(desk: Arc<SharedDesk>, mut phases: watch::Receiver<Phase>, random: StdRng) {
     let mut caller = desk.caller(random);
     while is_on(&mut phases).await {
-        sleep(Duration::from_millis(caller.random.random_range(CALM_MS))).await;
+        sleep(Duration::from_millis(caller.random.random_range(PAUSE_MS))).await;
         if !desk.plan.has_gateway || !*desk.configured.borrow() {
             continue;
         }
@@ -82,7 +82,8 @@ async fn resolve(desk: &SharedDesk, caller: &mut Caller) {
     let old_before_ms = true_ms() - MISSING_FOR_GOOD_MS;
     let (ledger, _) = convert::ledger(&exchange::ledger().await);
     listed.orders.retain(|order| {
-        let has_entered = ledger.orders.iter().any(|it| it.client_order_id == order.client_order_id);
+        let has_entered =
+            ledger.orders.iter().any(|entered| entered.client_order_id == order.client_order_id);
         !has_entered && order.timestamp_ms.is_some_and(|signed_ms| signed_ms < old_before_ms)
     });
 

@@ -54,10 +54,15 @@ pub(super) async fn ask(
     let Signing { timestamp_ms, window_ms } = signing;
     write!(query, "recvWindow={window_ms}&timestamp={timestamp_ms}")
         .expect("writing to a string cannot fail");
+
+    // Binance signs the query string with HMAC-SHA256.
     let mut mac = Hmac::<Sha256>::new_from_slice(SECRET.as_bytes()).expect("a key may have any length");
     mac.update(query.as_bytes());
     let signature: String = mac.finalize().into_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
     let target = format!("{path}?{query}&signature={signature}");
+
+    // Only a 4xx with the exchange's own error is a refusal. After anything else the request may have been
+    // executed.
     match timeout(ANSWER_WITHIN, exchange(PORT, method, &target, "")).await {
         Ok(Ok((200, value))) => ExchangeReply::Answer(value),
         Ok(Ok((400..=499, value))) => match (value["code"].as_i64(), value["msg"].as_str()) {
@@ -94,10 +99,13 @@ async fn exchange(port: u16, method: &str, target: &str, body: &str) -> io::Resu
          content-length: {length}\r\n\r\n{body}"
     );
     stream.write_all(request.as_bytes()).await?;
+
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).await?;
     let answer = String::from_utf8(answer).map_err(|_| io::ErrorKind::InvalidData)?;
     let (head, body) = answer.split_once("\r\n\r\n").ok_or(io::ErrorKind::UnexpectedEof)?;
+
+    // A fault of the exchange can cut the body off, which shows in its length.
     let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse::<usize>().ok());
     match (status, length) {

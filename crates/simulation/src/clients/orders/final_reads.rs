@@ -28,49 +28,58 @@ use crate::plan::LastingFault;
 const REPORTS_AT_ONCE: usize = 10;
 
 /// Maximum number of concurrent calls.
-const TELLERS: usize = 8;
+const REPORTERS: usize = 8;
 
 /// Facts that the log already shows are reported again with a probability of one in this number.
-const TOLD_AGAIN_ONE_IN: u32 = 5;
+const REPEATED_ONE_IN: u32 = 5;
 
-/// Maximum number of rounds in which all nodes are read. The last one is judged even if orders changed during it.
+/// Maximum number of rounds in which all nodes are read. The last one is judged even if orders changed during
+/// it.
 const ROUNDS_MAX: usize = 5;
 
+/// Performs the final reads, and stores their results in the record for the judge.
 pub(super) async fn look(desk: &Arc<SharedDesk>, mut random: StdRng) {
     let mut caller = desk.caller(StdRng::seed_from_u64(random.random()));
     if !*desk.configured.borrow() {
         return;
     }
+
+    // The state that the cluster has kept, read before the reports below can repair it.
     let kept = listing_of_all(&mut caller).await;
     let show = async |channel| ConfigServiceClient::new(channel).show(v1::ShowRequest {}).await;
     compare(desk, 0, caller.call_until_answered(show).await);
     let switches = async |channel| ConfigServiceClient::new(channel).switches(v1::SwitchesRequest {}).await;
     let switches = switched(caller.call_until_answered(switches).await);
 
+    // Stop the market maker, whose fills would keep changing the ledger.
     while exchange::control("POST", "/settings", r#"{"quoting": false}"#).await.is_none() {}
     if desk.plan.has_gateway {
         settling::settle(desk, &mut caller).await;
     }
-    let (_, truth) = convert::ledger(&exchange::ledger().await);
+
+    // Report the outbox and everything of the ledger that the log lacks. Some known facts are repeated: they
+    // must change nothing.
+    let (_, ledger_reports) = convert::ledger(&exchange::ledger().await);
     let mut reports = std::mem::take(&mut *desk.outbox.lock());
     let shown: Vec<_> = kept.values().map(|shown| (shown.client_order_id.as_str(), shown)).collect();
-    reports.extend(truth.into_iter().filter(|report| {
-        let said = convert::said(report);
+    reports.extend(ledger_reports.into_iter().filter(|report| {
+        let facts = convert::said(report);
         let is_known = shown.iter().any(|(name, shown)| {
             Some(*name) == convert::name(report)
-                && (shown.filled, &shown.fills) == (said.filled, &said.fills)
-                && said.ended.as_ref().is_none_or(|ended| *ended == shown.status)
+                && (shown.filled, &shown.fills) == (facts.filled, &facts.fills)
+                && facts.ended.as_ref().is_none_or(|ended| *ended == shown.status)
         });
-        !is_known || random.random_ratio(1, TOLD_AGAIN_ONE_IN)
+        !is_known || random.random_ratio(1, REPEATED_ONE_IN)
     }));
+
     let calls: Vec<Vec<v1::OrderReport>> =
         reports.chunks(REPORTS_AT_ONCE).map(<[v1::OrderReport]>::to_vec).collect();
-    let share = calls.len().div_ceil(TELLERS).max(1);
-    let tellers = calls.chunks(share).map(|calls| {
+    let share = calls.len().div_ceil(REPORTERS).max(1);
+    let reporters = calls.chunks(share).map(|calls| {
         let caller = desk.caller(StdRng::seed_from_u64(random.random()));
-        tell(caller, calls.to_vec())
+        send_reports(caller, calls.to_vec())
     });
-    join_all(tellers.collect::<Vec<_>>()).await;
+    join_all(reporters.collect::<Vec<_>>()).await;
 
     let leases = kept.values().map(|order| order.lease.clone()).filter(|lease| !lease.is_empty());
     let state = state_keys(&mut caller, leases.collect()).await;
@@ -83,11 +92,16 @@ pub(super) async fn look(desk: &Arc<SharedDesk>, mut random: StdRng) {
         rounded_balance = booked_rounded_balance(&mut caller).await;
         mass_cancel::cancel_all(desk, &mut caller).await;
     }
+
     let mut record = desk.record.lock();
-    (record.breaker_turned, record.positions) = (breaker_turned, positions);
-    (record.rounded_balance, record.state) = (rounded_balance, Some(state));
-    (record.kept, record.ends) = (kept, ends);
-    (record.ledger, record.switched) = (ledger, Some(switches));
+    record.breaker_turned = breaker_turned;
+    record.positions = positions;
+    record.rounded_balance = rounded_balance;
+    record.state = Some(state);
+    record.kept = kept;
+    record.ends = ends;
+    record.ledger = ledger;
+    record.switched = Some(switches);
 }
 
 /// Returns the keys in the state of each lease.
@@ -131,7 +145,7 @@ async fn ledger_and_listings(desk: &SharedDesk, caller: &mut Caller) -> (Ledger,
 
         rounds += 1;
         let first = listing_at(&hosts[0].1).await;
-        if rounds == ROUNDS_MAX || first == ends[0].1 && is_settled(&ledger, &first, &desk.terms()) {
+        if rounds == ROUNDS_MAX || (first == ends[0].1 && is_settled(&ledger, &first, &desk.terms())) {
             return (ledger, ends);
         }
         sleep(settling::PAUSE).await;
@@ -142,12 +156,14 @@ async fn ledger_and_listings(desk: &SharedDesk, caller: &mut Caller) -> (Ledger,
 async fn positions(desk: &SharedDesk, caller: &mut Caller) -> Positions {
     let list =
         async |channel| AccountServiceClient::new(channel).positions(v1::PositionsRequest::default()).await;
-    let is_checked = |it: &v1::Position| {
-        (it.account != convert::ACCOUNT && it.strategy.is_none())
-            && (desk.plan.exchange.lasting.is_none() || it.symbol != LastingFault::SYMBOL)
+    let is_checked = |position: &v1::Position| {
+        (position.account != convert::ACCOUNT && position.strategy.is_none())
+            && (desk.plan.exchange.lasting.is_none() || position.symbol != LastingFault::SYMBOL)
     };
     let positions = caller.call_until_answered(list).await.positions.into_iter().filter(is_checked);
-    positions.map(|it| ((it.account, it.symbol), convert::number(&it.quantity))).collect()
+    positions
+        .map(|position| ((position.account, position.symbol), convert::number(&position.quantity)))
+        .collect()
 }
 
 /// Returns the balance that the log expects in the asset whose amounts are rounded; `None` if it has no confirmed one.
@@ -185,8 +201,11 @@ async fn breaker_turned(caller: &mut Caller) -> bool {
             ConfigServiceClient::new(channel).audits(request).await
         };
         let v1::AuditsResponse { records, next, .. } = caller.call_until_answered(page).await;
-        if next == 0 || records.iter().any(keeps_back) {
-            return records.iter().any(keeps_back);
+        if records.iter().any(keeps_back) {
+            return true;
+        }
+        if next == 0 {
+            return false;
         }
         before = next;
     }
@@ -198,7 +217,7 @@ pub(super) async fn listing_of_all(caller: &mut Caller) -> Listing {
         .await
 }
 
-async fn tell(mut caller: Caller, calls: Vec<Vec<v1::OrderReport>>) {
+async fn send_reports(mut caller: Caller, calls: Vec<Vec<v1::OrderReport>>) {
     for reports in calls {
         let report = async |channel| {
             let request = v1::ReportRequest { reports: reports.clone(), request_id: Vec::new().into() };
@@ -218,7 +237,8 @@ async fn list(
 
 /// Returns all pages of a list.
 async fn listing(mut page: impl AsyncFnMut(u64) -> v1::ListOrdersResponse) -> Listing {
-    let (mut all, mut before) = (Listing::new(), 0);
+    let mut all = Listing::new();
+    let mut before = 0;
     loop {
         let v1::ListOrdersResponse { orders, next_before, .. } = page(before).await;
         all.extend(convert::listing(orders));

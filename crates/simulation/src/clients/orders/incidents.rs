@@ -22,7 +22,7 @@ use crate::gateway::IDENTITY;
 use crate::plan::{Incident, LastingFault};
 
 /// Pause between two incidents, and the length of one: most of a run is traded.
-const CALM_MS: Range<u64> = 3_000..12_000;
+const PAUSE_MS: Range<u64> = 3_000..12_000;
 const LENGTH_MS: Range<u64> = 500..5_000;
 
 /// Additional round trip of a slow network.
@@ -40,6 +40,8 @@ pub(super) async fn cause(desk: &SharedDesk, end: Instant, mut random: StdRng) {
         return;
     }
     post("/settings", json!({"require_content_length": true})).await;
+
+    // The lasting fault begins at a random moment of the phase with faults.
     let lasting_from = end - desk.shared.plan.safety.mul_f64(random.random());
     let lasting = async {
         sleep_until(lasting_from).await;
@@ -53,14 +55,16 @@ pub(super) async fn cause(desk: &SharedDesk, end: Instant, mut random: StdRng) {
             None => {}
         }
     };
+
     tokio::join!(lasting, async {
         loop {
-            let [calm, length] =
-                [CALM_MS, LENGTH_MS].map(|ms| Duration::from_millis(random.random_range(ms)));
-            if Instant::now() + calm + length > end {
+            let [pause, length] =
+                [PAUSE_MS, LENGTH_MS].map(|ms| Duration::from_millis(random.random_range(ms)));
+            if Instant::now() + pause + length > end {
                 return;
             }
-            sleep(calm).await;
+
+            sleep(pause).await;
             let incident = *desk.plan.exchange.incidents.choose(&mut random).expect("it is not empty");
             tracing::info!(?incident, ?length, "an incident begins at the exchange");
             desk.record.lock().incidents += 1;
@@ -69,7 +73,8 @@ pub(super) async fn cause(desk: &SharedDesk, end: Instant, mut random: StdRng) {
             end_all(desk).await;
         }
     });
-    // So nearly every run has a take-over with fills to find.
+
+    // Fill orders while all nodes are down, so that nearly every run has a take-over with fills to find.
     desk.power_cut.notified().await;
     let sent = desk.sent.lock().clone();
     join_all(sent.iter().map(async |Alive { symbol, client_order_id, .. }| {
@@ -141,9 +146,9 @@ async fn change_orders(desk: &SharedDesk, random: &mut StdRng, path: &str, chang
     };
     let list = async |channel| OrderServiceClient::new(channel).list(request.clone()).await;
     let (_, listed) = desk.caller(StdRng::seed_from_u64(random.random())).call(list).await;
-    for v1::Order { symbol, client_order_id, list_id, .. } in
-        listed.answer().iter().flat_map(|page| &page.orders)
-    {
+    let Some(page) = listed.answer() else { return };
+
+    for v1::Order { symbol, client_order_id, list_id, .. } in &page.orders {
         // The checkers know no amendment that changes two orders.
         if list_id.is_some() && path == "/amend" {
             continue;

@@ -22,7 +22,8 @@ const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 /// Engages the kill switch, and records it as one.
 pub(super) async fn engage(desk: &SharedDesk, caller: &mut Caller, subject: Subject) -> MassCancel {
-    let (request, invoked_ns) = (request(caller, &subject), now_ns());
+    let request = request(caller, &subject);
+    let invoked_ns = now_ns();
     let engage = async |channel| ConfigServiceClient::new(channel).set_kill_switch(request.clone()).await;
     let (_, got) = caller.call(engage).await;
     let got = got.map(|response| response.header.unwrap_or_default().serial);
@@ -38,7 +39,8 @@ pub(super) async fn engage(desk: &SharedDesk, caller: &mut Caller, subject: Subj
 pub(super) async fn watch(caller: &mut Caller, mass_cancel: &mut MassCancel) {
     let subject = Some(to_wire(&mass_cancel.subject));
     let is_finished = |switch: &v1::Switch| {
-        switch.subject == subject && switch.mass_cancel.as_ref().is_some_and(|it| it.stage == "canceled")
+        switch.subject == subject
+            && switch.mass_cancel.as_ref().is_some_and(|progress| progress.stage == "canceled")
     };
     let switches = async |channel| ConfigServiceClient::new(channel).switches(v1::SwitchesRequest {}).await;
 
@@ -75,6 +77,7 @@ pub(super) async fn cancel_all(desk: &SharedDesk, caller: &mut Caller) {
     record.after_last_mass_cancel = ledger.orders;
 }
 
+/// Returns whether the gateway account has an open order, other than in a symbol with a lasting fault.
 async fn has_open_orders(desk: &SharedDesk, caller: &mut Caller) -> bool {
     let open = [v1::OrderStatus::Open, v1::OrderStatus::PartiallyFilled, v1::OrderStatus::PendingCancel];
     let request = v1::ListOrdersRequest {

@@ -92,6 +92,7 @@ impl SharedDesk {
         let position = convert::number(position_max);
         let limits = trusts_traders
             .then_some(judge::orders::Limits { open_orders: open_orders_max as usize, position });
+
         let gateway = self.plan.has_gateway.then(|| judge::orders::Gateway {
             account: convert::gateway(&self.plan).into(),
             may_arrive_late: self.shared.plan.faults.contains(&Fault::Hold),
@@ -103,6 +104,7 @@ impl SharedDesk {
                 may_begin_day: self.shared.plan.faults.contains(&Fault::ClockStep),
             }),
         });
+
         judge::orders::DeskConfiguration {
             account: convert::ACCOUNT.into(),
             venue: convert::VENUE.into(),
@@ -114,12 +116,13 @@ impl SharedDesk {
     /// Runs the traders and the operator until the load is over, and then the final reads.
     pub(super) async fn work(self: Arc<Self>, phases: watch::Receiver<Phase>, mut random: StdRng) {
         let mut draw = || StdRng::seed_from_u64(random.random());
-        let first = self.shared.plan.clients + READERS + 1;
+        // The ids of traders follow those of all other clients.
+        let first_id = self.shared.plan.clients + READERS + 1;
         let traders: Vec<Trader> =
-            (0..self.plan.traders).map(|at| Trader::new(self.clone(), first + at, at, draw())).collect();
+            (0..self.plan.traders).map(|at| Trader::new(self.clone(), first_id + at, at, draw())).collect();
         let operator = Operator::new(self.clone(), draw());
-        let closing = draw();
-        let exit_trader = Trader::for_exits(self.clone(), first + self.plan.traders, draw());
+        let final_reads_random = draw();
+        let exit_trader = Trader::for_exits(self.clone(), first_id + self.plan.traders, draw());
         let mut watcher = Watcher::new(self.clone(), draw());
 
         let work = traders.into_iter().map(|trader| trader.work(phases.clone()));
@@ -131,7 +134,7 @@ impl SharedDesk {
             watcher.work(phases.clone())
         );
 
-        final_reads::look(&self, closing).await;
+        final_reads::look(&self, final_reads_random).await;
         watcher.finish().await;
     }
 

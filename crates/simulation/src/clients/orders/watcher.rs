@@ -59,6 +59,7 @@ impl Watcher {
         self.desk.record.lock().watched = (!self.is_left_behind).then_some(self.watched);
     }
 
+    /// Reads the stream of one node for at most `length`. Pauses if the stream fails.
     async fn watch_for(&mut self, length: Duration) {
         if let Ok(Err(status)) = timeout(length, self.read_stream()).await {
             self.is_left_behind = reason_of(&status) == Some(Reason::Invalid);

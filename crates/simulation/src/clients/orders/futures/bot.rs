@@ -69,13 +69,14 @@ impl Bot {
                 None => self.acquire().await,
             }
 
-            let pause = self.desk.plan.pause.as_micros() as u64;
-            sleep(Duration::from_micros(self.random.random_range(0..=2 * pause))).await;
+            let mean_pause_us = self.desk.plan.pause.as_micros() as u64;
+            sleep(Duration::from_micros(self.random.random_range(0..=2 * mean_pause_us))).await;
         }
     }
 
     async fn acquire(&mut self) {
-        let (lease, ttl_ms) = (self.contract.lease.to_owned(), self.random.random_range(TTL_MS));
+        let lease = self.contract.lease.to_owned();
+        let ttl_ms = self.random.random_range(TTL_MS);
         let until = Instant::now() + Duration::from_millis(ttl_ms);
 
         self.client.tokens.remove(&lease);
@@ -86,6 +87,7 @@ impl Bot {
 
     async fn turn(&mut self, token: u64) {
         match self.random.random_range(0..100) {
+            // An entry, an entry by a stop, an exit, and an exit by a stop.
             0..40 => self.submit(token, false, false).await,
             40..45 => self.submit(token, false, true).await,
             45..53 => self.submit(token, true, false).await,
@@ -97,7 +99,8 @@ impl Bot {
     }
 
     async fn submit(&mut self, token: u64, is_reducing: bool, is_stop: bool) {
-        let (is_buy, quantity) = (self.random.random(), Decimal::new(self.random.random_range(LOTS), 3));
+        let is_buy: bool = self.random.random();
+        let quantity = Decimal::new(self.random.random_range(LOTS), 3);
         let mut order = self.market_order(token, is_buy, is_reducing, quantity);
         if is_stop {
             self.make_stop(&mut order, is_reducing);
@@ -113,12 +116,16 @@ impl Bot {
         let (_, got) = self.caller.call(submit).await;
         tracing::debug!(?order, ?got, "submitted");
 
+        // A limit must not keep a bot from reducing its position. The judge gets each such refusal.
         if is_reducing && got.is_refused_for("LIMIT") {
             self.desk.record.lock().trapped.push(order.key.clone());
         }
+
+        // Only an order that can rest is worth a later cancel, amendment or fill.
         let authorized = got.answer().and_then(|response| response.order.as_ref());
         if let Some(authorized) = authorized.filter(|_| order.r#type() != v1::OrderType::Market) {
-            let (symbol, client_order_id) = (self.contract.symbol, authorized.client_order_id.clone());
+            let symbol = self.contract.symbol;
+            let client_order_id = authorized.client_order_id.clone();
             self.desk.remember(is_stop, Placed { symbol, client_order_id, is_buy, quantity, amendments: 0 });
         }
     }
@@ -130,6 +137,8 @@ impl Bot {
         is_reducing: bool,
         quantity: Decimal,
     ) -> v1::NewOrder {
+        // In hedge mode the position side shows whether an order reduces: a purchase reduces the short
+        // position, a sale the long one.
         let is_hedge = self.desk.plan.is_hedge;
         let position_side = match is_hedge {
             false => v1::PositionSide::Both,
@@ -170,7 +179,9 @@ impl Bot {
                 order.price = Some(self.limit_price(is_buy));
             }
             1 if is_reducing => {
-                (order.close_position, order.reduce_only, order.quantity) = (true, false, String::new())
+                order.close_position = true;
+                order.reduce_only = false;
+                order.quantity = String::new();
             }
             2 => order.set_working_type(v1::WorkingType::MarkPrice),
             _ => {}

@@ -60,7 +60,8 @@ pub(super) async fn work(desk: &FuturesDesk, healed: Instant, mut random: StdRng
     }
     while control("DELETE", "/faults", "").await.is_none() {}
 
-    // So nearly every run has a take-over with a trigger, a fill and funding to find.
+    // Act while all nodes are down, so that nearly every run has a take-over with a trigger, a fill and
+    // funding to find.
     desk.power_cut.notified().await;
     let [stop, order] = [true, false].map(|is_stop| any_order(desk, is_stop, &mut random));
     tokio::join!(trigger(stop, false), fill(order, false), pay_funding(&mut random));
@@ -109,7 +110,8 @@ async fn pay_funding(random: &mut StdRng) {
 async fn liquidate(desk: &FuturesDesk, random: &mut StdRng) {
     let symbol = CONTRACTS.choose(random).expect("it is not empty").symbol;
     let sides: &[&str] = if desk.plan.is_hedge { &["LONG", "SHORT"] } else { &["BOTH"] };
-    let (side, kind) = (sides.choose(random), ["liquidation", "liquidation", "adl"].choose(random));
+    let side = sides.choose(random);
+    let kind = ["liquidation", "liquidation", "adl"].choose(random);
     let body = json!({"account": IDENTITY.account, "symbol": symbol, "position_side": side, "kind": kind});
     post("/futures/liquidate", body).await;
 }

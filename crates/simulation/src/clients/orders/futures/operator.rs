@@ -19,7 +19,7 @@ use crate::clients::orders::operator::{reason, to_wire};
 use crate::judge::orders::record::{CallOutcome, Subject};
 
 /// Pause between two actions in milliseconds.
-const CALM_MS: Range<u64> = 1_000..4_000;
+const PAUSE_MS: Range<u64> = 1_000..4_000;
 
 /// A plan with flattens has one in this many actions.
 const FLATTEN_ONE_IN: u32 = 8;
@@ -55,7 +55,7 @@ impl Operator {
 
     pub(super) async fn work(&mut self, healed: Instant) {
         while Instant::now() < healed {
-            sleep(Duration::from_millis(self.random.random_range(CALM_MS))).await;
+            sleep(Duration::from_millis(self.random.random_range(PAUSE_MS))).await;
             self.accept_forced_orders().await;
 
             if self.desk.plan.has_flattens && self.random.random_ratio(1, FLATTEN_ONE_IN) {
@@ -104,7 +104,8 @@ impl Operator {
         tracing::info!(engaged, "the operator has switched the flatten");
     }
 
-    /// Waits until the flatten has finished without a rest, and records the exchange's ledger. Returns the last progress otherwise.
+    /// Waits until the flatten has finished without a residual position, and records the exchange's ledger.
+    /// Returns the last progress otherwise.
     async fn watch_flatten(&mut self, timeout: Duration) -> Result<(), Option<v1::MassCancel>> {
         let deadline = Instant::now() + timeout;
 

@@ -53,6 +53,7 @@ pub(super) fn is_of_forced_order(finding: &v1::Finding) -> bool {
     ["liquidation", "adl"].contains(&finding.kind.as_str())
 }
 
+/// Returns the orders, positions, wallet and findings as the cluster shows them.
 async fn books(caller: &mut Caller) -> Books {
     let mut orders = Vec::new();
     let mut request = v1::ListOrdersRequest { limit: 1000, ..v1::ListOrdersRequest::default() };
@@ -119,9 +120,9 @@ pub(super) async fn ledger() -> Ledger {
 
     let mut positions = BTreeMap::new();
     for (symbol, position) in account["positions"].as_object().into_iter().flatten() {
-        let sides = position["sides"].as_object().into_iter().flatten();
-        positions
-            .extend(sides.map(|(side, held)| ((symbol.clone(), side.clone()), decimal(&held["quantity"]))));
+        for (side, held) in position["sides"].as_object().into_iter().flatten() {
+            positions.insert((symbol.clone(), side.clone()), decimal(&held["quantity"]));
+        }
     }
     positions.retain(|_, quantity| !quantity.is_zero());
 

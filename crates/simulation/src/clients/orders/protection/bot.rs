@@ -63,7 +63,8 @@ impl<'a> Bot<'a> {
 
         let is_first = self.habits.strategy == self.desk.plan.bots[0].strategy;
         loop {
-            if !(is_first && self.desk.has(Disturbance::BotDown, now_ms())) {
+            let is_down = is_first && self.desk.has(Disturbance::BotDown, now_ms());
+            if !is_down {
                 self.turn().await;
             }
             pause(&mut self.session.nodes.random, TURN_PAUSE_MS).await;
@@ -81,6 +82,9 @@ impl<'a> Bot<'a> {
     /// Takes one step. Returns `None` as soon as a call fails.
     async fn turn(&mut self) -> Option<()> {
         self.session.hold_lease().await?;
+
+        // The bot acts only while all its orders rest. One that repairs its stop does not count an order that
+        // is closing.
         let mut orders = self.session.open_orders().await?;
         orders.retain(|order| self.habits.repairs_stop || !order.flags.iter().any(|flag| flag == "closing"));
         if orders.iter().any(|order| order.status() != v1::OrderStatus::Open) {
@@ -114,6 +118,7 @@ impl<'a> Bot<'a> {
         Some(())
     }
 
+    /// Draws the next goal. An exit, once chosen, is kept; so is a move while the stop still exists.
     fn next_goal(&mut self, has_stop: bool) -> Goal {
         match (self.goal, has_stop, self.session.nodes.random.random_range(0..100)) {
             (Goal::Exit, ..) | (.., ..8) => Goal::Exit,
@@ -124,7 +129,8 @@ impl<'a> Bot<'a> {
         }
     }
 
-    /// Asks for the position. Returns the quantity that the bot takes for it, if that is more than dust.
+    /// Returns the quantity that the bot believes it holds: `None` if the call fails, `Some(None)` for no
+    /// more than dust.
     async fn held(&mut self) -> Option<Option<Decimal>> {
         let position = self.session.position().await?;
         let differs_by_fees = self.desk.is_spot() && (position - self.entered).abs() < DUST;
@@ -184,6 +190,7 @@ pub(super) async fn quote(desk: &ProtectedDesk, random: StdRng) {
 async fn requote(session: &mut Session<'_>, runs_away: bool) -> Option<()> {
     session.hold_lease().await?;
 
+    // A well-behaved bot cancels all bids but one, and places a new one only if it has none.
     if !runs_away && let [_, surplus @ ..] = &session.open_orders().await?[..] {
         for order in surplus {
             session.send_cancel(order).await?;

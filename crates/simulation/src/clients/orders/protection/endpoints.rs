@@ -39,6 +39,8 @@ impl<'a> Endpoints<'a> {
     /// Returns a UUIDv7.
     pub(super) fn request_id(&mut self) -> Vec<u8> {
         let mut id: [u8; 16] = self.random.random();
+
+        // 48 bits of Unix milliseconds, then the version 7 and the variant `10` (RFC 9562).
         id[..6].copy_from_slice(&true_ms().to_be_bytes()[2..]);
         id[6] = 0x70 | (id[6] & 0x0f);
         id[8] = 0x80 | (id[8] & 0x3f);
@@ -52,7 +54,10 @@ impl<'a> Endpoints<'a> {
     ) -> Result<T, Answer> {
         self.follow_members();
 
-        let (ask, channels, first) = (&ask, &self.channels, self.first);
+        // Each attempt copies these references into its future.
+        let ask = &ask;
+        let channels = &self.channels;
+        let first = self.first;
         let attempt = |turn: usize| async move {
             let index = (first + turn) % channels.len();
             sleep(HEDGE_AFTER * turn as u32).await;

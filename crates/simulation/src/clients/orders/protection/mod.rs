@@ -105,7 +105,9 @@ impl ProtectedDesk {
         operator.configure().await;
 
         let bots = join_all(self.plan.bots.iter().map(|habits| Bot::new(self, *habits, fork()).work()));
-        let everybody = async {
+
+        // These run for ever; the timeout ends them.
+        let load = async {
             tokio::join!(
                 bots,
                 bot::quote(self, fork()),
@@ -115,7 +117,7 @@ impl ProtectedDesk {
                 reads::watch_status(self, fork()),
             )
         };
-        let _ = timeout(Duration::from_millis(self.plan.end_ms.saturating_sub(now_ms())), everybody).await;
+        let _ = timeout(Duration::from_millis(self.plan.end_ms.saturating_sub(now_ms())), load).await;
 
         reads::record_ledger(self, fork()).await;
         self.shared.working.store(0, Ordering::Relaxed);

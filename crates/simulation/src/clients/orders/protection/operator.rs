@@ -22,7 +22,7 @@ use crate::gateway::{IDENTITY, VENUE};
 use crate::judge::protection::record::{Act, Answer, Command, Completion, Control, NEVER};
 
 /// Time without an intervention, between two that are combined, and for which the last one stands.
-const CALM_MS: Range<u64> = 5_000..12_000;
+const PAUSE_MS: Range<u64> = 5_000..12_000;
 const COMBINED_MS: Range<u64> = 0..5_000;
 const STANDING_MS: Range<u64> = 1_000..18_000;
 
@@ -88,7 +88,7 @@ impl<'a> Operator<'a> {
 
     pub(super) async fn work(&mut self) {
         loop {
-            pause(&mut self.nodes.random, CALM_MS).await;
+            pause(&mut self.nodes.random, PAUSE_MS).await;
             self.intervene_at_random().await;
             while self.nodes.random.random_ratio(2, 5) {
                 pause(&mut self.nodes.random, COMBINED_MS).await;
@@ -146,6 +146,7 @@ impl<'a> Operator<'a> {
         }
     }
 
+    /// Restores the desk file, releases every control, and follows the hints of `tenure status`.
     async fn take_back(&mut self) {
         while self.has_edited_desk && self.apply(configuration(self.desk)).await == Err(Answer::Unknown) {
             pause(&mut self.nodes.random, POLL_PAUSE_MS).await;
@@ -180,6 +181,7 @@ impl<'a> Operator<'a> {
         let Ok(mut progress) = self.switch(act.clone(), scope).await else { return };
         let deadline_ms = now_ms() + self.nodes.random.random_range(FOLLOWED_MS);
 
+        // Following ends once the switch no longer shows this operation.
         while let Some(shown) =
             progress.as_ref().filter(|shown| act != Act::Flatten || shown.flatten.is_some())
         {

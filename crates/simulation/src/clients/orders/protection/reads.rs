@@ -42,6 +42,7 @@ pub(super) async fn watch_status(desk: &ProtectedDesk, random: StdRng) {
             controls: switches.chain(modes).chain(breakers).collect(),
             problems: diagnosis.problems.into_iter().map(|problem| (problem.code, problem.what)).collect(),
         };
+
         let statuses = &mut desk.record.lock().statuses;
         if statuses.last().is_none_or(|last| last.problems != status.problems) {
             tracing::info!("{asked_ms} status {:?}", status.problems);
@@ -142,6 +143,8 @@ pub(super) fn orders(desk: &ProtectedDesk, ledger: &Value) -> Vec<(String, Order
             closed_ms: closed_ms(row, "algoStatus"),
             is_canceled: row["algoStatus"] == "CANCELED",
         };
+
+        // A triggered stop also appears as an order with the same id. The two are joined into one.
         match orders.iter_mut().find(|(_, order)| order.id == stop.id) {
             Some((_, triggered)) => {
                 let Order { placed_ms, closed_ms, is_canceled, .. } = *triggered;

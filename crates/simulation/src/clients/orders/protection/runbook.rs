@@ -67,6 +67,7 @@ impl Operator<'_> {
 
     /// Runs one of the commands in a hint, if it changes something and needs no lease. A failed one shows up again.
     async fn follow(&mut self, next: &str) -> Option<()> {
+        // A hint is prose with commands in it. Each begins after the name of the program.
         let command = next.split("tenure ").skip(1).choose(&mut self.nodes.random)?;
         let words: Vec<&str> = command.split([' ', ';', ',', '`']).collect();
         let option = |name: &str| words.windows(2).find(|pair| pair[0] == name).map(|pair| pair[1]);

@@ -54,6 +54,7 @@ impl<'a> Session<'a> {
             return Some(());
         }
 
+        // Only a definite refusal makes the bot acquire the lease again.
         match self.renew().await {
             Ok(()) => {}
             Err(Answer::Unknown) => return None,
@@ -200,6 +201,7 @@ impl<'a> Session<'a> {
         self.finish(index, response.map(|response| response.order)).map(|_| index)
     }
 
+    /// Records a request as unanswered before it is sent, and returns its index in the record.
     fn begin(&self, cancels: Option<&v1::Order>, places: Option<(Purpose, &v1::NewOrder)>) -> usize {
         let signed = |order: &v1::NewOrder| match order.side() {
             v1::Side::Buy => number(&order.quantity),
@@ -218,6 +220,7 @@ impl<'a> Session<'a> {
         requests.len() - 1
     }
 
+    /// Records the answer to the request at `index`, and returns its order if it was accepted.
     fn finish(&self, index: usize, response: Result<Option<v1::Order>, Answer>) -> Option<v1::Order> {
         let response = response.map(|order| order.expect("the answer has the order"));
         let answer = match &response {

@@ -41,8 +41,12 @@ const SMALL_EXIT: i64 = 2;
 
 impl Trader {
     pub(in crate::clients::orders) fn for_exits(desk: Arc<SharedDesk>, id: u32, random: StdRng) -> Self {
-        let (name, strategy, lease) = ("closer".into(), EXIT_STRATEGY.into(), EXIT_LEASE.into());
-        Self { name, strategy, lease, ..Self::new(desk, id, 0, random) }
+        Self {
+            name: "closer".into(),
+            strategy: EXIT_STRATEGY.into(),
+            lease: EXIT_LEASE.into(),
+            ..Self::new(desk, id, 0, random)
+        }
     }
 
     pub(in crate::clients::orders) async fn trade_exits(mut self, mut phases: watch::Receiver<Phase>) {
@@ -58,8 +62,10 @@ impl Trader {
             };
 
             let wanted = self.entry_or_exit(position, held.token);
-            // The position is unknown from here on.
+            // After an unknown outcome the position is unknown too, so the trader stops.
             let Some(filled) = self.execute(&wanted, &mut phases).await else { return };
+
+            // The fee of a purchase is taken from the bought asset.
             position += if wanted.is_buy { filled * (Decimal::ONE - FEE_RATE) } else { -filled };
         }
     }
@@ -94,7 +100,8 @@ impl Trader {
 
     /// Submits an order and waits until it is closed. Returns its filled quantity, or `None` if that is unknown.
     async fn execute(&mut self, wanted: &OrderTerms, phases: &mut watch::Receiver<Phase>) -> Option<Decimal> {
-        let (order, invoked_ns) = (Some(new_order(wanted, 0)), now_ns());
+        let order = Some(new_order(wanted, 0));
+        let invoked_ns = now_ns();
         let request = v1::SubmitRequest { order, request_id: self.caller.request_id().into() };
         let submit = async |channel| OrderServiceClient::new(channel).submit(request.clone()).await;
         let (node, got) = self.caller.call(submit).await;

@@ -55,14 +55,17 @@ impl Trader {
 
     async fn submit(&mut self, wanted: OrderTerms) {
         let hold_ms = if self.random.random_ratio(1, 8) { HOLD_MS } else { 0 };
-        let (order, request_id) = (Some(new_order(&wanted, hold_ms)), self.caller.request_id());
+        let order = Some(new_order(&wanted, hold_ms));
+        let request_id = self.caller.request_id();
         let request = v1::SubmitRequest { order, request_id: request_id.into() };
+
         let invoked_ns = now_ns();
         let submit = async |channel| OrderServiceClient::new(channel).submit(request.clone()).await;
         let (node, got) = self.caller.call(submit).await;
         if self.random.random_ratio(1, REPEATED_ONE_IN) {
             self.caller.call(submit).await;
         }
+
         let got = got.map(|response| answered(response.order, response.existing));
         self.remember(&wanted, &got);
         self.note(OrderRequest { node, invoked_ns, wanted, replaces: None, got });

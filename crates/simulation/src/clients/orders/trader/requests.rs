@@ -54,6 +54,8 @@ impl Trader {
         self.ask(wanted, 0).await;
     }
 
+    /// Requests an order, and sends it if this request authorised it. An order that already existed is never
+    /// sent again.
     async fn ask(&mut self, wanted: OrderTerms, hold_ms: u64) {
         match self.authorize(wanted.clone(), hold_ms).await {
             CallOutcome::Answer { value: Order { shown, existing: false }, .. }
@@ -67,7 +69,8 @@ impl Trader {
         }
     }
 
-    /// Repeats a request without an answer, and reports the order as not sent. It certainly never was, because nobody
+    /// Repeats a request without an answer, and reports the order as not sent. It certainly never was,
+    /// because no trader
     /// knew that it was authorised.
     async fn settle_doubt(&mut self, wanted: OrderTerms) {
         match self.authorize(wanted.clone(), 0).await {
@@ -81,8 +84,10 @@ impl Trader {
     }
 
     async fn authorize(&mut self, wanted: OrderTerms, hold_ms: u64) -> CallOutcome<Order> {
-        let (order, request_id) = (Some(new_order(&wanted, hold_ms)), self.caller.request_id());
+        let order = Some(new_order(&wanted, hold_ms));
+        let request_id = self.caller.request_id();
         let request = v1::AuthorizeRequest { order, request_id: request_id.into() };
+
         let invoked_ns = now_ns();
         let authorize = async |channel| OrderServiceClient::new(channel).authorize(request.clone()).await;
         let (node, got) = self.caller.call(authorize).await;
@@ -91,13 +96,14 @@ impl Trader {
         got
     }
 
+    /// Records a request for the judge. If it shows that the present lease is lost, the trader gives that up.
     pub(super) fn note(&mut self, asked: OrderRequest) {
         tracing::debug!(?asked, "asked");
         if let CallOutcome::Refused { reasons, .. } = &asked.got
             && reasons.iter().any(|reason| matches!(reason.as_str(), "FENCED" | "EXPIRED"))
         {
-            let is_of_now = self.held.is_some_and(|held| held.token == asked.wanted.token);
-            if is_of_now && asked.wanted.lease == self.lease {
+            let has_present_token = self.held.is_some_and(|held| held.token == asked.wanted.token);
+            if has_present_token && asked.wanted.lease == self.lease {
                 self.held = None;
             }
         }
@@ -111,9 +117,12 @@ impl Trader {
             (0..count).map(|_| self.want(gateway(&self.desk.plan), token)).collect();
         let orders = wanted.iter().map(|wanted| new_order(wanted, 0)).collect();
         let request = v1::SubmitBatchRequest { orders, request_id: self.caller.request_id().into() };
+
         let invoked_ns = now_ns();
         let submit = async |channel| OrderServiceClient::new(channel).submit_batch(request.clone()).await;
         let (node, got) = self.caller.call(submit).await;
+
+        // The judge sees each order of the batch as a request of its own.
         for (at, wanted) in wanted.into_iter().enumerate() {
             let got = match &got {
                 CallOutcome::Answer { at_ns, value } => match &value.results[at] {
@@ -156,10 +165,12 @@ impl Trader {
         };
         let cancel = async |channel| OrderServiceClient::new(channel).cancel(request.clone()).await;
         let (node, got) = self.caller.call(cancel).await;
+
         let signing = got.answer().map(|response| Signing {
             timestamp_ms: response.timestamp_ms.unwrap_or_default(),
             window_ms: response.window_ms.unwrap_or_default(),
         });
+
         let got = got.map(|response| response.header.unwrap_or_default().serial);
         let client_order_id = alive.client_order_id.clone();
         let lease = self.lease.clone();
@@ -193,11 +204,16 @@ impl Trader {
         let mut wanted = self.want(account, token);
         if wanted.symbol != alive.symbol {
             // A price for the other symbol would not fit this one.
-            (wanted.symbol, wanted.order_type) = (alive.symbol.clone(), "MARKET".to_owned());
-            (wanted.time_in_force, wanted.price) = (String::new(), None);
+            wanted.symbol = alive.symbol.clone();
+            wanted.order_type = "MARKET".to_owned();
+            wanted.time_in_force = String::new();
+            wanted.price = None;
+
+            // `want` has remembered the terms before this change.
             self.wanted.pop();
             self.wanted.push(wanted.clone());
         }
+
         let request = v1::ReplaceRequest {
             which: Some(v1::replace_request::Which::ClientOrderId(alive.client_order_id.clone())),
             order: Some(new_order(&wanted, 0)),
@@ -206,12 +222,14 @@ impl Trader {
         let invoked_ns = now_ns();
         let replace = async |channel| OrderServiceClient::new(channel).replace(request.clone()).await;
         let (node, got) = self.caller.call(replace).await;
+
         let got = got.map(|response| answered(response.order, response.existing));
         let replaces = Some(alive.client_order_id.clone());
         self.note(OrderRequest { node, invoked_ns, wanted: wanted.clone(), replaces, got: got.clone() });
         (wanted, got)
     }
 
+    /// Sometimes pauses between an authorisation and its use, so that the lease can be lost in between.
     pub(super) async fn stall_at_times(&mut self) {
         if self.random.random_ratio(1, 12) {
             sleep(std::time::Duration::from_millis(self.random.random_range(STALL_MS))).await;
