@@ -21,8 +21,11 @@ pub(crate) fn unknown(client: u32, from_ms: u64, call: Call) -> Operation {
 }
 
 pub(crate) trait With {
+    /// Sets the serial of the answer.
     fn at(self, serial: u64) -> Self;
+    /// Sets the log index of the answer.
     fn index(self, index: u64) -> Self;
+    /// Marks the answer as that to a repeated request.
     fn again(self) -> Self;
     fn key(self, key: &str) -> Self;
 }

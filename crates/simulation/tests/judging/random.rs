@@ -5,7 +5,7 @@ use std::time::Instant;
 use proptest::prelude::*;
 use simulation::judge::{History, Outcome, Reply, TimeLeft, judge};
 
-use crate::server::{Bug, Chance, Run, run};
+use crate::server::{Bug, Rng, Run, run};
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
@@ -26,21 +26,21 @@ proptest! {
 }
 
 /// Replaces one answer by another of the same kind; `None` if there is no other.
-fn mutated(chance: &mut Chance, history: &History) -> Option<History> {
+fn mutated(random: &mut Rng, history: &History) -> Option<History> {
     let mut history = history.clone();
-    let place = usize::try_from(chance.below(history.operations.len() as u64)).ok()?;
+    let place = usize::try_from(random.below(history.operations.len() as u64)).ok()?;
     let Outcome::Returned { reply, .. } = &mut history.operations[place].outcome else { return None };
     match reply {
         Reply::Written(flag) | Reply::Removed(flag) | Reply::Changed(flag) => *flag = !*flag,
-        Reply::Value(value @ Some(_)) if chance.below(2) == 0 => *value = None,
-        Reply::Value(value) => *value = Some(format!("client-{}", chance.below(4))),
+        Reply::Value(value @ Some(_)) if random.below(2) == 0 => *value = None,
+        Reply::Value(value) => *value = Some(format!("client-{}", random.below(4))),
         Reply::Integer(integer) => *integer += 1,
         Reply::TimeLeft(left @ TimeLeft::Absent) => *left = TimeLeft::Ms(40),
         Reply::TimeLeft(left) => *left = TimeLeft::Absent,
-        Reply::Acquired(lease) if chance.below(2) == 0 => lease.token -= 1,
+        Reply::Acquired(lease) if random.below(2) == 0 => lease.token -= 1,
         Reply::Acquired(lease) => *reply = Reply::NotAcquired(Some(lease.clone())),
         Reply::NotAcquired(Some(lease)) => *reply = Reply::Acquired(lease.clone()),
-        Reply::Renewed(lease) | Reply::Inspected(Some(lease)) if chance.below(2) == 0 => lease.token += 1,
+        Reply::Renewed(lease) | Reply::Inspected(Some(lease)) if random.below(2) == 0 => lease.token += 1,
         Reply::Inspected(lease @ Some(_)) => *lease = None,
         Reply::Released => *reply = Reply::NotHeld(simulation::judge::NotHeld::Expired),
         _ => return None,
@@ -50,12 +50,14 @@ fn mutated(chance: &mut Chance, history: &History) -> Option<History> {
 
 #[test]
 fn one_wrong_answer_is_mostly_found() {
-    let (mut seen, mut by_name, mut all) = (0_u32, 0_u32, 0_u32);
-    let mut chance = Chance(7);
+    let mut seen = 0_u32;
+    let mut by_name = 0_u32;
+    let mut all = 0_u32;
+    let mut random = Rng(7);
     while all < 300 {
         let history =
-            run(chance.next(), &Run { operations: 200, clients: 5, keys: 6, unknown_percent: 3, bug: None });
-        let Some(wrong) = mutated(&mut chance, &history) else { continue };
+            run(random.next(), &Run { operations: 200, clients: 5, keys: 6, unknown_percent: 3, bug: None });
+        let Some(wrong) = mutated(&mut random, &history) else { continue };
         all += 1;
         let verdict = judge(&wrong);
         seen += u32::from(!verdict.violations.is_empty());
@@ -64,6 +66,7 @@ fn one_wrong_answer_is_mostly_found() {
                 || !simulation::judge::writes::examine(&wrong).violations.is_empty(),
         );
     }
+
     println!("one wrong answer in 200: {seen} of {all} found, {by_name} by a named rule");
     // A missed answer was possible after all: a removal that an expiry explains as well, a write that nobody read.
     assert!(seen >= all * 8 / 10, "{seen} of {all}");
@@ -72,17 +75,20 @@ fn one_wrong_answer_is_mostly_found() {
 #[test]
 fn server_with_bug_is_found() {
     for bug in Bug::ALL {
-        let (mut caught, mut rules) = (0, Vec::new());
+        let mut caught = 0;
+        let mut rules = Vec::new();
         for seed in 0..20 {
             let run = Run { operations: 400, clients: 6, keys: 6, unknown_percent: 3, bug: Some(bug) };
             let verdict = judge(&super::server::run(seed, &run));
             caught += u32::from(!verdict.violations.is_empty());
             rules.extend(verdict.broken());
         }
+
         rules.sort_unstable();
         rules.dedup();
         let rules: Vec<&str> = rules.iter().map(|rule| rule.name()).collect();
         println!("{bug:?}: found in {caught} of 20 runs, as {}", rules.join(", "));
+
         // Some bugs show rarely: a client seldom has an old token of its own, and a reader seldom comes just before an
         // expiry.
         let least = if matches!(bug, Bug::FencedRenewed | Bug::FreeTooEarly) { 8 } else { 15 };

@@ -8,9 +8,9 @@ use simulation::judge::{Call, Condition, History, Lease, NotHeld, Operation, Out
 const MS: u64 = 1_000_000;
 
 /// SplitMix64.
-pub(crate) struct Chance(pub(crate) u64);
+pub(crate) struct Rng(pub(crate) u64);
 
-impl Chance {
+impl Rng {
     pub(crate) fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -102,6 +102,8 @@ impl Server {
         Some(Lease { holder: entry.value.clone(), token: entry.token, ttl_ms: entry.ttl_ms, remaining_ms })
     }
 
+    /// Sets a key. It keeps its token if the value is the same, and otherwise gets the present serial as its
+    /// token.
     fn write(&mut self, key: &str, value: &str, ttl_ms: Option<u64>, end_ns: Option<u64>) {
         let same = self.keys.get(key).filter(|entry| entry.value == value);
         let fresh = if self.bug == Some(Bug::TokenKept) { self.token_last.max(1) } else { self.serial };
@@ -178,6 +180,7 @@ impl Server {
                     return Reply::NotAcquired(self.lease(key));
                 }
                 let end_ns = end(*ttl_ms);
+                // Removed first, so that a take-over by the same holder gets a new token.
                 self.keys.remove(key);
                 self.write(key, holder, Some(*ttl_ms), end_ns);
                 Reply::Acquired(self.lease(key).expect("it was just granted"))
@@ -205,7 +208,7 @@ impl Server {
     }
 
     /// Returns the answer to a repeated command whose first answer was `then`.
-    fn look_again(&self, key: &str, call: &Call, then: &Reply) -> Reply {
+    fn answer_repeat(&self, key: &str, call: &Call, then: &Reply) -> Reply {
         let lease = self.lease(key);
         let kept = |then: &Lease| lease.as_ref().filter(|now| now.token == then.token).cloned();
         match (then, call) {
@@ -227,7 +230,7 @@ impl Server {
 enum Step {
     Invoke,
     Execute,
-    LookAgain,
+    Repeat,
     Return,
 }
 
@@ -243,7 +246,7 @@ pub(crate) struct Run {
 }
 
 struct Scheduler {
-    chance: Chance,
+    random: Rng,
     server: Server,
     /// Older state of the server.
     old: Server,
@@ -260,19 +263,23 @@ struct Scheduler {
 
 /// Returns the history of a random run.
 pub(crate) fn run(seed: u64, run: &Run) -> History {
-    let mut chance = Chance(seed);
+    let mut random = Rng(seed);
+
+    // The pauses of log time are drawn in advance.
     let mut stalls = Vec::new();
-    let (mut from_ns, mut lost_ns) = (0, 0);
+    let mut from_ns = 0;
+    let mut lost_ns = 0;
     for _ in 0..1_000 {
-        from_ns += chance.below(2_000 * MS);
-        let until_ns = from_ns + chance.below(400 * MS);
+        from_ns += random.below(2_000 * MS);
+        let until_ns = from_ns + random.below(400 * MS);
         stalls.push((from_ns, until_ns, lost_ns));
         lost_ns += until_ns - from_ns;
         from_ns = until_ns;
     }
+
     let agenda = (0..run.clients as usize).map(|client| (client as u64, Step::Invoke, client)).collect();
     let mut scheduler = Scheduler {
-        chance,
+        random,
         server: Server { bug: run.bug, ..Server::default() },
         old: Server::default(),
         operations: Vec::new(),
@@ -281,6 +288,7 @@ pub(crate) fn run(seed: u64, run: &Run) -> History {
         tokens: BTreeMap::new(),
         stalls,
     };
+
     while let Some((at_ns, step, number)) = scheduler.agenda.pop_first() {
         scheduler.step(run, at_ns, step, number);
     }
@@ -293,25 +301,25 @@ impl Scheduler {
             Step::Invoke if self.operations.len() < run.operations => self.invoke(run, at_ns, number),
             Step::Invoke => {}
             Step::Execute => self.execute(run.bug, at_ns, number),
-            Step::LookAgain => {
+            Step::Repeat => {
                 let log_ns = self.log_ns(at_ns);
                 self.server.advance(log_ns);
                 let Operation { key, call, .. } = &self.operations[number];
                 let (then, serial) = &self.replies[&number];
-                let reply = self.server.look_again(key, call, then);
+                let reply = self.server.answer_repeat(key, call, then);
                 self.replies.insert(number, (reply, *serial));
                 let Outcome::Returned { repeated, .. } = &mut self.operations[number].outcome else { return };
                 *repeated = true;
             }
             Step::Return => {
-                let (told, place) = self.replies[&number].clone();
+                let (returned, place) = self.replies[&number].clone();
                 let operation = &mut self.operations[number];
-                let is_error = matches!(told, Reply::NotHeld(_) | Reply::Failed);
-                if let Some(lease) = told.lease() {
+                let is_error = matches!(returned, Reply::NotHeld(_) | Reply::Failed);
+                if let Some(lease) = returned.lease() {
                     self.tokens.insert((operation.client, operation.key.clone()), lease.token);
                 }
                 if let Outcome::Returned { reply, serial, index, .. } = &mut operation.outcome {
-                    *reply = told;
+                    *reply = returned;
                     if operation.call.is_of_leases() && !is_error {
                         (*serial, *index) = (Some(place), Some(place + 7));
                     }
@@ -323,13 +331,16 @@ impl Scheduler {
     fn execute(&mut self, bug: Option<Bug>, at_ns: u64, number: usize) {
         let log_ns = self.log_ns(at_ns);
         self.server.advance(log_ns + if bug == Some(Bug::FastClock) { log_ns * 3 / 100 } else { 0 });
-        let now_and_then = bug.is_some() && self.chance.percent(5);
-        if now_and_then {
+
+        // The bugs of single operations strike one in twenty. Stale reads always come from the last copy.
+        let is_bug_due = bug.is_some() && self.random.percent(5);
+        if is_bug_due {
             self.old = self.server.clone();
         }
+
         let Operation { key, call, .. } = &self.operations[number];
         let server = &mut self.server;
-        let reply = match bug.filter(|_| now_and_then || bug == Some(Bug::StaleRead)) {
+        let reply = match bug.filter(|_| is_bug_due || bug == Some(Bug::StaleRead)) {
             Some(Bug::StaleRead) if call.is_read() => self.old.execute(key, call),
             Some(Bug::LostWrite) => {
                 let reply = server.execute(key, call);
@@ -361,40 +372,45 @@ impl Scheduler {
         ran_ns + ran_ns / 2_000
     }
 
+    /// Begins a client's next operation, and schedules its execution, its answer and the operation after it.
     fn invoke(&mut self, run: &Run, at_ns: u64, client: usize) {
         let number = self.operations.len();
         let client = u32::try_from(client).expect("few clients");
         let (key, call) = self.choose(run, client);
-        let chance = &mut self.chance;
-        let executed_ns = at_ns + 1 + chance.below(5 * MS);
-        let mut returned_ns = executed_ns + 1 + chance.below(5 * MS);
+        let random = &mut self.random;
+        let executed_ns = at_ns + 1 + random.below(5 * MS);
+        let mut returned_ns = executed_ns + 1 + random.below(5 * MS);
+
+        // The reply is a placeholder until `Step::Return`.
         let mut outcome =
             Outcome::Returned { at_ns: 0, reply: Reply::Failed, serial: None, index: None, repeated: false };
-        if chance.percent(run.unknown_percent) {
+        if random.percent(run.unknown_percent) {
             outcome = Outcome::Unknown;
-            if chance.percent(60) {
-                let late_ns = if chance.percent(50) { 0 } else { chance.below(3_000 * MS) };
+            // An operation without an answer may still be executed, at once or seconds later.
+            if random.percent(60) {
+                let late_ns = if random.percent(50) { 0 } else { random.below(3_000 * MS) };
                 self.agenda.insert((executed_ns + late_ns, Step::Execute, number));
             }
             returned_ns += 20 * MS;
-        } else if chance.percent(2) {
+        } else if random.percent(2) {
             outcome = Outcome::Refused { at_ns: returned_ns };
             if run.bug == Some(Bug::RefusedAndRun) {
                 self.agenda.insert((executed_ns, Step::Execute, number));
             }
         } else {
             self.agenda.insert((executed_ns, Step::Execute, number));
-            if call.is_of_leases() && !call.is_read() && chance.percent(6) {
-                returned_ns += chance.below(1_500 * MS);
-                self.agenda.insert((returned_ns - 1, Step::LookAgain, number));
+            if call.is_of_leases() && !call.is_read() && random.percent(6) {
+                returned_ns += random.below(1_500 * MS);
+                self.agenda.insert((returned_ns - 1, Step::Repeat, number));
             }
             self.agenda.insert((returned_ns, Step::Return, number));
             if let Outcome::Returned { at_ns, .. } = &mut outcome {
                 *at_ns = returned_ns;
             }
         }
-        let pause_ns_max = if self.chance.percent(10) { 500 * MS } else { 20 * MS };
-        let pause_ns = 1 + self.chance.below(pause_ns_max);
+
+        let pause_ns_max = if self.random.percent(10) { 500 * MS } else { 20 * MS };
+        let pause_ns = 1 + self.random.below(pause_ns_max);
         self.agenda.insert((returned_ns + pause_ns, Step::Invoke, client as usize));
         let node = u64::from(client % 3 + 1);
         self.operations.push(Operation { client, node, key, call, invoked_ns: at_ns, outcome });
@@ -402,28 +418,28 @@ impl Scheduler {
 
     /// Chooses a call on a key. A third of the keys see the lease service alone, a third Redis, a third both.
     fn choose(&mut self, run: &Run, client: u32) -> (String, Call) {
-        let chance = &mut self.chance;
-        let number = chance.below(run.keys);
+        let random = &mut self.random;
+        let number = random.below(run.keys);
         let key = format!("key-{number}");
         let of_leases = match number % 3 {
             0 => true,
             1 => false,
-            _ => chance.percent(50),
+            _ => random.percent(50),
         };
         let holder = format!("client-{client}");
-        let ttl_ms = 50 + 50 * chance.below(10);
+        let ttl_ms = 50 + 50 * random.below(10);
         let token = self.tokens.get(&(client, key.clone())).copied();
         let call = if of_leases {
-            match (chance.below(10), token) {
-                (0..=3, _) | (4..=7, None) => Call::Acquire { holder, ttl_ms, take_over: chance.percent(20) },
+            match (random.below(10), token) {
+                (0..=3, _) | (4..=7, None) => Call::Acquire { holder, ttl_ms, take_over: random.percent(20) },
                 (4..=5, Some(token)) => {
-                    Call::Renew { holder, token, ttl_ms: Some(ttl_ms).filter(|_| chance.percent(50)) }
+                    Call::Renew { holder, token, ttl_ms: Some(ttl_ms).filter(|_| random.percent(50)) }
                 }
                 (6..=7, Some(token)) => Call::Release { holder, token },
                 _ => Call::Inspect,
             }
         } else {
-            match chance.below(20) {
+            match random.below(20) {
                 0..=3 => Call::Set {
                     value: holder,
                     condition: Condition::IfAbsent,
@@ -435,9 +451,9 @@ impl Scheduler {
                 8..=10 => Call::Increment,
                 11 => Call::Delete,
                 12..=13 => Call::Set {
-                    value: chance.below(1_000_000).to_string(),
-                    condition: if chance.percent(50) { Condition::Always } else { Condition::IfPresent },
-                    ttl_ms: Some(ttl_ms).filter(|_| chance.percent(30)),
+                    value: random.below(1_000_000).to_string(),
+                    condition: if random.percent(50) { Condition::Always } else { Condition::IfPresent },
+                    ttl_ms: Some(ttl_ms).filter(|_| random.percent(30)),
                     keep: false,
                 },
                 14 => Call::Set { value: holder, condition: Condition::Always, ttl_ms: None, keep: true },
