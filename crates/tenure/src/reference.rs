@@ -37,6 +37,7 @@ fn reference_is_current() {
         let about = command.get_long_about().or(command.get_about()).map(ToString::to_string);
         page += &format!("\n{level} {name}\n\n{}\n{}", sentence(&about.unwrap_or_default()), table(command));
     }
+
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/commands.md");
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         std::fs::write(&file, &page).unwrap();
@@ -48,13 +49,13 @@ fn reference_is_current() {
 #[test]
 fn every_argument_has_help() {
     let root = Args::command();
-    let mut silent = Vec::new();
+    let mut without_help = Vec::new();
     for (name, command) in commands(&root, "tenure") {
-        silent.extend(command.get_about().is_none().then(|| name.clone()));
+        without_help.extend(command.get_about().is_none().then(|| name.clone()));
         let arguments = arguments(command).filter(|argument| argument.get_help().is_none());
-        silent.extend(arguments.map(|argument| format!("{name} {}", argument.get_id())));
+        without_help.extend(arguments.map(|argument| format!("{name} {}", argument.get_id())));
     }
-    assert!(silent.is_empty(), "no help text: {silent:#?}");
+    assert!(without_help.is_empty(), "no help text: {without_help:#?}");
 }
 
 /// Returns all visible commands below one, each with its full name and followed by its own.

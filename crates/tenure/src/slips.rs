@@ -34,6 +34,8 @@ pub struct Names {
 /// Warns of each duration such as `5M`, which is five months.
 pub fn warn_of_months(matches: &ArgMatches) {
     let (_, arguments) = innermost(matches);
+
+    // An argument for a point in time is an `i64`, and also accepts an age such as `24h`.
     let is_span =
         |id: &&str| arguments.try_get_one::<Duration>(id).is_ok() || arguments.try_get_one::<i64>(id).is_ok();
     // Backups are often kept for months.
@@ -57,6 +59,7 @@ impl Names {
         let (subcommand, arguments) = innermost(matches);
         let mut named = Vec::new();
         for kind in ["account", "strategy", "symbol", "venue", "user"] {
+            // `tenure user` takes the user as its argument `name`.
             let id = if (kind, command) == ("user", "user") { "name" } else { kind };
             named.extend(values(arguments, id).map(|name| (kind.to_owned(), name)));
         }
@@ -81,12 +84,13 @@ impl Names {
         Err(failure.into())
     }
 
+    /// Returns a message for each name that matches nothing. Each kind is looked up once.
     async fn unknown(&self, client: &Client) -> Vec<String> {
         let mut unknown = Vec::new();
-        for kinds in self.named.chunk_by(|one, other| one.0 == other.0) {
-            let kind = &kinds[0].0;
+        for same_kind in self.named.chunk_by(|one, other| one.0 == other.0) {
+            let (kind, _) = &same_kind[0];
             let Ok(Some(known)) = timeout(LOOKUP_TIMEOUT, known(client, kind)).await else { continue };
-            unknown.extend(kinds.iter().filter_map(|(_, name)| unmatched(kind, name, &known)));
+            unknown.extend(same_kind.iter().filter_map(|(_, name)| unmatched(kind, name, &known)));
         }
         unknown
     }

@@ -44,6 +44,7 @@ fn meaning(role: Role) -> &'static str {
     }
 }
 
+/// Returns the gRPC methods for which this is the lowest sufficient role. Those open to all are left out.
 fn methods(role: Role) -> Vec<&'static str> {
     let is_first = |method: &Method| match access::permission(*method) {
         Permission::Open => false,

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use tonic::Status;
 use wire::{Reason, reason_of};
 
-/// Time for all founders to receive the first state.
+/// Time for all initial members to receive the first state.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -55,6 +55,7 @@ fn load(file: &Path) -> Result<(Config, Vec<String>)> {
     check_machine(file).map_err(|error| fault_of_machine(file, &error))
 }
 
+/// Parses the file without the files that it names. Points out a desk file that was passed by mistake.
 fn load_text(file: &Path) -> Result<Config> {
     Config::load_unresolved(file).map_err(|error| match DeskFile::read(file) {
         Ok(_) => {
@@ -95,6 +96,7 @@ pub async fn run_with_peers(file: &Path, target: &Target, format: Format) -> Res
     let Target { endpoints, tls, .. } = target;
     let (config, warnings) = load(file)?;
     peers::check_endpoints(&config, endpoints)?;
+
     let name = config.name();
     let mut results =
         vec![CheckResult::ok(&name, "file", format!("{}: node {}", file.display(), config.node.id))];
@@ -104,6 +106,7 @@ pub async fn run_with_peers(file: &Path, target: &Target, format: Format) -> Res
     results
         .extend(warnings.into_iter().map(|text| CheckResult::new(&name, "rights", Level::Warning, text, "")));
     results.push(disk::check(&config));
+
     let mut security = Security::open(&config)?;
     // Where a certificate is required and the operator has none, that of the node can serve.
     if tls.tls_certificate.is_some() || config.tls.client_certificates == ClientCertificates::Optional {
@@ -112,6 +115,7 @@ pub async fn run_with_peers(file: &Path, target: &Target, format: Format) -> Res
     results.extend(security.certificates().iter().map(|certificate| check_certificate(&name, certificate)));
     let refused = |fault| CheckResult::new(&name, "certificate", Level::Critical, fault, "see docs/tls.md");
     results.extend(security.faults().into_iter().map(refused));
+
     results.extend(peers::check(&config, security, &target.login()?, endpoints).await);
     check_result::report(&results, format)
 }

@@ -44,7 +44,9 @@ pub async fn run(client: &Client, command: NotifyCommand, format: Format) -> Res
 
     let senders = senders(client).await;
     let answers = join_all(senders.iter().map(|sender| test_at(client, sender, request.clone()))).await;
-    if let Some(Err(first)) = answers.first().filter(|_| answers.iter().all(Result::is_err)) {
+    if answers.iter().all(Result::is_err)
+        && let Some(Err(first)) = answers.first()
+    {
         return Err(first.clone().into());
     }
 
@@ -87,6 +89,7 @@ async fn senders(client: &Client) -> Vec<Sender> {
         return senders.into_values().chain(silent).collect();
     }
 
+    // A member that has not answered as an endpoint keeps that failure. Any other is tried at its address.
     for v1::Member { id, name, api, .. } in members {
         let failure =
             silent.iter().find(|endpoint| endpoint.name == api).map(|endpoint| endpoint.address.clone());
@@ -140,8 +143,13 @@ fn rows(answers: Vec<(&str, Result<Vec<v1::NotificationTest>, Failure>)>) -> Vec
                 },
                 Err(failure) => Some(failure.message.clone()),
             };
-            let (node, receiver, kind) = (node.to_string(), receiver.clone(), kind.clone());
-            rows.push(v1::NotificationTest { node, receiver, kind, error }.into());
+            let row = v1::NotificationTest {
+                node: node.to_string(),
+                receiver: receiver.clone(),
+                kind: kind.clone(),
+                error,
+            };
+            rows.push(row.into());
         }
     }
     rows

@@ -28,11 +28,14 @@ pub fn explain(error: Error, endpoints: &[String]) -> Error {
     if !matches!(failure.exit, Exit::Error | Exit::NoQuorum | Exit::Unknown) {
         return error;
     }
+
+    // A node that requires TLS answers a plain connection with an alert. Silent nodes are ignored.
     let answers: Vec<(&String, u8)> =
         endpoints.iter().filter_map(|address| Some((address, first_byte(address).ok()?))).collect();
-    let (Some((address, _)), true) = (answers.first(), answers.iter().all(|(_, byte)| *byte == ALERT)) else {
+    let Some((address, _)) = answers.first() else { return error };
+    if answers.iter().any(|(_, byte)| *byte != ALERT) {
         return error;
-    };
+    }
     let message = format!("{address} accepts only connections with TLS ({})", failure.message);
     let next =
         "set TENURE_TLS_AUTHORITY to the path of authority.crt, the certificate of the cluster's authority";

@@ -1,6 +1,6 @@
-//! Certificates for `tenure dev --tls`: an authority in the data directory, and a certificate for each node.
+//! Certificates for `tenure dev --tls`: a CA in the data directory, and a certificate for each node.
 //!
-//! The authority stays the same for as long as the data directory is kept.
+//! The CA stays the same for as long as the data directory is kept.
 
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -13,14 +13,15 @@ use crate::access::cert;
 /// Validity of the certificates. Every start renews them.
 const CERTIFICATE_DAYS: u32 = 365;
 
-/// Returns the directory of the authority for `--tls`.
+/// Returns the directory of the CA for `--tls`.
 fn authority(data: &Path) -> PathBuf {
     data.join("authority")
 }
 
-/// Issues new certificates for all nodes, from the authority of the first start.
+/// Issues new certificates for all nodes, from the CA of the first start.
 pub(super) fn issue(nodes: u16, data: &Path) -> Result<()> {
-    let (authority, now) = (authority(data), SystemTime::now());
+    let authority = authority(data);
+    let now = SystemTime::now();
     if !authority.exists() {
         cert::init(&authority, "tenure dev", now)?;
     }

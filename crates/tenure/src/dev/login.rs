@@ -1,4 +1,4 @@
-//! The reminder of `tenure dev` that the data of an earlier run enforces rights.
+//! The reminder of `tenure dev` that the data of an earlier run enforces permissions.
 
 use api::Reason;
 use cli_common::failure::Failure;
@@ -6,8 +6,8 @@ use cli_common::output::say;
 use tenure_client::Client;
 use wire::v1;
 
-/// Says how to log in if rights are enforced. Returns the client that may change the desk: the sockets if `TENURE_TOKEN` is that of a
-/// user with too few rights.
+/// Prints how to log in if permissions are enforced. Returns the client that may change the desk: that of the
+/// admin sockets if the user of `TENURE_TOKEN` lacks permissions.
 pub async fn remind<'a>(mut client: &'a Client, sockets: Option<&'a Client>) -> &'a Client {
     let mut listed = list_users(client).await;
     if let (Err(failure), Some(sockets)) = (&listed, sockets)

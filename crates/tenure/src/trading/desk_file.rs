@@ -82,6 +82,8 @@ impl DeskFile {
         else {
             return Ok(());
         };
+
+        // The revision is overwritten in place, so it needs a regular file and a revision of the same length.
         if file == Path::new("-") || !file.is_file() || tracked.len() != applied.len() {
             return Err(io::ErrorKind::Unsupported.into());
         }
@@ -139,7 +141,10 @@ pub fn render(shown: &Shown) -> String {
 fn line_of(text: &str, problem: &str) -> Option<usize> {
     let (mut path, _) = problem.split_once(": ")?;
     let root = DeTable::parse(text).ok()?.into_inner();
-    let (mut table, mut found) = (&root, None);
+
+    // Descend along the path. The deepest key that exists gives the line.
+    let mut table = &root;
+    let mut found = None;
     loop {
         // A name may itself contain dots, so the longest matching key wins.
         let keys = table.iter().filter(|(key, _)| begins_with(path, key.get_ref()));

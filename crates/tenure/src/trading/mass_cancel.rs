@@ -81,6 +81,8 @@ fn is_in_scope(subject: &v1::Subject, order: &v1::Order) -> bool {
     }
 }
 
+/// Waits for the mass cancel of an engaged kill switch, and prints its counts. Fails if orders or, after a
+/// flatten, positions are left.
 pub(super) async fn follow(
     client: &Client,
     scope: &Scope,
@@ -99,7 +101,7 @@ pub(super) async fn follow(
         .into());
     };
 
-    // The rests of an earlier flatten are no failure of a mass cancel.
+    // The residual positions of an earlier flatten are no failure of a mass cancel.
     let follows_flatten =
         flattens || progress.flatten.as_ref().is_some_and(|flatten| !flatten.pending_accounts.is_empty());
     let waited = wait(client, &switched.scope, progress).await;
@@ -118,20 +120,25 @@ pub(super) async fn follow(
     Ok(outcome?)
 }
 
+/// Polls the kill switch and updates `progress` until it is finished. Fails after [`STALL_MAX`] without
+/// progress, or if the switch is released.
 async fn wait(client: &Client, scope: &str, progress: &mut MassCancel) -> Result<(), Failure> {
-    let (mut changed, mut printed) = (Instant::now(), Instant::now());
+    let mut changed = Instant::now();
+    let mut printed = Instant::now();
     while !progress.is_finished() {
         if changed.elapsed() >= STALL_MAX {
             let message = stalled(progress);
             return Err(Failure::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, "tenure status"));
         }
         sleep(POLL_PAUSE).await;
+
         // A failover is no reason to stop waiting.
         let Ok(switches) = switches(client).await else { continue };
         let now = KillSwitch::engaged(switches)
             .into_iter()
             .find(|switch| switch.scope == scope)
             .and_then(|switch| switch.mass_cancel);
+
         let released = || {
             let unfinished = if progress.flatten.is_some() { "orders and positions" } else { "orders" };
             let message = format!("the kill switch was released before all {unfinished} were closed");
@@ -140,6 +147,7 @@ async fn wait(client: &Client, scope: &str, progress: &mut MassCancel) -> Result
         // A switch that was released and engaged again may no longer close positions.
         let now =
             now.filter(|now| now.flatten.is_some() || progress.flatten.is_none()).ok_or_else(released)?;
+
         if (now.open, now.unknown, &now.flatten) != (progress.open, progress.unknown, &progress.flatten) {
             changed = Instant::now();
         }

@@ -436,7 +436,7 @@ mod tests {
             ("symbol:x", false, &["all"]),
         ] {
             let Scope(subject) = scope.parse().unwrap();
-            assert_eq!(is_there(&desk, &subject), known, "{scope}");
+            assert_eq!(exists_in_desk(&desk, &subject), known, "{scope}");
             assert_eq!(Vec::from_iter(wider(&desk, &subject)), covering, "{scope}");
         }
     }

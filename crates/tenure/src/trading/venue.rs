@@ -66,6 +66,7 @@ pub async fn run(client: &Client, command: VenueCommand, format: Format) -> Resu
 async fn ask_nodes(client: &Client, venue: Option<VenueId>) -> Result<Vec<CheckResult>, Failure> {
     let ask = async |(_, channel): &(String, Channel)| ask_node(channel, venue.as_ref()).await;
     let answers = join_all(client.with_keepalive().channels().map(ask)).await;
+
     let none_checked = answers.iter().all(Result::is_err);
     let mut results = Vec::new();
     for ((address, _), answer) in client.channels().zip(answers) {

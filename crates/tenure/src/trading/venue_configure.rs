@@ -68,7 +68,8 @@ pub(super) async fn run(client: &Client, command: Configure, format: Format) -> 
     let reason = Some(confirmed(client, why, &question).await?);
 
     // The results of earlier calls are printed also if a later one fails.
-    let (mut changes, mut failure) = (Vec::new(), None);
+    let mut changes = Vec::new();
+    let mut failure = None;
     for part in differences.chunks(SETTING_CHANGES_MAX) {
         let request =
             v1::ConfigureVenueRequest { confirmed: part.into(), reason: reason.clone(), ..request.clone() };
@@ -81,7 +82,10 @@ pub(super) async fn run(client: &Client, command: Configure, format: Format) -> 
         }
     }
 
-    let verdict = failure.map_or_else(|| verdict(&changes), Err);
+    let verdict = match failure {
+        Some(failure) => Err(failure),
+        None => verdict(&changes),
+    };
     format.many(&Vec::from_iter(changes.into_iter().map(Row::from)), table)?;
     Ok(verdict?)
 }

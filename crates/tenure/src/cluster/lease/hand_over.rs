@@ -52,6 +52,7 @@ pub(super) async fn run(
     Ok(super::print(format, &super::view(next?))?)
 }
 
+/// Waits until the lease is granted under a greater token than that of `asked`.
 async fn next_grant(client: &Client, asked: &v1::Lease) -> Result<v1::Lease, Error> {
     let mut changes = client.watch_lease(&asked.name).await?;
     loop {

@@ -79,14 +79,13 @@ pub async fn run(command: CancelAll, format: Format) -> Result<()> {
     };
     confirmed_at(&stopped::describe_cluster(&config), why, question)?;
 
+    // Without --tag, the tag follows from the cluster id in the data directory, if that can be read.
     let identity = || Identity::open(&RealDisk::shared(&config.node.data)).ok().flatten();
     let tag = tag.or_else(|| Some(Tag::of(u128::from_be_bytes(identity()?.cluster_id))));
     let results = join_all(accounts.iter().map(async |(id, exchange)| {
         let mut result = Canceled { account: id.to_string(), ..Canceled::default() };
-        result.error = cancel_all(&**exchange, tag, keeps_stops(&**exchange), &mut result)
-            .await
-            .err()
-            .map(|error| error.to_string());
+        let outcome = cancel_all(&**exchange, tag, keeps_stops(&**exchange), &mut result).await;
+        result.error = outcome.err().map(|error| error.to_string());
         result
     }))
     .await;
@@ -102,18 +101,25 @@ pub async fn run(command: CancelAll, format: Format) -> Result<()> {
     Ok(verdict(&results)?)
 }
 
+/// Cancels the cluster's orders on one account. The counts in `result` stay valid if it fails midway.
 async fn cancel_all(
     exchange: &dyn Exchange,
     mut tag: Option<Tag>,
     keeps_stops: bool,
     result: &mut Canceled,
 ) -> Result<()> {
-    let (mut canceled, pause) = (BTreeSet::new(), OnceLock::new());
+    let mut canceled = BTreeSet::new();
+    // The pause that the exchange has demanded, if any.
+    let pause = OnceLock::new();
     for round in 0..=ROUNDS {
         exchange.measure_clock().await?;
         let mut by_tag = orders_by_tag(exchange).await?;
         result.by_hand = by_tag.remove(&None).map_or(0, |orders| orders.len());
-        tag = tag.or(by_tag.keys().next().copied().flatten().filter(|_| by_tag.len() == 1));
+
+        // If the tag is unknown and all tagged orders have the same one, that counts as the cluster's.
+        if tag.is_none() && by_tag.len() == 1 {
+            tag = by_tag.keys().next().copied().flatten();
+        }
 
         // The list can lag behind the cancels.
         let mut own = by_tag.remove(&tag).unwrap_or_default();
@@ -129,6 +135,7 @@ async fn cancel_all(
             break;
         }
 
+        // Once a pause is demanded, the gate stops every cancel that has not left: more would lead to a ban.
         let gate = || pause.get().map_or(Ok(()), |_| Err(NotSentReason(String::new())));
         let cancels = own
             .iter()
@@ -140,7 +147,8 @@ async fn cancel_all(
             for ended in own.iter().filter(is_ended) {
                 if matches!(outcome, Outcome::Accepted(_)) && canceled.insert(name_of(&ended.order)) {
                     result.stops_canceled += usize::from(ended.is_stop());
-                    (result.canceled, result.open) = (result.canceled + 1, result.open - 1);
+                    result.canceled += 1;
+                    result.open -= 1;
                 }
             }
 
@@ -173,6 +181,8 @@ async fn spare_protective_stops(exchange: &dyn Exchange, orders: &mut Vec<Open>)
     } else {
         None
     };
+
+    // A SELL stop protects a long position, and a BUY stop a short one. If in doubt, a stop stays.
     let protects = |Open { order, terms, .. }: &Open| {
         let (Some(positions), Some(terms)) = (&positions, terms) else { return true };
         let position = positions.get(&(order.symbol.clone(), terms.position_side));

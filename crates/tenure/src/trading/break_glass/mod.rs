@@ -69,15 +69,20 @@ impl Open {
     }
 }
 
+/// Returns the open orders of an account, each with its list. The exchange's adapter reports the status of an
+/// order and its list as separate facts.
 async fn open_orders(exchange: &dyn Exchange) -> Result<Vec<Open>, ReadError> {
-    let (mut orders, mut lists) = (Vec::new(), BTreeMap::new());
+    let mut orders = Vec::new();
+    let mut lists = BTreeMap::new();
     for report in exchange.open_orders().await? {
         let order = OrderRef::of_report(&report);
         match report.fact {
             Fact::Status { cumulative, .. } => {
                 orders.push(Open { order, terms: report.terms, filled: cumulative, list: None })
             }
-            Fact::Listed(list) => _ = lists.insert(name_of(&order), list),
+            Fact::Listed(list) => {
+                lists.insert(name_of(&order), list);
+            }
             _ => {}
         }
     }

@@ -118,7 +118,7 @@ impl<W: Write> Rows<W> {
                 let mut builder = csv::WriterBuilder::new();
                 let mut csv = builder.has_headers(false).terminator(csv::Terminator::CRLF).from_writer(to);
                 // Write them even if there are no rows.
-                csv.write_record(columns).map_err(written)?;
+                csv.write_record(columns).map_err(into_io_error)?;
                 Self::Csv(Box::new(csv))
             }
         })
@@ -129,7 +129,7 @@ impl<W: Write> Rows<W> {
         match self {
             Self::Csv(csv) => csv
                 .write_record(columns().iter().map(|cell| text::csv_cell(cell).into_owned()))
-                .map_err(written),
+                .map_err(into_io_error),
             Self::Jsonl(to) => {
                 serde_json::to_writer(&mut *to, record)?;
                 to.write_all(b"\n")
@@ -145,15 +145,16 @@ impl<W: Write> Rows<W> {
     }
 }
 
-fn written(error: csv::Error) -> io::Error {
+/// Unwraps an I/O error, so that the caller still recognises a closed pipe.
+fn into_io_error(error: csv::Error) -> io::Error {
     match error.into_kind() {
         csv::ErrorKind::Io(error) => error,
         other => io::Error::other(format!("{other:?}")),
     }
 }
 
-pub(super) async fn run(client: &Client, asked: Export) -> Result<()> {
-    let Export { filter, from, to, format, fills } = asked;
+pub(super) async fn run(client: &Client, arguments: Export) -> Result<()> {
+    let Export { filter, from, to, format, fills } = arguments;
     let mut pages = Pages::new(client, request(filter, from, to), None);
     let columns = if fills { FILL_COLUMNS.to_vec() } else { order_column_names() };
     let mut rows = Rows::new(format, &columns, BufWriter::new(io::stdout()))?;
@@ -166,13 +167,17 @@ pub(super) async fn run(client: &Client, asked: Export) -> Result<()> {
     Ok(rows.flush()?)
 }
 
+/// Writes one row for the order, or with `fills` one for each of its fills.
 fn write<W: Write>(rows: &mut Rows<W>, order: &View, fills: bool) -> io::Result<()> {
     if !fills {
         // An order as JSON always includes its fills.
         return rows.row(order, || order_columns(order).into_iter().map(|(_, value)| value).collect());
     }
-    let mut fills = order.fills.iter().map(|fill| FillRow::new(order, fill));
-    fills.try_for_each(|fill| rows.row(&fill, || fill.columns()))
+    for fill in &order.fills {
+        let row = FillRow::new(order, fill);
+        rows.row(&row, || row.columns())?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

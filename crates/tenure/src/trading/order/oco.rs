@@ -32,7 +32,9 @@ pub(super) async fn submit(client: &Client, list: NewOco, waiting: &Waiting, for
 
 pub(super) async fn authorize(client: &Client, list: NewOco, format: Format) -> Result<()> {
     let into_failure = failure_with_lookup(&new_order(list.stop.clone()));
-    print(&client.authorize_oco(request(list)).await.map_err(into_failure).map_err(for_list)?.into(), format)
+    let reply = client.authorize_oco(request(list)).await;
+    let list = SubmittedOco::from(reply.map_err(into_failure).map_err(for_list)?);
+    print(&list, format)
 }
 
 /// Makes a failure name the flags and the commands of a list.

@@ -10,12 +10,12 @@ use wire::v1;
 /// Parses the words of a protocol enum in either case, without the enum's prefix.
 fn words<E: Clone + Send + Sync + 'static>(
     spelled: impl IntoIterator<Item = &'static str>,
-    list: &'static str,
+    prefix: &'static str,
     named: fn(&str) -> Option<E>,
 ) -> impl TypedValueParser<Value = E> {
     let spelled = spelled.into_iter().map(str::to_ascii_lowercase);
     PossibleValuesParser::new(spelled).map(move |word| {
-        named(&format!("{list}{}", word.to_ascii_uppercase()))
+        named(&format!("{prefix}{}", word.to_ascii_uppercase()))
             .expect("the protocol has every word of the state")
     })
 }

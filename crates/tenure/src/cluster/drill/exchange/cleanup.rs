@@ -17,7 +17,8 @@ use super::{Trial, is_closed};
 use crate::command::check_result::Level;
 
 impl Trial {
-    /// A further signal ends the step that is running.
+    /// Closes the drill's orders and its position, and returns leadership. A further signal ends only the step
+    /// that is running.
     pub(super) async fn clean_up(&mut self, lock: &mut Lock, steps: &mut Steps) {
         // The sale needs the lease, which is released with the last orders.
         if self.plan.is_futures() {
@@ -83,6 +84,7 @@ impl Trial {
 
     /// Returns whether an order is certainly not open. Otherwise cancels it at the exchange, which needs no lease and no quorum.
     async fn close(&mut self, key: &str, is_fenced: bool) -> bool {
+        // An order that was last seen closed needs no new read, which could fail without a quorum.
         let known = self.trader.orders().find(|order| order.key == key).cloned().unwrap_or_default();
         let order = if known.venue_order_id.is_some() && is_closed(known.status()) {
             known
@@ -95,6 +97,8 @@ impl Trial {
                 Err(_) => known,
             }
         };
+
+        // The exchange has no order with one of these statuses.
         if matches!(order.status(), OrderStatus::Denied | OrderStatus::Rejected | OrderStatus::NeverPlaced) {
             return true;
         }
@@ -111,6 +115,7 @@ impl Trial {
         }
     }
 
+    /// Returns the result of the cleanup: a failure that names each order that may still be open.
     fn name_doubtful(&self, doubtful: &[String]) -> Result<String, Failure> {
         let Some(first) = doubtful.first() else { return Ok("no order of the drill is open".into()) };
         let name = |order: &v1::Order| match order.client_order_id.as_str() {

@@ -55,8 +55,11 @@ impl Trial {
         let order = self.rest().await?;
 
         let started = Instant::now();
-        let (client, reason) = (self.client.clone(), self.reason.clone());
+        let client = self.client.clone();
+        let reason = self.reason.clone();
         let moving = async move { transfer(&client, successor, &reason).await };
+
+        // The future is stored, so that the cleanup can finish the transfer if a signal interrupts this check.
         self.hand_over.transfer.insert(moving.boxed_local().shared()).clone().await?;
         health::wait(&self.client, started, RETURNED_WITHIN, |cluster| health::trades(cluster, successor))
             .await?;

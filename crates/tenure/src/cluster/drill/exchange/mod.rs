@@ -203,6 +203,8 @@ pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<
 
     let report = report::write(exchange.report, &trial, steps, format).inspect_err(|error| warn(error)).ok();
     let checks = trial.checks();
+
+    // The summary is shown only if no check has failed, so each one without a warning has held.
     let held = checks.iter().filter(|(_, name)| steps.status_of(name) != Some(Level::Warning)).count();
     let success = format!("{held} of {} checks hold at {}", checks.len(), trial.witness.host());
     drill.finish(Figures { report }, success).await
@@ -230,6 +232,7 @@ impl Trial {
                     steps.add(name, Level::Warning, format!("not tried: {why}"), "")
                 }
                 Ok(Verdict::Caution(finding, advice)) => steps.add(name, Level::Warning, finding, advice),
+                // If no order can be placed, the other checks could only fail for the same cause.
                 Err(failure) if check == Check::Place => return steps.judge(name, Err(failure)),
                 Err(failure) => steps.judge(name, Err(failure)),
             }

@@ -56,7 +56,9 @@ impl Trial {
                 && number(shown.quantity()) == number(&order.quantity)
                 && number(shown.price()) == number(order.price());
             if !is_same {
-                let (id, quantity, price) = (shown.client_order_id(), shown.quantity(), shown.price());
+                let id = shown.client_order_id();
+                let quantity = shown.quantity();
+                let price = shown.price();
                 return Err(deviation(format!("the exchange shows {what} as {id:?}, {quantity} at {price}")));
             }
         }
@@ -96,6 +98,7 @@ impl Trial {
         self.witness.shows(&old, OrderStatus::Canceled).await?;
         self.witness.shows(&new, OrderStatus::Open).await?;
 
+        // Replace the old order once more, outside the log. It is closed, so this cancel must fail.
         let order = self.probe_order(new.quantity.clone(), new.price().into());
         let replacement = v1::ProbeReplacement { closed: Some(ids(&old)), order: Some(order) };
         let answer = self.witness.ask(Probe::Replacement(replacement)).await?;

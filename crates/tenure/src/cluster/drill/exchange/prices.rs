@@ -45,7 +45,8 @@ impl Prices {
     /// `turn` is the number of earlier orders.
     pub fn choose(rules: &Rules, market: &v1::ProbedMarket, turn: usize) -> Result<Self, Failure> {
         let price = |text: &Option<String>| text.as_deref().map(number);
-        let (bid, ask) = (price(&market.bid), price(&market.ask));
+        let bid = price(&market.bid);
+        let ask = price(&market.ask);
         let no_room = |why: &str| failed(format!("the symbol {why}"), "choose a symbol with more trades");
 
         // In a thin market the last trade can lie outside the book. Stops refer to it, and so does the desk's collar.
@@ -54,6 +55,7 @@ impl Prices {
         let low = ask.map_or(last, |ask| ask.min(last));
         let high = bid.map_or(last, |bid| bid.max(last));
 
+        // The distance shrinks with each turn, to about three quarters of the greatest, and then starts over.
         let share = Decimal::from(4 * DISTANCES - turn % DISTANCES) / Decimal::from(4 * DISTANCES);
         let distance = Decimal::new(rules.distance_bps.into(), 4) * share;
         let lower =
@@ -72,7 +74,7 @@ impl Prices {
             return Err(no_room(&format!("allows no BUY below its price {}", low.normalize())));
         }
 
-        // A fee in the base asset makes the rest a step smaller.
+        // A fee in the base asset makes the sellable quantity a step smaller.
         let spare = if rules.has_fee_in_base { rules.step } else { Decimal::ZERO };
         let notional = rules.notional_min.saturating_mul(Decimal::ONE + Decimal::new(NOTIONAL_MARGIN_BPS, 4));
         let least = notional.checked_div(resting).unwrap_or_default().max(rules.quantity_min);

@@ -42,15 +42,13 @@ impl Trial {
 
         // The stop is not in the log, so the cleanup does not know it.
         let may_be_open = answer.cancel.is_some_and(|cancel| cancel.result() != ProbeResult::Executed);
-        expect("a stop after its window", answer.placement, ProbeResult::TooLate).map_err(
-            |mut failure| {
-                if may_be_open {
-                    failure.message += &format!("; it may still be open at {}", prices.stop);
-                    failure.next = format!("cancel it on the exchange's site, and {}", failure.next);
-                }
-                failure
-            },
-        )?;
+        if let Err(mut failure) = expect("a stop after its window", answer.placement, ProbeResult::TooLate) {
+            if may_be_open {
+                failure.message += &format!("; it may still be open at {}", prices.stop);
+                failure.next = format!("cancel it on the exchange's site, and {}", failure.next);
+            }
+            return Err(failure);
+        }
         Ok(Verdict::Holds("a stop that arrives after its window is refused".into()))
     }
 
@@ -128,14 +126,16 @@ impl Trial {
 
     /// Places a stop on each side of the last price, and returns the keys of those that the exchange has accepted.
     async fn surround_market(&mut self) -> Result<Vec<String>, Failure> {
-        let (mut keys, mut failure) = (Vec::new(), None);
+        let mut keys = Vec::new();
+        let mut failure = None;
         for is_above in [true, false] {
             // The exchange refuses a stop that the price has reached on its way.
             for _ in 0..CHECK_ATTEMPTS_MAX {
                 let prices = self.prices().await?;
-                let stop = match is_above {
-                    true => self.stop(OrderType::StopLossLimit, prices.just_above, &prices),
-                    false => self.stop(OrderType::TakeProfitLimit, prices.just_below, &prices),
+                let stop = if is_above {
+                    self.stop(OrderType::StopLossLimit, prices.just_above, &prices)
+                } else {
+                    self.stop(OrderType::TakeProfitLimit, prices.just_below, &prices)
                 };
                 match self.trader.place(stop).await {
                     Ok(placed) => {
@@ -146,7 +146,12 @@ impl Trial {
                 }
             }
         }
-        failure.filter(|_| keys.is_empty()).map_or(Ok(keys), Err)
+
+        // One accepted stop is enough.
+        match failure {
+            Some(failure) if keys.is_empty() => Err(failure),
+            _ => Ok(keys),
+        }
     }
 
     /// Waits until one of these stops has triggered; `None` if none does in time.
@@ -158,6 +163,8 @@ impl Trial {
                 if stop.triggered {
                     return Ok(Some(stop));
                 }
+
+                // A stop that was closed without a trigger is a deviation, which `require` reports.
                 if is_closed(stop.status()) {
                     require(&stop, OrderStatus::Open)?;
                 }

@@ -77,6 +77,7 @@ impl Trader {
         }
     }
 
+    /// Returns a new idempotency key, and notes it for the cleanup.
     pub fn new_key(&mut self) -> String {
         let key = uuid::Uuid::now_v7().to_string();
         self.orders.push(v1::Order { key: key.clone(), ..Default::default() });
@@ -106,7 +107,8 @@ impl Trader {
         stop: v1::NewOrder,
         target: v1::OcoTarget,
     ) -> Result<[v1::Order; 2], Failure> {
-        let (stop_key, target_key) = (stop.key.clone(), target.key.clone());
+        let stop_key = stop.key.clone();
+        let target_key = target.key.clone();
         let request = v1::OcoRequest { stop: Some(stop), target: Some(target), ..Default::default() };
         retry(async || self.client.submit_oco(request.clone()).await).await?;
         Ok([self.answered(&stop_key).await?, self.answered(&target_key).await?])
@@ -198,6 +200,7 @@ impl Trader {
         Ok(order)
     }
 
+    /// Polls the log until the order satisfies `is_done`. Fails after [`RESOLVED_WITHIN`].
     async fn wait(&mut self, key: &str, is_done: impl Fn(&v1::Order) -> bool) -> Result<v1::Order, Failure> {
         let started = Instant::now();
         loop {
@@ -223,8 +226,11 @@ async fn retry<T>(call: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> 
             Ok(answer) => return Ok(answer),
             Err(error) => error,
         };
-        let passes = !matches!(error, Error::Refused { .. }) || error.reason() == Some(Reason::Unreconciled);
-        match error.retry_after().or(passes.then_some(RETRY_PAUSE)) {
+
+        // A refusal is final, unless it names a time to retry or the account is only being reconciled.
+        let is_transient =
+            !matches!(error, Error::Refused { .. }) || error.reason() == Some(Reason::Unreconciled);
+        match error.retry_after().or(is_transient.then_some(RETRY_PAUSE)) {
             Some(pause) if started.elapsed() + pause < RESOLVED_WITHIN => sleep(pause).await,
             _ => return Err(error),
         }

@@ -39,7 +39,7 @@ impl Trial {
 
         for (logged, listed) in self.listed_fills().await? {
             if !is_same_trade(&logged, &listed) {
-                let (id, quantity, price) = (&listed.trade_id, &listed.quantity, &listed.price);
+                let v1::Fill { trade_id: id, quantity, price, .. } = &listed;
                 let answered = format!("{} at {}", logged.quantity, logged.price);
                 return Err(deviation(format!(
                     "trade {id} is listed as {quantity} at {price}, and was {answered}"
@@ -80,7 +80,9 @@ impl Trial {
             if fee(logged) != fee(listed) {
                 let spoken =
                     |fill| fee(fill).map_or("none".into(), |(amount, asset)| format!("{amount} {asset}"));
-                let (id, listed, logged) = (&listed.trade_id, spoken(listed), spoken(logged));
+                let id = &listed.trade_id;
+                let listed = spoken(listed);
+                let logged = spoken(logged);
                 return Err(deviation(format!(
                     "the fee of trade {id} is listed as {listed}, and was {logged}"
                 )));
@@ -103,12 +105,14 @@ impl Trial {
             return Ok(nothing_traded());
         }
 
-        let (mut down, mut up) = (0, 0);
+        let mut down = 0;
+        let mut up = 0;
         for (_, listed) in &fills {
             let product = number(&listed.price).saturating_mul(number(&listed.quantity)).normalize();
             let error = number(listed.quote_quantity()) - product;
             if error.abs() >= Decimal::new(1, AMOUNT_PLACES) {
-                let (id, amount) = (&listed.trade_id, listed.quote_quantity.as_deref().unwrap_or("missing"));
+                let id = &listed.trade_id;
+                let amount = listed.quote_quantity.as_deref().unwrap_or("missing");
                 return Err(deviation(format!(
                     "the amount of trade {id} is {amount}, and price times quantity is {product}"
                 )));
@@ -197,6 +201,7 @@ impl Trial {
         Ok(self.position() < bought)
     }
 
+    /// Places an immediate-or-cancel order, and returns it once it is closed and has all its fills.
     async fn take(&mut self, side: Side, quantity: Decimal, price: Decimal) -> Result<v1::Order, Failure> {
         let order = self.trader.limit(side, TimeInForce::Ioc, quantity, price);
         let order = self.trader.place(order).await?;
@@ -215,6 +220,8 @@ impl Trial {
 
         // The exchange takes an order whose timestamp is somewhat ahead of its own clock.
         let from_ms = first.timestamp_ms().saturating_sub_unsigned(first.window_ms());
+
+        // The answer counts only once it lists every fill of the log.
         let pair = |answer: v1::ProbeResponse| {
             let listed =
                 |fill: &v1::Fill| answer.trades.iter().find(|trade| has_same_ids(trade, fill)).cloned();
@@ -227,6 +234,8 @@ impl Trial {
     async fn compare_balances(&mut self, opening: &Differences) -> Result<BTreeSet<String>, Failure> {
         let v1::Instrument { base, quote, .. } = &self.plan.instrument;
         let fee_assets = self.fills().filter_map(fee).map(|(_, asset)| asset);
+
+        // A futures trade changes no balance of the base asset.
         let base = (!self.plan.is_futures()).then_some(&**base);
         let assets = BTreeSet::from_iter(fee_assets.chain(base).chain([&**quote]).map(str::to_owned));
         let last_fill_ms = self.fills().filter_map(|fill| fill.time_ms).max();
@@ -239,6 +248,7 @@ impl Trial {
             let (differences, updated_ms) = self.differences().await?;
             let mut wrong = Vec::new();
             for asset in &assets {
+                // An asset is wrong only if it differs now, and the difference was not there before the purchase.
                 let now = differences.get(asset).copied().unwrap_or_default();
                 let grown = now - opening.get(asset).copied().unwrap_or_default();
                 if now.abs() > tolerance && grown.abs() > tolerance {

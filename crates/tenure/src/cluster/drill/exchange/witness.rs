@@ -35,8 +35,10 @@ pub struct Witness {
     /// Whether a second call was opened. The subscription to events ends with the first.
     pub has_reconnected: bool,
     venue: v1::ProbedVenue,
-    /// The longest time for which a query has missed a change that it showed later, and that change.
-    lag: (Duration, String),
+    /// The longest time for which a query has missed a change that it showed later.
+    lag: Duration,
+    /// The description of that change.
+    lagging_change: String,
     /// The questions and answers, for the report. It has no balances, and no list of all open orders.
     pub transcript: Vec<String>,
 }
@@ -61,6 +63,7 @@ impl Witness {
             nodes.iter().zip(clients.channels()).map(|(node, (_, channel))| (node.id, channel.clone()));
         let voters = VecDeque::from_iter(voters);
 
+        // A voter that calls the venue live is reported in preference to one that cannot be asked.
         let opened = join_all(voters.iter().map(|(id, channel)| Call::open(*id, channel, &subject))).await;
         for (node, opened) in nodes.iter().zip(&opened) {
             if let Ok((_, v1::ProbedVenue { live: Some(why), .. })) = opened {
@@ -77,10 +80,12 @@ impl Witness {
             }
         }
 
+        // Every voter must have answered. Only the call of the first stays open.
         let mut calls = Vec::new();
         for (node, opened) in nodes.iter().zip(opened) {
             calls.push(opened.map_err(|status| unproven(node, status))?);
         }
+
         let no_voter =
             || Failure::new(Exit::NoQuorum, "NO_QUORUM", "the cluster has no voter", "tenure status");
         let (call, venue) = calls.into_iter().next().ok_or_else(no_voter)?;
@@ -90,7 +95,8 @@ impl Witness {
             call: Some(call),
             has_reconnected: false,
             venue,
-            lag: Default::default(),
+            lag: Duration::ZERO,
+            lagging_change: String::new(),
             transcript: Vec::new(),
         })
     }
@@ -164,15 +170,18 @@ impl Witness {
 
     /// Counts the misses of queries that have now succeeded as lag.
     pub fn note_lag(&mut self, queries: &Queries, what: &str) {
-        if queries.missed > self.lag.0 {
-            self.lag = (queries.missed, what.into());
+        if queries.missed > self.lag {
+            self.lag = queries.missed;
+            self.lagging_change = what.into();
         }
     }
 
+    /// Fails if a query has lagged for longer than the adapter allows for.
     pub fn check_read_lag(&self) -> Result<Verdict, Failure> {
-        let (lag, what) = (spoken(self.lag.0), &self.lag.1);
+        let lag = spoken(self.lag);
+        let what = &self.lagging_change;
         let assumed = spoken(self.read_lag());
-        if self.lag.0 > self.read_lag() {
+        if self.lag > self.read_lag() {
             return Err(deviation(format!(
                 "after {lag} a query still missed {what}; Tenure allows for {assumed}"
             )));
@@ -180,7 +189,7 @@ impl Witness {
         Ok(Verdict::Holds(format!("no query missed a change older than {lag} (limit {assumed})")))
     }
 
-    /// Puts one question, once. After a failure of the node, the next question goes to another voter.
+    /// Sends one probe, without a retry. After a failure of the node, the next one goes to another voter.
     pub async fn ask(&mut self, probe: Probe) -> Result<ProbeResponse, Failure> {
         let answer = self.exchange(probe.clone()).await.map_err(|status| {
             self.voters.rotate_left(1);
@@ -190,12 +199,14 @@ impl Witness {
             )
         })?;
 
+        // The transcript goes into a report that users send away, so it omits balances and others' orders.
         if !matches!(probe, Probe::Balances(_) | Probe::OpenOrders(_))
             && self.transcript.len() < TRANSCRIPT_LINES_MAX
         {
             let ProbeResponse { failure, market, orders, trades, cancel, placement, .. } = &answer;
             self.transcript
                 .push(format!("{probe:?}: {:?}", (failure, market, orders, trades, cancel, placement)));
+            // Polls repeat the same answer.
             self.transcript.dedup();
         }
         match answer.failure {
@@ -204,13 +215,20 @@ impl Witness {
         }
     }
 
+    /// Sends a probe on the open call, or on a new call to the first voter, and returns its answer.
     async fn exchange(&mut self, probe: Probe) -> Result<ProbeResponse, Status> {
         // The call is put back only with its answer. Otherwise the next question could get the answer to an interrupted one.
         self.has_reconnected |= self.call.is_none();
         let mut call = match self.call.take() {
             Some(call) => call,
-            None => Call::open(self.voters[0].0, &self.voters[0].1, &self.subject).await?.0,
+            None => {
+                let (node, channel) = &self.voters[0];
+                let (call, _) = Call::open(*node, channel, &self.subject).await?;
+                call
+            }
         };
+
+        // If the send fails, the call has ended, and reading the answer reports that.
         let _ = call.questions.send(v1::ProbeRequest { probe: Some(probe) }).await;
         let answer = call.answer().await?;
         self.call = Some(call);
@@ -219,6 +237,7 @@ impl Witness {
 }
 
 impl Call {
+    /// Opens a stream of probes at a node, and returns it with that node's description of the venue.
     async fn open(
         node: u64,
         channel: &Channel,
