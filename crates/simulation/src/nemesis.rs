@@ -135,7 +135,7 @@ impl Nemesis {
             |(place, term): &(Place, u64)| before.get(place).is_some_and(|old_term| old_term < term);
         let voters: Vec<Place> = terms.into_iter().filter(has_risen).map(|(place, _)| place).collect();
 
-        // A node that forgets its vote could vote twice in one term, but only if it is back in time.
+        // A node that has lost its vote can vote twice only if it restarts during the same election.
         for place in &voters {
             self.kill(sim, *place, now, true);
             self.dead.insert(*place, now + draw(&mut self.random, DEAD_AT_ELECTION_MS));
