@@ -89,7 +89,7 @@ async fn senders(client: &Client) -> Vec<Sender> {
         return senders.into_values().chain(silent).collect();
     }
 
-    // A member that has not answered as an endpoint keeps that failure. Any other is tried at its address.
+    // A member that was a silent endpoint keeps that failure. The remaining ones are tried at their address.
     for v1::Member { id, name, api, .. } in members {
         let failure =
             silent.iter().find(|endpoint| endpoint.name == api).map(|endpoint| endpoint.address.clone());

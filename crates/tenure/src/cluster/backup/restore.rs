@@ -341,7 +341,7 @@ fn begin(
     let restored = (replayed.cluster_id, replayed.state.serial());
     match repository.begin(id, restored, above) {
         Err(error @ (backup::Error::Io(_) | backup::Error::NoSpace { .. })) => {
-            // A directory that cannot be written records nothing, so the operator must name the greatest token.
+            // The directory cannot record the new epoch, so the operator must name the greatest token.
             if above.is_some() {
                 return repository.next_beginning(above).map_err(failure);
             }
@@ -384,8 +384,8 @@ async fn send(
 ) -> Result<v1::RestoreResponse, Failure> {
     let node = client.at(vec![head.members[0].api.clone()])?;
 
-    // Reading files and encoding the state block, so they run on another thread. If the node refuses, the
-    // channel closes and that work ends.
+    // Another thread does the blocking work: it reads the files and encodes the state. If the node refuses,
+    // the channel closes and that work ends.
     let (parts, queued_parts) = mpsc::channel(PARTS_WAITING_MAX);
     tokio::task::spawn_blocking(move || {
         let _ = produce(head, &repository, &replayed, |part| {

@@ -111,7 +111,7 @@ pub async fn run(
     Err(last_failure.into())
 }
 
-/// Warns if the new restore point may lack the latest writes, or if the log between `before` and it has a gap.
+/// Warns if the new restore point may lack the latest writes, or if the log since `before` has a gap.
 fn warn_of_missing_writes(address: &str, before: Option<&Point>, point: &Point) {
     if point.unproven {
         warn(format_args!(

@@ -299,7 +299,7 @@ fn compare_clock(name: &str, ahead_ms: i64) -> CheckResult {
 fn compare(config: &Config, peers: &[Peer]) -> Vec<CheckResult> {
     let mut results = Vec::new();
 
-    // An id belongs to the first node that has it, beginning with this one. The gRPC address identifies a node.
+    // An id belongs to the first node that has it, beginning with this one. Nodes differ by gRPC address.
     let own = (config.node.id, (config.name(), config.advertise(Listener::Api)));
     let mut owners = BTreeMap::from([own]);
     for Peer { member, endpoint, .. } in peers {

@@ -175,7 +175,7 @@ async fn audits(
         for record in page.records {
             is_before = record.at_ms < from_ms;
 
-            // Each leader reconciles the accounts anew, so the search ends with the term that began the period.
+            // Each leader reconciles anew, so the search ends with the term in which the period began.
             if record.term < first_term {
                 sought.clear();
             }

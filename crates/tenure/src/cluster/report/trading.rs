@@ -79,7 +79,7 @@ fn until_last_symbol(records: &Records, account: &str, from_ms: i64, mut recover
     for stop in stops.filter(is_of_failover).filter(|stop| stop.at_unix_ms >= from_ms) {
         let after_ms = stop.at_unix_ms.abs_diff(from_ms);
 
-        // A stop that began after the account had recovered has another cause.
+        // A stop that began after the account had recovered belongs to a later failover.
         if after_ms > recovered_ms + STOP_PRECISION_MS {
             break;
         }

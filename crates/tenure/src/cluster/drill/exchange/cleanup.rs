@@ -17,8 +17,8 @@ use super::{Trial, is_closed};
 use crate::command::check_result::Level;
 
 impl Trial {
-    /// Closes the drill's orders and its position, and returns leadership. A further signal ends only the step
-    /// that is running.
+    /// Closes the drill's orders and its position, and returns leadership. A further signal ends only the
+    /// step that is running.
     pub(super) async fn clean_up(&mut self, lock: &mut Lock, steps: &mut Steps) {
         // The sale needs the lease, which is released with the last orders.
         if self.plan.is_futures() {

@@ -59,7 +59,7 @@ impl Trial {
         let reason = self.reason.clone();
         let moving = async move { transfer(&client, successor, &reason).await };
 
-        // The future is stored, so that the cleanup can finish the transfer if a signal interrupts this check.
+        // The future is stored, so that the cleanup can finish the transfer after a signal.
         self.hand_over.transfer.insert(moving.boxed_local().shared()).clone().await?;
         health::wait(&self.client, started, RETURNED_WITHIN, |cluster| health::trades(cluster, successor))
             .await?;

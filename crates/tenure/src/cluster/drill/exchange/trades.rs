@@ -248,7 +248,7 @@ impl Trial {
             let (differences, updated_ms) = self.differences().await?;
             let mut wrong = Vec::new();
             for asset in &assets {
-                // An asset is wrong only if it differs now, and the difference was not there before the purchase.
+                // An asset is wrong only if it differs now, and by another amount than before the purchase.
                 let now = differences.get(asset).copied().unwrap_or_default();
                 let grown = now - opening.get(asset).copied().unwrap_or_default();
                 if now.abs() > tolerance && grown.abs() > tolerance {
