@@ -41,9 +41,12 @@ pub fn run() -> ExitCode {
         Ok(parsed) => parsed,
         Err(error) => return usage(&error),
     };
+
     slips::warn_of_months(&matches);
     logging::start();
     install_hints(&args);
+
+    // The commands named here start their own runtime or choose their own exit code.
     let format = args.output;
     let done = |()| ExitCode::SUCCESS;
     let result = match &args.command {
@@ -59,6 +62,7 @@ pub fn run() -> ExitCode {
         Command::LeaseGuard(guard) => lease_exec::run_guard(guard, format),
         _ => command::run(args, &slips::Names::of(&matches)).map(done),
     };
+
     let error = match result {
         Ok(code) => return code,
         Err(error) => error,
@@ -94,13 +98,15 @@ fn failure_of(error: anyhow::Error) -> Failure {
 /// Prints a usage error, the help or the version. Help and version go to standard output, errors to standard error: as JSON if
 /// the command line asks for it.
 fn usage(error: &clap::Error) -> ExitCode {
-    let asked = std::env::args().collect::<Vec<_>>().windows(2).any(|pair| {
+    // Parsing has failed, so the output format must be read from the raw arguments.
+    let json_by_flag = std::env::args().collect::<Vec<_>>().windows(2).any(|pair| {
         let flag = matches!(pair[0].as_str(), "-o" | "--output");
         flag && matches!(&*pair[1].to_lowercase(), "json" | "jsonl")
     });
-    let environment =
+    let json_by_variable =
         std::env::var("TENURE_OUTPUT").is_ok_and(|format| format.to_lowercase().starts_with("json"));
-    if error.use_stderr() && (asked || environment) {
+
+    if error.use_stderr() && (json_by_flag || json_by_variable) {
         let text = error.to_string();
         let failure = Failure::usage(text.trim_start_matches("error: ").trim_end().to_owned());
         failure.print(true);

@@ -293,6 +293,8 @@ mod tests {
             restored: "0".into(),
             ..spot
         };
+
+        // Both rows appear among the positions, but only the first among the margins.
         let of_strategy = v1::Position { strategy: Some("grid".into()), ..long.clone() };
 
         let text = tables(&[long.into(), of_strategy.into()]);

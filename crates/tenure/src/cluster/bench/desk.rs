@@ -173,6 +173,10 @@ mod tests {
             change(&mut desk.accounts[0]);
             assert_eq!(find(&desk, own()).err().unwrap().exit, Exit::Usage);
         }
+    }
+
+    #[test]
+    fn unknown_strategy_is_not_found() {
         let other = Named { strategy: "other".into(), ..own() };
         assert_eq!(find(&configuration(), other).err().unwrap().exit, Exit::NotFound);
     }

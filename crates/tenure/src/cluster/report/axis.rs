@@ -57,6 +57,8 @@ impl Axis {
     /// Returns a logarithmic axis of durations, so that a failover of 20 ms and an outage of an hour can both be read.
     pub(super) fn logarithmic(least_ms: u64, greatest_ms: u64) -> Self {
         let all = LOGARITHMIC_TICKS_MS;
+
+        // The axis runs from the tick below the least value to the one above the greatest, and has at least two.
         let first = all.iter().rposition(|tick| *tick < least_ms).unwrap_or(0).min(all.len() - 2);
         let last = all.iter().position(|tick| *tick > greatest_ms).unwrap_or(all.len() - 1).max(first + 1);
 
@@ -90,6 +92,7 @@ fn round_step(length_ms: u64) -> u64 {
     steps.find(|step| *step >= least_ms).unwrap_or(least_ms)
 }
 
+/// Returns the multiples of a step from `low_ms` to `high_ms`, both included.
 fn multiples(low_ms: i64, high_ms: i64, step_ms: u64) -> impl Iterator<Item = i64> {
     let step = step_ms.cast_signed();
     let counts = (low_ms + step - 1).div_euclid(step)..=high_ms.div_euclid(step);

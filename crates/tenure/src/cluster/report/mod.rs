@@ -93,7 +93,8 @@ fn check_period(from_ms: i64, to_ms: Option<i64>) -> Result<(), Failure> {
     if from_ms < to_ms {
         return Ok(());
     }
-    let (from, to) = (rfc3339(from_ms), rfc3339(to_ms));
+    let from = rfc3339(from_ms);
+    let to = rfc3339(to_ms);
     Err(Failure::usage(format!(
         "the period from {from} to {to} is empty: --since must be in the past, and before --until"
     )))

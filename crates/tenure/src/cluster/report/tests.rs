@@ -13,7 +13,8 @@ const DAY_MS: i64 = 86_400_000;
 
 /// Returns a day with these outages: start, duration, cause and term. A new term has a new leader.
 fn day(outages: &[(i64, u64, &str, u64)], audits: Vec<v1::AuditRecord>) -> Records {
-    let (mut tenures, mut last_term) = (Vec::new(), 1);
+    let mut tenures = Vec::new();
+    let mut last_term = 1;
     for &(at_ms, duration_ms, _, term) in outages {
         if std::mem::replace(&mut last_term, term) != term {
             tenures.push(v1::Tenure {
@@ -23,6 +24,7 @@ fn day(outages: &[(i64, u64, &str, u64)], audits: Vec<v1::AuditRecord>) -> Recor
             });
         }
     }
+
     let outage = |&(at_unix_ms, duration_ms, cause, term): &(_, _, &str, _)| v1::Outage {
         at_unix_ms,
         duration_ms,
@@ -61,6 +63,7 @@ fn report(records: &Records) -> Value {
     serde_json::to_value(Reliability::new(records)).expect("it is JSON")
 }
 
+/// Returns the verdict on the objective with this name.
 fn met(records: &Records, name: &str) -> Option<bool> {
     Reliability::new(records)
         .objectives
@@ -106,10 +109,15 @@ fn failover_objective_ends_at_30_seconds() {
     assert_eq!(met(&reopened("crash", 30_000), "failover_time"), Some(true));
     assert_eq!(met(&reopened("crash", 30_001), "failover_time"), Some(false));
     assert_eq!(met(&reopened("transfer", 30_001), "failover_time"), Some(true));
+
+    // The objective of 99.9 % allows 86.4 s a day.
     assert_eq!(met(&reopened("crash", 86_000), "accounts_open"), None);
     assert_eq!(met(&reopened("crash", 87_000), "accounts_open"), Some(false));
     assert_eq!(met(&Records { audits: None, ..reopened("crash", 1) }, "failover_time"), None);
+}
 
+#[test]
+fn closed_account_misses_failover_objective() {
     let closed = day(&[(1_000, 700, "crash", 2)], vec![audit(0, 1, RECONCILED, "main")]);
     let closed = Records { accounts: vec![account("main", false)], ..closed };
     assert_eq!(report(&closed)["outages"][0]["recovered_ms"], Value::Null);
@@ -136,8 +144,18 @@ fn take_over_objective_ends_at_30_seconds() {
 #[test]
 fn objectives_without_records_have_no_verdict() {
     assert!(Reliability::new(&Records::default()).objectives.iter().all(|objective| objective.met.is_none()));
+}
+
+#[test]
+fn lease_objective_ends_at_error_budget() {
+    // The objective of 99.99 % allows 8.64 s a day.
     assert_eq!(met(&day(&[(0, 8_640, "quorum", 1)], vec![]), "lease_availability"), Some(true));
     assert_eq!(met(&day(&[(0, 8_641, "quorum", 1)], vec![]), "lease_availability"), Some(false));
+}
+
+#[test]
+fn backup_objective_ends_at_two_hours() {
+    // A negative age is that of a backup after the period.
     for (age_ms, verdict) in [(7_200_000, Some(true)), (7_200_001, Some(false)), (-1, None)] {
         let mut records = day(&[], vec![]);
         let job = Some(v1::Job { kind: v1::JobKind::Backup.into(), ..Default::default() });

@@ -130,7 +130,8 @@ mod tests {
 
     use super::*;
 
-    /// Builds the plan for nodes with these versions; an empty one stands for a node that does not answer.
+    /// Builds the plan for an upgrade to version "2", whose feature level is 4. `versions` are those of nodes
+    /// 1 to 3; an empty one stands for a node that does not answer.
     fn plan(versions: [&str; 3], leader: u64, level: u32) -> Plan {
         let member =
             |id: u64| v1::Member { id, name: format!("node{id}"), voter: true, ..v1::Member::default() };

@@ -149,6 +149,7 @@ mod tests {
 
     #[test]
     fn closed_needs_final_status_and_fills() {
+        // Returns whether the wait for `acknowledged` has ended, and whether that for `closed` has.
         let is_over = |status: OrderStatus, flags: &[&str]| {
             let flags = flags.iter().map(ToString::to_string).collect();
             let order = View::from(v1::Order { status: status.into(), flags, ..Default::default() });

@@ -61,6 +61,10 @@ fn order_is_named_by_either_id() {
     assert_eq!("17".parse(), Ok(OrderName::Id(17)));
     assert_eq!("q1ab00000000000z".parse(), Ok(OrderName::Client("q1ab00000000000z".into())));
     assert!("99999999999999999999".parse::<OrderName>().is_err());
+}
+
+#[test]
+fn get_needs_id_or_strategy_key() {
     assert!(parse("get").is_err() && parse("get --key k").is_err() && parse("get 1 --key k").is_err());
     assert!(parse("get --key k --strategy s").is_ok());
 }
