@@ -46,7 +46,6 @@ pub fn run() -> ExitCode {
     logging::start();
     install_hints(&args);
 
-    // The commands named here start their own runtime or choose their own exit code.
     let format = args.output;
     let done = |()| ExitCode::SUCCESS;
     let result = match &args.command {

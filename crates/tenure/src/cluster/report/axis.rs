@@ -58,7 +58,7 @@ impl Axis {
     pub(super) fn logarithmic(least_ms: u64, greatest_ms: u64) -> Self {
         let all = LOGARITHMIC_TICKS_MS;
 
-        // The axis runs from the tick below the least value to the one above the greatest, and has at least two.
+        // From the tick below the least value to the one above the greatest; at least two ticks.
         let first = all.iter().rposition(|tick| *tick < least_ms).unwrap_or(0).min(all.len() - 2);
         let last = all.iter().position(|tick| *tick > greatest_ms).unwrap_or(all.len() - 1).max(first + 1);
 
