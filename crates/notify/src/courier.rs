@@ -60,7 +60,7 @@ impl Courier<'_> {
                     _ = reloaded.changed() => {}
                 }
             } else {
-                // Nothing is due, even if another node had to deliver it, so the backoff starts afresh.
+                // No message is due, so the backoff starts afresh, also if another node delivered the last.
                 self.with_health(|health| health.failures_in_row = 0);
                 tokio::select! {
                     () = self.wait_until(|due| due.is_some()) => {}

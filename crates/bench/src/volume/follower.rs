@@ -35,7 +35,7 @@ pub(super) async fn measure(node: Node) -> Result<(Node, Costs)> {
     let mut peak_bytes = process::peak_bytes(node.pid()?)?;
     let file = node.stop().await?;
 
-    // Without its state store the node rebuilds it once, in whatever state the load has left it.
+    // Removing the state store forces exactly one rebuild, whatever the load has left in the store.
     std::fs::remove_dir_all(file.data.join("sled"))?;
     let settings = format!("{}[raft]\nsnapshot_entries = 1\n", file.settings);
     let mut node = start(NodeFile { settings, ..file.clone() }).await?;

@@ -50,8 +50,7 @@ impl Dialect {
     }
 
     /// Sends `request`, which is `call` as a command, and returns the answer. A null array means that nothing
-    /// was
-    /// done because a watched key had changed.
+    /// was done because a watched key had changed.
     pub(super) async fn say(
         self,
         connection: &mut Connection,

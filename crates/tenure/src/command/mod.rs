@@ -29,7 +29,7 @@ use crate::trading::venue::VenueCommand;
 use crate::trading::{balance, order, position, reconcile, switch, venue};
 
 pub fn run(args: Args, names: &Names) -> Result<()> {
-    // These commands need no client of the cluster.
+    // These commands do not use the client that is built below.
     match &args.command {
         Command::Completion { shell } => {
             clap_complete::generate(*shell, &mut Args::command(), "tenure", &mut std::io::stdout());

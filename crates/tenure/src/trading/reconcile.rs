@@ -98,7 +98,7 @@ async fn show(client: &Client, format: Format) -> Result<()> {
             let orders: Vec<String> = orders.iter().map(ToString::to_string).collect();
             let unresolved = account.unresolved.to_string();
 
-            // Everything that restricts the account, the widest first.
+            // The restrictions from reconciliation: those of the whole account first, closed symbols last.
             let whole = account.closed.iter().map(|block| block.cause.clone());
             let symbols = account
                 .closed_symbols
@@ -212,7 +212,7 @@ async fn report(client: &Client, filter: AccountFilter, format: Format) -> Resul
     })?)
 }
 
-/// Returns the ids of the first [`ORDERS_NAMED_MAX`] unresolved orders of an account.
+/// Returns the ids of the newest [`ORDERS_NAMED_MAX`] unresolved orders of an account.
 async fn unresolved(client: &Client, account: &str) -> Result<Vec<u64>> {
     let account = account.to_owned();
     let request =

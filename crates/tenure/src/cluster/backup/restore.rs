@@ -254,7 +254,7 @@ async fn empty_nodes(client: &Client) -> Result<Founders, Failure> {
             return Err(Failure::new(Exit::Conflict, "NODE_HAS_DATA", message, next));
         }
 
-        // An empty node has a cluster id only from an interrupted restore. All such ids must be the same.
+        // An interrupted restore or init can leave an empty node with a cluster id. All such ids must match.
         let known = header.and_then(|header| header.cluster_id.parse().ok());
         if let (Some(one), Some(other)) = (founders.cluster_id, known)
             && one != other

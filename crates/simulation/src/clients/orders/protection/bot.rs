@@ -83,8 +83,8 @@ impl<'a> Bot<'a> {
     async fn turn(&mut self) -> Option<()> {
         self.session.hold_lease().await?;
 
-        // The bot acts only while all its orders rest. One that repairs its stop does not count an order that
-        // is closing.
+        // The bot acts only while all its orders rest. One that does not repair its stop ignores orders
+        // with the flag `closing`.
         let mut orders = self.session.open_orders().await?;
         orders.retain(|order| self.habits.repairs_stop || !order.flags.iter().any(|flag| flag == "closing"));
         if orders.iter().any(|order| order.status() != v1::OrderStatus::Open) {

@@ -70,8 +70,7 @@ impl Trader {
     }
 
     /// Repeats a request without an answer, and reports the order as not sent. It certainly never was,
-    /// because no trader
-    /// knew that it was authorised.
+    /// because no trader knew that it was authorised.
     async fn settle_doubt(&mut self, wanted: OrderTerms) {
         match self.authorize(wanted.clone(), 0).await {
             CallOutcome::Answer { value: Order { shown, .. }, .. } if shown.authorized_serial.is_some() => {
