@@ -101,13 +101,14 @@ struct Inner {
     known: Mutex<Known>,
 }
 
-/// SHA-256 of a user's password and the key of the process.
+/// SHA-256 of the key of the process, a user, the stored hash and the password that is tried. A change of the
+/// stored hash so ends what is known of the old password.
 type Fingerprint = [u8; 32];
 
 #[derive(Default)]
 struct Known {
-    /// The last right password of each user, and the hash for which it was right.
-    right: BTreeMap<UserName, (PasswordHash, Fingerprint)>,
+    /// The last right password of each user.
+    right: BTreeMap<UserName, Fingerprint>,
     /// The verifications that are queued or in progress.
     running: BTreeMap<Fingerprint, watch::Receiver<Option<Verdict>>>,
     queue: VecDeque<Job>,
@@ -145,15 +146,12 @@ impl Passwords {
         address: Option<IpAddr>,
         now_ms: i64,
     ) -> PasswordCheck {
-        let fingerprint = self.fingerprint(user, password);
+        let fingerprint = self.fingerprint(user, hash, password);
         let mut known = self.0.known.lock();
 
         // The cache comes before the pause, so wrong passwords from the same address do not lock out a
-        // client whose password is known. An entry is valid only until the user's hash changes.
-        if let Some((cached_hash, cached_fingerprint)) = known.right.get(user)
-            && cached_hash == hash
-            && *cached_fingerprint == fingerprint
-        {
+        // client whose password is known.
+        if known.right.get(user) == Some(&fingerprint) {
             return PasswordCheck::Known(Verdict::Right);
         }
 
@@ -224,10 +222,15 @@ impl Passwords {
         }
     }
 
-    fn fingerprint(&self, user: &UserName, password: &[u8]) -> Fingerprint {
-        // With the length of the name, user `ab` with password `c` differs from user `a` with password `bc`.
-        let hash = Sha256::new().chain_update(self.0.key).chain_update(user.as_str().len().to_le_bytes());
-        hash.chain_update(user.as_str()).chain_update(password).finalize().into()
+    fn fingerprint(&self, user: &UserName, hash: &PasswordHash, password: &[u8]) -> Fingerprint {
+        let mut digest = Sha256::new().chain_update(self.0.key);
+
+        // With the lengths, user `ab` with password `c` differs from user `a` with password `bc`.
+        for part in [user.as_str().as_bytes(), hash.as_str().as_bytes(), password] {
+            digest.update(part.len().to_le_bytes());
+            digest.update(part);
+        }
+        digest.finalize().into()
     }
 }
 
@@ -253,7 +256,7 @@ impl Inner {
             let mut known = self.known.lock();
             known.running.remove(&fingerprint);
             if is_right {
-                known.right.insert(user, (hash, fingerprint));
+                known.right.insert(user, fingerprint);
             }
             drop(known);
 
@@ -318,6 +321,22 @@ mod tests {
         let changed = super::hash(b"other", [2; 16]);
         let check = passwords.check(&user(), &changed, b"secret", ADDRESS, 0);
         assert!(matches!(check, PasswordCheck::Unknown(_)));
+    }
+
+    #[test]
+    fn old_password_joins_no_running_verification() {
+        let (passwords, works, _) = passwords();
+        let hashes = [hash(b"old", [1; 16]), hash(b"new", [2; 16])];
+        let checks = hashes.map(|hash| passwords.check(&user(), &hash, b"old", ADDRESS, 0));
+
+        let work: Vec<_> = std::mem::take(&mut *works.lock());
+        work.into_iter().for_each(|work| work());
+
+        let verdicts = checks.map(|check| match check {
+            PasswordCheck::Unknown(Verification(verdict)) => *verdict.borrow(),
+            _ => None,
+        });
+        assert_eq!(verdicts, [Some(Verdict::Right), Some(Verdict::Wrong)]);
     }
 
     #[test]
