@@ -118,7 +118,7 @@ pub(crate) enum Task {
         /// Test this program instead of a new build
         program: Option<PathBuf>,
     },
-    /// Let clients fill nodes that have 1 and 2 GiB of memory: none may end, and a bot must close its position (30 minutes)
+    /// Let clients fill nodes that have 1 and 2 GiB of memory: none may end, and a bot must close its position (up to an hour)
     Memory,
     /// Make operators' mistakes on a running cluster: a check must notice each, or the cluster must survive it (5 minutes)
     Mistakes {
