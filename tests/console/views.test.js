@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
 
-import { linearTicks, logarithmicTicks } from "../../crates/http/console/axes.js";
-import { difference, sensible, sum } from "../../crates/http/console/decimal.js";
-import { decimal, percent, printable } from "../../crates/http/console/format.js";
+import { linearTicks, logarithmicTicks } from "../../crates/protocols/http/console/axes.js";
+import { difference, sensible, sum } from "../../crates/protocols/http/console/decimal.js";
+import { decimal, percent, printable } from "../../crates/protocols/http/console/format.js";
 import { VIEWS, act, agree, assertAccessible, banners, chart, confirm, fact, launch, open, panel, rows, show } from "./browser.js";
 import { Cluster, eventually } from "./cluster.js";
 

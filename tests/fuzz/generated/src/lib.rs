@@ -7,7 +7,7 @@ use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
 
 #[allow(dead_code)]
-#[path = "../../../../crates/wire/tests/wire"]
+#[path = "../../../../crates/core/wire/tests/wire"]
 mod wire_tests {
     pub(super) mod any;
 }

@@ -7,7 +7,7 @@
 #![no_main]
 
 #[allow(dead_code)]
-#[path = "../../../../crates/backup/tests/repository/node.rs"]
+#[path = "../../../../crates/core/backup/tests/repository/node.rs"]
 mod node;
 
 use std::hint::black_box;

@@ -7,12 +7,12 @@
 
 // The decoder is private, and its crate links openraft and Luau. So its source files are compiled into this program.
 #[allow(dead_code)]
-#[path = "../../../../crates/redis/src/codec/decode.rs"]
+#[path = "../../../../crates/protocols/redis/src/codec/decode.rs"]
 mod decode;
-#[path = "../../../../crates/redis/src/codec/inline.rs"]
+#[path = "../../../../crates/protocols/redis/src/codec/inline.rs"]
 mod inline;
 #[allow(dead_code)]
-#[path = "../../../../crates/redis/src/limits.rs"]
+#[path = "../../../../crates/protocols/redis/src/limits.rs"]
 mod limits;
 
 use bytes::Bytes;

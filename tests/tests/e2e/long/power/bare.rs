@@ -15,7 +15,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Variable with the path of `crates/store/examples/bare_log.rs`, which `cargo xtask power` builds.
+/// Variable with the path of `crates/core/store/examples/bare_log.rs`, which `cargo xtask power` builds.
 const PROGRAM: &str = "TENURE_BARE_LOG";
 
 const DISK_BYTES: u64 = 64 << 20;

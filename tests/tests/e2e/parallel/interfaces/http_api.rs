@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
 const PAGE: &str = include_str!("../../../../../docs/http-api.md");
-const ROUTER: &str = include_str!("../../../../../crates/http/src/router.rs");
+const ROUTER: &str = include_str!("../../../../../crates/protocols/http/src/router.rs");
 
 /// Fields whose values later requests repeat.
 const IDS: [&str; 3] = ["order_id", "token", "id"];

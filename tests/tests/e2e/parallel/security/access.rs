@@ -24,7 +24,7 @@ use wire::v1::{self, venue_service_client::VenueServiceClient};
 /// The role matrix: each method and route, with the roles that may send it.
 const MATRIX: &str = include_str!("access_matrix.txt");
 
-const ROUTER: &str = include_str!("../../../../../crates/http/src/router.rs");
+const ROUTER: &str = include_str!("../../../../../crates/protocols/http/src/router.rs");
 
 pub(super) const ROLES: [&str; 4] = ["viewer", "trader", "operator", "admin"];
 

@@ -1,0 +1,241 @@
+//! Errors of the command line: the exit code, the reason code, the message and the next command to try.
+//!
+//! Every command returns a [`Failure`], and `main` prints it to standard error: as text, or as JSON with `-o json`. Exit codes
+//! and reason codes are an interface for scripts and must not change. An error of another type gets exit code 1.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use tenure_client::Error;
+use tonic::{Code, Status};
+use wire::reason::{Reason, all_reasons, reason_of, retry_after};
+
+use crate::hint;
+
+/// Exit codes, an interface for scripts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exit {
+    Error = 1,
+    Usage = 2,
+    NotFound = 3,
+    NotPermitted = 4,
+    NoQuorum = 5,
+    Conflict = 6,
+    Unknown = 7,
+    Refused = 8,
+    /// `lease exec`: the wait timed out, or a request to stop came first.
+    NeverAcquired = 75,
+    /// `lease exec`: the lease was lost and the program was stopped.
+    Lost = 76,
+    /// `node`: its configuration file or its data directory must be corrected first. `deploy/tenure.service` does not restart it.
+    Configuration = 78,
+    /// `lease exec`: the program cannot be executed. 126 and 127 are the codes that shells use.
+    CannotBeRun = 126,
+    NoSuchProgram = 127,
+}
+
+/// An error with its cause and the next command to try.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct Failure {
+    pub exit: Exit,
+    pub reason: String,
+    pub message: String,
+    pub next: String,
+    /// All reasons of a refusal that has several: the reason code for programs and the message for people.
+    pub reasons: Vec<(String, String)>,
+    /// Time until a retry can succeed, if known.
+    pub retry_after: Option<Duration>,
+}
+
+/// The error as `-o json` prints it on standard error.
+#[derive(Serialize)]
+struct Json<'a> {
+    code: i32,
+    reason: &'a str,
+    message: &'a str,
+    next: &'a str,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    reasons: Vec<ReasonView<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    retry_after_ms: Option<u64>,
+}
+
+/// One reason of a refusal that has several.
+#[derive(Serialize)]
+struct ReasonView<'a> {
+    reason: &'a str,
+    message: &'a str,
+}
+
+impl Failure {
+    pub fn new(exit: Exit, reason: &str, message: impl Into<String>, next: &str) -> Self {
+        let (reason, message, next) = (reason.into(), message.into(), next.into());
+        Self { exit, reason, message, next, reasons: Vec::new(), retry_after: None }
+    }
+
+    pub fn usage(message: String) -> Self {
+        Self::new(Exit::Usage, "USAGE", message, "tenure --help")
+    }
+
+    pub fn deadline() -> Self {
+        let message = "timeout: it is unknown whether the request was executed";
+        Self::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, "tenure status")
+    }
+
+    pub fn unreachable(address: &str, status: &Status) -> Self {
+        if reason_of(status) == Some(Reason::LoginRequired) {
+            return Self::from_status(status.clone());
+        }
+        let message = format!("no node is reachable; last error from {address}: {}", status.message());
+        Self::new(
+            Exit::NoQuorum,
+            "UNREACHABLE",
+            message,
+            "check --endpoints and that the nodes are running; `tenure dev` starts a local cluster",
+        )
+    }
+
+    pub fn from_status(status: Status) -> Self {
+        let reason = reason_of(&status);
+        let (exit, next) = match reason {
+            Some(Reason::NoQuorum) => (Exit::NoQuorum, "tenure status"),
+            Some(Reason::OutcomeUnknown) => (Exit::Unknown, "tenure status"),
+            Some(Reason::Expired) => (Exit::NotFound, "tenure lease acquire NAME --holder H --ttl 10s"),
+            Some(Reason::Fenced | Reason::NotHolder) => (Exit::Conflict, "tenure lease get NAME"),
+            Some(
+                Reason::Limit
+                | Reason::DiskLow
+                | Reason::OutOfService
+                | Reason::Draining
+                | Reason::HistoryIncomplete
+                | Reason::NotLeader,
+            ) => (Exit::Refused, "tenure status"),
+            Some(Reason::Refused) => (Exit::Conflict, "tenure status"),
+            Some(Reason::DuplicateKey) => (Exit::Conflict, "tenure order get ID"),
+            Some(Reason::KeyExpired) => (Exit::Conflict, "use a new idempotency key for a new order"),
+            Some(Reason::KeyTooOld) => (Exit::Conflict, "tenure order get --strategy STRATEGY --key KEY"),
+            Some(Reason::WrongLease) => (Exit::Conflict, "pass the lease of the strategy with --lease"),
+            Some(Reason::OrderState) => (Exit::Conflict, "tenure order get ID"),
+            Some(Reason::Killed) => (Exit::Refused, "tenure kill-switch show"),
+            Some(Reason::Mode) => (Exit::Refused, "tenure mode show"),
+            Some(Reason::BreakerOpen) => (Exit::Refused, "tenure breaker list"),
+            Some(Reason::Unreconciled | Reason::NodesDiffer) => (Exit::Refused, "tenure status"),
+            Some(Reason::Full) => (Exit::Refused, "use keys that begin with a timestamp"),
+            Some(Reason::InvalidOrder) => (Exit::Usage, "correct the order and submit it again"),
+            Some(Reason::AccountMode) => (
+                Exit::Usage,
+                "use `tenure order submit` for a gateway account, `tenure order authorize` for a direct account",
+            ),
+            Some(Reason::UnknownOrder) => (Exit::NotFound, "tenure order list"),
+            Some(Reason::UnknownName) => (Exit::NotFound, "tenure desk show"),
+            Some(Reason::StaleRevision) => (Exit::Conflict, "tenure desk show"),
+            Some(Reason::NotPermitted) => (Exit::NotPermitted, "tenure status"),
+            Some(Reason::UnknownUser) => (Exit::NotFound, "tenure user list"),
+            Some(Reason::LoginRequired) => {
+                (Exit::NotPermitted, "set TENURE_TOKEN; `tenure token issue NAME` makes a token")
+            }
+            Some(Reason::AccessDenied) => (Exit::NotPermitted, "tenure user grant NAME"),
+            Some(Reason::Invalid) => (Exit::Usage, "tenure --help"),
+            Some(Reason::NotFound) => (Exit::NotFound, "tenure member list"),
+            None => match status.code() {
+                Code::PermissionDenied | Code::Unauthenticated => (Exit::NotPermitted, "tenure --help"),
+                Code::DeadlineExceeded | Code::Unknown | Code::Cancelled => (Exit::Unknown, "tenure status"),
+                Code::Unavailable => (Exit::Unknown, "tenure status"),
+                _ => (Exit::Error, "tenure status"),
+            },
+        };
+        let reason =
+            reason.map_or_else(|| format!("{:?}", status.code()).to_uppercase(), |r| r.name().into());
+        let (reasons, retry_after) = (all_reasons(&status), retry_after(&status));
+        // It can quote the name of a holder, or the reason of an operator.
+        let message = text::printable(status.message()).into();
+        Self { exit, reason, message, next: next.into(), reasons, retry_after }
+    }
+
+    /// Like `from`, but an unreachable node is reported by its status, as any other failure of the connection.
+    pub fn from_status_of(error: Error) -> Self {
+        error.status().cloned().map_or_else(|| error.into(), Self::from_status)
+    }
+
+    /// Turns an error of the client that a command has passed on into a failure, with its exit code. Keeps any other error.
+    pub fn wrap(error: anyhow::Error) -> anyhow::Error {
+        error.downcast::<Error>().map_or_else(|other| other, |error| Self::from(error).into())
+    }
+
+    /// Writes the failure to standard error, as JSON or as text.
+    pub fn print(&self, json: bool) {
+        let message = &hint::for_target(&self.message);
+        let next = &hint::for_target(&self.next);
+        if json {
+            let Self { exit, reason, reasons, retry_after, .. } = self;
+            let reasons = reasons.iter().map(|(reason, message)| ReasonView { reason, message }).collect();
+            let retry_after_ms = retry_after.map(|pause| pause.as_millis() as u64);
+            let json = Json { code: *exit as i32, reason, message, next, reasons, retry_after_ms };
+            eprintln!("{}", serde_json::to_string(&json).expect("strings and a number"));
+        } else {
+            let lines: Vec<_> = message.lines().map(text::printable).collect();
+            eprintln!("tenure: {}\n  next: {}", lines.join("\n"), text::printable(next));
+        }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::NotExecuted { status, unreachable: Some(address) } => Self::unreachable(&address, &status),
+            Error::NotExecuted { status, .. } | Error::Unknown { status } | Error::Refused { status } => {
+                Self::from_status(status)
+            }
+            Error::Config(message) => Self::usage(message),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PAGE: &str = include_str!("../../../../docs/reasons.md");
+
+    /// The table of reasons is what bots are written against. Its last column, what to do, is for people.
+    #[test]
+    fn reasons_page_matches_code() {
+        let expected: Vec<String> = Reason::ALL
+            .into_iter()
+            .map(|reason| {
+                let status = reason.status("why");
+                let (code, http) = (grpc_name(status.code()), http::status_of(reason));
+                let exit = Failure::from_status(status).exit as i32;
+                format!("| `{}` | {} | {code} | {http} | {exit} | ", reason.name(), reason.meaning())
+            })
+            .collect();
+        let rows: Vec<&str> =
+            PAGE.lines().filter(|line| line.starts_with("| `")).take(expected.len()).collect();
+        assert_eq!(rows.len(), expected.len());
+        for (row, expected) in rows.into_iter().zip(&expected) {
+            let what_to_do = row.strip_prefix(expected.as_str());
+            assert!(
+                what_to_do.is_some_and(|text| text.len() > " |".len()),
+                "the page has\n{row}\ninstead of\n{expected}"
+            );
+        }
+    }
+
+    #[test]
+    fn unit_does_not_restart_misconfigured_node() {
+        let unit = include_str!("../../../../deploy/tenure.service");
+        let code = Exit::Configuration as u8;
+        assert!(unit.lines().any(|line| line == format!("RestartPreventExitStatus={code}")));
+    }
+
+    /// Returns the name that the gRPC documentation gives a code: `FAILED_PRECONDITION` for `FailedPrecondition`.
+    fn grpc_name(code: Code) -> String {
+        let name = format!("{code:?}");
+        let separated = name.char_indices().flat_map(|(at, letter)| {
+            let underscore = (at > 0 && letter.is_uppercase()).then_some('_');
+            underscore.into_iter().chain([letter.to_ascii_uppercase()])
+        });
+        separated.collect()
+    }
+}

@@ -1,0 +1,87 @@
+//! The example desks, with which a new local cluster can trade at the simulated exchange.
+
+use anyhow::Result;
+use cli_common::audit::audit_reason;
+use cli_common::requests::show_desk;
+use tenure_client::{Client, PROTECTION_LEVEL, request_id};
+use tenure_json::desk::Desk;
+use wire::v1;
+
+/// An annotated example with every key of Spot, which works with the exchange of `tenure dev`.
+pub const EXAMPLE: &str = include_str!("../../../../cluster/desk.toml");
+
+/// The same for futures: one venue, one account and one strategy.
+const FUTURES_EXAMPLE: &str = include_str!("../../../../cluster/desk-futures.toml");
+
+/// Applies the example to a new cluster. Keeps a desk that exists.
+pub async fn set_up_example(client: &Client) -> Result<()> {
+    let current = show_desk(client).await?;
+    let is_new = current.configuration.as_ref().is_none_or(|desk| desk.accounts.is_empty());
+    if !is_new {
+        return Ok(());
+    }
+    apply(client, example().into(), current.revision).await
+}
+
+/// Adds the futures example to the desk, unless the desk has its account.
+pub async fn add_futures_example(client: &Client) -> Result<()> {
+    let current = show_desk(client).await?;
+    match with_futures(current.configuration.unwrap_or_default()) {
+        Some(desk) => apply(client, desk, current.revision).await,
+        None => Ok(()),
+    }
+}
+
+pub fn example() -> Desk {
+    toml::from_str(EXAMPLE).expect("a test parses it")
+}
+
+/// Returns the desk with the records of the futures example that it lacks; `None` if it has the account.
+fn with_futures(mut desk: v1::Configuration) -> Option<v1::Configuration> {
+    let futures: Desk = toml::from_str(FUTURES_EXAMPLE).expect("a test parses it");
+    let v1::Configuration { mut venues, mut accounts, mut strategies, .. } = futures.into();
+
+    accounts.retain(|new| desk.accounts.iter().all(|account| account.id != new.id));
+    if accounts.is_empty() {
+        return None;
+    }
+    venues.retain(|new| desk.venues.iter().all(|venue| venue.id != new.id));
+    strategies.retain(|new| desk.strategies.iter().all(|strategy| strategy.id != new.id));
+
+    desk.venues.extend(venues);
+    desk.accounts.extend(accounts);
+    desk.strategies.extend(strategies);
+    Some(desk)
+}
+
+async fn apply(client: &Client, mut desk: v1::Configuration, revision: String) -> Result<()> {
+    // The data of an earlier release keeps its feature level, which refuses the key.
+    if !client.has_level(PROTECTION_LEVEL).await? {
+        for strategy in &mut desk.strategies {
+            strategy.protect_positions = false;
+        }
+    }
+
+    let request = v1::ApplyRequest {
+        configuration: Some(desk),
+        dry_run: false,
+        reason: Some(audit_reason("example of tenure dev".into())),
+        request_id: request_id(),
+        expected: Some(revision),
+    };
+    client.call(|c| async { Client::config(c).apply(request.clone()).await }).await?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn futures_example_is_added_once() {
+        let desk = with_futures(example().into()).unwrap();
+        let accounts = Vec::from_iter(desk.accounts.iter().map(|account| account.id.as_str()));
+        assert!(accounts.contains(&"main") && accounts.contains(&"hedge"), "{accounts:?}");
+        assert_eq!(with_futures(desk), None);
+    }
+}

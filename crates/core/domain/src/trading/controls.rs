@@ -1,0 +1,189 @@
+//! Classes of orders, and the table that says which control applies to which class.
+//!
+//! A control must never trap a trader in a position. So every control asks this table, and none has an exception of its own. A
+//! test compares the table with the one in `docs/risk.md`.
+
+use planted::Bug;
+
+use crate::orders::intent::OrderType;
+use crate::trading::total::Total;
+use crate::words::words;
+
+/// Effect of an order on the position of its strategy. It is judged from the present state, and never stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    /// Any order that is no exit.
+    Entry,
+    /// The order makes the position smaller, even if all other open orders on its side are filled too.
+    Exit,
+    /// An exit that waits for a stop price.
+    ProtectiveStop,
+}
+
+impl Class {
+    /// Classifies an order. `committed` is its quantity together with that of the other open orders on its side, and `closable`
+    /// the quantity that closes the position.
+    pub fn of(order_type: OrderType, committed: Total, closable: Total) -> Self {
+        if closable <= Total::ZERO || committed > closable {
+            Self::Entry
+        } else if order_type.has_stop() {
+            Self::ProtectiveStop
+        } else {
+            Self::Exit
+        }
+    }
+
+    /// Classifies an order of a futures account. Only the venue's enforcement makes it an exit, whatever the log's position is.
+    pub fn of_futures(order_type: OrderType, is_reducing: bool) -> Self {
+        match (is_reducing, order_type.has_stop()) {
+            (false, _) => Self::Entry,
+            (true, false) => Self::Exit,
+            (true, true) => Self::ProtectiveStop,
+        }
+    }
+
+    pub fn is_exit(self) -> bool {
+        self != Self::Entry
+    }
+}
+
+/// Control that can refuse or cancel a valid order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Control {
+    Lease,
+    KillSwitch,
+    /// The modes `cancel-only` and `halted`, also by `on_difference`.
+    StoppingMode,
+    Breaker,
+    TradingBlock,
+    ExchangeRules,
+    MessageRate,
+    DuplicateWindow,
+    PriceCollar,
+    /// A `position_max` over several strategies or accounts, whose position the order takes further from zero.
+    SharedPosition,
+    /// The limits on the size and the number of orders.
+    Size,
+    /// Any other `position_max`.
+    Position,
+    DailyLoss,
+    LongOnly,
+    /// The mode `reduce-only`, also by `on_difference` or for a symbol of a futures account, and the flag `reduce_only` of an order.
+    ReduceOnly,
+    /// A symbol that is closed only because the outcome of an order is unknown.
+    UnknownOrder,
+    /// An unclaimed order in the symbol, or state files that are not saved.
+    SavedState,
+    /// The cancels for a kill switch or a lost lease.
+    MassCancel,
+}
+
+/// Effect of a control on a class of orders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    Applies,
+    Passes,
+    /// The control applies unless its table of limits has `limit_exits = false`.
+    ByLimitExits,
+    /// The control applies unless the operator has asked to keep stops.
+    ByKeepStops,
+}
+
+/// Choices of the operator on which an [`Effect`] can depend.
+#[derive(Clone, Copy, Debug)]
+pub struct Choices {
+    pub limit_exits: bool,
+    pub keep_stops: bool,
+}
+
+impl Default for Choices {
+    fn default() -> Self {
+        Self { limit_exits: true, keep_stops: false }
+    }
+}
+
+impl Control {
+    /// Returns the effects on an entry, an exit and a protective stop.
+    pub fn effects(self) -> [Effect; 3] {
+        use Effect::{Applies, ByKeepStops, ByLimitExits, Passes};
+
+        match self {
+            Self::DailyLoss if planted::is_active(Bug::LossLimitTrapsExit) => [Applies, Applies, Applies],
+
+            Self::Lease
+            | Self::KillSwitch
+            | Self::StoppingMode
+            | Self::Breaker
+            | Self::TradingBlock
+            | Self::ExchangeRules
+            | Self::MessageRate
+            | Self::DuplicateWindow
+            | Self::PriceCollar
+            | Self::SharedPosition => [Applies, Applies, Applies],
+            Self::Size => [Applies, ByLimitExits, ByLimitExits],
+            Self::Position
+            | Self::DailyLoss
+            | Self::LongOnly
+            | Self::ReduceOnly
+            | Self::UnknownOrder
+            | Self::SavedState => [Applies, Passes, Passes],
+            Self::MassCancel => [Applies, Applies, ByKeepStops],
+        }
+    }
+
+    /// Returns whether the control can refuse or cancel an order of this class.
+    pub fn applies_to(self, class: Class, choices: Choices) -> bool {
+        match self.effects()[class as usize] {
+            Effect::Applies => true,
+            Effect::Passes => false,
+            Effect::ByLimitExits => choices.limit_exits,
+            Effect::ByKeepStops => !choices.keep_stops,
+        }
+    }
+}
+
+words! {
+    Control {
+        Lease => "the lease",
+        KillSwitch => "a kill switch",
+        StoppingMode => "the modes `cancel-only` and `halted`",
+        Breaker => "the circuit breaker",
+        TradingBlock => "a closed account or symbol",
+        ExchangeRules => "the exchange's rules",
+        MessageRate => "`message_rate`",
+        DuplicateWindow => "`duplicate_window_ms`",
+        PriceCollar => "`price_collar_bps`",
+        SharedPosition => "a shared `position_max`, if the order takes that position further from zero",
+        Size => "`quantity_max`, `notional_max`, `daily_notional_max`, `open_orders_max`",
+        Position => "any other `position_max`",
+        DailyLoss => "`daily_loss_max`",
+        LongOnly => "`long_only`",
+        ReduceOnly => "the mode `reduce-only`, the flag `reduce_only`",
+        UnknownOrder => "a symbol that is closed for an unknown order",
+        SavedState => "an unclaimed order, state files that are not saved",
+        MassCancel => "cancels for a kill switch or a lost lease",
+    }
+    Effect {
+        Applies => "applies",
+        Passes => "passes",
+        ByLimitExits => "passes with `limit_exits = false`",
+        ByKeepStops => "stays with `keep_stops`",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn manual_shows_the_same_table() {
+        let manual = include_str!("../../../../../docs/risk.md");
+        let row = |control: Control| {
+            let [entry, exit, stop] = control.effects();
+            format!("| {control} | {entry} | {exit} | {stop} |\n")
+        };
+
+        let table = Control::ALL.map(row).concat();
+        assert!(manual.contains(&table), "docs/risk.md must have these rows:\n{table}");
+    }
+}

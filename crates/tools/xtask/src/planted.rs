@@ -1,0 +1,149 @@
+//! `cargo xtask sim --planted`: proves that the simulation finds bugs. For each bug of the crate `planted`
+//! it runs seeds until one breaks a promise.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::path::Path;
+
+use anyhow::{Context, Result, bail, ensure};
+use planted::Bug;
+
+use crate::run::{on_every_processor, root};
+use crate::sim;
+
+/// File with the first known seed that finds each bug.
+const KNOWN: &str = "crates/testing/simulation/planted.txt";
+
+const KNOWN_HEAD: &str = "\
+# Planted bugs: name, a seed that finds the bug, first violation. Written by `cargo xtask sim --planted`.
+";
+
+/// First seed of every search. It is fixed, so that a change of the simulation shows in the number of seeds.
+const FIRST_SEED: u64 = 1;
+
+/// Maximum number of seeds for a bug; one that takes more would go unnoticed.
+const PLANTED_SEEDS_MAX: u64 = 200;
+
+/// Bugs that every test run searches for, from all subsystems. Many seeds find each of them. Any change of timing can make a
+/// known seed miss its bug; the search then goes on with the next seeds.
+const COMMON: [Bug; 12] = [
+    Bug::AckBeforeSync,
+    Bug::StateStoreTrusted,
+    Bug::OwnTimeBase,
+    Bug::EndNotProlonged,
+    Bug::LateFillIgnored,
+    Bug::SignedAtSending,
+    Bug::OpenedUnseen,
+    Bug::RepeatedAtFallback,
+    Bug::FeeLeftOut,
+    Bug::FillCountedTwice,
+    Bug::OrderWithoutState,
+    Bug::LastStopCanceled,
+];
+
+/// Maximum length of the violation in the file.
+const RULE_CHARS_MAX: usize = 120;
+
+/// Seed that finds a bug.
+struct FoundBug {
+    bug: Bug,
+    seed: u64,
+    rule: String,
+}
+
+/// Searches for every bug, or for one, and stores the seeds that find them.
+pub(crate) fn search(bug: Option<Bug>) -> Result<bool> {
+    let bugs = bug.map_or(Bug::ALL.to_vec(), |bug| vec![bug]);
+    let mut known = known()?;
+    let found = look_for_all(&sim::build()?, &bugs, |_| FIRST_SEED)?;
+    known.extend(found.iter().map(|it| (it.bug.name().to_owned(), (it.seed, it.rule.clone()))));
+    keep(&known)?;
+    Ok(sum_up(&bugs, &found))
+}
+
+/// Checks for every test run that the [`COMMON`] bugs are found, from their known seeds on.
+pub(crate) fn check_common_bugs(program: &Path) -> Result<bool> {
+    let known = known()?;
+    let bugs = Bug::ALL;
+    let unknown = bugs.iter().find(|bug| !known.contains_key(bug.name()));
+    ensure!(unknown.is_none(), "{KNOWN} has no seed for {unknown:?}; run `cargo xtask sim --planted`");
+    Ok(sum_up(&COMMON, &look_for_all(program, &COMMON, |bug| known[bug.name()].0)?))
+}
+
+/// Searches for bugs, each from its first seed on, and one on each processor. Returns those that were found.
+fn look_for_all(program: &Path, bugs: &[Bug], first: impl Fn(Bug) -> u64 + Sync) -> Result<Vec<FoundBug>> {
+    let found = on_every_processor(bugs, |bug| look_for(program, *bug, first(*bug)))?;
+    let found: Vec<FoundBug> = found.into_iter().flatten().collect();
+    // A seed proves nothing if it also fails without the bug.
+    let seeds: BTreeSet<_> = found.iter().map(|found| (flags(found.bug), found.seed)).collect();
+    on_every_processor(&Vec::from_iter(seeds), |(flags, seed)| match broken(program, flags, *seed, None)? {
+        Some(rule) => {
+            let flags = flags.join(" ");
+            bail!(
+                "seed {seed} fails without a planted bug: {rule}; run: cargo xtask sim --seed {seed} {flags}"
+            )
+        }
+        None => Ok(()),
+    })?;
+    Ok(found)
+}
+
+/// Returns the smallest seed from `first` on that finds the bug.
+fn look_for(program: &Path, bug: Bug, first: u64) -> Result<Option<FoundBug>> {
+    for seed in first..first + PLANTED_SEEDS_MAX {
+        if let Some(rule) = broken(program, &flags(bug), seed, Some(bug))? {
+            println!("{:<26} {:>4} seeds, seed {seed:>4}: {rule}", bug.name(), seed - first + 1);
+            return Ok(Some(FoundBug { bug, seed, rule }));
+        }
+    }
+    Ok(None)
+}
+
+/// Returns the flags for the kind of run that finds a bug.
+fn flags(bug: Bug) -> Vec<String> {
+    Vec::from_iter(Bug::OF_PROTECTION.contains(&bug).then(|| sim::protection::FLAG.to_owned()))
+}
+
+/// Returns the first violation of one run, if there is any.
+fn broken(program: &Path, flags: &[String], seed: u64, bug: Option<Bug>) -> Result<Option<String>> {
+    let run = sim::run(program, flags, seed, bug)?;
+    if !run.failed() {
+        return Ok(None);
+    }
+    // The place of a panic is a path of one machine. The next line is its message.
+    let is_place = |line: &&str| line.starts_with("thread '") && line.contains("panicked at");
+    let first = run.said.lines().map(str::trim).find(|line| !line.is_empty() && !is_place(line));
+    Ok(first.map(|first| first.chars().take(RULE_CHARS_MAX).collect()))
+}
+
+fn sum_up(bugs: &[Bug], found: &[FoundBug]) -> bool {
+    for bug in bugs.iter().filter(|bug| !found.iter().any(|it| it.bug == **bug)) {
+        println!("{:<26} not found within {PLANTED_SEEDS_MAX} seeds", bug.name());
+    }
+    println!("{} of {} planted bugs found", found.len(), bugs.len());
+    found.len() == bugs.len()
+}
+
+/// Reads the known seeds: seed and violation by name of the bug.
+fn known() -> Result<BTreeMap<String, (u64, String)>> {
+    let text = std::fs::read_to_string(root().join(KNOWN)).with_context(|| KNOWN.to_owned())?;
+    let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let known = lines.map(|line| {
+        let mut parts = line.splitn(3, ' ');
+        let (name, seed) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+        name.parse::<Bug>().with_context(|| format!("{KNOWN}: {line}"))?;
+        let seed = seed.parse().with_context(|| format!("{KNOWN}: {line}"))?;
+        Ok((name.to_owned(), (seed, parts.next().unwrap_or_default().to_owned())))
+    });
+    known.collect()
+}
+
+fn keep(known: &BTreeMap<String, (u64, String)>) -> Result<()> {
+    let mut text = KNOWN_HEAD.to_owned();
+    for bug in Bug::ALL {
+        if let Some((seed, rule)) = known.get(bug.name()) {
+            writeln!(text, "{bug} {seed} {rule}")?;
+        }
+    }
+    std::fs::write(root().join(KNOWN), text).with_context(|| KNOWN.to_owned())
+}

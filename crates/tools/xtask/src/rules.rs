@@ -1,0 +1,297 @@
+//! Dependency rules of `ARCHITECTURE.md`: the crates of this workspace that a crate may use, and the crates that may
+//! use an outside library directly.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result};
+use serde_json::Value;
+
+use crate::run::{cargo, output};
+
+/// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
+const OURS: [(&str, &[&str]); 39] = [
+    // Below all others; it leaves nothing in the product.
+    ("planted", &[]),
+    ("domain", &["planted"]),
+    ("text", &[]),
+    ("observe", &[]),
+    // Other programs depend on these two: they must bring nothing of the server.
+    ("tenure-proto", &[]),
+    ("tenure-client", &["tenure-proto"]),
+    ("wire", &["domain", "tenure-proto"]),
+    ("store", &["observe", "planted"]),
+    ("consensus", &["domain", "observe", "wire", "store", "planted"]),
+    ("backup", &["domain", "wire", "store"]),
+    ("access", &["domain", "text", "wire", "consensus"]),
+    ("diagnosis", &["domain", "wire", "consensus"]),
+    ("tenure-json", &["text", "wire", "consensus", "diagnosis"]),
+    ("venue", &["domain", "observe", "planted"]),
+    ("controller", &["domain", "observe", "consensus", "venue", "planted"]),
+    ("state-file", &["tenure-client"]),
+    // A client of the cluster. It takes only the connections for market data from `venue`.
+    ("exchange-port", &["state-file", "tenure-client", "venue"]),
+    // It takes only the connections from `venue`.
+    ("tenure-notify", &["diagnosis", "domain", "text", "venue", "wire"]),
+    // Pure mechanism: it knows no other crate.
+    ("lua", &[]),
+    ("tls", &["text"]),
+    // Simulates another party's system: it knows no other crate.
+    ("venue-sim", &[]),
+    ("redis", &["domain", "text", "observe", "consensus", "access", "lua"]),
+    ("api", &["domain", "observe", "wire", "consensus", "access", "diagnosis", "planted"]),
+    // Only tests use these two: no crate lists them here.
+    ("testing", &["domain", "store", "consensus"]),
+    ("venue-testing", &["venue", "venue-sim"]),
+    ("tenure-http", &["domain", "observe", "wire", "consensus", "access", "tenure-json"]),
+    (
+        "tenure-node",
+        &[
+            "domain",
+            "observe",
+            "wire",
+            "store",
+            "consensus",
+            "diagnosis",
+            "venue",
+            "controller",
+            "access",
+            "redis",
+            "api",
+            "tenure-http",
+            "tenure-notify",
+            "text",
+            "tls",
+        ],
+    ),
+    ("cli-common", &["text", "tls", "wire", "tenure-client"]),
+    ("local-cluster", &["cli-common", "tenure-node", "tenure-client", "tenure-json", "venue-sim", "wire"]),
+    (
+        "lease-exec",
+        &["cli-common", "tenure-node", "tenure-client", "domain", "exchange-port", "state-file", "venue"],
+    ),
+    ("redis-doctor", &["cli-common", "domain", "redis", "text", "tls"]),
+    (
+        "experiment",
+        &[
+            "cli-common",
+            "lease-exec",
+            "local-cluster",
+            "tenure-node",
+            "tenure-client",
+            "tenure-json",
+            "domain",
+            "text",
+            "venue-sim",
+            "wire",
+        ],
+    ),
+    (
+        "setup",
+        &[
+            "access",
+            "api",
+            "cli-common",
+            "domain",
+            "store",
+            "tenure-client",
+            "tenure-json",
+            "tenure-node",
+            "tenure-notify",
+            "text",
+            "tls",
+            "venue",
+            "wire",
+        ],
+    ),
+    (
+        "tenure",
+        &[
+            "setup",
+            "cli-common",
+            "experiment",
+            "lease-exec",
+            "local-cluster",
+            "redis-doctor",
+            "state-file",
+            "tenure-node",
+            "domain",
+            "wire",
+            "store",
+            "consensus",
+            "backup",
+            "diagnosis",
+            "venue",
+            "access",
+            "api",
+            "tenure-json",
+            "tenure-client",
+            "text",
+            "tls",
+            "venue-sim",
+            "planted",
+        ],
+    ),
+    (
+        "simulation",
+        &[
+            "domain",
+            "wire",
+            "store",
+            "consensus",
+            "venue",
+            "controller",
+            "redis",
+            "api",
+            "venue-sim",
+            "planted",
+            "setup",
+        ],
+    ),
+    ("risk-checker", &["domain", "planted"]),
+    ("xtask", &["planted"]),
+    // The test harness is a client: it knows only what clients see.
+    ("tests", &["tenure-client", "tls", "wire"]),
+    ("bench", &["domain", "tests", "wire"]),
+];
+
+/// Outside libraries by name prefix, with the crates that may use each directly.
+const THEIRS: [(&str, &[&str]); 13] = [
+    ("openraft", &["consensus"]),
+    ("sled", &["store"]),
+    ("zstd", &["store"]),
+    // Used on disk, and on every stream between peers.
+    ("crc32c", &["store", "consensus"]),
+    // Runs code of strangers: it must not leave the crate that sandboxes it.
+    ("mlua", &["lua"]),
+    ("axum", &["tenure-http", "venue-sim"]),
+    ("rcgen", &["tls"]),
+    (
+        "clap",
+        &["tenure", "cli-common", "experiment", "lease-exec", "redis-doctor", "setup", "bench", "xtask"],
+    ),
+    ("opentelemetry", &["observe", "tenure-node"]),
+    ("tracing-subscriber", &["tenure-node", "simulation"]),
+    ("prost", &["tenure-proto", "wire", "consensus", "tenure-node", "bench"]),
+    (
+        "tonic",
+        &[
+            "tenure-proto",
+            "tenure-client",
+            "wire",
+            "consensus",
+            "api",
+            "tenure-http",
+            "tenure",
+            "cli-common",
+            "experiment",
+            "local-cluster",
+            "tenure-node",
+            "tests",
+            "bench",
+            "simulation",
+        ],
+    ),
+    (
+        "anyhow",
+        &[
+            "tenure",
+            "cli-common",
+            "experiment",
+            "lease-exec",
+            "local-cluster",
+            "redis-doctor",
+            "setup",
+            "tenure-node",
+            "tests",
+            "bench",
+            "xtask",
+            "simulation",
+        ],
+    ),
+];
+
+/// Returns the violations of the rules.
+pub(crate) fn broken() -> Result<Vec<String>> {
+    let metadata = output(cargo().args(["metadata", "--no-deps", "--format-version", "1", "--locked"]))?;
+    let metadata: Value = serde_json::from_str(&metadata)?;
+    let packages = metadata["packages"].as_array().context("metadata lists packages")?;
+    let mut crates = BTreeMap::new();
+    for package in packages {
+        let name = package["name"].as_str().context("a package has a name")?;
+        crates.insert(name.to_owned(), dependencies(package)?);
+    }
+    Ok(find(&crates))
+}
+
+/// Returns the direct dependencies of the build. Tests may use more.
+fn dependencies(package: &Value) -> Result<Vec<String>> {
+    let dependencies = package["dependencies"].as_array().context("a package lists dependencies")?;
+    let built = dependencies.iter().filter(|dependency| dependency["kind"].is_null());
+    Ok(built.filter_map(|dependency| dependency["name"].as_str().map(str::to_owned)).collect())
+}
+
+fn find(crates: &BTreeMap<String, Vec<String>>) -> Vec<String> {
+    let mut broken = Vec::new();
+    for (name, dependencies) in crates {
+        let Some((_, allowed)) = OURS.iter().find(|(ours, _)| ours == name) else {
+            broken.push(format!(
+                "crate {name} has no dependency rule; add it to OURS in crates/tools/xtask/src/rules.rs"
+            ));
+            continue;
+        };
+        for dependency in dependencies {
+            let ours = crates.contains_key(dependency);
+            if ours && !allowed.contains(&dependency.as_str()) {
+                broken.push(format!(
+                    "{name} must not depend on {dependency} (see crates/tools/xtask/src/rules.rs)"
+                ));
+            }
+            let known_by = THEIRS.iter().find(|(library, _)| is_of(dependency, library));
+            if let Some((library, knowers)) = known_by
+                && !knowers.contains(&name.as_str())
+            {
+                let knowers = knowers.join(", ");
+                broken.push(format!(
+                    "{name} must not depend on {dependency}; only {knowers} may use {library}"
+                ));
+            }
+        }
+    }
+    broken
+}
+
+/// Whether a dependency is this library or one of its companions, as `tonic-types` of `tonic`.
+fn is_of(dependency: &str, library: &str) -> bool {
+    dependency.strip_prefix(library).is_some_and(|rest| rest.is_empty() || rest.starts_with(['-', '_']))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn broken_by(name: &str, dependency: &str) -> usize {
+        let ours = OURS.iter().map(|(name, _)| ((*name).to_owned(), Vec::new()));
+        let mut crates: BTreeMap<String, Vec<String>> = ours.collect();
+        crates.insert(name.into(), vec![dependency.into()]);
+        find(&crates).len()
+    }
+
+    #[test]
+    fn forbidden_dependency_is_reported() {
+        assert_eq!(broken_by("domain", "consensus"), 1);
+        assert_eq!(broken_by("redis", "api"), 1);
+        assert_eq!(broken_by("api", "openraft"), 1);
+        assert_eq!(broken_by("redis", "mlua"), 1);
+        assert_eq!(broken_by("domain", "openraft-macros"), 1);
+        assert_eq!(broken_by("newcomer", "bytes"), 1);
+    }
+
+    #[test]
+    fn allowed_dependency_passes() {
+        assert_eq!(broken_by("consensus", "openraft"), 0);
+        assert_eq!(broken_by("api", "tonic-types"), 0);
+        assert_eq!(broken_by("redis", "consensus"), 0);
+        assert_eq!(broken_by("redis", "lua"), 0);
+        assert_eq!(broken_by("store", "bytes"), 0);
+    }
+}

@@ -1,0 +1,255 @@
+//! `cargo xtask sim`: runs many seeds of the simulation and sums up the results. Each run is a process of its own, so
+//! that no run affects the next.
+
+pub(crate) mod protection;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use planted::Bug;
+use serde_json::Value;
+
+use crate::profile;
+use crate::run::{on_every_processor, root, succeeds};
+
+pub(crate) const PROGRAM: &str = "simulation";
+
+/// Number of fresh seeds in a test run and in a whole one; each takes about three seconds of CPU time.
+pub(crate) const SEEDS: u64 = 30;
+pub(crate) const SEEDS_WHOLE: u64 = 300;
+
+/// File with seeds that once failed, one a line, with the bug that each found. They always run first.
+const REGRESSIONS: &str = "crates/testing/simulation/seeds.txt";
+
+/// Number of seeds between two progress messages: a few minutes.
+const PROGRESS_SEEDS: usize = 100;
+
+/// Number of runs that are repeated to check that they are deterministic.
+const REPEATED: usize = 3;
+
+/// Minimum share of conclusive runs, in which enough happened for a verdict, in percent.
+const CONCLUSIVE_MIN: usize = 90;
+
+/// Refusal reasons that any large set of seeds must show: a control that never refused anything was not tested.
+const REFUSALS: [&str; 9] = [
+    "FENCED",
+    "EXPIRED",
+    "WRONG_LEASE",
+    "KILLED",
+    "MODE",
+    "BREAKER_OPEN",
+    "LIMIT",
+    "DUPLICATE_KEY",
+    "ORDER_STATE",
+];
+
+/// Minimum number of seeds for the check of [`REFUSALS`]. The rarest reason occurs once in about five seeds.
+const REFUSALS_SEEDS_MIN: usize = 50;
+
+/// Exit code of the simulation for wrong arguments.
+const CALLED_WRONGLY: i32 = 2;
+
+/// Result of one seed.
+pub(crate) struct Run {
+    seed: u64,
+    /// Exit code. 0: no promise was broken; 1: one was; 3: inconclusive; `None`: killed by a signal, as after a failed
+    /// assertion.
+    code: Option<i32>,
+    summary: Value,
+    pub(crate) said: String,
+}
+
+impl Run {
+    pub(crate) fn failed(&self) -> bool {
+        !matches!(self.code, Some(0 | 3))
+    }
+}
+
+/// Runs the seeds that once failed, `count` fresh ones from `first` on, and repeats some of them.
+pub(crate) fn sim(program: &Path, count: u64, first: Option<u64>) -> Result<bool> {
+    let first = first.map_or_else(of_the_code, Ok)?;
+    check(program, &regressions()?, &Vec::from_iter(first..first + count), &REFUSALS)
+}
+
+/// Runs the first `count` seeds from `first` on that have a futures account, and repeats some of them.
+pub(crate) fn futures(program: &Path, count: u64, first: Option<u64>) -> Result<bool> {
+    let first = first.map_or_else(of_the_code, Ok)?;
+    let listing =
+        Command::new(program).args(["--futures-from", &first.to_string(), &count.to_string()]).output();
+    let listing = String::from_utf8(listing.context("cannot run the simulation")?.stdout)?;
+
+    let fresh = listing.lines().map(str::parse).collect::<Result<Vec<u64>, _>>()?;
+    check(program, &[], &fresh, &[])
+}
+
+/// Runs old and fresh seeds, and returns whether all have passed. Enough seeds must show each of the `refusals`.
+fn check(program: &Path, old: &[u64], fresh: &[u64], refusals: &[&str]) -> Result<bool> {
+    let (count, first) = (fresh.len(), fresh.first().copied().unwrap_or_default());
+    let started = Instant::now();
+    let seeds = [old, fresh].concat();
+    let runs = run_all(program, &[], &seeds)?;
+    let repeated: Vec<u64> = seeds.iter().rev().take(REPEATED).copied().collect();
+    let again = run_all(program, &[], &repeated)?;
+    let differ: Vec<u64> = again
+        .iter()
+        .filter(|again| runs.iter().any(|run| run.seed == again.seed && run.summary != again.summary))
+        .map(|run| run.seed)
+        .collect();
+    for seed in &differ {
+        println!("seed {seed} is not deterministic: two runs gave different results");
+    }
+    let failed: Vec<&Run> = runs.iter().filter(|run| run.failed()).collect();
+    for run in &failed {
+        println!(
+            "seed {} failed; repeat it with: cargo xtask sim --seed {}\n{}",
+            run.seed, run.seed, run.said
+        );
+    }
+    let fresh = runs.iter().filter(|run| !old.contains(&run.seed));
+    let conclusive = fresh.filter(|run| run.code == Some(0)).count();
+    println!("{}", figures(&runs, started));
+    println!("commands that no seed has reached: {}", unreached(&runs, "commands"));
+    println!("reasons for refusals that no seed has reached: {}", unreached(&runs, "reasons"));
+    let refused = sums(&runs, "orders_refused");
+    let unseen: Vec<&str> = match runs.len() {
+        REFUSALS_SEEDS_MIN.. => refusals.iter().copied().filter(|it| !refused.contains_key(*it)).collect(),
+        _ => Vec::new(),
+    };
+    if !unseen.is_empty() {
+        println!("these refusals never occurred, so their checks were not tested: {}", unseen.join(", "));
+    }
+    println!(
+        "{} fresh seeds from {first} and {} earlier failures: {} failed, {conclusive} fresh ones \
+         conclusive, {} not deterministic",
+        count,
+        old.len(),
+        failed.len(),
+        differ.len()
+    );
+    Ok(failed.is_empty()
+        && differ.is_empty()
+        && unseen.is_empty()
+        && conclusive * 100 >= CONCLUSIVE_MIN * count)
+}
+
+/// Runs one seed and shows its output.
+pub(crate) fn one(seed: u64) -> Result<bool> {
+    let program = build()?;
+    succeeds(Command::new(program).args(["--seed", &seed.to_string()]))
+}
+
+/// Builds the simulation. One build serves runs with and without a planted bug.
+pub(crate) fn build() -> Result<PathBuf> {
+    profile::binary(PROGRAM)
+}
+
+/// Returns the first seed of the committed code: new for each change in `crates`, and the same for everybody who runs it.
+pub(crate) fn of_the_code() -> Result<u64> {
+    let tree = Command::new("git").args(["rev-parse", "HEAD:crates"]).current_dir(root()).output();
+    let tree = String::from_utf8(tree.context("cannot run git")?.stdout)?;
+    let digits = tree.get(..12).context("git shows no commit; give a seed")?;
+    Ok(u64::from_str_radix(digits, 16)?)
+}
+
+fn regressions() -> Result<Vec<u64>> {
+    let text = std::fs::read_to_string(root().join(REGRESSIONS))?;
+    let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let seed = |line: &str| {
+        let seed = line.split_whitespace().next().unwrap_or_default();
+        seed.parse().with_context(|| format!("{REGRESSIONS}: {line}"))
+    };
+    lines.map(seed).collect()
+}
+
+/// Runs seeds in parallel, one for each processor.
+fn run_all(program: &Path, flags: &[String], seeds: &[u64]) -> Result<Vec<Run>> {
+    let (done, failed) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    on_every_processor(seeds, |seed| {
+        let run = run(program, flags, *seed, None)?;
+        if run.failed() {
+            eprintln!("seed {seed} failed");
+            failed.fetch_add(1, Ordering::Relaxed);
+        }
+
+        let done = done.fetch_add(1, Ordering::Relaxed) + 1;
+        if done % PROGRESS_SEEDS == 0 {
+            eprintln!("{done} of {} seeds, {} failed", seeds.len(), failed.load(Ordering::Relaxed));
+        }
+        Ok(run)
+    })
+}
+
+/// Runs one seed, with or without a planted bug.
+pub(crate) fn run(program: &Path, flags: &[String], seed: u64, bug: Option<Bug>) -> Result<Run> {
+    let mut command = Command::new(program);
+    command.args(flags).args(["--seed", &seed.to_string()]).stdin(Stdio::null());
+    if let Some(bug) = bug {
+        command.args(["--planted", bug.name()]);
+    }
+    let Output { status, stdout, stderr } = command.output().context("cannot run the simulation")?;
+    let said = String::from_utf8_lossy(&stderr);
+    ensure!(status.code() != Some(CALLED_WRONGLY), "{}", said.trim_end());
+    Ok(Run {
+        seed,
+        code: status.code(),
+        summary: serde_json::from_slice(&stdout).unwrap_or_default(),
+        said: format!("{}\n{status}", said.trim_end()),
+    })
+}
+
+/// Returns the sums over all runs.
+fn figures(runs: &[Run], started: Instant) -> Value {
+    let sum = |what: &str| runs.iter().filter_map(|run| run.summary[what].as_u64()).sum::<u64>();
+    serde_json::json!({
+        "runs": runs.len(),
+        "inconclusive": runs.iter().filter(|run| run.code == Some(3)).count(),
+        "seconds": started.elapsed().as_secs(),
+        "simulated_seconds": sum("simulated_ms") / 1000,
+        "operations": sum("operations"),
+        "acknowledged": sum("acknowledged"),
+        "unknown": sum("unknown"),
+        "refused": sum("refused"),
+        "undecided": sum("undecided"),
+        "digests_compared": sum("digests_compared"),
+        "orders": sums(runs, "orders"),
+        "orders_refused": sums(runs, "orders_refused"),
+        "faults": sums(runs, "faults"),
+    })
+}
+
+/// Returns the names whose count is 0 in every run.
+fn unreached(runs: &[Run], what: &str) -> String {
+    let names: Vec<String> =
+        sums(runs, what).into_iter().filter(|(_, count)| *count == 0).map(|(name, _)| name).collect();
+    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
+}
+
+/// Sums counts that the summaries list by name.
+fn sums(runs: &[Run], what: &str) -> BTreeMap<String, u64> {
+    let mut sums: BTreeMap<String, u64> = BTreeMap::new();
+    for (name, count) in runs.iter().filter_map(|run| run.summary[what].as_object()).flatten() {
+        *sums.entry(name.clone()).or_default() += count.as_u64().unwrap_or_default();
+    }
+    sums
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unreached_needs_zero_in_every_run() {
+        let run = |set: u64, tick: u64| Run {
+            seed: 0,
+            code: Some(0),
+            summary: serde_json::json!({"commands": {"Flush": 0, "Set": set, "Tick": tick}}),
+            said: String::new(),
+        };
+        assert_eq!(unreached(&[run(0, 1), run(1, 0)], "commands"), "Flush");
+        assert_eq!(unreached(&[run(0, 1)], "commands"), "Flush, Set");
+    }
+}

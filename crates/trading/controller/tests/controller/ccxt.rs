@@ -1,0 +1,74 @@
+//! Compares the log with what ccxt, an independent client, reads at the exchange.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
+
+use domain::trading::Total;
+use domain::{Asset, Decimal};
+use serde_json::Value;
+use tokio::io::copy_bidirectional;
+use tokio::net::TcpListener;
+use tokio::process::Command;
+
+use crate::harness::{Harness, name};
+
+/// Variable with the path of a Python that has ccxt. `cargo xtask test` sets it.
+pub(crate) const PYTHON: &str = "TENURE_VENUE_PYTHON";
+
+const PROGRAM: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/clients/venue/account_with_ccxt.py");
+
+/// Symbol, trade id, quantity and price.
+type Trade = (String, String, Decimal, Decimal);
+
+impl Harness {
+    /// Fails unless ccxt reads the balances and trades of the log. Time runs by the real clock afterwards.
+    pub(crate) async fn compare_with_ccxt(&self, python: &OsStr) {
+        tokio::time::resume();
+        let read = self.read_with_ccxt(python).await;
+        let text = |value: &Value| value.as_str().expect("a text").to_owned();
+
+        let held = read["balances"].as_object().expect("a map");
+        let held = held.iter().map(|(asset, it)| (name(asset), name(&text(it))));
+        let balances = self.balances().await;
+        let expected = balances.assets.iter().map(|(asset, it)| (asset.clone(), it.expected()));
+        assert_eq!(nonzero(expected), nonzero(held));
+
+        let trades = read["trades"].as_array().expect("a list").iter().map(|it| trade(&text(it)));
+        assert_eq!(self.logged_trades().await, trades.collect());
+    }
+
+    async fn read_with_ccxt(&self, python: &OsStr) -> Value {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let address = listener.local_addr().expect("it is bound").to_string();
+        let exchange = self.exchange.clone();
+        tokio::spawn(async move {
+            while let Ok((mut client, _)) = listener.accept().await {
+                let mut server = exchange.connect("ccxt");
+                tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
+            }
+        });
+        let arguments = [PROGRAM, &address, self.identity.api_key, self.identity.secret];
+        let ran = Command::new(python).args(arguments).output().await.expect("Python starts");
+        assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
+        serde_json::from_slice(&ran.stdout).expect("it prints JSON")
+    }
+
+    async fn logged_trades(&self) -> BTreeSet<Trade> {
+        let state = self.leading().await.local();
+        let trades = state.orders().iter().flat_map(|order| {
+            let fills = order.venue.fills.iter();
+            fills.map(|(key, it)| (order.symbol().to_string(), key.trade.to_string(), it.quantity, it.price))
+        });
+        trades.collect()
+    }
+}
+
+fn nonzero(balances: impl Iterator<Item = (Asset, Total)>) -> BTreeMap<Asset, Total> {
+    balances.filter(|(_, amount)| !amount.is_zero()).collect()
+}
+
+fn trade(line: &str) -> Trade {
+    let [symbol, id, quantity, price] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
+    (symbol.into(), id.into(), name(quantity), name(price))
+}
