@@ -111,8 +111,11 @@ class FullMemory(unittest.TestCase):
         other_token = self.desk.run("lease get other")["token"]
         self.assertEqual(self.write_state("other", other_token), 200)
 
-        # Two bots that run away take eight ninths of the reserve, and a third still closes its position.
+        # Its saves leave room for its next stop.
         self.save_until_refused("other", other_token)
+        other.ok("POST order", STOP)
+
+        # Two bots that run away take eight ninths of the reserve, and a third still closes its position.
         self.save_until_refused("manual", self.desk.run("lease acquire manual --holder test --ttl 2h")["token"])
         self.assertAlmostEqual(self.share(), 1.222, delta=0.01)
 

@@ -342,5 +342,8 @@ pub const IN_FLIGHT_PARTS: usize = 8;
 pub const EXIT_PARTS: usize = 4;
 pub const OUTCOME_PARTS: usize = 4;
 
-/// While the memory is full, a bot's exits can take as much of their reserve as is left free, and its stops and state so many times as much.
-pub const STOP_ROOM_FACTOR: usize = 2;
+/// While the memory is full, a bot's exits can take as much of their reserve as is left free, and its state so many times as much.
+pub const STATE_ROOM_FACTOR: usize = 2;
+
+/// The same factor for a bot's stops. It is the larger one, so that a bot's saves leave room for its next stop.
+pub const STOP_ROOM_FACTOR: usize = 4;

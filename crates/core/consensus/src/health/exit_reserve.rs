@@ -1,19 +1,21 @@
 //! The room for exits while the memory is full, and its division among the desk's bots, each known by its lease.
 //!
 //! A bot can take as much as it leaves free. So a runaway bot gets half of the reserve, and the others always find room, however many
-//! the desk has. Stops and state can take more, so that a bot that has canceled its stop can place the next one, and record that.
+//! the desk has. Its state can take more, so that it can record a stop. Its stops can take the most, so that a bot that has
+//! canceled its stop can place the next one, even after it has saved until it was refused.
 
 use std::collections::BTreeMap;
 
 use domain::limits::ORDER_ROW_BYTES;
 use domain::{LeaseName, Serial, State};
 
-use crate::limits::STOP_ROOM_FACTOR;
+use crate::limits::{STATE_ROOM_FACTOR, STOP_ROOM_FACTOR};
 
-/// The orders that a bot can still add. With room for any of them it can save its state too.
+/// The data that a bot can still add. Each variant includes the room of those below it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Room {
     ForExits,
+    ForState,
     ForStops,
     None,
 }
@@ -61,6 +63,8 @@ impl Room {
     fn of(taken: usize, free: usize) -> Self {
         if taken < free {
             Self::ForExits
+        } else if taken < STATE_ROOM_FACTOR * free {
+            Self::ForState
         } else if taken < STOP_ROOM_FACTOR * free {
             Self::ForStops
         } else {
@@ -84,8 +88,8 @@ mod tests {
             taken
         };
 
-        let taken = [Room::None, Room::None, Room::ForStops].map(&mut run_away);
-        assert_eq!(taken, [5400, 1800, 450]);
+        let taken = [Room::None, Room::ForStops, Room::ForState].map(&mut run_away);
+        assert_eq!(taken, [6480, 1080, 270]);
         assert_eq!(Room::of(0, free), Room::ForExits);
     }
 }

@@ -128,6 +128,7 @@ impl MemoryGuard {
 }
 
 impl Limits {
+    /// Opens the reserve for exits when the state reaches its capacity, and drops it when there is room again.
     fn note_size(&mut self, state: &State) {
         if state.size() < self.capacity() {
             self.exit_reserve = None;
@@ -136,7 +137,10 @@ impl Limits {
         }
     }
 
+    /// Returns whether a command is accepted although the memory is full: it adds no data, or it protects a position and its bot has
+    /// not used up its part of the reserve.
     fn passes_while_full(&self, state: &State, action: &Action) -> bool {
+        // No part limits a command that comes from no bot of the desk, or while only commands in flight fill the memory.
         let room = match self.exit_reserve.as_ref().zip(state.desk_lease_behind(action)) {
             Some((reserve, lease)) => reserve.room_of(state, lease, self.capacity() / EXIT_PARTS),
             None => Room::ForExits,
@@ -147,11 +151,12 @@ impl Limits {
             return room == Room::ForExits || !state.uncovers_position(action);
         }
 
-        // A successor that starts from an older state than the stop would move the stop back.
+        // State counts as protection: a successor that starts from an older state than the stop would move the stop back.
         let keeps_cover = || state.submits_stop(action) || state.saves_bot_state(action);
         match room {
             Room::ForExits => keeps_cover() || state.submits_exit(action),
-            Room::ForStops => keeps_cover(),
+            Room::ForState => keeps_cover(),
+            Room::ForStops => state.submits_stop(action),
             Room::None => false,
         }
     }
