@@ -65,19 +65,17 @@ fn idle_clients_do_not_slow_locks() {
         let leader = founded.leader.context("a ready cluster has a leader")?;
         let (port, pid) = (cluster.redis(leader), cluster.pid(leader).await?);
         let others = cluster.followers().await?;
+        let each = memory_of_idle_client(&cluster, leader).await?;
         let busy = Busy::start(&others.iter().map(|node| cluster.redis(*node)).collect::<Vec<_>>()).await?;
         let probe = Probe::open(port)?;
         let mut operator = Connection::open(port).await?;
         // Without a request it would be closed at the limit.
         operator.ask(&["PING"]).await?;
-        let mut figure = json!({ "idle": IDLE, "busy": BUSY });
+        let mut figure = json!({ "idle": IDLE, "busy": BUSY, "idle_bytes": each });
 
         let ((), without) = probe.during(look()).await?;
-        let resident = process::resident_bytes(pid)?;
         let (mut crowd, coming) = probe.during(IdleClients::connect_all(port, IDLE)).await?;
         let ((), beside) = probe.during(look()).await?;
-        let each = process::resident_bytes(pid)?.saturating_sub(resident) / IDLE as u64;
-        figure["idle_bytes"] = each.into();
 
         let (mut phases, limit) = (vec![("coming", coming)], worst(&without) * WORST_RATIO_MAX + WORST_SLACK);
         let ((), refusing) = probe.during(all_are_refused(port)).await?;
@@ -133,6 +131,21 @@ fn idle_clients_do_not_slow_locks() {
         goal!(stopped <= STOPS_WITHIN, "stopped only after {stopped:?}");
         Ok(())
     });
+}
+
+/// Returns the bytes by which a node grows for each idle client. The cluster must have no load: the log and the deduplication
+/// entries of other clients grow with time, and would count as well.
+async fn memory_of_idle_client(cluster: &Cluster, node: u64) -> Result<u64> {
+    let pid = cluster.pid(node).await?;
+    let without = process::resident_bytes(pid)?;
+
+    let crowd = within(IdleClients::connect_all(cluster.redis(node), IDLE)).await?;
+    connected(cluster, node, IDLE as u64).await?;
+    let growth = process::resident_bytes(pid)?.saturating_sub(without);
+
+    drop(crowd);
+    connected(cluster, node, 0).await?;
+    Ok(growth / IDLE as u64)
 }
 
 async fn within<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
