@@ -1,5 +1,5 @@
 //! The command line: every command of `tenure`, and the flags that they share. The arguments of a command stand in its file.
-//! The doc comments are the texts of `--help`.
+//! The doc comments are the texts of `--help`. A new command also needs a group in `help.rs`.
 //!
 //! An invalid command line ends the process with exit code 2 before a command runs.
 
@@ -40,9 +40,12 @@ use crate::trading::switch::{BreakerCommand, KillSwitchCommand, ModeCommand};
 use crate::trading::venue::VenueCommand;
 use crate::venue_sim::VenueSim;
 
+/// The help is wrapped at the width of the terminal, and at most at this one.
+pub const HELP_WIDTH_MAX: usize = 100;
+
 /// Leader election with leases and fencing tokens, and an order gateway for trading desks.
 #[derive(Parser, Debug)]
-#[command(name = "tenure", version, max_term_width = 100)]
+#[command(name = "tenure", version, max_term_width = HELP_WIDTH_MAX)]
 pub struct Args {
     #[command(flatten)]
     pub target: TargetFlags,

@@ -1,4 +1,4 @@
-//! The commands and the JSON in the documents: every command of this program parses, with its flags, and so does every JSON
+//! The commands and the JSON in the documents and the help: every command of this program parses, with its flags, and so does every JSON
 //! example that leaves nothing out.
 //!
 //! Part of the unit tests of `tenure`. A page with a command or a flag that does not exist fails here. End-to-end tests run the
@@ -9,6 +9,7 @@ use std::path::Path;
 use clap::Parser;
 
 use crate::args::Args;
+use crate::help;
 
 /// Words that stand for values in the documents, with values that parse.
 const PLACEHOLDERS: [(&str, &str); 6] =
@@ -41,6 +42,22 @@ fn documented_commands_parse() {
 }
 
 #[test]
+fn help_examples_parse() {
+    for (full_name, text) in help::EXAMPLES {
+        let examples = commands(text);
+        let shows_command = examples.iter().any(|example| example.join(" ").contains(full_name));
+        assert!(shows_command, "no example runs `{full_name}`");
+
+        let nested: Vec<_> = examples.iter().filter_map(|example| command_under_lease(example)).collect();
+        for example in examples.iter().chain(&nested) {
+            if let Err(error) = help::command().try_get_matches_from(example) {
+                panic!("{full_name}: {example:?}: {error}");
+            }
+        }
+    }
+}
+
+#[test]
 fn documented_json_parses() {
     let mut parsed = 0;
     for (page, text) in pages() {
@@ -60,6 +77,14 @@ fn commands(page: &str) -> Vec<Vec<String>> {
     let joined = page.replace("\\\n", " ");
     let lines = joined.lines().map(|line| line.split_once("$ ").map_or(line, |(_, command)| command).trim());
     lines.filter(|line| line.starts_with("tenure ")).map(words).collect()
+}
+
+/// Returns the command of this program that a `lease exec` runs, if any. Flags stand in for the variables that it would get.
+fn command_under_lease(words: &[String]) -> Option<Vec<String>> {
+    let separator = words.windows(2).position(|pair| pair[0] == "--" && pair[1] == "tenure")?;
+    let mut command = words[separator + 1..].to_vec();
+    command.extend(["--lease", "manual", "--token", "1"].map(String::from));
+    Some(command)
 }
 
 /// Returns the JSON objects that begin a line of a code block, without those that leave something out (`…`).

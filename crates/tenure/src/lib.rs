@@ -1,7 +1,8 @@
 //! The program `tenure`: its command line and the operator's commands.
 //!
 //! [`run`] parses the arguments, runs one command and turns its error into an exit code. In reading order:
-//! * `args`: the definition of the command line; `slips`: warnings of probable typing errors; `command`: the dispatch;
+//! * `args`: the definition of the command line; `help`: its groups of commands and its examples;
+//! * `slips`: warnings of probable typing errors; `command`: the dispatch;
 //! * `cluster`, `trading` and `access`: the operator's commands, by subject;
 //! * `dev`: a cluster on this machine; `venue_sim`: the simulated exchange.
 //!
@@ -16,6 +17,7 @@ mod command;
 mod dev;
 #[cfg(test)]
 mod documented;
+mod help;
 #[cfg(test)]
 mod reference;
 mod slips;
@@ -36,7 +38,7 @@ use crate::cluster::lease::Lease;
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
     consensus::abort_on_panic();
-    let matches = Args::command().try_get_matches();
+    let matches = help::command().try_get_matches();
     let (args, matches) = match matches.and_then(|matches| Ok((Args::from_arg_matches(&matches)?, matches))) {
         Ok(parsed) => parsed,
         Err(error) => return usage(&error),

@@ -1,12 +1,14 @@
 //! Generates `docs/commands.md` from the definition of the command line, and tests that the page is current.
 //!
-//! Part of the unit tests of `tenure`. With `UPDATE_GOLDENFILES=1` the test writes the page.
+//! Part of the unit tests of `tenure`. With `UPDATE_GOLDENFILES=1` the test writes the page. It takes the texts before clap
+//! wraps them, so the page does not depend on the terminal.
 
 use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory};
 
 use crate::args::Args;
+use crate::help;
 
 const HEAD: &str = "\
 # Commands
@@ -36,6 +38,9 @@ fn reference_is_current() {
         let level = "#".repeat(name.split(' ').count().min(3));
         let about = command.get_long_about().or(command.get_about()).map(ToString::to_string);
         page += &format!("\n{level} {name}\n\n{}\n{}", sentence(&about.unwrap_or_default()), table(command));
+        if let Some(examples) = help::examples(&name) {
+            page += &format!("\nExamples:\n\n```sh{}\n```\n", examples.replace("\n  ", "\n"));
+        }
     }
 
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/commands.md");
