@@ -444,7 +444,7 @@ fn judge(
 }
 
 /// Returns the programs whose interpreters are installed. In CI all of `wanted` must be.
-pub fn programs(test: &str, wanted: impl Fn(&Program) -> bool) -> Vec<&'static Program> {
+pub fn programs(wanted: impl Fn(&Program) -> bool) -> Vec<&'static Program> {
     let wanted = PROGRAMS.iter().filter(|program| wanted(program));
-    wanted.filter(|program| suite::tool(test, program.interpreter.variable()).is_some()).collect()
+    wanted.filter(|program| suite::tool(program.interpreter.variable()).is_some()).collect()
 }

@@ -29,30 +29,29 @@ const STARTERS_LOOK: Duration = Duration::from_secs(1);
 static MACHINE: RwLock<()> = RwLock::new(());
 
 /// Runs a test while others may run too.
-pub fn parallel<F: Future<Output = Result<()>>>(name: &str, test: F) {
-    if can_run(name) {
+pub fn parallel<F: Future<Output = Result<()>>>(test: F) {
+    if can_run() {
         let _machine = MACHINE.read().unwrap_or_else(PoisonError::into_inner);
-        run(name, test);
+        run(test);
     }
 }
 
 /// Runs a test alone.
-pub fn exclusive<F: Future<Output = Result<()>>>(name: &str, test: F) {
-    if can_run(name) {
+pub fn exclusive<F: Future<Output = Result<()>>>(test: F) {
+    if can_run() {
         let _machine = MACHINE.write().unwrap_or_else(PoisonError::into_inner);
-        run(name, test);
+        run(test);
     }
 }
 
 /// Runs a test that takes long or writes into the repository. It runs alone, and only if `cargo xtask` sets `variable`,
 /// whose value the test receives.
-pub fn long<F: Future<Output = Result<()>>>(name: &str, variable: &str, test: impl FnOnce(String) -> F) {
+pub fn long<F: Future<Output = Result<()>>>(variable: &str, test: impl FnOnce(String) -> F) {
     match env::var(variable) {
-        Ok(value) => exclusive(name, test(value)),
-        Err(_) => skipped(
-            name,
-            &format!("{variable} is not set; `cargo xtask help` shows the command that sets it"),
-        ),
+        Ok(value) => exclusive(test(value)),
+        Err(_) => {
+            skipped(&format!("{variable} is not set; `cargo xtask help` shows the command that sets it"))
+        }
     }
 }
 
@@ -80,12 +79,12 @@ async fn parent_ended() {
     }
 }
 
-fn run<F: Future<Output = Result<()>>>(name: &str, test: F) {
+fn run<F: Future<Output = Result<()>>>(test: F) {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.worker_threads(2).enable_all().build().expect("a runtime can be built");
     let _directories = Directories;
     if let Err(error) = runtime.block_on(test) {
-        panic!("{name}: {error:#}");
+        panic!("{error:#}");
     }
 }
 
@@ -112,10 +111,10 @@ impl Drop for Directories {
     }
 }
 
-fn can_run(name: &str) -> bool {
+fn can_run() -> bool {
     let can = env::var_os(BINARY).is_some();
     if !can {
-        skipped(name, "the binary is not built; run it by `cargo xtask test`");
+        skipped("the binary is not built; run it by `cargo xtask test`");
     }
     can
 }
@@ -141,21 +140,30 @@ pub fn wrapped_binary(directory: &Path, prefix: &str) -> Result<PathBuf> {
 
 /// Returns the path of a tool that `cargo xtask test` installs, from the variable that holds it. Returns `None` if the tool
 /// is missing: the test is then skipped, which is a failure in CI.
-pub fn tool(name: &str, variable: &str) -> Option<OsString> {
+pub fn tool(variable: &str) -> Option<OsString> {
     let tool = env::var_os(variable);
     if tool.is_none() {
-        skipped(name, &format!("{variable} is not set; `cargo xtask test` installs what it needs"));
+        skipped(&format!("{variable} is not set; `cargo xtask test` installs what it needs"));
     }
     tool
 }
 
 /// Reports a skipped test past the capture of test output, and to `cargo xtask test`, which counts it.
-fn skipped(name: &str, why: &str) {
+fn skipped(why: &str) {
+    let name = test_name();
+
     // Standard error may be closed.
     let _ = writeln!(std::io::stderr(), "SKIPPED {name}: {why}");
     if let Some(directory) = env::var_os("TENURE_SKIPPED") {
         std::fs::write(PathBuf::from(directory).join(name), why).expect("xtask has created the directory");
     }
+}
+
+/// Returns the full name of the present test. The test harness gives it to the test's thread, so a spawned task cannot ask.
+fn test_name() -> String {
+    let thread = std::thread::current();
+    let name = thread.name().filter(|name| name.contains("::"));
+    name.expect("only the test's own thread can skip it").to_owned()
 }
 
 /// Returns the number of repetitions: `full`, or a twentieth of it in a quick run.

@@ -12,7 +12,7 @@ use tests::{figures, suite, wait};
 
 #[test]
 fn data_survives_kill_of_all_nodes() {
-    suite::exclusive("all_killed", async {
+    suite::exclusive(async {
         let mut cluster = Cluster::start().await?;
         let mut books: Vec<ClientHistory> = Vec::new();
         let mut outages = Vec::new();

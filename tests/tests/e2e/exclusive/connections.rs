@@ -58,7 +58,7 @@ const STOPS_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn idle_clients_do_not_slow_locks() {
-    suite::exclusive("connections", async {
+    suite::exclusive(async {
         process::allow_open_files(OPEN_FILES)?;
         let mut cluster = Cluster::start().await?;
         let founded = cluster.wait_ready().await?;

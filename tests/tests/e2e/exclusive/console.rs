@@ -15,11 +15,10 @@ const FILES: [&str; 3] = ["views", "faults", "access"];
 
 #[test]
 fn console_shows_views_faults_and_permissions() {
-    if ["TENURE_CHROMIUM", "TENURE_CONSOLE_MODULES"].iter().any(|tool| suite::tool("console", tool).is_none())
-    {
+    if ["TENURE_CHROMIUM", "TENURE_CONSOLE_MODULES"].iter().any(|tool| suite::tool(tool).is_none()) {
         return;
     }
-    suite::exclusive("console", async { join_all(FILES.map(run)).await.into_iter().collect() });
+    suite::exclusive(async { join_all(FILES.map(run)).await.into_iter().collect() });
 }
 
 /// Runs one file, and prints its output in one piece.

@@ -35,7 +35,7 @@ const HTTP: &[u8] = b"GET /";
 
 #[test]
 fn idle_connections_disturb_nobody() {
-    suite::exclusive("idle_flood", async {
+    suite::exclusive(async {
         process::allow_open_files(3 * FILES as u64)?;
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let nodes = start(ports.base, directory.path()).await?;

@@ -18,7 +18,7 @@ const SHORT_PAUSE: Duration = Duration::from_millis(150);
 
 #[test]
 fn followers_serve_while_leader_is_frozen() {
-    suite::exclusive("leader_frozen", async {
+    suite::exclusive(async {
         let mut cluster = Cluster::start().await?;
         let mut taken = Vec::new();
         for round in 0..suite::rounds(10) {
@@ -99,7 +99,7 @@ async fn freeze(cluster: &mut Cluster, round: usize) -> Result<Duration> {
 
 #[test]
 fn leader_serves_on_after_short_pauses() {
-    suite::exclusive("leader_paused", async {
+    suite::exclusive(async {
         let mut cluster = Cluster::start().await?;
         let before = cluster.wait_ready().await?;
         let leader = before.leader.context("a ready cluster has a leader")?;
@@ -119,7 +119,7 @@ fn leader_serves_on_after_short_pauses() {
 
 #[test]
 fn isolated_leader_serves_nothing() {
-    suite::exclusive("leader_cut_off", async {
+    suite::exclusive(async {
         let mut cluster = Cluster::start().await?;
         let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
         let port = cluster.redis(leader);

@@ -18,7 +18,7 @@ const WORST_MAX: Duration = Duration::from_millis(400);
 
 #[test]
 fn acknowledged_writes_survive_leader_kills() {
-    suite::exclusive("leader_killed", async {
+    suite::exclusive(async {
         let mut cluster = Cluster::start().await?;
         let mut recoveries = Vec::new();
         let mut ready_again = Vec::new();

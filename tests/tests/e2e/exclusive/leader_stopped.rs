@@ -27,7 +27,7 @@ const STOPS_FOR_GOALS: usize = 20;
 
 #[test]
 fn planned_leader_stop_disturbs_no_client() {
-    suite::exclusive("leader_stopped", async {
+    suite::exclusive(async {
         let mut cluster = Cluster::start().await?;
         // Only the goals compare with the load without a stop.
         let undisturbed = if figures::checks_goals() { Some(undisturbed(&cluster).await?) } else { None };

@@ -27,7 +27,7 @@ const CONNECTED_WITHIN: Duration = Duration::from_secs(60);
 
 #[test]
 fn ten_thousand_logins_leave_the_leader() {
-    suite::exclusive("logins", async {
+    suite::exclusive(async {
         let cluster = Cluster::start().await?;
         let tokens = add_roles(&cluster).await?;
         let admin = &tokens[3];
@@ -40,7 +40,7 @@ fn ten_thousand_logins_leave_the_leader() {
 
 #[test]
 fn thousands_of_tls_handshakes_leave_the_leader() {
-    suite::exclusive("handshakes", async {
+    suite::exclusive(async {
         let cluster = Cluster::start_with(Options { tls: true, ..Options::default() }).await?;
         let client = Authority(cluster.authority()).client()?;
         // The thread that serves this port also runs Raft.

@@ -28,7 +28,7 @@ const ACKNOWLEDGED_MAX: f64 = 3.0;
 
 #[test]
 fn order_takes_few_lease_writes() {
-    suite::exclusive("order_latency", async {
+    suite::exclusive(async {
         let exchange = Exchange::start().await?;
         let relay = Relay::start(exchange.address()).await?;
         let cluster = gateway::cluster_at(relay.url()).await?;

@@ -19,7 +19,7 @@ fn port_errors_mean_not_placed() {
     assert!(!classes.is_empty(), "test_faults.py has no subclass of Faults");
 
     // The tests mostly wait for timeouts, so all classes run side by side. A failure lets the others finish and stop their clusters.
-    suite::exclusive("port_faults", async {
+    suite::exclusive(async {
         let runs = classes.into_iter().zip(0..).map(|(class, place)| async move {
             sleep(START_INTERVAL * place).await;
             port::run("faults", &[class]).await

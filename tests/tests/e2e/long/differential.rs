@@ -10,8 +10,8 @@ use crate::parallel::redis::differential;
 
 #[test]
 fn many_replies_equal_redis() {
-    suite::long("differential_many", "TENURE_DIFFERENTIAL_STEPS", |steps| async move {
-        let Some(cli) = suite::tool("differential_many", "TENURE_REDIS_CLI") else {
+    suite::long("TENURE_DIFFERENTIAL_STEPS", |steps| async move {
+        let Some(cli) = suite::tool("TENURE_REDIS_CLI") else {
             bail!("there is no redis-server to compare with")
         };
         let seed = std::env::var(differential::SEED).ok().map(|seed| seed.parse()).transpose()?;

@@ -123,7 +123,7 @@ pub(super) const COMPRESSION: i32 = 19;
 
 #[test]
 fn fixture_of_present_format_is_written() {
-    suite::long("fixture", "TENURE_FIXTURE", |number| async move {
+    suite::long("TENURE_FIXTURE", |number| async move {
         let place =
             formats::directory().join(number.parse::<u32>().context("the format's number")?.to_string());
         ensure!(!place.exists(), "{} exists: the format of a release must not change", place.display());

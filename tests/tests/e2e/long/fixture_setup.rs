@@ -12,7 +12,7 @@ use crate::parallel::security::released_setup::{ARCHIVE, ORIGIN, Origin, directo
 
 #[test]
 fn setup_folder_of_release_is_written() {
-    suite::long("fixture_setup", "TENURE_FIXTURE", |number| async move {
+    suite::long("TENURE_FIXTURE", |number| async move {
         let place = directory().join(number);
         ensure!(!place.exists(), "{} exists: the folder of a release must not change", place.display());
 

@@ -10,7 +10,7 @@ const ORDERS_PER_KILL: usize = 40;
 
 #[test]
 fn gateway_sends_each_order_once() {
-    suite::long("gateway", "TENURE_GATEWAY_KILLS", |kills| async move {
+    suite::long("TENURE_GATEWAY_KILLS", |kills| async move {
         let kills: usize = kills.parse().context("kills")?;
         gateway::run(kills * ORDERS_PER_KILL, kills).await
     });

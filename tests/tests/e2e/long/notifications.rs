@@ -58,7 +58,7 @@ struct Watched {
 
 #[test]
 fn each_fault_is_one_incident() {
-    suite::long("notifications_faults", MINUTES, |_| {
+    suite::long(MINUTES, |_| {
         suite::unless_stopped(async {
             use Fault::*;
             let faults =
@@ -130,7 +130,7 @@ async fn suffer(fault: Fault) -> Result<Value> {
 
 #[test]
 fn planned_work_sends_nothing() {
-    suite::long("notifications_quiet", MINUTES, |minutes| {
+    suite::long(MINUTES, |minutes| {
         suite::unless_stopped(async move {
             let minutes: u64 = minutes.parse().context("minutes")?;
             let mut watched = Watched::start().await?;

@@ -10,7 +10,7 @@ const ROUNDS: usize = 20;
 
 #[test]
 fn order_queries_take_under_fifty_milliseconds() {
-    suite::long("orders", "TENURE_ORDERS", |count| async move {
+    suite::long("TENURE_ORDERS", |count| async move {
         let count: usize = count.parse().context("orders")?;
         let (figure, slowest) = closed_orders::run(count, ROUNDS).await?;
         figures::record("orders", &figure)?;

@@ -9,7 +9,7 @@ use crate::parallel::cluster::faults;
 
 #[test]
 fn desk_without_faults_stays_green() {
-    suite::long("quiet", "TENURE_QUIET_MINUTES", |minutes| async move {
+    suite::long("TENURE_QUIET_MINUTES", |minutes| async move {
         faults::stays_green(Duration::from_secs(60 * minutes.parse::<u64>().context("minutes")?)).await
     });
 }

@@ -35,7 +35,7 @@ const SLACK: Duration = Duration::from_secs(300);
 
 #[test]
 fn leases_survive_disk_stalls() {
-    suite::long("soak_stalls", "TENURE_STALLS_MINUTES", |minutes| async move {
+    suite::long("TENURE_STALLS_MINUTES", |minutes| async move {
         let length = Duration::from_secs(60 * minutes.parse::<u64>().context("minutes")?);
         let limit = length + SLACK;
         timeout(limit, soak(length))

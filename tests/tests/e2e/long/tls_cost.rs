@@ -14,7 +14,7 @@ const COST_MAX: f64 = 1.2;
 
 #[test]
 fn tls_costs_little() {
-    suite::long("tls_cost", "TENURE_GOALS", |_| async {
+    suite::long("TENURE_GOALS", |_| async {
         let secured = Cluster::start_with(Options { tls: true, ..Options::default() }).await?;
         let plain = Cluster::start().await?;
         let mut medians = [Vec::new(), Vec::new()];

@@ -25,7 +25,7 @@ const BACKUP_AGE_MAX: Duration = Duration::from_secs(30);
 
 #[test]
 fn each_fault_delivers_its_alert() {
-    suite::long("alerts_faults", MINUTES, |_| {
+    suite::long(MINUTES, |_| {
         suite::unless_stopped(async {
             let scenarios = [
                 ("killed_node", killed_node().boxed_local()),

@@ -21,7 +21,7 @@ const ROUND: u64 = 10;
 
 #[test]
 fn normal_trading_delivers_no_alert() {
-    suite::long("alerts_quiet", MINUTES, |minutes| {
+    suite::long(MINUTES, |minutes| {
         suite::unless_stopped(async move {
             let minutes: u64 = minutes.parse().context("minutes")?;
             let cluster = desk().await?;

@@ -28,7 +28,7 @@ const CUT_MAX: Duration = Duration::from_secs(60);
 
 #[test]
 fn acknowledged_writes_survive_power_cuts() {
-    suite::long("power", "TENURE_POWER_CUTS", |cuts| async move {
+    suite::long("TENURE_POWER_CUTS", |cuts| async move {
         let cuts: u32 = cuts.parse().context("cuts")?;
         let limit = SLACK + cuts * CUT_MAX;
         timeout(limit, power(cuts.into()))

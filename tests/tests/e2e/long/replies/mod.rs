@@ -24,7 +24,7 @@ const REDIS_BEFORE_INIT: &str = "PING\nGET k\nLEASE.LEADER\nROLE\nINFO persisten
 
 #[test]
 fn replies_of_released_build_are_recorded() {
-    suite::long("replies", "TENURE_REPLIES", |version| async move {
+    suite::long("TENURE_REPLIES", |version| async move {
         let file = directory().join(format!("{version}.json"));
         let binary = Cli::new(&[]).run(&["--version"]).await?.stdout;
         ensure!(binary.trim() == format!("tenure {version}"), "the binary is {binary}");

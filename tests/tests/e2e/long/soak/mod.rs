@@ -60,7 +60,7 @@ struct Setting {
 
 #[test]
 fn nodes_recover_without_an_operator() {
-    suite::long("soak", "TENURE_SOAK_MINUTES", |minutes| async move {
+    suite::long("TENURE_SOAK_MINUTES", |minutes| async move {
         suite::unless_stopped(soak(minutes.parse().context("minutes")?)).await
     });
 }

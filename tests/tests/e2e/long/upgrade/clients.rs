@@ -21,7 +21,7 @@ const PYTHON_PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/clie
 
 #[test]
 fn programs_of_last_release_still_run() {
-    suite::long("upgrade_clients", "TENURE_RELEASED", |released| async move {
+    suite::long("TENURE_RELEASED", |released| async move {
         let desk_file = Some(example_of(Path::new(&released)).await?);
         let setup =
             Setup { desk_file, program: released.into(), lease: "unused", node_count: 1, ..Setup::example() };

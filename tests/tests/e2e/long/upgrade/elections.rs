@@ -13,7 +13,7 @@ use super::SETTLED_WITHIN;
 
 #[test]
 fn mixed_group_elects_after_crashes() {
-    suite::long("mixed_elections", "TENURE_RELEASED", |released| async move {
+    suite::long("TENURE_RELEASED", |released| async move {
         for old_nodes in [1, 2] {
             kill_each_leader(released.clone().into(), old_nodes).await?;
         }

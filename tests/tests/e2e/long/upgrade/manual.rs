@@ -11,7 +11,7 @@ const MANUAL: &str = include_str!("../../../../../docs/upgrading.md");
 
 #[test]
 fn manual_shows_real_output() {
-    suite::long("upgrade manual", "TENURE_RELEASED", |released| async move {
+    suite::long("TENURE_RELEASED", |released| async move {
         let released = PathBuf::from(released);
         let builds = BTreeMap::from([("tenure-0.4.0", released.clone()), ("tenure-0.5.0", suite::binary())]);
         let steps: Vec<_> = sections(MANUAL).into_iter().flat_map(|(_, steps)| steps).collect();

@@ -97,7 +97,7 @@ struct Group {
 
 #[test]
 fn nodes_upgrade_one_by_one_under_load() {
-    suite::long("upgrade", "TENURE_RELEASED", |released| async move {
+    suite::long("TENURE_RELEASED", |released| async move {
         let mut group = Group::found(released.into()).await?;
         let present = suite::binary();
 

@@ -6,5 +6,5 @@ use crate::parallel::trading::port;
 
 #[test]
 fn port_works_with_released_nodes() {
-    suite::long("upgrade_port", "TENURE_RELEASED", |_| port::run("released", &[]));
+    suite::long("TENURE_RELEASED", |_| port::run("released", &[]));
 }

@@ -17,7 +17,7 @@ use crate::long::fixture_gateway;
 
 #[test]
 fn protection_waits_for_its_level() {
-    suite::long("upgrade_protection", "TENURE_RELEASED", |released| async move {
+    suite::long("TENURE_RELEASED", |released| async move {
         let example = example_of(Path::new(&released)).await?;
         let setup = Setup {
             desk_file: None,

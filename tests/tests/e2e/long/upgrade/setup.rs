@@ -8,7 +8,7 @@ use tests::suite;
 
 #[test]
 fn setup_extends_cluster_of_last_release() {
-    suite::long("upgrade_setup", "TENURE_RELEASED", |released| async move {
+    suite::long("TENURE_RELEASED", |released| async move {
         let mut folder = SetupFolder::new(Path::new(&released))?;
         folder.create().await?;
         folder.program = suite::binary();

@@ -26,8 +26,8 @@ const RIVAL_PAUSE: Duration = Duration::from_secs(1);
 
 #[test]
 fn clients_stay_correct_under_faults() {
-    let Some(python) = suite::tool("client_faults", "TENURE_PYTHON") else { return };
-    suite::parallel("client_faults", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let programs = Programs { rust: Path::new(env!("CARGO_BIN_EXE_driver")), python: &python };
         let mut scene = Scene::start(&programs).await?;
 

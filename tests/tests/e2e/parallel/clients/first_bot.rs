@@ -33,8 +33,8 @@ const RUNS_MAX: usize = 4;
 
 #[test]
 fn two_bots_place_exactly_their_orders() {
-    let Some(python) = suite::tool("first_bot_faults", "TENURE_PYTHON") else { return };
-    suite::parallel("first_bot_faults", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let mut desk = Desk::start(Setup { lease: "unused", ..Setup::example() }).await?;
         let bot = Arc::new(Bot {
             python,

@@ -103,7 +103,7 @@ fn number(value: &Value, name: &str) -> Result<u64> {
 
 #[test]
 fn lost_cluster_is_restored_from_last_backup() {
-    suite::parallel("backup_restore", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let backups = directory.path().join("backups");
         let dir = backups.to_str().context("a path of text")?;
@@ -205,7 +205,7 @@ async fn now() -> Result<String> {
 
 #[test]
 fn state_between_two_backups_is_restored_twice() {
-    suite::parallel("backup_time", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let dir = directory.path().join("backups");
         let dir = dir.to_str().context("a path of text")?;
@@ -249,7 +249,7 @@ fn state_between_two_backups_is_restored_twice() {
 
 #[test]
 fn unwritable_backup_needs_greatest_token() {
-    suite::parallel("backup_unwritable", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let dir = directory.path().join("backups");
         let dir = dir.to_str().context("a path of text")?;
@@ -280,7 +280,7 @@ fn unwritable_backup_needs_greatest_token() {
 
 #[test]
 fn killed_run_is_completed_by_next() {
-    suite::parallel("backup_killed", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let dir = directory.path().join("backups");
         let dir = dir.to_str().context("a path of text")?;
@@ -308,7 +308,7 @@ fn killed_run_is_completed_by_next() {
 
 #[test]
 fn wrong_backup_is_refused() {
-    suite::parallel("backup_input", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let path = |name: &str| directory.path().join(name).to_string_lossy().into_owned();
         let (empty, dir) = (path("empty"), path("backups"));
@@ -358,7 +358,7 @@ fn wrong_backup_is_refused() {
 
 #[test]
 fn backup_has_every_write_or_warns() {
-    suite::parallel("backup_cut_off", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let dir = directory.path().join("backups").display().to_string();
         let mut nodes = Nodes::founded(&directory.path().join("nodes")).await?;

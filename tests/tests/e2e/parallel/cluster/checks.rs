@@ -15,7 +15,7 @@ const SILENT_WITHIN: Duration = Duration::from_secs(15);
 
 #[test]
 fn check_returns_monitoring_exit_codes() {
-    suite::parallel("checks", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with(Options { no_restart: true, ..Options::default() }).await?;
         let cli = cluster.cli();
         for (check, code) in [("health", 0), ("quorum", 0)] {
@@ -58,7 +58,7 @@ fn check_returns_monitoring_exit_codes() {
 
 #[test]
 fn broken_call_retries_at_next_node() {
-    suite::parallel("broken_call", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let breaking = TcpListener::bind("127.0.0.1:0").await?;
         let broken = breaking.local_addr()?.to_string();
@@ -91,7 +91,7 @@ fn broken_call_retries_at_next_node() {
 
 #[test]
 fn invalid_command_exits_with_usage() {
-    suite::parallel("usage", async {
+    suite::parallel(async {
         let cli = Cli::new(&["127.0.0.1:1".into()]);
         for wrong in
             [&["lease", "get"][..], &["lease", "acquire", "x"], &["nonsense"], &["status", "--nonsense"]]
@@ -109,7 +109,7 @@ fn invalid_command_exits_with_usage() {
 
 #[test]
 fn usage_error_is_json_on_request() {
-    suite::parallel("usage_json", async {
+    suite::parallel(async {
         let cli = Cli::new(&["127.0.0.1:1".into()]);
         for wrong in [&["lease", "get"][..], &["nonsense"], &["lease", "acquire", "x", "--ttl", "soon"]] {
             cli.run_json(wrong).await?.expect(2, "USAGE")?;
@@ -120,7 +120,7 @@ fn usage_error_is_json_on_request() {
 
 #[test]
 fn completion_supports_every_shell() {
-    suite::parallel("completion", async {
+    suite::parallel(async {
         let cli = Cli::new(&[]);
         for shell in ["bash", "zsh", "fish"] {
             let ran = cli.run(&["completion", shell]).await?;

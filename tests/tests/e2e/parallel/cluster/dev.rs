@@ -8,7 +8,7 @@ use tests::{figures, goal, process, suite, wait};
 
 #[test]
 fn dev_announces_its_ports_when_ready() {
-    suite::parallel("dev_ready", async {
+    suite::parallel(async {
         let mut taken = Vec::new();
         for _ in 0..suite::rounds(5) {
             let cluster = Cluster::start().await?;
@@ -30,7 +30,7 @@ fn dev_announces_its_ports_when_ready() {
 
 #[test]
 fn two_dev_clusters_run_side_by_side() {
-    suite::parallel("dev_side_by_side", async {
+    suite::parallel(async {
         let (one, other) = (Cluster::start().await?, Cluster::start().await?);
         let held = one.cli().json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
         ensure!(held["acquired"] == true, "{held}");
@@ -45,7 +45,7 @@ fn two_dev_clusters_run_side_by_side() {
 
 #[test]
 fn dev_keeps_data_after_sigterm() {
-    suite::parallel("dev_sigterm", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let before =
             cluster.cli().json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
@@ -66,7 +66,7 @@ fn dev_keeps_data_after_sigterm() {
 
 #[test]
 fn dev_reopens_data_at_other_ports() {
-    suite::parallel("dev_elsewhere", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let take = ["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"];
         let before = cluster.cli().json(&take).await?;
@@ -80,7 +80,7 @@ fn dev_reopens_data_at_other_ports() {
 
 #[test]
 fn nodes_end_with_killed_dev() {
-    suite::parallel("dev_killed", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let pids = cluster.pids().await?;
         let killed = Instant::now();
@@ -95,7 +95,7 @@ fn nodes_end_with_killed_dev() {
 
 #[test]
 fn dev_names_port_in_use() {
-    suite::parallel("dev_taken_port", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let base = cluster.base_port().to_string();
         let second = cluster.cli().run(&["dev", "--base-port", &base]).await?;
@@ -112,7 +112,7 @@ fn dev_names_port_in_use() {
 
 #[test]
 fn dev_restarts_killed_node() {
-    suite::parallel("dev_restart", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let pid = cluster.pid(2).await?;
         let killed = Instant::now();

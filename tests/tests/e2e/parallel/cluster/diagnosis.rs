@@ -15,7 +15,7 @@ const AGREE_WITHIN: Duration = Duration::from_secs(30);
 
 #[test]
 fn interfaces_report_the_same_problems() {
-    suite::parallel("one_diagnosis", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with(Options { no_restart: true, ..Options::default() }).await?;
         agree(&cluster, &[1, 2, 3], &[]).await?;
 
@@ -35,7 +35,7 @@ fn interfaces_report_the_same_problems() {
 
 #[test]
 fn diagnosis_hides_accounts_of_others() {
-    suite::parallel("diagnosis_rights", async {
+    suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         let tokens = add_roles(&cluster).await?;
         let (viewer, admin) = (&tokens[0], &tokens[3]);

@@ -28,7 +28,7 @@ const HISTORY_RECORDS_PER_FILE: usize = 4096;
 
 #[test]
 fn failover_drill_returns_leadership() {
-    suite::parallel("drill_failover", async {
+    suite::parallel(async {
         let cluster = start(Options { with_desk: true, ..Options::default() }).await?;
         let (cli, first) = (cluster.cli(), cluster.leader().await?);
         let token = gateway::acquire(&cluster).await?;
@@ -64,7 +64,7 @@ fn failover_drill_returns_leadership() {
 
 #[test]
 fn failover_drill_fails_for_wrong_key() {
-    suite::parallel("drill_wrong_key", async {
+    suite::parallel(async {
         let mut cluster = start(Options { with_desk: true, ..Options::default() }).await?;
         let (cli, node) = (cluster.cli(), cluster.followers().await?[1]);
         let file = cluster.data().join(format!("node{node}.toml"));
@@ -88,7 +88,7 @@ fn failover_drill_fails_for_wrong_key() {
 
 #[test]
 fn operator_drills_under_tls_and_rights() {
-    suite::parallel("drill_rights", async {
+    suite::parallel(async {
         let cluster = start(Options { with_desk: true, tls: true, ..Options::default() }).await?;
         let (cli, place) = (cluster.cli(), Place::new()?);
         let log_in = async |user: &str, rights: &str| {
@@ -120,7 +120,7 @@ fn operator_drills_under_tls_and_rights() {
 
 #[test]
 fn restore_drill_fails_for_damaged_backup() {
-    suite::parallel("drill_damage", async {
+    suite::parallel(async {
         let (cluster, place) = (start(Options::default()).await?, Place::new()?);
         let cli = cluster.cli();
         run(&cli, &place.drill("")).await?.expect(3, "NO_BACKUP")?;
@@ -153,7 +153,7 @@ fn restore_drill_fails_for_damaged_backup() {
 
 #[test]
 fn throw_away_nodes_end_with_drill() {
-    suite::parallel("drill_killed", async {
+    suite::parallel(async {
         let (cluster, place) =
             (start(Options { with_desk: true, ..Options::default() }).await?, Place::new()?);
         let cli = cluster.cli();
@@ -187,7 +187,7 @@ fn throw_away_nodes_end_with_drill() {
 
 #[test]
 fn drill_below_level_5_is_not_recorded() {
-    suite::parallel("drill_old_level", async {
+    suite::parallel(async {
         let (ports, place) = (Ports::claim()?, Place::new()?);
         let data = place.root.path().join("old");
         let archive = std::fs::File::open(formats::directory().join("4").join(formats::DATA))?;

@@ -10,7 +10,7 @@ use tests::{suite, wait};
 
 #[test]
 fn leader_transfer_appears_in_history() {
-    suite::parallel("leader_transfer", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
         let old = cluster.leader().await?;
@@ -37,7 +37,7 @@ fn leader_transfer_appears_in_history() {
 
 #[test]
 fn followers_find_killed_leader_gone() {
-    suite::parallel("leader_gone", async {
+    suite::parallel(async {
         // Silence would be evidence only after 1.5 s. TLS must not hide that a connection was refused.
         let set = vec!["raft.profile = \"wan\"", "raft.round_trip = \"100ms\""];
         let mut cluster =
@@ -58,7 +58,7 @@ fn followers_find_killed_leader_gone() {
 
 #[test]
 fn drained_node_takes_no_leadership() {
-    suite::parallel("drain", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
         let old = cluster.leader().await?;
@@ -117,7 +117,7 @@ async fn last_change(cluster: &Cluster, to: u64) -> Result<Value> {
 
 #[test]
 fn planned_stop_counts_as_drain() {
-    suite::parallel("planned_stop", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let old = cluster.leader().await?;
         cluster.signal(old, Signal::TERM).await?;

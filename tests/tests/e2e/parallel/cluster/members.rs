@@ -13,7 +13,7 @@ use wire::v1;
 
 #[test]
 fn fourth_node_joins_votes_and_leaves() {
-    suite::parallel("members", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
         let before = cli.json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
@@ -67,7 +67,7 @@ fn fourth_node_joins_votes_and_leaves() {
 
 #[test]
 fn two_voters_warn_until_accepted() {
-    suite::parallel("members_fewer", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with(Options { no_restart: true, ..Options::default() }).await?;
         let (cli, follower) = (cluster.cli(), cluster.followers().await?[0]);
         cluster.signal(follower, Signal::KILL).await?;
@@ -93,7 +93,7 @@ async fn member(cluster: &Cluster, id: u64) -> Result<Option<Value>> {
 
 #[test]
 fn removed_leader_as_first_endpoint_works() {
-    suite::parallel("members_removed_leader", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let leader = cluster.wait_ready().await?.leader.context("a leader")?;
         let mut endpoints = cluster.endpoints();

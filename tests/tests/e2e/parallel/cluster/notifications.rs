@@ -14,7 +14,7 @@ const WITHIN: Duration = Duration::from_secs(60);
 
 #[test]
 fn nodes_notify_and_keep_urls_secret() {
-    suite::parallel("notifications", async {
+    suite::parallel(async {
         let webhook = Webhook::start().await?;
         let mut setup = Setup::example();
         for (name, kind) in

@@ -73,7 +73,7 @@ fn copy_directory(from: &std::path::Path, to: &std::path::Path) -> Result<()> {
 
 #[test]
 fn manual_shows_real_output() {
-    suite::parallel("operations", async {
+    suite::parallel(async {
         let sections = sections(MANUAL);
         ensure!(
             sections.iter().map(|(_, steps)| steps.len()).sum::<usize>() > 20,

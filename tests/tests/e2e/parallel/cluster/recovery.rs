@@ -29,7 +29,7 @@ async fn acquire(cli: &Cli, name: &str, ttl: &str) -> Result<u64> {
 
 #[test]
 fn recovery_needs_all_others_dead() {
-    suite::parallel("recovery", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let mut nodes = node::start_all(NodeFile::three(directory.path(), ports.base)).await?;
         let cli = Cli::of_nodes(&nodes);
@@ -69,7 +69,7 @@ fn recovery_needs_all_others_dead() {
 
 #[test]
 fn new_cluster_exceeds_old_tokens() {
-    suite::parallel("tokens_above", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let nodes = node::start_all(NodeFile::three(directory.path(), ports.base)).await?;
         let cli = Cli::of_nodes(&nodes);

@@ -107,7 +107,7 @@ async fn inflict(fault: &str, mut nodes: Vec<Node>, holder: &Holder) -> Result<V
 
 #[test]
 fn downtime_is_what_a_client_measured() {
-    suite::parallel("report_downtime", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let files = NodeFile::three(directory.path(), ports.base);
         let api = files.each_ref().map(|file| file.first_port);
@@ -164,7 +164,7 @@ fn downtime_is_what_a_client_measured() {
 
 #[test]
 fn reports_show_accounts_breakers_and_jobs() {
-    suite::parallel("report_desk", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with_desk().await?;
         let cli = cluster.cli();
         wait::until(WITHIN, "an open account", || async {

@@ -13,7 +13,7 @@ use wire::v1::{NodeStatus, StatusRequest};
 
 #[test]
 fn lagging_follower_returns_by_snapshot() {
-    suite::parallel("snapshot", async {
+    suite::parallel(async {
         let set = vec!["raft.snapshot_entries = 200", "log.segment = \"4MiB\"", "log.retain = \"8MiB\""];
         let mut cluster =
             Cluster::start_with(Options { no_restart: false, set, ..Options::default() }).await?;

@@ -13,7 +13,7 @@ const LIMIT: Duration = Duration::from_secs(2);
 
 #[test]
 fn status_answers_within_two_seconds() {
-    suite::parallel("status_whatever_lives", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with(Options { no_restart: true, ..Options::default() }).await?;
         let all = cluster.cli().run_json(&["status"]).await?.expect(0, "")?;
         let value = all.json()?;
@@ -102,7 +102,7 @@ fn status_answers_within_two_seconds() {
 
 #[test]
 fn lease_commands_fail_without_quorum() {
-    suite::parallel("no_quorum", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with(Options { no_restart: true, ..Options::default() }).await?;
         let followers = cluster.followers().await?;
         let leader = cluster.leader().await?;
@@ -124,7 +124,7 @@ fn lease_commands_fail_without_quorum() {
 
 #[test]
 fn every_node_answers_with_its_header() {
-    suite::parallel("headers", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let status = cluster.status().await?;
         let mut last = 0;
@@ -149,7 +149,7 @@ fn every_node_answers_with_its_header() {
 
 #[test]
 fn digests_of_three_nodes_agree() {
-    suite::parallel("digests", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         cluster.cli().json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "60s"]).await?;
         digests_agree(&cluster.cli()).await.map(drop)

@@ -218,7 +218,7 @@ pub(crate) struct Lease {
 
 #[test]
 fn old_formats_open_with_all_data() {
-    suite::parallel("formats", async {
+    suite::parallel(async {
         let mut formats: Vec<PathBuf> =
             std::fs::read_dir(directory())?.map(|entry| Ok(entry?.path())).collect::<Result<_>>()?;
         formats.sort();
@@ -235,8 +235,8 @@ fn old_formats_open_with_all_data() {
 
 #[test]
 fn day_counters_survive_the_upgrade() {
-    let Some(faketime) = suite::tool("format_days", "TENURE_FAKETIME") else { return };
-    suite::parallel("format_days", async move {
+    let Some(faketime) = suite::tool("TENURE_FAKETIME") else { return };
+    suite::parallel(async move {
         let mut compared = 0;
         for format in std::fs::read_dir(directory())? {
             let format = format?.path();

@@ -23,7 +23,7 @@ const STALL: Duration = Duration::from_secs(1);
 
 #[test]
 fn call_survives_expired_calls() {
-    suite::parallel("expired_calls", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let node = cluster.followers().await?[0];
         let leases = grpc::leases(cluster.api(node))?;
@@ -48,7 +48,7 @@ fn call_survives_expired_calls() {
 
 #[test]
 fn reflection_answers_older_clients() {
-    suite::parallel("reflection", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let mut client = ServerReflectionClient::new(grpc::channel(cluster.api(1))?);
         let list = ServerReflectionRequest {

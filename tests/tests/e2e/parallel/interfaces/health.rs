@@ -6,7 +6,7 @@ use tests::{http, suite};
 
 #[test]
 fn health_endpoints_report_leader_and_readiness() {
-    suite::parallel("health", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
         for node in [1, 2, 3] {
@@ -36,7 +36,7 @@ fn health_endpoints_report_leader_and_readiness() {
 
 #[test]
 fn http_returns_leases_as_json() {
-    suite::parallel("leases_over_http", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         cluster.cli().json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
         let answer = http::get(cluster.http(2), "/api/v1/leases/desk").await?;

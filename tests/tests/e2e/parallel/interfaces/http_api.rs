@@ -201,7 +201,7 @@ fn is_stopped(pid: u32) -> Result<Option<()>> {
 
 #[test]
 fn examples_reply_as_shown() {
-    suite::parallel("http_api", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with_desk().await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis().to_string();
         let examples = examples();

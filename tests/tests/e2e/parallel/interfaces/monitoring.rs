@@ -17,8 +17,8 @@ const INHIBITS_WITHIN: Duration = Duration::from_secs(30);
 
 #[test]
 fn rules_pass_their_promtool_tests() {
-    let Some(_) = suite::tool("alert_rules", PROMETHEUS) else { return };
-    suite::parallel("alert_rules", async {
+    let Some(_) = suite::tool(PROMETHEUS) else { return };
+    suite::parallel(async {
         output(promtool()?.args(["check", "config"]).arg(shipped("prometheus.yml"))).await?;
         output(promtool()?.args(["test", "rules"]).args(shipped_files("tests")?)).await.map(drop)
     });
@@ -26,8 +26,8 @@ fn rules_pass_their_promtool_tests() {
 
 #[test]
 fn panel_queries_parse() {
-    let Some(_) = suite::tool("panel_queries", PROMETHEUS) else { return };
-    suite::parallel("panel_queries", async {
+    let Some(_) = suite::tool(PROMETHEUS) else { return };
+    suite::parallel(async {
         let rule = |(title, query)| json!({"record": "panel", "expr": query, "labels": {"title": title}});
         let rules: Vec<Value> = panel_queries()?.into_iter().map(rule).collect();
         let file = tempfile::NamedTempFile::new()?;
@@ -38,8 +38,8 @@ fn panel_queries_parse() {
 
 #[test]
 fn routes_follow_severity_and_team() {
-    let Some(_) = suite::tool("alert_routes", ALERTMANAGER) else { return };
-    suite::parallel("alert_routes", async {
+    let Some(_) = suite::tool(ALERTMANAGER) else { return };
+    suite::parallel(async {
         let file = shipped("alertmanager.yml");
         output(amtool()?.arg("check-config").arg(&file)).await?;
         for (labels, receivers) in [
@@ -59,8 +59,8 @@ fn routes_follow_severity_and_team() {
 
 #[test]
 fn causes_inhibit_only_their_consequences() {
-    let Some(_) = suite::tool("alert_inhibition", ALERTMANAGER) else { return };
-    suite::parallel("alert_inhibition", async {
+    let Some(_) = suite::tool(ALERTMANAGER) else { return };
+    suite::parallel(async {
         // Cluster, alert, the value of all other labels, and whether it is inhibited.
         let alerts = [
             ("a", "QuorumLost", "", false),

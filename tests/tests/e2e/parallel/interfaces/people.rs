@@ -18,7 +18,7 @@ async fn run(cli: &Cli, line: &str) -> Result<CommandResult> {
 
 #[test]
 fn slips_warn_and_change_nothing() {
-    suite::parallel("people_slips", async {
+    suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         let cli = cluster.cli();
         run(&cli, "user add bot --role TRADER --account main --lease-prefix desk/").await?.expect(0, "")?;
@@ -59,7 +59,7 @@ fn slips_warn_and_change_nothing() {
 
 #[test]
 fn node_takes_marks_and_refuses_pages() {
-    suite::parallel("people_node", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let mut file = NodeFile::numbered(1, directory.path(), ports.base);
         let password = directory.path().join("password");

@@ -28,8 +28,8 @@ with tenure.Client(sys.argv[1:]) as desk, desk.lease("manual", ttl=60) as lease:
 
 #[test]
 fn package_passes_its_tests() {
-    let Some(python) = suite::tool("python_tests", "TENURE_PYTHON") else { return };
-    suite::parallel("python_tests", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let ports = Ports::claim()?;
         let mut pytest = Command::new(python);
         pytest.current_dir(PACKAGE).args(["-B", "-m", "pytest", "--quiet", "-p", "no:cacheprovider"]);
@@ -39,8 +39,8 @@ fn package_passes_its_tests() {
 
 #[test]
 fn installed_package_places_order() {
-    let Some(python) = suite::tool("python_install", "TENURE_PYTHON") else { return };
-    suite::parallel("python_install", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let installed = directory.path();
         install(&python, installed).await?;

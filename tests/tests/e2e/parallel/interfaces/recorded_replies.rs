@@ -59,7 +59,7 @@ pub(crate) struct Recording {
 
 #[test]
 fn replies_equal_those_of_releases() {
-    suite::parallel("recorded_replies", async {
+    suite::parallel(async {
         let mut compared = 0;
         for file in std::fs::read_dir(directory())? {
             let file = file?.path();

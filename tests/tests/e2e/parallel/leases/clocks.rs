@@ -29,8 +29,8 @@ const STEPS: [[&str; 3]; 6] = [
 
 #[test]
 fn wrong_wall_clocks_shorten_no_lease() {
-    let Some(library) = suite::tool("wall_clocks", "TENURE_FAKETIME") else { return };
-    suite::parallel("wall_clocks", async {
+    let Some(library) = suite::tool("TENURE_FAKETIME") else { return };
+    suite::parallel(async {
         let ports = Ports::claim()?;
         let directory = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
         let clock = |id: u64| directory.path().join(format!("clock{id}"));
@@ -66,8 +66,8 @@ fn wrong_wall_clocks_shorten_no_lease() {
 
 #[test]
 fn leader_signs_with_majority_clock() {
-    let Some(library) = suite::tool("majority_clock", "TENURE_FAKETIME") else { return };
-    suite::parallel("majority_clock", async {
+    let Some(library) = suite::tool("TENURE_FAKETIME") else { return };
+    suite::parallel(async {
         let ports = Ports::claim()?;
         let directory = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
         let clock = |id: u64| directory.path().join(format!("clock{id}"));

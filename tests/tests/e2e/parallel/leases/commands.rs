@@ -11,7 +11,7 @@ use wire::v1;
 
 #[test]
 fn lease_commands_return_documented_output() {
-    suite::parallel("lease_verbs", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
 
@@ -91,7 +91,7 @@ async fn acquire(cli: &Cli, holder: &str) -> Result<(bool, Value)> {
 
 #[test]
 fn lease_acquire_waits_for_release() {
-    suite::parallel("lease_wait", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
         let held = cli.json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "60s"]).await?;
@@ -110,7 +110,7 @@ fn lease_acquire_waits_for_release() {
 
 #[test]
 fn lease_watch_reports_every_change() {
-    suite::parallel("lease_watch", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let mut leases = grpc::leases(cluster.api(2))?;
         let mut changes =
@@ -133,7 +133,7 @@ fn lease_watch_reports_every_change() {
 
 #[test]
 fn repeated_request_runs_once() {
-    suite::parallel("repeated_request", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let request = grpc::acquire("desk", "alice", 60_000);
         let first = grpc::leases(cluster.api(1))?.acquire(request.clone()).await?.into_inner();

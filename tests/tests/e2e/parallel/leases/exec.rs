@@ -34,7 +34,7 @@ async fn is_free(cli: &Cli) -> Result<()> {
 
 #[test]
 fn exec_passes_lease_and_exit_code() {
-    suite::parallel("exec", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
         let script = "echo $TENURE_LEASE $TENURE_FENCING_TOKEN $TENURE_EXPIRES_AT; exit 7";
@@ -75,7 +75,7 @@ fn by_binary(script: &str) -> String {
 
 #[test]
 fn exec_passes_standard_input() {
-    suite::parallel("exec_stdin", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let mut command = Command::new(suite::binary());
         command.args(["lease", "exec", "desk", "--", "cat"]).kill_on_drop(true);
@@ -92,7 +92,7 @@ fn exec_passes_standard_input() {
 
 #[test]
 fn exec_without_lease_exits_75() {
-    suite::parallel("exec_never", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
         cli.json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
@@ -111,7 +111,7 @@ fn exec_without_lease_exits_75() {
 
 #[test]
 fn exec_starts_after_lease_release() {
-    suite::parallel("exec_waits", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
         let desk = BotDirectory::open()?;
@@ -132,7 +132,7 @@ fn exec_starts_after_lease_release() {
 
 #[test]
 fn signal_ends_wait_for_lease() {
-    suite::parallel("exec_signal_waiting", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let desk = BotDirectory::open()?;
         let cli = cluster.cli();
@@ -158,7 +158,7 @@ fn signal_ends_wait_for_lease() {
 
 #[test]
 fn late_grant_starts_no_program() {
-    suite::parallel("exec_signal_granting", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let desk = BotDirectory::open()?;
         let node = cluster.followers().await?[0];
@@ -204,7 +204,7 @@ fn late_grant_starts_no_program() {
 
 #[test]
 fn stopping_program_keeps_its_lease() {
-    suite::parallel("exec_slow_end", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let desk = BotDirectory::open()?;
         // The program needs longer to stop than the lease lasts.
@@ -237,7 +237,7 @@ fn stopping_program_keeps_its_lease() {
 
 #[test]
 fn lost_lease_ends_the_program() {
-    suite::parallel("exec_taken_away", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let desk = BotDirectory::open()?;
         let options = ["--ttl", "10s", "--holder", "h"];
@@ -261,7 +261,7 @@ fn lost_lease_ends_the_program() {
 
 #[test]
 fn judge_detects_two_programs_at_once() {
-    suite::parallel("exec_judge", async {
+    suite::parallel(async {
         let desk = BotDirectory::open()?;
         let words = desk.bot(Kind::Plain);
         let start = || Command::new(&words[0]).args(&words[1..]).kill_on_drop(true).spawn();

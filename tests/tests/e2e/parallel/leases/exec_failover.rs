@@ -18,7 +18,7 @@ const SUCCEEDED_WITHIN: Duration = Duration::from_secs(30);
 
 #[test]
 fn program_survives_leader_kill() {
-    suite::parallel("exec_leader_killed", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let desk = BotDirectory::open()?;
         let mut first = desk.wrap(&cluster.endpoints(), &OPTIONS, &desk.bot(Kind::Plain))?;

@@ -73,7 +73,7 @@ impl Pair {
 
 #[test]
 fn isolated_program_ends_before_successor_starts() {
-    suite::parallel("exec_cut_off", async {
+    suite::parallel(async {
         // The stubborn program ignores SIGTERM and must be killed.
         for kind in [Kind::Plain, Kind::Stubborn] {
             let mut pair = Pair::start(kind).await?;
@@ -89,7 +89,7 @@ fn isolated_program_ends_before_successor_starts() {
 
 #[test]
 fn program_ends_with_killed_wrapper() {
-    suite::parallel("exec_wrapper_killed", async {
+    suite::parallel(async {
         for kind in [Kind::Parent, Kind::Stubborn] {
             let pair = Pair::start(kind).await?;
             let mut all = if kind == Kind::Parent { pair.desk.started_by_bots().await? } else { Vec::new() };
@@ -107,7 +107,7 @@ fn program_ends_with_killed_wrapper() {
 
 #[test]
 fn program_ends_when_wrapper_is_frozen() {
-    suite::parallel("exec_wrapper_stopped", async {
+    suite::parallel(async {
         let mut pair = Pair::start(Kind::Stubborn).await?;
         pair.first.signal(Signal::STOP)?;
         let stopped = Instant::now();
@@ -120,7 +120,7 @@ fn program_ends_when_wrapper_is_frozen() {
 
 #[test]
 fn program_ends_with_killed_guard() {
-    suite::parallel("exec_guard_killed", async {
+    suite::parallel(async {
         let mut pair = Pair::start(Kind::Parent).await?;
         let mut all = pair.desk.started_by_bots().await?;
         all.push(pair.run.pid);
@@ -136,7 +136,7 @@ fn program_ends_with_killed_guard() {
 
 #[test]
 fn program_ends_when_guard_is_frozen() {
-    suite::parallel("exec_guard_stopped", async {
+    suite::parallel(async {
         let mut pair = Pair::start(Kind::Parent).await?;
         let started = pair.desk.started_by_bots().await?;
         process::signal(pair.first.guard()?, Signal::STOP)?;

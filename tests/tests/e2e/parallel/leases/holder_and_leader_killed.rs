@@ -34,7 +34,7 @@ const SHORT: Lease = Lease {
 
 #[test]
 fn lease_expires_on_time_after_kills() {
-    suite::parallel("holder_and_leader_killed", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let mut short = Vec::new();
         let mut long = Vec::new();

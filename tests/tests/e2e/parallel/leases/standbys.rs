@@ -13,7 +13,7 @@ const WITHIN: Duration = Duration::from_secs(20);
 
 #[test]
 fn dead_standby_becomes_a_problem() {
-    suite::parallel("standbys", async {
+    suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         let (cli, file) = (cluster.cli(), cluster.data().join("demanding.toml"));
         gateway::acquire(&cluster).await?;
@@ -62,7 +62,7 @@ async fn wait_for_problem(cluster: &Cluster) -> Result<()> {
 
 #[test]
 fn standby_outlasts_a_lost_quorum() {
-    suite::parallel("standby_without_quorum", async {
+    suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         let (cli, pids) = (cluster.cli(), cluster.pids().await?);
         let token = gateway::acquire(&cluster).await?.to_string();
@@ -101,7 +101,7 @@ fn standby_outlasts_a_lost_quorum() {
 
 #[test]
 fn waiting_acquire_outlasts_an_unknown_outcome() {
-    suite::parallel("acquire_after_unknown_outcome", async {
+    suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         let (leader, followers) = (cluster.leader().await?, cluster.followers().await?);
         let (at_leader, pids) = (cluster.cli_at(leader), cluster.pids().await?);

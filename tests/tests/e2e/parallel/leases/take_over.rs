@@ -19,7 +19,7 @@ const WITHIN: Duration = Duration::from_secs(60);
 
 #[test]
 fn hung_bot_gives_way() {
-    suite::parallel("hung_bot", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let client = Client::new(cluster.endpoints(), ConnectOptions::default())?;
 
@@ -43,7 +43,7 @@ fn hung_bot_gives_way() {
 
 #[test]
 fn hand_over_needs_a_standby() {
-    suite::parallel("hand_over", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let client = Client::new(cluster.endpoints(), ConnectOptions::default())?;
         let (cli, hand_over) = (cluster.cli(), ["lease", "hand-over", LEASE, "--reason", "a test", "--yes"]);

@@ -32,7 +32,7 @@ const BAD: [(&str, &[&str]); 14] = [
 
 #[test]
 fn node_check_names_the_fault() {
-    suite::parallel("config_check", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let cli = Cli::new(&[]);
         let file = directory.path().join("node.toml");
@@ -69,7 +69,7 @@ const ELSEWHERE: [(&str, &str); 3] = [
 
 #[test]
 fn file_only_accepts_another_machines_file() {
-    suite::parallel("config_elsewhere", async {
+    suite::parallel(async {
         let (directory, cli) = (tempfile::tempdir()?, Cli::new(&[]));
         let file = directory.path().join("node.toml");
         let path = file.to_str().expect("a temporary directory has a plain name");
@@ -100,7 +100,7 @@ const MISCONFIGURED: i32 = 78;
 
 #[test]
 fn node_without_writable_data_exits_78() {
-    suite::parallel("config_data", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let cli = Cli::new(&[]);
         let file = directory.path().join("node.toml");
@@ -135,7 +135,7 @@ fn node_without_writable_data_exits_78() {
 
 #[test]
 fn node_check_warns_of_root_only_files() {
-    suite::parallel("config_access", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let cli = Cli::new(&[]);
         let (file, password) = (directory.path().join("node.toml"), directory.path().join("password"));
@@ -163,7 +163,7 @@ fn node_check_warns_of_root_only_files() {
 
 #[test]
 fn node_check_fails_where_start_does() {
-    suite::parallel("config_start", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let node = NodeFile::numbered(1, directory.path(), ports.base).start().await?;
         let (cli, path) = (Cli::new(&[node.file.api()]), node.file.path().display().to_string());

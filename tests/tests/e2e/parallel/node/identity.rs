@@ -11,7 +11,7 @@ use tests::{http, suite, wait};
 
 #[test]
 fn second_node_on_directory_is_refused() {
-    suite::parallel("one_directory", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let ports = Ports::claim()?;
         let copy = link_beside(&cluster, 1, "second")?;
@@ -27,7 +27,7 @@ fn second_node_on_directory_is_refused() {
 
 #[test]
 fn directory_of_other_node_is_refused() {
-    suite::parallel("foreign_directory", async {
+    suite::parallel(async {
         let options = Options { no_restart: true, ..Options::default() };
         let mut cluster = Cluster::start_with(options).await?;
         let pid = cluster.pid(2).await?;
@@ -43,7 +43,7 @@ fn directory_of_other_node_is_refused() {
 
 #[test]
 fn node_of_other_cluster_stays_out() {
-    suite::parallel("foreign_cluster", async {
+    suite::parallel(async {
         let options = Options { no_restart: true, ..Options::default() };
         let mut ours = Cluster::start_with(options.clone()).await?;
         let mut theirs = Cluster::start_with(options).await?;
@@ -78,7 +78,7 @@ fn node_of_other_cluster_stays_out() {
 
 #[test]
 fn wiped_member_cannot_vote() {
-    suite::parallel("wiped_member", async {
+    suite::parallel(async {
         let options = Options { no_restart: true, ..Options::default() };
         let mut cluster = Cluster::start_with(options).await?;
         cluster.cli().json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;

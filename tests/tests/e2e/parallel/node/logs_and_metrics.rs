@@ -18,7 +18,7 @@ const TRACE: &str = "5c1e7d0a9b2f4e6c8d3a1b0f7e9c2d4a";
 
 #[test]
 fn each_change_has_one_line() {
-    suite::parallel("activity", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with_desk().await?;
         let token = gateway::acquire(&cluster).await?;
         gateway::wait_settled(&cluster).await?;
@@ -96,7 +96,7 @@ fn each_change_has_one_line() {
 
 #[test]
 fn lost_quorum_is_an_error() {
-    suite::parallel("quorum_signals", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let (leader, followers, pids) =
             (cluster.leader().await?, cluster.followers().await?, cluster.pids().await?);
@@ -119,7 +119,7 @@ fn lost_quorum_is_an_error() {
 
 #[test]
 fn positions_need_login_for_their_account() {
-    suite::parallel("private_metrics", async {
+    suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         place(&cluster, gateway::acquire(&cluster).await?, 0, false).await?;
         line(&cluster, &json!({"message": "position changed"})).await?;

@@ -13,8 +13,8 @@ const OF_THIS_MACHINE: [&str; 2] = ["disk", "rights"];
 
 #[test]
 fn peer_check_names_each_fault() {
-    let Some(faketime) = suite::tool("node_check", "TENURE_FAKETIME") else { return };
-    suite::parallel("node_check", async {
+    let Some(faketime) = suite::tool("TENURE_FAKETIME") else { return };
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let mut nodes = node::start_all(NodeFile::three(directory.path(), ports.base)).await?;
         let endpoints: Vec<String> = nodes.iter().map(|node| node.file.api()).collect();
@@ -62,7 +62,7 @@ fn peer_check_names_each_fault() {
 
 #[test]
 fn peer_check_reports_fallback_without_tls() {
-    suite::parallel("node_check_tls", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let mut files = Vec::new();
         for id in 1..=2 {

@@ -12,7 +12,7 @@ const RELOADED_WITHIN: Duration = Duration::from_secs(10);
 
 #[test]
 fn sighup_reloads_log_filter() {
-    suite::parallel("reload", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let mut file = NodeFile::numbered(1, directory.path(), ports.base);
         file.environment.push(("TENURE_LOG".into(), "".into()));

@@ -17,7 +17,7 @@ const WITHIN: Duration = Duration::from_secs(60);
 
 #[test]
 fn stalled_readers_block_nothing() {
-    suite::parallel("stalled_log", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let file = NodeFile::numbered(1, directory.path(), ports.base);
         let systemd = directory.path().join("notify");

@@ -66,7 +66,7 @@ impl Supervisor {
 
 #[test]
 fn node_reports_readiness_and_role() {
-    suite::parallel("systemd", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let systemd = Supervisor::listen(directory.path())?;
         let mut file = NodeFile::numbered(1, directory.path(), ports.base);
@@ -96,7 +96,7 @@ fn node_reports_readiness_and_role() {
 
 #[test]
 fn frozen_recovery_gets_no_more_time() {
-    suite::parallel("systemd_recovery", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let systemd = Supervisor::listen(directory.path())?;
         let data = directory.path().join("node1");
@@ -118,7 +118,7 @@ fn frozen_recovery_gets_no_more_time() {
 
 #[test]
 fn hanging_main_thread_sends_no_signs_of_life() {
-    suite::parallel("systemd_watchdog", async {
+    suite::parallel(async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let systemd = Supervisor::listen(directory.path())?;
         let (data, crash) = (directory.path().join("data"), directory.path().join("crash"));

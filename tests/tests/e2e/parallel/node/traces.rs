@@ -23,8 +23,8 @@ const SECRET: &str = "hunter2";
 
 #[test]
 fn order_has_one_trace_to_exchange() {
-    let Some(python) = suite::tool("traces", "TENURE_PYTHON") else { return };
-    suite::parallel("traces", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let mut collector = Collector::start(&python)?;
         let ports = collector.find(|line| line["grpc"].is_number()).await?;
         let cluster = traced_cluster(&[
@@ -76,7 +76,7 @@ fn order_has_one_trace_to_exchange() {
 
 #[test]
 fn silent_collector_delays_nothing() {
-    suite::parallel("silent_collector", async {
+    suite::parallel(async {
         // The kernel accepts its connections, and nothing ever reads them.
         let silent = TcpListener::bind("127.0.0.1:0")?;
         let mut cluster = traced_cluster(&[

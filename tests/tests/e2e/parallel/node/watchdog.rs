@@ -11,7 +11,7 @@ const ENDED_WITHIN: Duration = Duration::from_secs(40);
 
 #[test]
 fn node_ends_when_its_main_thread_hangs() {
-    suite::parallel("watchdog", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let crash = directory.path().join("crash");
         let environment = vec![("TENURE_TEST_CRASH".into(), crash.clone().into_os_string())];

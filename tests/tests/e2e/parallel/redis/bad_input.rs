@@ -39,7 +39,7 @@ const WRONG: [(&[&str], &str); 14] = [
 
 #[test]
 fn malformed_frame_closes_only_its_connection() {
-    suite::parallel("malformed", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let port = cluster.redis(2);
         let mut other = Connection::open(port).await?;
@@ -66,7 +66,7 @@ fn malformed_frame_closes_only_its_connection() {
 
 #[test]
 fn invalid_requests_get_redis_errors() {
-    suite::parallel("wrong_request", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         for node in [1, 2, 3] {
             let mut connection = Connection::open(cluster.redis(node)).await?;
@@ -87,7 +87,7 @@ fn invalid_requests_get_redis_errors() {
 
 #[test]
 fn oversized_value_error_names_limit() {
-    suite::parallel("oversized", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let port = cluster.redis(1);
         let mut connection = Connection::open(port).await?;

@@ -13,8 +13,8 @@ const LIMIT: Duration = Duration::from_secs(60);
 
 #[test]
 fn redis_py_connects_and_locks() {
-    let Some(python) = suite::tool("redis_py", "TENURE_PYTHON") else { return };
-    suite::parallel("redis_py", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let mut command = Command::new(python);
         command.arg(program("python/handshake.py")).arg(cluster.redis(1).to_string());
@@ -33,21 +33,20 @@ fn node_redis_connects_and_locks() {
 }
 
 fn node(library: &str) {
-    let name = library.replace('-', "_");
-    let Some(modules) = suite::tool(&name, "TENURE_NODE_MODULES") else { return };
-    suite::parallel(&name, async {
+    let Some(modules) = suite::tool("TENURE_NODE_MODULES") else { return };
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let mut command = Command::new("node");
         command.env("NODE_PATH", modules).arg(program("node/handshake.js"));
         command.args([library, &cluster.redis(2).to_string()]);
-        figures::record(&name, &serde_json::from_str(&run(command).await?)?)
+        figures::record(&library.replace('-', "_"), &serde_json::from_str(&run(command).await?)?)
     });
 }
 
 #[test]
 fn redis_cli_connects_and_locks() {
-    let Some(cli) = suite::tool("redis_cli", "TENURE_REDIS_CLI") else { return };
-    suite::parallel("redis_cli", async {
+    let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let port = cluster.redis(3).to_string();
         let ask = async |arguments: &[&str]| {

@@ -30,16 +30,14 @@ pub(crate) const SEED: &str = "TENURE_DIFFERENTIAL_SEED";
 
 #[test]
 fn replies_equal_redis() {
-    let Some(cli) = suite::tool("differential", "TENURE_REDIS_CLI") else { return };
-    suite::parallel("differential", async move {
-        run(Path::new(&cli), suite::rounds(STEPS), SEED_OF_EVERY_RUN).await
-    });
+    let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
+    suite::parallel(async move { run(Path::new(&cli), suite::rounds(STEPS), SEED_OF_EVERY_RUN).await });
 }
 
 #[test]
 fn comparison_detects_a_difference() {
-    let Some(cli) = suite::tool("differential_difference", "TENURE_REDIS_CLI") else { return };
-    suite::parallel("differential_difference", async move {
+    let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
+    suite::parallel(async move {
         let redis = RedisServer::start(Path::new(&cli)).await?;
         let mut one = redis.connect().await?;
         let mut other = redis.connect().await?;

@@ -56,8 +56,8 @@ async fn leaves_nothing(port: u16) -> Result<()> {
 
 #[test]
 fn doctor_passes_redis_server() {
-    let Some(cli) = suite::tool("doctor_redis_server", "TENURE_REDIS_CLI") else { return };
-    suite::parallel("doctor_redis_server", async {
+    let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
+    suite::parallel(async {
         let ports = Ports::claim()?;
         let _server = RedisServer::start_at(Path::new(&cli), ports.base, &[]).await?;
         let report = doctor(&[&at(ports.base)]).await?.expect(0, "")?.json()?;
@@ -90,8 +90,8 @@ const FILL_TO_LIMITS: &str = r"
 
 #[test]
 fn doctor_judges_sizes_at_limits() {
-    let Some(cli) = suite::tool("doctor_sizes", "TENURE_REDIS_CLI") else { return };
-    suite::parallel("doctor_sizes", async {
+    let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
+    suite::parallel(async {
         let ports = Ports::claim()?;
         let server = RedisServer::start_at(Path::new(&cli), ports.base, &[]).await?;
         let mut redis = server.connect().await?;
@@ -113,8 +113,8 @@ fn doctor_judges_sizes_at_limits() {
 
 #[test]
 fn doctor_reports_what_cannot_move() {
-    let Some(cli) = suite::tool("doctor_misfits", "TENURE_REDIS_CLI") else { return };
-    suite::parallel("doctor_misfits", async {
+    let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
+    suite::parallel(async {
         let ports = Ports::claim()?;
         let server = RedisServer::start_at(Path::new(&cli), ports.base, &["--databases", "17"]).await?;
         let mut redis = server.connect().await?;
@@ -152,8 +152,8 @@ fn doctor_reports_what_cannot_move() {
 
 #[test]
 fn doctor_judges_sync_and_permissions() {
-    let Some(cli) = suite::tool("doctor_permissions", "TENURE_REDIS_CLI") else { return };
-    suite::parallel("doctor_permissions", async {
+    let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
+    suite::parallel(async {
         let ports = Ports::claim()?;
         let options = ["--appendonly", "yes", "--appendfsync", "no"];
         let server = RedisServer::start_at(Path::new(&cli), ports.base, &options).await?;
@@ -200,8 +200,8 @@ fn doctor_judges_sync_and_permissions() {
 
 #[test]
 fn doctor_uses_password_file() {
-    let Some(cli) = suite::tool("doctor_password", "TENURE_REDIS_CLI") else { return };
-    suite::parallel("doctor_password", async {
+    let Some(cli) = suite::tool("TENURE_REDIS_CLI") else { return };
+    suite::parallel(async {
         let ports = Ports::claim()?;
         let _server =
             RedisServer::start_at(Path::new(&cli), ports.base, &["--requirepass", "secret"]).await?;
@@ -226,7 +226,7 @@ fn doctor_uses_password_file() {
 
 #[test]
 fn doctor_recognizes_nodes_as_one_server() {
-    suite::parallel("doctor", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let all = cluster.redis_ports().map(at);
         let report = doctor(&[&all[0], &all[1], &all[2]]).await?;
@@ -260,7 +260,7 @@ fn doctor_recognizes_nodes_as_one_server() {
 
 #[test]
 fn doctor_connects_over_tls_as_user() {
-    suite::parallel("doctor_tls", async {
+    suite::parallel(async {
         let cluster = Cluster::start_with(Options { tls: true, ..Options::default() }).await?;
         let tokens = add_roles_with(&cluster, &["--lease-prefix", "tenure-doctor:"]).await?;
         let directory = tempfile::tempdir()?;

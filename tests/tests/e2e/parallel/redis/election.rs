@@ -17,17 +17,17 @@ const TURNS: usize = 100;
 
 #[test]
 fn documented_election_holds_with_redis_py() {
-    election("election_sync", "sync");
+    election("sync");
 }
 
 #[test]
 fn documented_election_holds_with_asyncio() {
-    election("election_asyncio", "asyncio");
+    election("asyncio");
 }
 
-fn election(name: &str, kind: &str) {
-    let Some(python) = suite::tool(name, "TENURE_PYTHON") else { return };
-    suite::parallel(name, async {
+fn election(kind: &str) {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/python/election.py");
         let ports = cluster.redis_ports().map(|port| port.to_string()).join(",");
@@ -41,7 +41,7 @@ fn election(name: &str, kind: &str) {
         let said = String::from_utf8(output.stdout)?;
         let seen: Value =
             serde_json::from_str(said.trim()).with_context(|| format!("seed {seed}: {said}"))?;
-        figures::record(name, &seen)?;
+        figures::record(&format!("election_{kind}"), &seen)?;
         verdict(&seen, output.status.success())
     });
 }

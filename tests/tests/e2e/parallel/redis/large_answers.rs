@@ -11,7 +11,7 @@ const VALUE_BYTES: usize = 64 * 1024;
 
 #[test]
 fn pipelined_getdel_gets_every_reply() {
-    suite::parallel("large_answers", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let port = cluster.redis(cluster.followers().await?[0]);
         let value = vec![b'x'; VALUE_BYTES];

@@ -9,13 +9,12 @@ use tests::{figures, suite};
 #[test]
 fn library_locks_survive_leader_kills() {
     // The Rust libraries take a minute to build and run only with `cargo xtask clients`.
-    let programs = contest::programs("libraries", |program| {
-        program.interpreter != Interpreter::None("TENURE_RUST_CLIENTS")
-    });
+    let programs =
+        contest::programs(|program| program.interpreter != Interpreter::None("TENURE_RUST_CLIENTS"));
     if programs.is_empty() {
         return;
     }
-    suite::parallel("libraries", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let mut contest = Contest::start(&cluster, &programs).await?;
         let leader = cluster.leader().await?;

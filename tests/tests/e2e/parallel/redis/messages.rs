@@ -9,7 +9,7 @@ use tests::suite;
 
 #[test]
 fn numsub_counts_all_nodes() {
-    suite::parallel("subscribers", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let mut connections = Vec::new();
         for (place, port) in cluster.redis_ports().into_iter().enumerate() {
@@ -26,8 +26,8 @@ fn numsub_counts_all_nodes() {
 
 #[test]
 fn messages_arrive_once_and_in_order() {
-    let Some(python) = suite::tool("messages", "TENURE_PYTHON") else { return };
-    suite::parallel("messages", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let program = Program {
             name: "messages",
             arguments: Vec::new(),

@@ -14,7 +14,7 @@ const WITHIN: Duration = Duration::from_secs(30);
 
 #[test]
 fn refused_writes_reach_the_operator() {
-    suite::parallel("refused_writes", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let node = cluster.followers().await?[0];
 

@@ -40,7 +40,7 @@ const LOCK_MEDIAN_MAX: Duration = Duration::from_millis(200);
 
 #[test]
 fn scripts_run_atomically() {
-    suite::parallel("scripts_count", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let mut counters = JoinSet::new();
         for counter in 0..COUNTERS {
@@ -74,7 +74,7 @@ const ANSWERS_WITHIN: Duration = Duration::from_secs(30);
 
 #[test]
 fn loaded_scripts_survive_until_flush() {
-    suite::parallel("scripts_loaded", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
         let loaded = resp::ask(cluster.redis(1), &["SCRIPT", "LOAD", COUNT]).await?;
@@ -124,7 +124,7 @@ async fn count_on(port: u16, sha: &str, last: i64) -> Result<i64> {
 
 #[test]
 fn endless_scripts_disturb_no_client() {
-    suite::parallel("scripts_flood", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let term = cluster.wait_ready().await?.term;
         let over = Arc::new(AtomicBool::new(false));

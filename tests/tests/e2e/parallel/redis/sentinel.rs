@@ -100,19 +100,19 @@ fn node_redis_keeps_lock_through_sentinel() {
 }
 
 fn python(protocol: &str) {
-    let name = format!("sentinel_redis_py_{protocol}");
-    let Some(python) = suite::tool(&name, "TENURE_PYTHON") else { return };
+    let figure = format!("sentinel_redis_py_{protocol}");
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
     let mut command = Command::new(python);
     command.arg(program("python/sentinel.py")).arg(protocol);
-    keeps_a_lock(&name, command, false);
+    keeps_a_lock(&figure, command, false);
 }
 
 fn node(library: &str, hears: bool) {
-    let name = format!("sentinel_{}", library.replace('-', "_"));
-    let Some(modules) = suite::tool(&name, "TENURE_NODE_MODULES") else { return };
+    let figure = format!("sentinel_{}", library.replace('-', "_"));
+    let Some(modules) = suite::tool("TENURE_NODE_MODULES") else { return };
     let mut command = Command::new("node");
     command.env("NODE_PATH", modules).arg(program("node/sentinel.js")).arg(library);
-    keeps_a_lock(&name, command, hears);
+    keeps_a_lock(&figure, command, hears);
 }
 
 fn program(name: &str) -> PathBuf {
@@ -120,8 +120,9 @@ fn program(name: &str) -> PathBuf {
 }
 
 /// Tests one client. If it `hears` of a new leader it connects there at once, even if nothing forces it to.
-fn keeps_a_lock(name: &str, mut command: Command, hears: bool) {
-    suite::parallel(name, async {
+/// Its report is recorded under the name `figure`.
+fn keeps_a_lock(figure: &str, mut command: Command, hears: bool) {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let sentinels = [1, 2, 3].map(|node| cluster.sentinel(node).to_string()).join(",");
         let all = cluster.redis_ports();
@@ -157,7 +158,7 @@ fn keeps_a_lock(name: &str, mut command: Command, hears: bool) {
         keeper.goes_on_at(&all).await?;
         cluster.wait_ready().await?;
         keeper.goes_on_at(&all).await?;
-        figures::record(name, &keeper.ends().await?)
+        figures::record(figure, &keeper.ends().await?)
     });
 }
 
@@ -170,7 +171,7 @@ async fn next_leader(cluster: &Cluster, before: u64) -> Result<u64> {
 
 #[test]
 fn sentinels_announce_the_new_leader() {
-    suite::parallel("sentinels_agree", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let before = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
         let mut listeners = Vec::new();
@@ -222,7 +223,7 @@ fn sentinels_announce_the_new_leader() {
 
 #[test]
 fn isolated_sentinel_returns_no_address() {
-    suite::parallel("sentinel_cut_off", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
         let follower = cluster.followers().await?[0];

@@ -20,8 +20,8 @@ const SIGHTINGS: &str = "tenure_resp_redlock_sightings_total";
 
 #[test]
 fn redlock_over_three_nodes_gets_hint() {
-    let Some(python) = suite::tool("three_masters", "TENURE_PYTHON") else { return };
-    suite::parallel("three_masters", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
         // The leader comes last, because it knows best which locks the others have granted.

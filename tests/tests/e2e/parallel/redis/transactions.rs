@@ -9,8 +9,8 @@ const TELLERS: usize = 6;
 
 #[test]
 fn transactions_conserve_money_despite_kills() {
-    let Some(python) = suite::tool("transactions", "TENURE_PYTHON") else { return };
-    suite::parallel("transactions", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let program = Program {
             name: "transactions",
             arguments: vec![ACCOUNTS.to_string(), TELLERS.to_string()],

@@ -88,7 +88,7 @@ pub(crate) async fn enforce(cluster: &Cluster, admin: &str) -> Result<()> {
 
 #[test]
 fn matrix_shows_who_may_send_what() {
-    suite::parallel("role_matrix", async {
+    suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         let tokens = add_roles_with(&cluster, &["--all-leases", "--all-accounts"]).await?;
         enforce(&cluster, &tokens[3]).await?;
@@ -217,7 +217,7 @@ impl Decoder for Raw {
 
 #[test]
 fn dry_run_lists_requests_of_bot() {
-    suite::parallel("dry_run", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         json_as(&cluster, "", &["user", "add", "root", "--role", "admin"]).await?;
         json_as(&cluster, "", &["user", "add", "bot-1", "--role", "trader", "--lease-prefix", "desk/"])
@@ -261,7 +261,7 @@ fn dry_run_lists_requests_of_bot() {
 
 #[test]
 fn last_admin_stays() {
-    suite::parallel("last_admin", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let tokens = add_roles(&cluster).await?;
         let admin = &tokens[3];
@@ -287,7 +287,7 @@ fn last_admin_stays() {
 
 #[test]
 fn stream_ends_with_the_right() {
-    suite::parallel("revoked_stream", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let tokens = add_roles(&cluster).await?;
         enforce(&cluster, &tokens[3]).await?;
@@ -307,7 +307,7 @@ fn stream_ends_with_the_right() {
 
 #[test]
 fn closed_endpoints_need_a_login() {
-    suite::parallel("closed_endpoints", async {
+    suite::parallel(async {
         let set = vec!["access.without_login = [\"livez\", \"readyz\"]"];
         let cluster = Cluster::start_with(Options { set, ..Options::default() }).await?;
         let tokens = add_roles(&cluster).await?;
@@ -346,7 +346,7 @@ fn closed_endpoints_need_a_login() {
 
 #[test]
 fn dev_opens_data_with_enforced_rights() {
-    suite::parallel("dev_enforced", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with_desk().await?;
         let tokens = add_roles(&cluster).await?;
         enforce(&cluster, &tokens[3]).await?;
@@ -368,7 +368,7 @@ fn dev_opens_data_with_enforced_rights() {
 
 #[test]
 fn dev_starts_without_sockets() {
-    suite::parallel("dev_without_sockets", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start().await?;
         cluster.stop().await?;
         // A directory at its path keeps a node from opening its socket.
@@ -381,7 +381,7 @@ fn dev_starts_without_sockets() {
 
 #[test]
 fn relay_needs_the_account_and_the_lease() {
-    suite::parallel("relay_rights", async {
+    suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         let tokens = add_roles(&cluster).await?;
         enforce(&cluster, &tokens[3]).await?;

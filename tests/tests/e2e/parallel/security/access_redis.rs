@@ -27,7 +27,7 @@ pub(crate) async fn logged_in(port: u16, user: &str) -> Result<Connection> {
 
 #[test]
 fn user_sees_only_keys_with_its_prefix() {
-    suite::parallel("key_prefix", async {
+    suite::parallel(async {
         let set = vec!["redis.notify_keyspace_events = \"KEA\""];
         let cluster = Cluster::start_with(Options { set, ..Options::default() }).await?;
         let tokens = add_roles(&cluster).await?;
@@ -120,7 +120,7 @@ const SUBCOMMANDS: [(&str, &[&str]); 7] = [
 
 #[test]
 fn matrix_shows_who_may_send_which_command() {
-    suite::parallel("command_matrix", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let tokens = add_roles_with(&cluster, &["--all-leases", "--all-accounts"]).await?;
         for role in ROLES {
@@ -180,7 +180,7 @@ async fn is_allowed(client: &mut Connection, request: &[&str]) -> Result<bool> {
 
 #[test]
 fn connection_string_with_user_works() {
-    suite::parallel("named_user", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         json_as(&cluster, "", &["user", "add", "bot-1", "--role", "trader", "--all-leases"]).await?;
         with_password(&cluster, "", "bot-1").await?;

@@ -42,7 +42,7 @@ impl Shell<'_> {
 
 #[test]
 fn context_applies_only_where_it_is_named() {
-    suite::parallel("contexts", async {
+    suite::parallel(async {
         let home = tempfile::tempdir()?;
         let shell = Shell { home: home.path() };
         let ports = Ports::claim()?;

@@ -19,7 +19,7 @@ const OTHER: [&str; 2] = ["tenure_other", "e1fd7db854344bf478dc4c83defabd1a4b9f8
 
 #[test]
 fn first_admins_close_every_edge() {
-    suite::parallel("first admins", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let ports = Ports::claim()?;
         let nodes = start(&directory.path().join("old"), &ports, FIRST).await?;

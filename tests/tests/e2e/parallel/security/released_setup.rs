@@ -31,8 +31,8 @@ pub(crate) struct Origin {
 
 #[test]
 fn folders_of_releases_still_work() {
-    let Some(faketime) = suite::tool("released_setup", "TENURE_FAKETIME") else { return };
-    suite::parallel("released_setup", async move {
+    let Some(faketime) = suite::tool("TENURE_FAKETIME") else { return };
+    suite::parallel(async move {
         for fixture in fs::read_dir(directory())? {
             let fixture = fixture?.path();
             works(unpack(&fixture, &faketime)?).await.with_context(|| fixture.display().to_string())?;

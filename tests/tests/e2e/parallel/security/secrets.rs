@@ -25,7 +25,7 @@ const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
 #[test]
 fn secrets_are_written_nowhere() {
-    suite::parallel("secrets", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with(Options {
             with_desk: true,
             tls: true,

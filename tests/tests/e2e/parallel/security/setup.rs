@@ -42,7 +42,7 @@ pub(super) async fn refuses(cli: &Cli, arguments: &[&str], code: i32, reason: &s
 
 #[test]
 fn created_cluster_is_closed_and_repairable() {
-    suite::parallel("setup", async {
+    suite::parallel(async {
         let ports = Ports::claim()?;
         let home = tempfile::tempdir()?;
         let desk = home.path().join("desk");

@@ -19,7 +19,7 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn account_and_bot_lead_to_order() {
-    suite::parallel("setup bot", async {
+    suite::parallel(async {
         let (ports, exchange) = (Ports::claim()?, Exchange::start().await?);
         let directory = tempfile::tempdir()?;
         let (home, desk) = (directory.path().to_owned(), directory.path().join("desk"));

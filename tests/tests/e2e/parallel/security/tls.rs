@@ -36,9 +36,9 @@ async fn secured() -> Result<(Cluster, tls::Client)> {
 
 #[test]
 fn every_client_connects_over_tls() {
-    let Some(redis_cli) = suite::tool("tls_clients", "TENURE_REDIS_CLI") else { return };
-    let Some(python) = suite::tool("tls_clients", "TENURE_PYTHON") else { return };
-    suite::parallel("tls_clients", async {
+    let Some(redis_cli) = suite::tool("TENURE_REDIS_CLI") else { return };
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let (cluster, client) = secured().await?;
         let lease = ["lease", "acquire", "desk", "--holder", "a", "--ttl", "1m"];
         ensure!(cluster.cli().json(&lease).await?["acquired"] == true, "the command acquires");
@@ -88,7 +88,7 @@ fn every_client_connects_over_tls() {
 
 #[test]
 fn authority_is_replaced_under_load() {
-    suite::parallel("tls_replaced", async {
+    suite::parallel(async {
         let (mut cluster, old) = secured().await?;
         let mut clients = JoinSet::new();
         let (stop, stopped) = watch::channel(false);
@@ -247,7 +247,7 @@ async fn write(ports: Vec<u16>, client: Option<tls::Client>, stopped: watch::Rec
 
 #[test]
 fn running_cluster_switches_to_tls() {
-    suite::parallel("tls_switch", async {
+    suite::parallel(async {
         let mut nodes = Nodes::found().await?;
         let authority = nodes.issue().await?;
         let mut written = Vec::new();
@@ -269,7 +269,7 @@ fn running_cluster_switches_to_tls() {
 
 #[test]
 fn root_reaches_node_with_expired_certificate() {
-    suite::parallel("tls_expired", async {
+    suite::parallel(async {
         let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
         let mut file = NodeFile::numbered(1, place.path(), ports.base);
         let plain = Cli::new(&[file.api()]);
@@ -329,7 +329,7 @@ fn root_reaches_node_with_expired_certificate() {
 
 #[test]
 fn certificate_check_reports_silent_node() {
-    suite::parallel("tls_check", async {
+    suite::parallel(async {
         let (mut cluster, _) = secured().await?;
         let cli = cluster.cli();
         ensure!(cli.run(&["check", "cert"]).await?.code == 0, "all certificates are valid");
@@ -372,7 +372,7 @@ const WRONG: [(&str, &str); 5] = [
 
 #[test]
 fn every_listener_refuses_wrong_certificates() {
-    suite::parallel("tls_refused", async {
+    suite::parallel(async {
         let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
         let day = Duration::from_secs(86_400);
         let (now, long_ago) = (SystemTime::now(), SystemTime::now() - 100 * day);

@@ -131,8 +131,8 @@ struct Floor {
 
 #[test]
 fn no_bot_trades_without_the_lease() {
-    let Some(python) = suite::tool("bot", "TENURE_PYTHON") else { return };
-    suite::parallel("bot", run(python));
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(run(python));
 }
 
 async fn run(python: OsString) -> Result<()> {

@@ -39,7 +39,7 @@ async fn refused(trader: &Trader) -> Result<()> {
 
 #[test]
 fn breaker_opens_and_closes_by_itself() {
-    suite::parallel("breaker", async {
+    suite::parallel(async {
         let mut desk = Desk::start(Setup::example()).await?;
         let trader = desk.trader();
         let resting = trader.submit_accepted(RESTING).await?;

@@ -39,7 +39,7 @@ async fn only_rests(trader: &Trader, by_hand: &Value) -> Result<()> {
 
 #[test]
 fn cancel_all_spares_orders_placed_by_hand() {
-    suite::parallel("cancel_all", async {
+    suite::parallel(async {
         let (_desk, trader, mut placed, by_hand) = open().await?;
         let all = format!("order cancel --all --strategy manual {}", trader.lease());
         let canceled = trader.run(&all).await?;
@@ -59,7 +59,7 @@ fn cancel_all_spares_orders_placed_by_hand() {
 
 #[test]
 fn kill_switch_cancels_without_lease() {
-    suite::parallel("kill_switch_cancel", async {
+    suite::parallel(async {
         let (_desk, trader, _, by_hand) = open().await?;
         let engaged =
             trader.cli.json(&["kill-switch", "engage", "--cancel", "--reason", "drill", "--yes"]).await?;
@@ -70,7 +70,7 @@ fn kill_switch_cancels_without_lease() {
 
 #[test]
 fn break_glass_cancels_without_cluster() {
-    suite::parallel("break_glass", async {
+    suite::parallel(async {
         let (desk, trader, _, by_hand) = open().await?;
         let stop = "--symbol BTCUSDT --side sell --type stop_loss --quantity 0.0004 --stop-price 58000";
         trader.place(MARKET, "FILLED").await?;

@@ -30,7 +30,7 @@ const FILLER_BYTES: usize = 16 * 1024;
 
 #[test]
 fn every_node_returns_archived_orders() {
-    suite::parallel("closed_orders", async {
+    suite::parallel(async {
         let (figure, _) = run(ORDERS, 1).await?;
         figures::record("closed_orders", &figure)
     });

@@ -75,7 +75,7 @@ fn name(file: &Path) -> &str {
 
 #[test]
 fn desk_file_round_trips() {
-    suite::parallel("desk_round_trip", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let desk = DeskCommands::new(&cluster)?;
         let schema = desk.cli.run(&["desk", "schema"]).await?;
@@ -137,7 +137,7 @@ fn desk_file_round_trips() {
 
 #[test]
 fn desk_file_errors_name_the_line() {
-    suite::parallel("desk_wrong", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let desk = DeskCommands::new(&cluster)?;
         let nothing = desk.shown().await?;
@@ -183,7 +183,7 @@ fn desk_file_errors_name_the_line() {
 
 #[test]
 fn stale_desk_revision_is_refused() {
-    suite::parallel("desk_stale", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let desk = DeskCommands::new(&cluster)?;
         let seen = desk.revision().await?;
@@ -215,7 +215,7 @@ fn stale_desk_revision_is_refused() {
 
 #[test]
 fn desk_commands_fail_without_quorum() {
-    suite::parallel("desk_no_quorum", async {
+    suite::parallel(async {
         let options = Options { no_restart: true, ..Options::default() };
         let mut cluster = Cluster::start_with(options).await?;
         let desk = DeskCommands::new(&cluster)?;

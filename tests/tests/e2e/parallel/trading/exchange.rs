@@ -17,8 +17,8 @@ const DONE_WITHIN: Duration = Duration::from_secs(60);
 
 #[test]
 fn binance_clients_trade_at_simulated_exchange() {
-    let Some(python) = suite::tool("exchange_clients", "TENURE_VENUE_PYTHON") else { return };
-    suite::parallel("exchange_clients", async {
+    let Some(python) = suite::tool("TENURE_VENUE_PYTHON") else { return };
+    suite::parallel(async {
         let (python_binance, ccxt, sdk) = tokio::try_join!(
             trade(&python, "python_binance", 29),
             trade(&python, "ccxt", 39),
@@ -46,7 +46,7 @@ async fn trade(python: &OsStr, client: &str, deeds: usize) -> Result<Value> {
 
 #[test]
 fn exchange_keeps_orders_after_kill() {
-    suite::parallel("exchange_restart", async {
+    suite::parallel(async {
         let data = tempfile::Builder::new().prefix("tenure-exchange-").tempdir()?;
         let exchange = Exchange::start_in(data.path()).await?;
         let order = |id: &str| {
@@ -69,7 +69,7 @@ fn exchange_keeps_orders_after_kill() {
 
 #[test]
 fn dev_runs_an_exchange() {
-    suite::parallel("dev_exchange", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let base = cluster.base_port();
         ensure!(http::code(base + 900, "/api/v3/ping").await? == 200, "the exchange does not answer");

@@ -18,7 +18,7 @@ const WITHIN: Duration = Duration::from_secs(90);
 
 #[test]
 fn drill_passes_and_leaves_nothing() {
-    suite::parallel("exchange_drill_passes", async {
+    suite::parallel(async {
         let mut desk = Desk::start(Setup { exchange_flags: vec!["--ethbtc".into()], ..setup(3) }).await?;
         let leader = desk.leader().await?;
         let result = drill(&desk, "BTCUSDT").await?.expect(0, "")?.json()?;
@@ -74,7 +74,7 @@ fn drill_passes_and_leaves_nothing() {
 
 #[test]
 fn each_deviation_fails_its_check() {
-    suite::parallel("exchange_drill_deviations", async {
+    suite::parallel(async {
         let desk = Desk::start(setup(1)).await?;
         for (deviation, check) in [
             ("ignore_recv_window", "window"),
@@ -95,7 +95,7 @@ fn each_deviation_fails_its_check() {
 
 #[test]
 fn hidden_fee_fails_balances() {
-    suite::parallel("exchange_drill_fee", async {
+    suite::parallel(async {
         let desk = Desk::start(setup(1)).await?;
         desk.control("/settings", json!({"deviations": ["hidden_fee"]})).await?;
         fails_at(&desk, "balances").await
@@ -104,7 +104,7 @@ fn hidden_fee_fails_balances() {
 
 #[test]
 fn slow_queries_fail_read_lag() {
-    suite::parallel("exchange_drill_lag", async {
+    suite::parallel(async {
         let desk = Desk::start(setup(1)).await?;
         desk.control("/settings", json!({"database_lag_ms": 12_000})).await?;
         fails_at(&desk, "read_lag").await
@@ -113,7 +113,7 @@ fn slow_queries_fail_read_lag() {
 
 #[test]
 fn disturbed_drill_leaves_no_order_open() {
-    suite::parallel("exchange_drill_disturbed", async {
+    suite::parallel(async {
         let desk = Desk::start(setup(1)).await?;
 
         // The market reaches the order of the check `cancel`, the third one, while its cancel is on its way.
@@ -159,7 +159,7 @@ fn disturbed_drill_leaves_no_order_open() {
 
 #[test]
 fn kill_switch_stops_orders_outside_log() {
-    suite::parallel("exchange_drill_killed", async {
+    suite::parallel(async {
         let desk = Desk::start(setup(1)).await?;
 
         // The drill stays in the check `query`, before any order of its own, until the faults are disarmed.
@@ -177,7 +177,7 @@ fn kill_switch_stops_orders_outside_log() {
 
 #[test]
 fn live_venue_is_refused() {
-    suite::parallel("exchange_drill_live", async {
+    suite::parallel(async {
         let mut desk = Desk::start(setup(3)).await?;
         let other_account = ["drill", "exchange", "sim", "--account", "sim", "--symbol", "BTCUSDT", "--yes"];
         desk.cli().run_json(&other_account).await?.expect(3, "UNKNOWN_NAME")?;

@@ -109,8 +109,8 @@ fn check<'a>(verdict: &'a Value, name: &str) -> Result<&'a Value> {
 
 #[test]
 fn manual_bot_passes() {
-    let Some(python) = suite::tool("experiment_passes", "TENURE_PYTHON") else { return };
-    suite::parallel("experiment_passes", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let bot = [&python, OsStr::new(SCRIPT), OsStr::new("${TENURE_BASE_PORT}")];
         let (verdict, _) = Experiment::start(&frozen_bot()?, &bot)?.verdict("passed").await?;
         let timeline = verdict["timeline"].to_string();
@@ -125,7 +125,7 @@ fn manual_bot_passes() {
 
 #[test]
 fn standby_continues_from_hung_bot() {
-    suite::parallel("experiment_hangs", async {
+    suite::parallel(async {
         // Each bot adds the number of its copy to the file, and touches `alive` for the watchdog.
         let file = r#"
             hypothesis = "h"
@@ -154,8 +154,8 @@ fn standby_continues_from_hung_bot() {
 
 #[test]
 fn bot_that_ignores_lease_fails() {
-    let Some(python) = suite::tool("experiment_fails", "TENURE_PYTHON") else { return };
-    suite::parallel("experiment_fails", async {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
         let bot = [&python, OsStr::new(CARELESS)];
         // This bot keeps its orders out of the log, which must not be the reason.
         let file = frozen_bot()?.replace("mismatches_max = 0", "");
@@ -173,7 +173,7 @@ fn bot_that_ignores_lease_fails() {
 
 #[test]
 fn abort_condition_stops_faults() {
-    suite::parallel("experiment_aborts", async {
+    suite::parallel(async {
         let faults = "at = '0s'\ncut = ['nodes', 'nodes']\n[[fault]]\nat = '1h'\nkill = 'bots'\n";
         let experiment =
             Experiment::idle(IDLE, "60s", &format!("{faults}[abort]\nlease_vacancy_max = '1s'"))?;
@@ -189,7 +189,7 @@ fn abort_condition_stops_faults() {
 
 #[test]
 fn unconnected_bot_gets_no_fault() {
-    suite::parallel("experiment_unconnected", async {
+    suite::parallel(async {
         let experiment = Experiment::idle("['sleep', '600']", "1s", "at = '0s'\nkill = 'leader'")?;
         let (verdict, _) = experiment.verdict("inconclusive").await?;
         ensure!(verdict["reason"].to_string().contains("bot 1 has not connected"), "{verdict:#}");
@@ -200,7 +200,7 @@ fn unconnected_bot_gets_no_fault() {
 
 #[test]
 fn nothing_survives_signal() {
-    suite::parallel("experiment_signals", async {
+    suite::parallel(async {
         let start = || Experiment::idle(IDLE, "60s", "at = '1h'\nkill = 'leader'");
         let interrupted = start()?;
         interrupted.interrupt(Signal::INT).await?;
@@ -216,7 +216,7 @@ fn nothing_survives_signal() {
 
 #[test]
 fn waiting_fault_lets_others_end() {
-    suite::parallel("experiment_overlap", async {
+    suite::parallel(async {
         // There is no leader to kill until the freeze has ended.
         let faults = "at = '0s'\nfor = '2s'\nfreeze = 'nodes'\n[[fault]]\nat = '1s'\nkill = 'leader'";
         let (verdict, _) = Experiment::idle(IDLE, "60s", faults)?.verdict("passed").await?;

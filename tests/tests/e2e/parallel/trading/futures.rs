@@ -27,7 +27,7 @@ const CONFIGURE: &str = "venue configure usdm --account hedge";
 
 #[test]
 fn dev_trades_both_sides_through_failover() {
-    suite::parallel("futures_dev", async {
+    suite::parallel(async {
         // The data is first used without futures, and at last without the flag.
         let spot = Options { with_desk: true, ..Options::default() };
         let mut cluster = Cluster::start_with(spot.clone()).await?;
@@ -92,7 +92,7 @@ async fn flatten_warns_of_order_by_hand(trader: &Trader) -> Result<()> {
 
 #[test]
 fn operator_sets_up_and_configures_account() {
-    suite::parallel("futures_operator", async {
+    suite::parallel(async {
         // The exchange begins in one-way mode, with a leverage of 20.
         let exchange_flags = ["--futures-account=hedge", "--dated-contract"].map(String::from).into();
         let setup = Setup {
@@ -168,7 +168,7 @@ fn operator_sets_up_and_configures_account() {
 
 #[test]
 fn drill_settles_facts_and_leaves_nothing() {
-    suite::parallel("futures_drill", async {
+    suite::parallel(async {
         // One-way mode, whose sales need `reduce_only`. The other tests have hedge mode.
         let desk = Desk::start(Setup {
             desk_file: Some(
@@ -208,7 +208,7 @@ fn drill_settles_facts_and_leaves_nothing() {
 /// Version 0.3.0 took any kind of venue for a direct account. Only `position_mode` makes a futures account.
 #[test]
 fn direct_account_without_mode_stays_spot() {
-    suite::parallel("futures_kind_alone", async {
+    suite::parallel(async {
         let desk_file = tests::desk::EXAMPLE.replace("kind = \"binance-spot\"", "kind = \"binance-usdm\"");
         let desk_file = desk_file.replace("mode = \"gateway\"", "mode = \"direct\"");
         let setup = Setup { desk_file: Some(desk_file), lease: "desk", node_count: 1, ..Setup::example() };

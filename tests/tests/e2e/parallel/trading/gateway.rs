@@ -28,7 +28,7 @@ const HOLD_MS: u64 = 60_000;
 
 #[test]
 fn dev_prints_a_working_order_command() {
-    suite::parallel("gateway_command", async {
+    suite::parallel(async {
         let cluster = Cluster::start_with_desk().await?;
         let line = cluster.announced.iter().find(|line| line.contains("order submit"));
         let line = line.context("`tenure dev` prints an order command")?;
@@ -45,7 +45,7 @@ fn dev_prints_a_working_order_command() {
 
 #[test]
 fn orders_are_sent_once_despite_crashes() {
-    suite::parallel("gateway", run(300, 10));
+    suite::parallel(run(300, 10));
 }
 
 /// Sends `orders` orders while nodes end themselves `kills` times, then compares the log with the exchange.

@@ -34,8 +34,8 @@ const READ_WITHIN: Duration = Duration::from_secs(20);
 
 #[test]
 fn binance_client_sees_gateway_orders() {
-    let Some(python) = suite::tool("exchange_clients_gateway", "TENURE_VENUE_PYTHON") else { return };
-    suite::parallel("exchange_clients_gateway", async {
+    let Some(python) = suite::tool("TENURE_VENUE_PYTHON") else { return };
+    suite::parallel(async {
         let mut seeds = Vec::new();
         for seed in 0..suite::rounds(SEEDS) {
             seeds.push(trade(&python, seed as u64).await.with_context(|| format!("seed {seed}"))?);

@@ -16,7 +16,7 @@ const TRADES_WITHIN: Duration = Duration::from_secs(60);
 
 #[test]
 fn gateway_trades_soon_after_leader_kill() {
-    suite::parallel("gateway_leader_killed", async {
+    suite::parallel(async {
         let mut cluster = Cluster::start_with_desk().await?;
         let token = gateway::acquire(&cluster).await?;
         let mut outages = Vec::new();

@@ -33,7 +33,7 @@ mode = "gateway"
 
 #[test]
 fn sighup_adds_venue_and_account() {
-    suite::parallel("new account", async {
+    suite::parallel(async {
         let mut desk = Desk::start(Setup::example()).await?;
         let main = desk.trader();
         let resting = main.place(RESTING, "OPEN").await?;
@@ -91,7 +91,7 @@ fn reload(desk: &Desk, edit: impl Fn(&str) -> String) -> Result<()> {
 
 #[test]
 fn sighup_loads_key_that_was_missing() {
-    suite::parallel("new key", async {
+    suite::parallel(async {
         let directory = tempfile::tempdir()?;
         let secret = directory.path().join("secret");
         let set = vec![&*format!("accounts.main.secret.file = {secret:?}").leak()];

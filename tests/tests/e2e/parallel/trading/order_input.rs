@@ -127,7 +127,7 @@ fn all() -> Vec<Wrong> {
 
 #[test]
 fn invalid_order_gets_every_reason() {
-    suite::parallel("order_input", async {
+    suite::parallel(async {
         let entry = OrderEntry::open().await?;
         entry.authorized("k1").await?;
         let mut differs = Vec::new();

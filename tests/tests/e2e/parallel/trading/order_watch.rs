@@ -47,7 +47,7 @@ impl Tail {
 
 #[test]
 fn order_tail_survives_node_kill() {
-    suite::parallel("order_tail", async {
+    suite::parallel(async {
         let mut entry = OrderEntry::open().await?;
         let first = entry.authorized("k0").await?["serial"].as_u64().context("a serial")?;
         let mut tail = Tail::start(&entry, first - 1)?;
@@ -75,7 +75,7 @@ fn order_tail_survives_node_kill() {
 
 #[test]
 fn submit_waits_for_venue_outcome() {
-    suite::parallel("order_wait", async {
+    suite::parallel(async {
         let desk = Desk::start(Setup::example()).await?;
         let trader = desk.trader();
         // Once one order is open, the account takes orders.

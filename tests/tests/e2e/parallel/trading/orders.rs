@@ -39,7 +39,7 @@ fn id(order: &Value) -> Result<String> {
 
 #[test]
 fn order_commands_return_documented_output() {
-    suite::parallel("order_verbs", async {
+    suite::parallel(async {
         let entry = OrderEntry::open().await?;
         let (cli, token) = (entry.cli(), entry.desk.token.to_string());
 
@@ -145,7 +145,7 @@ fn reasons(error: &Value) -> Vec<String> {
 
 #[test]
 fn order_list_and_export_apply_filters() {
-    suite::parallel("order_lists", async {
+    suite::parallel(async {
         let entry = OrderEntry::open().await?;
         let (cli, token) = (entry.cli(), entry.desk.token.to_string());
         let mut ids = Vec::new();
@@ -229,7 +229,7 @@ fn order_list_and_export_apply_filters() {
 
 #[test]
 fn updated_at_survives_restart() {
-    suite::parallel("orders_restart", async {
+    suite::parallel(async {
         let mut entry = OrderEntry::open().await?;
         let order = id(&entry.authorized("k1").await?)?;
         let before = entry.cli().json(&["order", "get", &order]).await?;

@@ -8,7 +8,7 @@ use wire::v1;
 
 #[test]
 fn bench_leaves_nothing_open() {
-    suite::parallel("order_bench", async {
+    suite::parallel(async {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
         let bench = ["bench", "orders", "--duration", "1s", "--clients", "2", "--rate", "100"];
@@ -39,7 +39,7 @@ fn bench_leaves_nothing_open() {
 
 #[test]
 fn bench_does_not_change_existing_desk() {
-    suite::parallel("order_bench_desk", async {
+    suite::parallel(async {
         let entry = OrderEntry::open().await?;
         let show = async || -> Result<_> {
             let shown = grpc::config(entry.desk.api_ports()[0])?.show(v1::ShowRequest {}).await?;

@@ -63,12 +63,12 @@ fn full_memory_ends_no_node() {
 }
 
 fn parallel(file: &str, classes: &[&str]) {
-    suite::parallel(&format!("port_{file}"), run(file, classes));
+    suite::parallel(run(file, classes));
 }
 
 /// Runs some classes of a file, or all.
 pub(crate) async fn run(file: &str, classes: &[&str]) -> Result<()> {
-    let Some(python) = suite::tool(&format!("port_{file}"), "TENURE_VENUE_PYTHON") else { return Ok(()) };
+    let Some(python) = suite::tool("TENURE_VENUE_PYTHON") else { return Ok(()) };
     let (ports, mut tests) = (Ports::claim()?, Command::new(python));
     tests
         .arg("-B")

@@ -13,7 +13,7 @@ fn rows(list: &Value) -> impl Iterator<Item = &Value> {
 
 #[test]
 fn position_counts_fees_and_adjustments() {
-    suite::parallel("positions", async {
+    suite::parallel(async {
         let desk = Desk::start(Setup::example()).await?;
         let trader = desk.trader();
         let order = trader.get(trader.place(MARKET, "FILLED").await?).await?;
@@ -37,7 +37,7 @@ fn position_counts_fees_and_adjustments() {
 
 #[test]
 fn unreported_withdrawal_becomes_finding() {
-    suite::parallel("findings", async {
+    suite::parallel(async {
         let desk = Desk::start(Setup::example()).await?;
         let trader = desk.trader();
         trader.control("/deposit", &json!({"account": ACCOUNT, "asset": "USDT", "amount": "7"})).await?;

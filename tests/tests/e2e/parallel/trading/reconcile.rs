@@ -14,7 +14,7 @@ const FORGOTTEN_WITHIN: Duration = Duration::from_secs(90);
 
 #[test]
 fn early_resolution_is_refused() {
-    suite::parallel("reconcile", async {
+    suite::parallel(async {
         let desk = Desk::start(Setup::example()).await?;
         let trader = desk.trader();
         // The exchange never receives the order, and the proof of that takes 24 s.
@@ -40,7 +40,7 @@ fn early_resolution_is_refused() {
 
 #[test]
 fn operator_resolves_forgotten_order() {
-    suite::parallel("reconcile-forgotten", async {
+    suite::parallel(async {
         let desk = Desk::start(Setup::example()).await?;
         let trader = desk.trader();
         let order = trader.submit_accepted(RESTING).await?;

@@ -42,7 +42,7 @@ fn problem<'a>(status: &'a Value, code: &str) -> Option<&'a Value> {
 
 #[test]
 fn refused_exit_names_its_way_out() {
-    suite::parallel("refused_exit", async {
+    suite::parallel(async {
         let (_desk, trader) = open().await?;
         let applied = limit_strategy(&trader, toml::toml! { notional_max = "100" }).await?;
         ensure!(applied.stderr.contains("strategies.manual.limits: limit_exits is not set"), "{applied:?}");
@@ -61,7 +61,7 @@ fn refused_exit_names_its_way_out() {
 
 #[test]
 fn kill_switch_counts_and_keeps_stops() {
-    suite::parallel("keep_stops", async {
+    suite::parallel(async {
         let (_desk, trader) = open().await?;
         let (stop, bid) = (trader.place(STOP, "OPEN").await?, trader.place(BID, "OPEN").await?);
         let asked = trader.attempt("kill-switch engage --cancel").await?.expect(2, "USAGE")?;
@@ -81,7 +81,7 @@ fn kill_switch_counts_and_keeps_stops() {
 
 #[test]
 fn only_force_cancels_a_needed_stop() {
-    suite::parallel("needed_stop", async {
+    suite::parallel(async {
         let (_desk, trader) = open().await?;
         let (bid, stop) = (trader.place(BID, "OPEN").await?, trader.place(STOP, "OPEN").await?);
         trader.run("kill-switch engage --yes").await?;
@@ -113,7 +113,7 @@ fn only_force_cancels_a_needed_stop() {
 
 #[test]
 fn stranded_position_ends_by_named_commands() {
-    suite::parallel("stranded", async {
+    suite::parallel(async {
         let (_desk, trader) = open().await?;
         let bid = trader.place(BID, "OPEN").await?;
         let applied = change_desk(&trader, |desk| {
@@ -143,7 +143,7 @@ fn stranded_position_ends_by_named_commands() {
 
 #[test]
 fn crashes_under_exec_lose_the_orders() {
-    suite::parallel("crashing_bot", async {
+    suite::parallel(async {
         let (_desk, trader) = open().await?;
         change_desk(&trader, |desk| set_for_strategy(desk, "cancel_after_lease_loss_ms", 5_000.into()))
             .await?;
@@ -167,7 +167,7 @@ fn crashes_under_exec_lose_the_orders() {
 
 #[test]
 fn set_day_cannot_reset_a_right_day() {
-    suite::parallel("set_day", async {
+    suite::parallel(async {
         let (_desk, trader) = open().await?;
         let set = trader.run("desk set-day --reason test").await?;
         ensure!(

@@ -38,7 +38,7 @@ async fn tunnel(mut node: TcpStream, exchange: SocketAddr) -> Result<()> {
 
 #[test]
 fn proxy_and_fallback_reach_exchange() {
-    suite::parallel("routes", async {
+    suite::parallel(async {
         let (exchange, listener) = (Exchange::start().await?, TcpListener::bind("127.0.0.1:0").await?);
         let address = listener.local_addr()?;
         let proxy = tokio::spawn(proxy(listener, exchange.address().parse()?));

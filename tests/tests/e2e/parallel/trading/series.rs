@@ -19,7 +19,7 @@ async fn first_sampled(port: u16) -> Result<Option<SystemTime>> {
 
 #[test]
 fn one_intact_file_restores_all_charts() {
-    suite::parallel("series", async {
+    suite::parallel(async {
         let mut desk = Desk::start(Setup::example()).await?;
         let intact = desk.nodes[0].file.data.join("samples");
         wait::until(TIMEOUT, "a file with samples", || async { Ok(intact.exists().then_some(())) }).await?;

@@ -63,7 +63,7 @@ async fn switched(cli: &Cli) -> Result<[Vec<Value>; 3]> {
 
 #[test]
 fn switches_survive_failover() {
-    suite::parallel("switches", async {
+    suite::parallel(async {
         let (mut cluster, cli) = with_desk(Options::default()).await?;
         ensure!(switched(&cli).await?.iter().all(Vec::is_empty), "a switch is set at the start");
         for (command, code, reason, says) in WRONG {
@@ -142,7 +142,7 @@ fn switches_survive_failover() {
 
 #[test]
 fn frozen_node_does_not_delay_kill_switch() {
-    suite::parallel("switches_hang", async {
+    suite::parallel(async {
         let (mut cluster, cli) = with_desk(Options::default()).await?;
         // The command tries node 1 first.
         cluster.signal(1, Signal::STOP).await?;
@@ -160,7 +160,7 @@ fn frozen_node_does_not_delay_kill_switch() {
 
 #[test]
 fn switches_fail_without_quorum() {
-    suite::parallel("switches_no_quorum", async {
+    suite::parallel(async {
         let options = Options { no_restart: true, ..Options::default() };
         let (mut cluster, cli) = with_desk(options).await?;
         for node in cluster.followers().await? {
@@ -187,7 +187,7 @@ const THAWED_WITHIN: Duration = Duration::from_secs(30);
 
 #[test]
 fn kill_switch_works_without_quorum() {
-    suite::parallel("kill_switch_alone", async {
+    suite::parallel(async {
         let (mut cluster, cli) = with_desk(Options::default()).await?;
         let leader = cluster.leader().await?;
         let followers = cluster.followers().await?;

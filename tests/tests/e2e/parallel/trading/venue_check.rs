@@ -27,7 +27,7 @@ struct SingleNode {
 
 #[test]
 fn printed_symbols_make_a_desk() {
-    suite::parallel("desk_symbols", async {
+    suite::parallel(async {
         let single = SingleNode::start().await?;
         let trader = &single.trader;
         trader.control("/halt", &json!({"symbol": "ETHUSDT"})).await?;
@@ -52,7 +52,7 @@ fn printed_symbols_make_a_desk() {
 
 #[test]
 fn check_names_faults_of_exchange() {
-    suite::parallel("venue_check", async {
+    suite::parallel(async {
         let single = SingleNode::start().await?;
         let key = |permission| ("/keys", json!({"account": "main", "permission": permission}));
         let block = |what| ("/firewall", json!({ "block": what }));
@@ -78,7 +78,7 @@ fn check_names_faults_of_exchange() {
 
 #[test]
 fn check_names_faults_of_file() {
-    suite::parallel("venue_check_file", async {
+    suite::parallel(async {
         let single = SingleNode::start().await?;
         let (exchange, closed) =
             (single.desk.exchange.address(), format!("127.0.0.1:{}", single.desk.ports.base + 900));
@@ -111,7 +111,7 @@ fn check_names_faults_of_file() {
 
 #[test]
 fn check_logs_and_obeys_ban() {
-    suite::parallel("venue_check_ban", async {
+    suite::parallel(async {
         let single = SingleNode::start().await?;
         let trader = &single.trader;
         single.apply(DESK).await?;
@@ -135,7 +135,7 @@ fn check_logs_and_obeys_ban() {
 
 #[test]
 fn check_leaves_out_foreign_accounts() {
-    suite::parallel("venue_check_scope", async {
+    suite::parallel(async {
         let single = SingleNode::start().await?;
         let log_in = async |role: &str| {
             single.trader.run(&format!("user add {role} --role {role}")).await?;

@@ -37,8 +37,8 @@ const POLL_PAUSE: Duration = Duration::from_millis(250);
 
 #[test]
 fn stops_are_named_and_recorded() {
-    let Some(_) = suite::tool("faults", "TENURE_STRACE") else { return };
-    suite::parallel("faults", async {
+    let Some(_) = suite::tool("TENURE_STRACE") else { return };
+    suite::parallel(async {
         let seed = std::env::var("TENURE_FAULTS_SEED").map_or(Ok(1), |text| text.parse())?;
         let mut rng = Rng::new(seed);
         let faults = match std::env::var("TENURE_FAULTS") {

@@ -21,7 +21,7 @@ use self::cluster::{SecuredCluster, WITHIN, files_in};
 
 #[test]
 fn green_checks_mean_survival() {
-    suite::parallel("mistakes", async {
+    suite::parallel(async {
         let number = |variable, default| std::env::var(variable).map_or(Ok(default), |text| text.parse());
         let (count, seed) =
             (number("TENURE_MISTAKES", Kind::ALL.len() as u64)?, number("TENURE_MISTAKES_SEED", 1)?);

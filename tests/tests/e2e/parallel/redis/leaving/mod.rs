@@ -23,8 +23,8 @@ async fn no_mishap(_: &mut Site, _: &str) -> Result<()> {
 /// The bots fence with `INCR`. A third bot is forgotten on each side, and Redis crashes and fails over once it has saved.
 #[test]
 fn move_holds_with_forgotten_bot() {
-    let Some(tools) = Tools::find("move_forgotten_bot") else { return };
-    suite::parallel("move_forgotten_bot", async {
+    let Some(tools) = Tools::find() else { return };
+    suite::parallel(async {
         let mut site = Site::start(tools, Fencing::Counter).await?;
         operator::init(&site, None).await?;
 
@@ -47,8 +47,8 @@ fn move_holds_with_forgotten_bot() {
 /// The bots change to Tenure's tokens, and the leader dies after each step. Redis loses each change once, before it is saved.
 #[test]
 fn move_holds_through_crashes() {
-    let Some(tools) = Tools::find("move_crashes") else { return };
-    suite::parallel("move_crashes", async {
+    let Some(tools) = Tools::find() else { return };
+    suite::parallel(async {
         let mut site = Site::start(tools, Fencing::TenureTokens { offset: 0 }).await?;
         let floor = operator::first_floor(&mut site).await?;
         operator::init(&site, Some(floor)).await?;
@@ -73,8 +73,8 @@ fn move_holds_through_crashes() {
 /// The cluster exists already, so the bots add to its tokens. Only the page's own wait separates the last leader from the next.
 #[test]
 fn move_holds_without_pauses() {
-    let Some(tools) = Tools::find("move_hurried") else { return };
-    suite::parallel("move_hurried", async {
+    let Some(tools) = Tools::find() else { return };
+    suite::parallel(async {
         let mut site = Site::start(tools, Fencing::Counter).await?;
         operator::init(&site, None).await?;
         site.fencing = Fencing::TenureTokens { offset: operator::first_floor(&mut site).await? };
@@ -97,8 +97,8 @@ fn move_holds_without_pauses() {
 /// The operator stops after step 2. Tenure has no counter yet, and a token far below those of Redis.
 #[test]
 fn half_done_move_is_undone() {
-    let Some(tools) = Tools::find("move_half_done") else { return };
-    suite::parallel("move_half_done", async {
+    let Some(tools) = Tools::find() else { return };
+    suite::parallel(async {
         let mut site = Site::start(tools, Fencing::Counter).await?;
         operator::init(&site, None).await?;
         let steps = operator::steps(THERE)?;
@@ -131,8 +131,8 @@ fn half_done_move_is_undone() {
 
 #[test]
 fn judge_fails_if_standby_moves_first() {
-    let Some(tools) = Tools::find("move_naive") else { return };
-    suite::parallel("move_naive", async {
+    let Some(tools) = Tools::find() else { return };
+    suite::parallel(async {
         let mut site = Site::start(tools, Fencing::Counter).await?;
         operator::init(&site, None).await?;
 

@@ -27,9 +27,9 @@ pub(super) struct Tools {
 }
 
 impl Tools {
-    pub(super) fn find(test: &str) -> Option<Self> {
-        let redis_cli = suite::tool(test, "TENURE_REDIS_CLI")?.into();
-        let python = suite::tool(test, "TENURE_PYTHON")?.into();
+    pub(super) fn find() -> Option<Self> {
+        let redis_cli = suite::tool("TENURE_REDIS_CLI")?.into();
+        let python = suite::tool("TENURE_PYTHON")?.into();
         Some(Self { redis_cli, python })
     }
 }
