@@ -1,7 +1,8 @@
 //! Decides when a test runs: whether it can, alone or beside others, and in full or shortened.
 //!
-//! `cargo xtask test` builds the binary, installs the foreign clients and sets environment variables to their paths. Without
-//! these variables a test prints that it is skipped, so that `cargo test` alone needs nothing installed.
+//! `cargo xtask test` builds the binary, installs the foreign clients and sets environment variables to their paths. A test
+//! that did not run must never count as passed. So a test that lacks a variable fails, unless xtask counts it as skipped. Plain
+//! `cargo test` does not build these tests: they need the feature `foreign-tools`.
 
 use std::cell::RefCell;
 use std::env;
@@ -22,6 +23,9 @@ use crate::process;
 /// Variable with the path of the binary under test.
 pub const BINARY: &str = "TENURE_BIN";
 
+/// Variable with the directory in which xtask collects the skipped tests: a file for each, with the reason.
+const SKIPPED: &str = "TENURE_SKIPPED";
+
 /// Pause between two checks that the processes which started this one still run.
 const STARTERS_LOOK: Duration = Duration::from_secs(1);
 
@@ -30,18 +34,14 @@ static MACHINE: RwLock<()> = RwLock::new(());
 
 /// Runs a test while others may run too.
 pub fn parallel<F: Future<Output = Result<()>>>(test: F) {
-    if can_run() {
-        let _machine = MACHINE.read().unwrap_or_else(PoisonError::into_inner);
-        run(test);
-    }
+    let _machine = MACHINE.read().unwrap_or_else(PoisonError::into_inner);
+    run(test);
 }
 
 /// Runs a test alone.
 pub fn exclusive<F: Future<Output = Result<()>>>(test: F) {
-    if can_run() {
-        let _machine = MACHINE.write().unwrap_or_else(PoisonError::into_inner);
-        run(test);
-    }
+    let _machine = MACHINE.write().unwrap_or_else(PoisonError::into_inner);
+    run(test);
 }
 
 /// Runs a test that takes long or writes into the repository. It runs alone, and only if `cargo xtask` sets `variable`,
@@ -50,7 +50,7 @@ pub fn long<F: Future<Output = Result<()>>>(variable: &str, test: impl FnOnce(St
     match env::var(variable) {
         Ok(value) => exclusive(test(value)),
         Err(_) => {
-            skipped(&format!("{variable} is not set; `cargo xtask help` shows the command that sets it"))
+            skip_or_fail(&format!("{variable} is not set; `cargo xtask help` shows the command that sets it"))
         }
     }
 }
@@ -80,6 +80,11 @@ async fn parent_ended() {
 }
 
 fn run<F: Future<Output = Result<()>>>(test: F) {
+    assert!(
+        env::var_os(BINARY).is_some(),
+        "{BINARY} is not set; run `cargo xtask test`, which builds the program"
+    );
+
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.worker_threads(2).enable_all().build().expect("a runtime can be built");
     let _directories = Directories;
@@ -111,14 +116,6 @@ impl Drop for Directories {
     }
 }
 
-fn can_run() -> bool {
-    let can = env::var_os(BINARY).is_some();
-    if !can {
-        skipped("the binary is not built; run it by `cargo xtask test`");
-    }
-    can
-}
-
 /// Returns the binary under test.
 pub fn binary() -> PathBuf {
     env::var_os(BINARY).map(PathBuf::from).expect("a test runs only if the binary is there")
@@ -139,24 +136,23 @@ pub fn wrapped_binary(directory: &Path, prefix: &str) -> Result<PathBuf> {
 }
 
 /// Returns the path of a tool that `cargo xtask test` installs, from the variable that holds it. Returns `None` if the tool
-/// is missing: the test is then skipped, which is a failure in CI.
+/// is missing and xtask counts the test as skipped, which fails the run in CI. Without xtask, the test fails here.
 pub fn tool(variable: &str) -> Option<OsString> {
     let tool = env::var_os(variable);
     if tool.is_none() {
-        skipped(&format!("{variable} is not set; `cargo xtask test` installs what it needs"));
+        skip_or_fail(&format!("{variable} is not set; `cargo xtask test` installs what it needs"));
     }
     tool
 }
 
-/// Reports a skipped test past the capture of test output, and to `cargo xtask test`, which counts it.
-fn skipped(why: &str) {
+/// Reports the present test as skipped to xtask. Fails under any other runner, which would count it as passed.
+fn skip_or_fail(why: &str) {
+    let Some(directory) = env::var_os(SKIPPED) else { panic!("{why}") };
     let name = test_name();
+    std::fs::write(Path::new(&directory).join(&name), why).expect("xtask has created the directory");
 
-    // Standard error may be closed.
+    // This bypasses the capture of test output. Standard error may be closed.
     let _ = writeln!(std::io::stderr(), "SKIPPED {name}: {why}");
-    if let Some(directory) = env::var_os("TENURE_SKIPPED") {
-        std::fs::write(PathBuf::from(directory).join(name), why).expect("xtask has created the directory");
-    }
 }
 
 /// Returns the full name of the present test. The test harness gives it to the test's thread, so a spawned task cannot ask.

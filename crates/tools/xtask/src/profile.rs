@@ -42,11 +42,17 @@ pub(crate) fn binary(name: &str) -> Result<PathBuf> {
 /// features of the dependencies, and build them once more.
 ///
 /// The planted bugs are compiled in, so that the program under test and the simulation share their libraries. Only the simulation
-/// and the risk checker can activate one.
+/// and the risk checker can activate one. The feature `foreign-tools` adds the tests that cannot run without xtask.
 pub(crate) fn cargo_ci(command: &str) -> Command {
     let mut cargo = cargo();
     let profile = if command.starts_with("nextest") { "--cargo-profile" } else { "--profile" };
-    cargo.args(command.split(' ')).args([profile, "ci", "--workspace", "--features", "planted"]);
+    cargo.args(command.split(' ')).args([
+        profile,
+        "ci",
+        "--workspace",
+        "--features",
+        "planted,foreign-tools",
+    ]);
     cargo.env("RUSTC_WORKSPACE_WRAPPER", root().join("crates/tools/xtask/unoptimised-tests.sh"));
     cargo
 }

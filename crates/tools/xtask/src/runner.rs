@@ -17,6 +17,9 @@ use crate::run::{cargo, output, quietly, target};
 /// Name of the test program with the end-to-end tests.
 pub(crate) const END_TO_END: &str = "e2e";
 
+/// Variable that names the directory for the reports of skipped tests. Without it, a test that lacks a tool fails.
+pub(crate) const SKIPPED: &str = "TENURE_SKIPPED";
+
 /// Environment variables of tests.
 pub(crate) type Environment = Vec<(&'static str, OsString)>;
 
@@ -110,7 +113,7 @@ impl Runner {
     /// Runs tests, shows their output and adds up their results.
     fn count(&mut self, mut command: Command) -> Result<()> {
         let (reader, writer) = std::io::pipe()?;
-        command.envs(self.environment.iter().cloned()).env("TENURE_SKIPPED", &self.skipped_directory);
+        command.envs(self.environment.iter().cloned()).env(SKIPPED, &self.skipped_directory);
         let mut child =
             command.stdout(writer.try_clone()?).stderr(writer).spawn().context("cannot run cargo")?;
         // nextest repeats the output of a failed test, with a line of results in it.

@@ -28,6 +28,7 @@ const HIREDIS: &str = "TENURE_HIREDIS";
 const PROMETHEUS: &str = "TENURE_PROMETHEUS";
 const ALERTMANAGER: &str = "TENURE_ALERTMANAGER";
 pub(crate) const STRACE: &str = "TENURE_STRACE";
+pub(crate) const SYSTEMD_ANALYZE: &str = "TENURE_SYSTEMD_ANALYZE";
 const ETCD: &str = "TENURE_ETCD";
 const ETCD_CURRENT: &str = "TENURE_ETCD_CURRENT";
 
@@ -52,6 +53,7 @@ pub(crate) fn install() -> Result<Environment> {
         (PROMETHEUS, prometheus(&tools)),
         (ALERTMANAGER, alertmanager(&tools)),
         (STRACE, strace()),
+        (SYSTEMD_ANALYZE, libraries::debian("systemd-analyze", &["--version"], &["systemd"])),
     ];
     let mut environment = unpacked_libraries(&tools)?;
     for (variable, path) in installed {

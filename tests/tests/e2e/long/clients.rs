@@ -12,8 +12,8 @@ use crate::parallel::redis::libraries::{check, kill_under};
 
 #[test]
 fn all_library_locks_survive_leader_kills() {
-    let programs = contest::programs(|_| true);
     suite::long("TENURE_CLIENTS", |results| async move {
+        let programs = contest::programs(|_| true);
         ensure!(programs.len() == contest::PROGRAMS.len(), "some of the libraries are not installed");
         let mut cluster = Cluster::start().await?;
         let mut contest = Contest::start(&cluster, &programs).await?;

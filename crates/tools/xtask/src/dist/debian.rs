@@ -62,22 +62,31 @@ fn changelog(release: &Release) -> Result<String> {
 }
 
 #[cfg(test)]
+#[cfg(feature = "foreign-tools")]
 mod tests {
     use super::*;
+    use crate::runner::SKIPPED;
+    use crate::tools::SYSTEMD_ANALYZE;
 
     #[test]
     fn units_expose_little() {
+        let Some(program) = std::env::var_os(SYSTEMD_ANALYZE) else {
+            skip_or_fail(&format!("{SYSTEMD_ANALYZE} is not set; `cargo xtask test` installs what it needs"));
+            return;
+        };
+
         for unit in SERVICES {
-            let mut analyze = Command::new("systemd-analyze");
-            analyze
-                .args(["security", "--offline=true", "--threshold=20"])
-                .arg(root().join("deploy").join(unit));
-            match analyze.output() {
-                Ok(said) => {
-                    assert!(said.status.success(), "{unit}: {}", String::from_utf8_lossy(&said.stdout))
-                }
-                Err(error) => eprintln!("SKIPPED: systemd-analyze cannot be run: {error}"),
-            }
+            let mut analyze = Command::new(&program);
+            analyze.args(["security", "--offline=true", "--threshold=20"]);
+            let report = analyze.arg(root().join("deploy").join(unit)).output().unwrap();
+            assert!(report.status.success(), "{unit}: {}", String::from_utf8_lossy(&report.stdout));
         }
+    }
+
+    /// Reports the present test as skipped to xtask. Fails under any other runner, which would count it as passed.
+    fn skip_or_fail(why: &str) {
+        let Some(directory) = std::env::var_os(SKIPPED) else { panic!("{why}") };
+        let thread = std::thread::current();
+        std::fs::write(Path::new(&directory).join(thread.name().unwrap()), why).unwrap();
     }
 }

@@ -1,7 +1,9 @@
 //! Compares the log with what ccxt, an independent client, reads at the exchange.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::OsStr;
+use std::env;
+use std::ffi::{OsStr, OsString};
+use std::path::Path;
 
 use domain::trading::Total;
 use domain::{Asset, Decimal};
@@ -13,13 +15,27 @@ use tokio::process::Command;
 use crate::harness::{Harness, name};
 
 /// Variable with the path of a Python that has ccxt. `cargo xtask test` sets it.
-pub(crate) const PYTHON: &str = "TENURE_VENUE_PYTHON";
+const PYTHON: &str = "TENURE_VENUE_PYTHON";
 
 const PROGRAM: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/clients/venue/account_with_ccxt.py");
 
 /// Symbol, trade id, quantity and price.
 type Trade = (String, String, Decimal, Decimal);
+
+/// Returns a Python that has ccxt. Without one, returns `None` if xtask counts the test as skipped, and otherwise fails.
+pub(crate) fn python() -> Option<OsString> {
+    let python = env::var_os(PYTHON);
+    if python.is_none() {
+        let why = format!("{PYTHON} is not set; `cargo xtask test` installs ccxt");
+        let Some(skipped) = env::var_os("TENURE_SKIPPED") else { panic!("{why}") };
+
+        let thread = std::thread::current();
+        let test = thread.name().expect("a test's thread has its name");
+        std::fs::write(Path::new(&skipped).join(test), why).expect("xtask has created the directory");
+    }
+    python
+}
 
 impl Harness {
     /// Fails unless ccxt reads the balances and trades of the log. Time runs by the real clock afterwards.

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::env;
-use std::path::Path;
 use std::time::Duration;
 
 use domain::orders::command::OrderAnswer;
@@ -19,7 +18,6 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use venue_testing::Line;
 
-use crate::ccxt;
 use crate::harness::{Harness, name};
 use crate::oco::OCO;
 use crate::options::{ROUNDED, widen};
@@ -27,6 +25,7 @@ use crate::symbols::{symbol, within};
 
 /// Number of seeds in a whole test run. Any other runs a third of them.
 const SEEDS: u64 = 20;
+#[cfg(feature = "foreign-tools")]
 const SEEDS_WITH_CCXT: u64 = 10;
 const STEPS: usize = 16;
 
@@ -55,16 +54,10 @@ fn log_agrees_after_seeded_divergences() {
     }
 }
 
+#[cfg(feature = "foreign-tools")]
 #[test]
 fn ccxt_agrees_after_seeded_divergences() {
-    let Some(python) = env::var_os(ccxt::PYTHON) else {
-        let why = format!("{} is not set; `cargo xtask test` installs ccxt", ccxt::PYTHON);
-        if let Some(directory) = env::var_os("TENURE_SKIPPED") {
-            std::fs::write(Path::new(&directory).join("ccxt"), &why)
-                .expect("xtask has created the directory");
-        }
-        return eprintln!("SKIPPED ccxt: {why}");
-    };
+    let Some(python) = crate::ccxt::python() else { return };
     for seed in 0..seeds(SEEDS_WITH_CCXT) {
         run(seed, async |harness| harness.compare_with_ccxt(&python).await);
     }

@@ -6,6 +6,7 @@ mod asset_names;
 mod balances;
 mod blocks;
 mod breaker;
+#[cfg(feature = "foreign-tools")]
 mod ccxt;
 mod divergences;
 mod events;

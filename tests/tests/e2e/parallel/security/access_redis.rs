@@ -185,14 +185,13 @@ fn connection_string_with_user_works() {
         json_as(&cluster, "", &["user", "add", "bot-1", "--role", "trader", "--all-leases"]).await?;
         with_password(&cluster, "", "bot-1").await?;
         let url = format!("redis://bot-1:{}@127.0.0.1:{}/0", PASSWORD.replace(' ', "%20"), cluster.redis(1));
-        let ran = tokio::process::Command::new("redis-cli")
-            .args(["--no-auth-warning", "-u", &url, "PING"])
-            .output()
-            .await;
-        match ran {
-            Ok(output) => ensure!(output.stdout == b"PONG\n", "{output:?}"),
-            Err(error) => eprintln!("redis-cli is not installed, so only the protocol is tested: {error}"),
+        // Without redis-cli the test counts as skipped, but the rest can still fail.
+        if let Some(redis_cli) = suite::tool("TENURE_REDIS_CLI") {
+            let mut ping = tokio::process::Command::new(redis_cli);
+            let output = ping.args(["--no-auth-warning", "-u", &url, "PING"]).output().await?;
+            ensure!(output.stdout == b"PONG\n", "{output:?}");
         }
+
         // A linearizable read makes node 2 apply the password first.
         cluster.cli_at(2).json(&["user", "list"]).await?;
         let mut client = Connection::open(cluster.redis(2)).await?;
