@@ -63,20 +63,20 @@ pub enum Command {
     /// Set up a production cluster: write a folder for each machine, and install it there.
     #[command(subcommand)]
     Setup(SetupCommand),
-    /// Run one node in the foreground, or check its configuration file.
+    /// Run one node in the foreground, or check its config file.
     Node(Node),
-    /// Create the cluster from the nodes at the endpoints. Run it once, with all nodes up.
+    /// Initialise the cluster from the nodes at the endpoints. Run it once, with all nodes up.
     Init {
         /// The greatest fencing token of a lost cluster, or of an election on Redis. Every new token will be greater.
         #[arg(long, value_name = "TOKEN")]
         tokens_above: Option<u64>,
     },
-    /// Name the clusters of this user, each with its endpoints, CA and login.
+    /// Save and select contexts: named clusters, each with its endpoints, CA and login.
     #[command(subcommand)]
     Context(ContextCommand),
-    /// Start a new cluster from one stopped node, after a majority was lost for good.
+    /// Start a new cluster from one stopped node, after the quorum was permanently lost.
     Recover {
-        /// The node's configuration file.
+        /// The node's config file.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
         #[command(flatten)]
@@ -89,7 +89,7 @@ pub enum Command {
     Status,
     /// Show every change of leader and how long each phase of the failover took.
     History {
-        /// Show changes of the last DURATION, such as 24h.
+        /// Show only changes newer than this age, such as 24h.
         #[arg(long, value_parser = humantime::parse_duration, default_value = "365d")]
         since: Duration,
     },
@@ -148,7 +148,7 @@ pub enum Command {
     /// Show what operators and the cluster did, and the reasons given.
     #[command(subcommand)]
     Audit(AuditCommand),
-    /// Show and change users and their rights, and enforce them.
+    /// Show and change users and their permissions, and enforce them.
     #[command(subcommand)]
     User(UserCommand),
     /// Issue, list and revoke access tokens, with which programs log in.
@@ -169,10 +169,10 @@ pub enum Command {
     /// Test the receivers of notifications.
     #[command(subcommand)]
     Notify(NotifyCommand),
-    /// Create an authority, issue certificates for nodes and users, and show when they end.
+    /// Create a CA, issue certificates for nodes and users, and show when they expire.
     #[command(subcommand)]
     Cert(CertCommand),
-    /// Help with the migration from a Redis server.
+    /// Test a Redis server before a migration to Tenure.
     #[command(subcommand)]
     Redis(Redis),
     /// Check whether the nodes can trade at their exchanges, configure a futures account there, or cancel all orders without a cluster.
@@ -197,7 +197,7 @@ pub enum Command {
 #[derive(clap::Args, Debug)]
 #[command(subcommand_negates_reqs = true, args_conflicts_with_subcommands = true)]
 pub struct Node {
-    /// The node's configuration file (TOML).
+    /// The node's config file (TOML).
     #[arg(long, env = "TENURE_CONFIG", required = true)]
     pub config: Option<PathBuf>,
     /// Exit when the process with this id exits.
@@ -209,9 +209,9 @@ pub struct Node {
 
 #[derive(Subcommand, Debug)]
 pub enum NodeCommand {
-    /// Check a node's configuration file, its data directory and its passwords.
+    /// Check a node's config file, its data directory and its passwords.
     Check {
-        /// The node's configuration file.
+        /// The node's config file.
         file: PathBuf,
         /// Also check the disk, and try every listener of the nodes at the endpoints. Run it on each machine before `tenure init`.
         #[arg(long)]
@@ -235,7 +235,8 @@ pub struct Why {
 
 #[derive(Subcommand, Debug)]
 pub enum Redis {
-    /// Test which clients and lock libraries work with a server, and what in it would not fit into Tenure. Exit code: 1 if one does not work, 4 wrong password, 5 unreachable.
+    /// Test which clients and lock libraries work with a server, and whether its data fits Tenure's limits.
+    /// Exit code: 1 if one does not work, 4 wrong password, 5 unreachable.
     Doctor(Doctor),
 }
 

@@ -26,7 +26,8 @@ pub struct VenueSim {
     /// Address for clients: REST, the WebSocket API at /ws-api/v3, streams at /ws and /stream, and those of futures below /public, /market and /private.
     #[arg(long, default_value = "127.0.0.1:7900")]
     listen: String,
-    /// Address for control: ledger, faults and fills. It has no authentication: everybody who can connect controls the exchange.
+    /// Address for control: ledger, faults and fills. It has no authentication: any client that can connect
+    /// controls the exchange.
     #[arg(long, default_value = "127.0.0.1:7901")]
     control: String,
     /// Seed of random prices, names and faults.
@@ -53,7 +54,7 @@ pub struct VenueSim {
     /// Number of accounts: sim, main, then account3, account4 and so on.
     #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = value_parser!(u16).range(2..=ACCOUNTS_MAX as i64))]
     accounts: u16,
-    /// Time that a request and its answer spend in the network.
+    /// Simulated round-trip time of the network.
     #[arg(long, value_name = "MS", default_value_t = 0)]
     round_trip_ms: u32,
     /// Run without a market maker, so that nobody quotes.

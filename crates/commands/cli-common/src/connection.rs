@@ -16,13 +16,14 @@ pub const GLOBAL: &str = "Global options";
 /// Flags that every command has.
 #[derive(clap::Args, Debug, Clone, Default, PartialEq, Eq)]
 pub struct TlsFlags {
-    /// Connect with TLS, and only to nodes whose certificate this authority has signed (PEM file). Default: TENURE_TLS_AUTHORITY.
+    /// Connect with TLS, and only to nodes whose certificate this CA has signed (PEM file). Default:
+    /// TENURE_TLS_AUTHORITY.
     #[arg(long, global = true, help_heading = GLOBAL, value_name = "FILE")]
     pub tls_authority: Option<PathBuf>,
-    /// Certificate to show to the nodes (PEM file). Default: TENURE_TLS_CERTIFICATE.
+    /// Client certificate to present to the nodes (PEM file). Default: TENURE_TLS_CERTIFICATE.
     #[arg(long, global = true, help_heading = GLOBAL, value_name = "FILE")]
     pub tls_certificate: Option<PathBuf>,
-    /// Private key of that certificate (PEM file). Default: TENURE_TLS_KEY.
+    /// Private key of the client certificate (PEM file). Default: TENURE_TLS_KEY.
     #[arg(long, global = true, help_heading = GLOBAL, value_name = "FILE")]
     pub tls_key: Option<PathBuf>,
 }

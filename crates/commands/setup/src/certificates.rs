@@ -32,7 +32,7 @@ pub struct Renew {
     /// The set-up folder.
     #[arg(value_name = "DIR")]
     pub directory: PathBuf,
-    /// Days until the certificates end.
+    /// Days until the certificates expire.
     #[arg(long, default_value_t = DAYS, value_parser = clap::value_parser!(u32).range(1..=AUTHORITY_DAYS as i64))]
     pub days: u32,
 }

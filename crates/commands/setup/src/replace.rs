@@ -30,7 +30,7 @@ pub struct Replace {
     pub directory: PathBuf,
     #[command(flatten)]
     pub hosts: Hosts,
-    /// All nodes are lost: number them from 1 again, for `backup restore`. Asks no cluster.
+    /// All nodes are lost: number them from 1 again, for `backup restore`. Contacts no cluster.
     #[arg(long)]
     pub all_lost: bool,
     /// Reason for the change, kept in the audit history.

@@ -16,7 +16,7 @@ use super::user::members;
 pub enum AuditCommand {
     /// Show the latest entries, newest first.
     List {
-        /// Beginning of the action's name, such as "drain" or "breaker".
+        /// Prefix of the action's name, such as "drain" or "breaker".
         #[arg(long, default_value = "")]
         action: String,
         /// Subject of the action, as the list shows it.
@@ -28,7 +28,7 @@ pub enum AuditCommand {
     },
     /// Print all entries, newest first, one JSON document a line.
     Export {
-        /// Beginning of the action's name, such as "drain" or "breaker".
+        /// Prefix of the action's name, such as "drain" or "breaker".
         #[arg(long, default_value = "")]
         action: String,
     },

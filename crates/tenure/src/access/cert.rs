@@ -26,19 +26,20 @@ const AUTHORITY: [&str; 2] = ["authority.crt", "authority.key"];
 
 #[derive(Subcommand, Debug)]
 pub enum CertCommand {
-    /// Create an authority: a directory with its certificate and its key. Keep it off the nodes.
+    /// Create a certificate authority (CA): a directory with its certificate and its key. Keep it off the
+    /// nodes.
     Init {
         /// Directory to create.
         directory: PathBuf,
-        /// Name of the authority, shown in its certificate.
+        /// Name of the CA, shown in its certificate.
         #[arg(long, default_value = "Tenure authority")]
         name: String,
     },
-    /// Issue or renew the certificate of a node or of a user. Writes it below the directory of the authority.
+    /// Issue or renew the certificate of a node or of a user. Writes it below the directory of the CA.
     Issue {
-        /// Directory of the authority.
+        /// Directory of the CA.
         directory: PathBuf,
-        /// Configuration file of the node. The certificate covers all its addresses.
+        /// Config file of the node. The certificate covers all its addresses.
         #[arg(long, value_name = "FILE", required_unless_present = "user")]
         node: Option<PathBuf>,
         /// Name of the user.
@@ -47,13 +48,13 @@ pub enum CertCommand {
         /// Further host names or addresses by which clients reach the node.
         #[arg(long = "host", value_name = "HOST", requires = "node")]
         hosts: Vec<String>,
-        /// Days until the certificate ends.
+        /// Days until the certificate expires.
         #[arg(long, default_value_t = DAYS, value_parser = clap::value_parser!(u32).range(1..=AUTHORITY_DAYS as i64))]
         days: u32,
     },
-    /// Let nodes load their certificates again at once, and show when those end. Asks each of the endpoints.
+    /// Make the node at each endpoint reload its certificates now, and show when they expire.
     Reload,
-    /// Show when certificates end.
+    /// Show when certificates expire.
     Status {
         /// PEM files with certificates.
         #[arg(required = true)]

@@ -13,7 +13,8 @@ use tenure_client::UNIX;
 
 #[derive(Subcommand, Debug)]
 pub enum ContextCommand {
-    /// Save --endpoints, the TLS flags and --token-file under a name. It refers to the files, and selects nothing.
+    /// Save --endpoints, the TLS flags and --token-file under a name. The context refers to the files, and is
+    /// not selected yet.
     Add {
         /// Name of the context.
         name: String,

@@ -9,7 +9,7 @@ use wire::Method;
 
 #[derive(Subcommand, Debug)]
 pub enum RoleCommand {
-    /// Show the table of roles. Each role includes the rights of those above it.
+    /// Show the table of roles. Each role includes the permissions of those above it.
     List,
 }
 

@@ -30,7 +30,7 @@ pub enum TokenCommand {
     },
     /// List all access tokens, without their secrets.
     List,
-    /// Revoke an access token. Sessions that use it end.
+    /// Revoke an access token. Sessions that use it are closed.
     Revoke {
         /// Id of the token.
         id: u64,

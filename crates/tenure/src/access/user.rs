@@ -66,7 +66,7 @@ pub enum UserCommand {
         #[arg(long, default_value = "")]
         reason: String,
     },
-    /// Take leases and accounts from a user. To take a role, grant a lower one.
+    /// Revoke a user's permissions for leases and accounts. To revoke a role, grant a lower one.
     Revoke {
         /// Name of the user.
         name: String,
@@ -76,7 +76,7 @@ pub enum UserCommand {
         #[arg(long, default_value = "")]
         reason: String,
     },
-    /// Remove a user and its access tokens. Its sessions end.
+    /// Remove a user and its access tokens. Its sessions are closed.
     Remove {
         /// Name of the user.
         name: String,
@@ -94,9 +94,10 @@ pub enum UserCommand {
         #[arg(long, default_value = "")]
         reason: String,
     },
-    /// Refuse requests without the necessary rights, or stop refusing them. Needs the access token of an admin in TENURE_TOKEN.
+    /// Refuse requests without the necessary permissions, or stop refusing them. Needs the access token of an
+    /// admin in TENURE_TOKEN.
     Enforce {
-        /// Whether rights are enforced.
+        /// Whether permissions are enforced.
         #[arg(ignore_case = true, required_unless_present = "dry_run")]
         state: Option<OnOff>,
         /// Only list the requests that would have been refused since the start of each node.
@@ -129,7 +130,7 @@ pub enum OnOff {
 /// Leases and accounts.
 #[derive(clap::Args, Debug, Clone)]
 pub struct Scope {
-    /// Beginning of the names of leases and Redis keys, such as desk/. Can be repeated.
+    /// Prefix of the names of leases and Redis keys, such as desk/. Can be repeated.
     #[arg(long, value_name = "PREFIX")]
     lease_prefix: Vec<String>,
     /// All leases and keys.

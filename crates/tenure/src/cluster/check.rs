@@ -29,7 +29,8 @@ pub enum Check {
     Health,
     /// Check that a majority answers, and show how many more nodes may fail.
     Quorum,
-    /// Check that no TLS certificate is refused or ends soon: warning 30 days before, critical 7 days before.
+    /// Check that no TLS certificate is refused or expires soon: warning 30 days before, critical 7 days
+    /// before.
     Cert,
     /// Check that a lease is held, and show its holder.
     Lease {

@@ -66,8 +66,8 @@ pub enum Member {
         api: String,
         #[command(flatten)]
         more: MemberDetails,
-        /// Write the change to the data directory of a stopped node instead, given its configuration file. For a cluster whose
-        /// nodes cannot reach each other at their old addresses.
+        /// Write the change to the data directory of a stopped node instead, given its config file. For a
+        /// cluster whose nodes cannot reach each other at their old addresses.
         #[arg(long, value_name = "FILE")]
         config: Option<PathBuf>,
         #[command(flatten)]
@@ -80,7 +80,8 @@ pub enum Member {
         #[command(flatten)]
         why: Why,
     },
-    /// Accept that the cluster has fewer than three voters, so that it tolerates no failure. Ends the problem too_few_voters.
+    /// Accept that the cluster has fewer than three voters, so that it tolerates no failure. Clears the
+    /// problem too_few_voters.
     AcceptFewer {
         /// Reason, kept in the audit history.
         #[arg(long)]

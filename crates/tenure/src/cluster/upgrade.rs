@@ -27,7 +27,7 @@ use crate::command::confirmed;
 pub enum UpgradeCommand {
     /// Show the version of each member and what to do next.
     Status,
-    /// Show all steps of an upgrade, the next one, its reason, and how to go back.
+    /// Show all steps of an upgrade, the next one, its reason, and how to roll back.
     Plan {
         /// The new version. Default: that of this program.
         #[arg(long, value_name = "VERSION", default_value = env!("CARGO_PKG_VERSION"))]

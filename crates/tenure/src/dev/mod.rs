@@ -42,7 +42,7 @@ pub struct Dev {
     /// Do not remove the temporary directory.
     #[arg(long)]
     keep: bool,
-    /// Encrypt all connections, with an authority made for this cluster.
+    /// Encrypt all connections, with a CA created for this cluster.
     #[arg(long)]
     tls: bool,
     /// Do not restart processes that die.
@@ -61,7 +61,7 @@ pub struct Dev {
     /// Let the exchange serve only the REST paths below /api, as Binance's test network does.
     #[arg(long)]
     test_network: bool,
-    /// Settings for the configuration file of every node, as TOML (`raft.snapshot_entries = 100`).
+    /// Settings for the config file of every node, as TOML (`raft.snapshot_entries = 100`).
     #[arg(long, hide = true)]
     set: Vec<String>,
 }

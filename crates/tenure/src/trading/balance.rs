@@ -9,9 +9,10 @@ use wire::v1;
 
 #[derive(Subcommand, Debug)]
 pub enum BalanceCommand {
-    /// Show for each asset what the log expects, what the exchange has last answered, and the parts of the expected balance.
+    /// Show for each asset the balance that the log expects, its parts, and the balance that the exchange
+    /// last reported.
     List(AccountFilter),
-    /// Show the margin of each futures account, as the exchange has last answered.
+    /// Show the margin of each futures account, as the exchange last reported it.
     Margin(AccountFilter),
     /// Show the last 100 deposits and withdrawals that the exchange has reported for each account.
     Transfers(AccountFilter),

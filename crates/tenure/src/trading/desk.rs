@@ -51,7 +51,7 @@ pub enum DeskCommand {
 pub enum Config {
     #[command(flatten)]
     Desk(DeskCommand),
-    /// Check the text of a node's configuration file.
+    /// Check the text of a node's config file.
     Check { file: PathBuf },
 }
 

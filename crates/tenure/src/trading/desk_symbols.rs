@@ -21,12 +21,12 @@ use super::venue::with_remedy;
 
 #[derive(Args, Debug)]
 pub struct Symbols {
-    /// Name of the venue in the nodes' files.
+    /// Name of the venue in the nodes' config files.
     venue: VenueId,
     /// Symbols as the exchange spells them. Default: all that are trading.
     #[arg(value_name = "SYMBOL")]
     symbols: Vec<Symbol>,
-    /// Ask the exchange from this machine with a node's configuration file, without a cluster.
+    /// Query the exchange from this machine with a node's config file, without a cluster.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 }

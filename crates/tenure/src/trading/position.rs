@@ -57,7 +57,8 @@ pub enum PositionCommand {
         #[command(flatten)]
         why: Why,
     },
-    /// Accept that a position has lost its stop. That ends the problem, until it loses another one. Needs --reason.
+    /// Accept that a position has lost its stop. That clears the problem, until the position loses another
+    /// one. Needs --reason.
     Acknowledge {
         /// Name of the account.
         #[arg(long)]

@@ -25,10 +25,11 @@ const ORDERS_NAMED_MAX: u32 = 10;
 
 #[derive(Subcommand, Debug)]
 pub enum ReconcileCommand {
-    /// Show for each account whether it takes orders, which symbols are closed and why, and which of its orders have an unknown outcome.
+    /// Show for each account whether it accepts orders, which symbols are blocked and why, and which of its
+    /// orders have an unknown outcome.
     Status,
-    /// Resolve an order after you have checked it at the exchange. An unknown or forgotten order is closed, the quantity of
-    /// missing fills is booked, and a quarantine ends.
+    /// Resolve an order after you have checked it at the exchange. An unknown or forgotten order is closed,
+    /// the quantity of missing fills is booked, and a quarantine is lifted.
     Resolve {
         /// Order id, as `tenure order unresolved` shows it.
         order: u64,
@@ -46,7 +47,7 @@ pub enum ReconcileCommand {
         #[command(flatten)]
         why: Why,
     },
-    /// Show everything in which each account does not agree with its exchange, with the next step.
+    /// Show all discrepancies between each account and its exchange, with the next step.
     Report(AccountFilter),
 }
 

@@ -40,8 +40,8 @@ pub enum KillSwitchCommand {
         /// Leave the stop orders that protect positions. On futures accounts reducing stops always stay.
         #[arg(long, requires = "cancel", conflicts_with = "flatten")]
         keep_stops: bool,
-        /// Cancel as --cancel does, then close the positions of the scope with market orders, and wait for that. Exit code 8 if a
-        /// position is left. Not for a trader's scope.
+        /// Cancel as --cancel does, then close the positions of the scope with market orders, and wait for
+        /// that. Exit code 8 if a residual position remains. Not for a trader's scope.
         #[arg(long)]
         flatten: bool,
         /// With --flatten: only list the market orders that it would send.
@@ -124,7 +124,8 @@ pub struct ScopeArgument {
 /// The scope that a command shows.
 #[derive(clap::Args, Debug)]
 pub struct ScopeFilter {
-    /// all, venue:NAME, account:NAME, strategy:NAME, trader:NAME or symbol:NAME. Default: all scopes that are switched.
+    /// all, venue:NAME, account:NAME, strategy:NAME, trader:NAME or symbol:NAME. Default: all scopes with a
+    /// restriction.
     #[arg(long)]
     scope: Option<Scope>,
 }

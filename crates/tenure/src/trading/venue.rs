@@ -26,22 +26,23 @@ use crate::command::check_result::{self, CheckResult, Level};
 
 #[derive(Subcommand, Debug)]
 pub enum VenueCommand {
-    /// Let each node at the endpoints try its ways to the exchanges, their clocks, its API keys, the event streams and the
-    /// settings of futures accounts. Places no order. Exit code 1 if a node could not trade.
+    /// Make each node at the endpoints test its routes to the exchanges, their clocks, its API keys, the
+    /// event streams and the settings of futures accounts. Places no order. Exit code 1 if a node could not
+    /// trade.
     Check {
-        /// Name of the venue. Default: all in the node's file.
+        /// Name of the venue. Default: all in the node's config file.
         venue: Option<VenueId>,
-        /// Check from this machine with a node's configuration file, without a cluster.
+        /// Check from this machine with a node's config file, without a cluster.
         #[arg(long, value_name = "FILE")]
         config: Option<PathBuf>,
     },
     /// Set position mode, margin types and leverages of a futures account at the exchange to those of the desk.
     Configure(Configure),
-    /// Cancel the cluster's orders at the exchanges with one node's file, when there is no cluster to ask. Orders that were placed by
-    /// hand stay.
+    /// Cancel the cluster's orders at the exchanges with one node's config file, when the cluster is
+    /// unavailable. Orders that were placed by hand stay.
     CancelAll(CancelAll),
-    /// List balances, futures positions and open orders at the exchanges with one node's file, when there is no cluster to ask. Exit
-    /// code 1 if a list could not be read.
+    /// List balances, futures positions and open orders at the exchanges with one node's config file, when
+    /// the cluster is unavailable. Exit code 1 if a list could not be read.
     Show(Show),
 }
 

@@ -24,7 +24,7 @@ pub use self::restore::{Restore, rehearse};
 
 #[derive(Subcommand, Debug)]
 pub enum BackupCommand {
-    /// Back up the cluster to a directory. Copies only what the last run has not.
+    /// Back up the cluster to a directory. Incremental: copies only the changes since the last run.
     Run {
         #[command(flatten)]
         directory: Directory,
@@ -35,7 +35,8 @@ pub enum BackupCommand {
         #[arg(long)]
         wait_for_init: bool,
     },
-    /// List the restore points. Any serial and any time between two of them can be restored, too.
+    /// List the restore points. Any sequence number (serial) and any time between two of them can be
+    /// restored, too.
     List {
         #[command(flatten)]
         directory: Directory,
@@ -49,10 +50,10 @@ pub enum BackupCommand {
     Prune {
         #[command(flatten)]
         directory: Directory,
-        /// Keep the restore points of this time, such as 30d.
+        /// Retention period: keep the restore points younger than this, such as 30d.
         #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
         keep_for: Duration,
-        /// Keep at least this many of each cluster.
+        /// Keep at least this many restore points of each cluster.
         #[arg(long, value_name = "NUMBER", default_value_t = 10)]
         keep: usize,
         /// Show what would be removed, and remove nothing.

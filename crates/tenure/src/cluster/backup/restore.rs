@@ -45,7 +45,7 @@ const PARTS_WAITING_MAX: usize = 16;
 pub struct Restore {
     #[command(flatten)]
     pub directory: Directory,
-    /// Restore the state after this serial. Default: the last restore point.
+    /// Restore the state after this sequence number. Default: the last restore point.
     #[arg(long, value_name = "SERIAL", conflicts_with = "to_time")]
     pub to_serial: Option<u64>,
     /// Restore the state at this time, such as 2026-12-24T08:30:00Z or 2026-12-24T09:30+01:00.

@@ -79,7 +79,7 @@ pub enum Lease {
         /// Name of the lease.
         name: String,
     },
-    /// Ask the holder to stop in order, and wait until its standby has the lease.
+    /// Ask the holder to stop gracefully, and wait until its standby has the lease.
     HandOver(hand_over::HandOver),
     /// Read and change the state that a lease keeps for its next holder.
     #[command(subcommand)]

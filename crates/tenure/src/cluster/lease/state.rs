@@ -37,7 +37,7 @@ pub enum State {
         /// Key of the value.
         key: String,
     },
-    /// Set one value, as the holder of the lease. Exit code 6 under an old token.
+    /// Set one value, as the holder of the lease. Exit code 6 if the token is fenced.
     Set {
         /// Name of the lease.
         name: String,

@@ -20,10 +20,10 @@ use venue::{Exchange, OrderRef, ReadError};
 
 #[derive(clap::Args, Debug)]
 struct NodeFile {
-    /// Configuration file of a node, with the exchanges and their API keys.
+    /// Config file of a node, with the exchanges and their API keys.
     #[arg(long, value_name = "FILE", default_value = "/etc/tenure/node.toml")]
     config: PathBuf,
-    /// Only this account. Default: all in the file.
+    /// Only this account. Default: all in the config file.
     #[arg(long)]
     account: Option<AccountId>,
 }

@@ -17,7 +17,7 @@ use super::words::{
 
 #[derive(Subcommand, Debug)]
 pub enum Order {
-    /// Submit an order of a gateway account: the cluster records and authorises it, and the elected node sends it.
+    /// Submit an order of a gateway account: the cluster records and authorises it, and the leader sends it.
     Submit {
         #[command(flatten)]
         order: NewOrder,
@@ -215,8 +215,8 @@ pub struct NewOrder {
     /// Set this value in the state of the lease once the order is authorised. Repeatable.
     #[arg(long, value_name = "KEY=VALUE", value_parser = state_entry)]
     pub(super) state: Vec<v1::StateEntry>,
-    /// Idempotency key, unique within the strategy: a second submission returns the same order. Use keys that begin with a
-    /// timestamp, such as a UUID version 7: they do not take room forever.
+    /// Idempotency key, unique within the strategy: a second submission returns the same order. Use keys that
+    /// begin with a timestamp, such as a UUID version 7: the cluster need not store them forever.
     #[arg(long)]
     pub key: String,
     #[command(flatten)]
@@ -227,8 +227,9 @@ pub struct NewOrder {
     /// Person responsible for the order. Default: $USER. An order without one is refused.
     #[arg(long, env = "TENURE_TRADER")]
     pub trader: Option<String>,
-    /// Hold the order for up to this long if all that stops it can pass by itself: a mode, a kill switch, an open circuit
-    /// breaker, a pending reconciliation or differing nodes. It is tried again whenever the same order is submitted again.
+    /// Hold the order for up to this long if it is blocked only by temporary conditions: a mode, a kill
+    /// switch, an open circuit breaker, a pending reconciliation or nodes whose states differ. It is retried
+    /// whenever the same order is submitted again.
     #[arg(long, value_parser = humantime::parse_duration, default_value = "0s")]
     pub hold: Duration,
 }
