@@ -7,6 +7,8 @@ use tenure_client::Client;
 use tenure_json::account::{AccountMargin, Balance, Transfer};
 use wire::v1;
 
+use super::amounts;
+
 #[derive(Subcommand, Debug)]
 pub enum BalanceCommand {
     /// Show for each asset the balance that the log expects, its parts, and the balance that the exchange
@@ -47,6 +49,7 @@ pub(super) async fn read(client: &Client, filter: AccountFilter) -> Result<v1::B
     Ok(client.call_any(|c| async { Client::accounts(c).balances(request.clone()).await }).await?)
 }
 
+/// The amounts are exact: rounding would hide a small difference between `expected` and `actual`.
 fn balance_table(balances: &[Balance]) -> Table {
     let head = [
         "account",
@@ -73,7 +76,14 @@ fn margin_table(margins: &[AccountMargin]) -> Table {
     let mut table =
         Table::with_head(&["account", "asset", "margin_balance", "maintenance_margin", "available", "at"]);
     for AccountMargin { account, asset, margin_balance, maintenance_margin, available, at } in margins {
-        table.row([account, asset, margin_balance, maintenance_margin, available, &or_dash(at.as_ref())]);
+        table.row([
+            account.clone(),
+            asset.clone(),
+            amounts::in_asset(margin_balance, asset),
+            amounts::in_asset(maintenance_margin, asset),
+            amounts::in_asset(available, asset),
+            or_dash(at.as_ref()),
+        ]);
     }
     table
 }

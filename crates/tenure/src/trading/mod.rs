@@ -3,8 +3,10 @@
 //! * the desk: [`desk`], [`desk_file`], [`desk_symbols`], [`venue`](mod@self::venue), [`venue_configure`];
 //! * orders: [`order`];
 //! * stop trading: [`switch`], [`mass_cancel`], [`flatten`], [`break_glass`];
-//! * accounts: [`position`], [`balance`], [`reconcile`].
+//! * accounts: [`position`], [`balance`], [`reconcile`];
+//! * the digits of amounts in their tables: [`amounts`].
 
+mod amounts;
 pub mod balance;
 mod break_glass;
 pub mod desk;

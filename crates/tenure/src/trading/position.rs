@@ -10,6 +10,7 @@ use tenure_client::{Client, request_id};
 use tenure_json::account::{Position, position_name};
 use wire::v1;
 
+use super::amounts;
 use super::desk::require_futures;
 use super::order::words::position_sides;
 use crate::args::Why;
@@ -202,18 +203,18 @@ fn futures_table(positions: &[Position]) -> Table {
         let mut cells = vec![
             position.account.clone(),
             position_name(&position.symbol, position.position_side),
-            funding.clone(),
+            amounts::in_quote_asset(funding, &position.symbol),
         ];
 
         if let Some(margin) = &position.margin {
             let distance =
                 margin.liquidation_distance_bps.map(|bps| format!("{:.2} %", f64::from(bps) / 100.0));
             cells.extend([
-                margin.entry_price.clone(),
-                margin.mark_price.clone(),
+                amounts::computed_price(&margin.entry_price),
+                amounts::computed_price(&margin.mark_price),
                 format!("{}x {}", margin.leverage, margin.margin_type),
-                margin.margin.clone(),
-                or_dash(margin.liquidation_price.as_ref()),
+                amounts::in_quote_asset(&margin.margin, &position.symbol),
+                or_dash(margin.liquidation_price.as_deref().map(amounts::computed_price)),
                 or_dash(distance),
             ]);
         }
@@ -240,25 +241,30 @@ fn table(positions: &[Position]) -> Table {
     ];
     let mut table = Table::with_head(&head);
     for position in positions {
-        let fees = position.fees.iter().map(|(asset, fee)| format!("{fee} {asset}"));
+        let in_quote_asset = |value: &str| amounts::in_quote_asset(value, &position.symbol);
+        let cost = position.cost.as_deref().map(in_quote_asset);
+        let profit = position.profit.as_deref().map(in_quote_asset);
+
+        // Spot is valued at the price of a trade, and futures at the mark price, which the exchange computes.
+        let is_futures = position.funding.is_some();
+        let price = if is_futures {
+            position.price.as_deref().map(amounts::computed_price)
+        } else {
+            position.price.clone()
+        };
+
         let limits =
-            position.limits.iter().map(|usage| format!("{} {:.0} %", usage.limit, usage.share * 100.0));
-        let fees = joined(fees);
+            position.limits.iter().map(|usage| format!("{} {}", usage.limit, amounts::percent(usage.share)));
         let limits = joined(limits);
+        let fees = joined(amounts::fees(&position.fees).into_iter());
+
         let strategy = position.strategy.as_deref().unwrap_or("(all)");
         let name = position_name(&position.symbol, position.position_side);
         let known =
             [&position.account, strategy, &name, &position.quantity, &position.open_buy, &position.open_sell]
                 .map(str::to_owned);
-        let optional = [
-            &position.cost,
-            &position.price,
-            &position.profit,
-            &position.covered_quantity,
-            &position.stop_price,
-            &fees,
-            &limits,
-        ];
+        let optional =
+            [&cost, &price, &profit, &position.covered_quantity, &position.stop_price, &fees, &limits];
         table.row(known.into_iter().chain(optional.map(|cell| or_dash(cell.as_ref()))));
 
         // Quantities that belong to no strategy get rows of their own.
@@ -274,6 +280,19 @@ fn table(positions: &[Position]) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn profit_is_rounded_but_not_quantity() {
+        let position = v1::Position {
+            symbol: "BTCUSDT".into(),
+            quantity: "100.10321668".into(),
+            profit: Some("-7.5766538".into()),
+            ..Default::default()
+        };
+
+        let text = tables(&[position.into()]);
+        assert!(text.contains(" 100.10321668 ") && text.contains(" -7.58 "), "{text}");
+    }
 
     #[test]
     fn futures_get_a_table_of_margins() {

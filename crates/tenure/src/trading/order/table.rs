@@ -4,6 +4,7 @@ use cli_common::output::{Table, or_dash};
 use tenure_json::order::{Canceled, Fill, Replaced, SubmittedOco, View};
 
 use super::columns::order_columns;
+use crate::trading::amounts;
 
 const HEAD: [&str; 12] = [
     "order_id",
@@ -46,7 +47,11 @@ fn cells(order: &View) -> [String; 12] {
         None | Some("BOTH") => or_dash(*side),
         Some(position_side) => format!("{} {position_side}", or_dash(*side)),
     };
-    let quantity = if order.close_position { "all".to_owned() } else { or_dash(quantity.as_ref()) };
+    let quantity = if order.close_position {
+        "all".to_owned()
+    } else {
+        or_dash(quantity.as_deref().map(amounts::exact))
+    };
     [
         order.order_id.to_string(),
         or_dash(account.as_ref()),
@@ -55,8 +60,8 @@ fn cells(order: &View) -> [String; 12] {
         side,
         or_dash(order.r#type),
         quantity,
-        or_dash(price.as_ref()),
-        order.filled_quantity.clone(),
+        or_dash(price.as_deref().map(amounts::exact)),
+        amounts::exact(&order.filled_quantity),
         status.join(","),
         or_dash(key.as_ref()),
         or_dash(updated_at.as_ref()),
@@ -109,18 +114,54 @@ fn describe(order: &View, table: &mut Table) {
     let columns = order_columns(order).into_iter().filter(is_shown);
     let (first, rest): (Vec<_>, Vec<_>) = columns.partition(|(name, _)| FIRST.contains(name));
     for (name, value) in first.into_iter().chain(rest) {
-        table.row([name.to_owned(), value]);
+        let shown = match name {
+            "quantity" | "quote_quantity" | "filled_quantity" | "price" | "stop_price" => {
+                amounts::exact(&value)
+            }
+            "average_price" => amounts::computed_price(&value),
+            "fees" => amounts::fees(&order.fees).join("; "),
+            _ => value,
+        };
+        table.row([name.to_owned(), shown]);
     }
 
     if let Some((timestamp_ms, window_ms)) = order.timestamp_ms.zip(order.window_ms) {
         table.row(["sign at".to_owned(), format!("{timestamp_ms} ms, for {window_ms} ms")]);
     }
 
+    let symbol = order.symbol.as_deref().unwrap_or_default();
     for Fill { trade_id, quantity, price, at, bust, realized_profit, .. } in &order.fills {
         let kind = if *bust { "bust" } else { "fill" };
         let at = at.as_ref().map(|at| format!(" at {at}")).unwrap_or_default();
-        let profit =
-            realized_profit.as_ref().map(|profit| format!(", realised {profit}")).unwrap_or_default();
+        let quantity = amounts::exact(quantity);
+        let price = amounts::exact(price);
+        let profit = match realized_profit {
+            Some(profit) => format!(", realised {}", amounts::in_quote_asset(profit, symbol)),
+            None => String::new(),
+        };
         table.row([kind.to_owned(), format!("{trade_id}: {quantity} for {price}{at}{profit}")]);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::v1;
+
+    use super::*;
+
+    #[test]
+    fn only_computed_amounts_are_rounded() {
+        let order = v1::Order {
+            price: Some("59981.12345678".into()),
+            filled_quantity: "0.01300000".into(),
+            average_price: Some("59980.916666666666666667".into()),
+            fees: [("USDT".to_owned(), "0.38999415".to_owned())].into(),
+            ..v1::Order::default()
+        };
+
+        let text = one(&order.into()).to_string();
+        for cell in [" 59981.12345678\n", " 0.013\n", " 59980.92\n", " 0.39 USDT\n"] {
+            assert!(text.contains(cell), "{cell:?}: {text}");
+        }
     }
 }
