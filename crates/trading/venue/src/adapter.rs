@@ -60,6 +60,7 @@ pub trait Venue: Send + Sync + 'static {
     /// Sends a GET request without a key, once. Returns the answer, whatever its status.
     fn read_public<'a>(&'a self, path: &'a str, query: &'a str, accepts_gzip: bool) -> Read<'a, RawAnswer>;
 
+    /// Returns the circuit breaker; `None` if none was set, or if it was dropped.
     fn breaker(&self) -> Option<Arc<dyn Breaker>>;
 
     /// See [`Exchange::set_breaker`].
@@ -120,6 +121,7 @@ impl Adapter {
         }
     }
 
+    /// Returns the adapter for a venue's `kind` in the desk file; `None` if this build has none.
     pub fn of_kind(kind: &VenueKind) -> Option<Self> {
         kind.as_str().parse().ok()
     }

@@ -16,6 +16,7 @@ use crate::limits::{CLOCK_AGE_MAX, CLOCK_DRIFT_PPM};
 /// A clock in milliseconds that never runs backwards and also counts while the machine is suspended.
 pub type SteadyClock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
+/// The estimate of one exchange's time.
 pub struct ExchangeClock {
     steady_ms: SteadyClock,
     state: Mutex<ClockState>,
@@ -64,6 +65,7 @@ impl ExchangeClock {
         Self { steady_ms, state: Mutex::default() }
     }
 
+    /// Returns the time of this node's steady clock, which measures only spans.
     pub fn steady_ms(&self) -> u64 {
         (self.steady_ms)()
     }
@@ -123,6 +125,7 @@ mod tests {
 
     use super::*;
 
+    /// An [`ExchangeClock`] on a steady clock, `now_ms`, that only the test moves.
     struct Bench {
         now_ms: Arc<AtomicU64>,
         clock: ExchangeClock,
@@ -143,6 +146,8 @@ mod tests {
             self.clock.learn(exchange_ms, Duration::from_millis(round_trip_ms));
         }
 
+        /// Returns the estimated lead of the exchange's clock over the steady clock; `None` without a recent
+        /// measurement.
         fn ahead_ms(&self) -> Option<i64> {
             Some(self.clock.now_ms()? - self.clock.steady_ms() as i64)
         }
@@ -186,6 +191,8 @@ mod tests {
         assert_eq!(bench.clock.age(), Some(Duration::from_millis(7)), "although the older reading is kept");
     }
 
+    /// For 20 minutes, longer than a reading lives, every answer is slower than the first. Each must still
+    /// count as a measurement.
     #[test]
     fn slower_answers_keep_reading_alive() {
         let bench = bench();

@@ -131,6 +131,7 @@ pub trait Exchange: Queries + Relay {
 /// Events of an account, in the exchange's order, until the first error. They are an early hint only: any event may be missing.
 pub type Events = BoxStream<'static, Result<Event, ReadError>>;
 
+/// A change of an account, as the exchange announces it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     Order(Vec<Report>),
@@ -206,6 +207,8 @@ impl OrderRef {
             OrderName::Client(id) => Some(id),
             OrderName::Id(_) | OrderName::Venue(_) => None,
         };
+
+        // A report has one id of the exchange, whose form shows whether it is that of a stop.
         let id = report.venue_order_id.clone();
         let is_stop = id.as_ref().is_some_and(|id| id.as_stop().is_some());
         let (venue_order_id, venue_stop_id) = if is_stop { (None, id) } else { (id, None) };
@@ -286,7 +289,7 @@ pub enum Signal {
     Unauthorized,
     /// The timestamp was outside the window: measure the clock again.
     ClockWrong,
-    /// No request was sent.
+    /// Nothing is known about the exchange: no request was sent, or the error is not the exchange's.
     None,
 }
 

@@ -155,11 +155,14 @@ impl ConnectionPool {
         idle.drain(..surplus);
     }
 
-    /// Returns whether a request is needed to have a connection open for the next one.
+    /// Returns whether the pool needs a request to keep a connection open: none is in flight, and there is no
+    /// idle connection that was used lately.
     pub(crate) fn needs_keep_alive(&self) -> bool {
         let is_unused = self.permits.available_permits() == self.count;
-        is_unused
-            && self.idle.lock().last().is_none_or(|pooled| pooled.idle_since.elapsed() >= KEEP_ALIVE_AFTER)
+        if !is_unused {
+            return false;
+        }
+        self.idle.lock().last().is_none_or(|pooled| pooled.idle_since.elapsed() >= KEEP_ALIVE_AFTER)
     }
 
     /// Sends one request on the connection, and returns the connection to the pool if it can carry another.
@@ -206,6 +209,7 @@ impl ConnectionPool {
         }
     }
 
+    /// Opens an HTTP/1 connection on the first route that accepts one.
     async fn open_connection(&self) -> std::io::Result<PooledConnection> {
         let (route, socket) = self.routes.open().await?;
         let (sender, connection) =

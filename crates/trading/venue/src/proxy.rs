@@ -50,7 +50,8 @@ fn status_code(head: &str) -> Option<u16> {
 mod tests {
     use super::*;
 
-    /// Returns the request that a proxy with this answer gets.
+    /// Opens a tunnel through a proxy that gives this answer. Returns the request that the proxy got, or the
+    /// error of the tunnel.
     async fn request(answer: &str, login: Option<&str>) -> Result<String, String> {
         let (mut near, mut far) = tokio::io::duplex(2 * PROXY_REPLY_BYTES_MAX);
         far.write_all(answer.as_bytes()).await.unwrap();
@@ -81,6 +82,7 @@ mod tests {
 
     #[tokio::test]
     async fn answer_is_limited() {
+        // A success, padded with spaces to this size. The last 4 bytes are the empty line that ends it.
         let answer = |bytes: usize| format!("{:1$}\r\n\r\n", "HTTP/1.1 200 OK", bytes - 4);
         assert!(request(&answer(PROXY_REPLY_BYTES_MAX), None).await.is_ok());
         assert!(request(&answer(PROXY_REPLY_BYTES_MAX + 1), None).await.unwrap_err().contains("limit"));

@@ -42,6 +42,7 @@ pub struct RawAnswer {
     pub used_weight: Option<u32>,
 }
 
+/// News about the balances of an account, for its bots.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BalanceEvent {
     /// An event as the exchange has sent it.

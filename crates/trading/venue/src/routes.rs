@@ -51,6 +51,7 @@ pub(crate) fn events_endpoint(networks: &[Network], rest: &Endpoint) -> Endpoint
     }
 }
 
+/// The addresses of one service of an exchange, and the one that new requests take.
 pub(crate) struct Routes {
     endpoints: Vec<Endpoint>,
     connect: Arc<dyn Connect>,
@@ -99,6 +100,7 @@ impl Routes {
         self.switch(failed, self.after(failed, 1));
     }
 
+    /// Opens a connection on one route. The error names its address.
     async fn open_on(&self, route: Route, deadline: Instant) -> io::Result<(Route, Box<dyn Socket>)> {
         let endpoint = self.endpoint(route);
         let opened = timeout_at(deadline, self.connect.connect(endpoint.clone())).await;

@@ -47,8 +47,10 @@ impl Settings {
     ) -> Vec<SettingDifference> {
         let mut differences = Vec::new();
         if self.position_mode != wanted.position_mode {
-            let (found, wanted) = (self.position_mode, wanted.position_mode);
-            differences.push(SettingDifference::PositionMode { found, wanted });
+            differences.push(SettingDifference::PositionMode {
+                found: self.position_mode,
+                wanted: wanted.position_mode,
+            });
         }
         if self.is_multi_asset {
             differences.push(SettingDifference::MultiAssetMargin);
@@ -59,12 +61,18 @@ impl Settings {
             let wanted = wanted.margin_of(symbol);
 
             if found.margin_type != wanted.margin_type {
-                let (found, wanted) = (found.margin_type, wanted.margin_type);
-                differences.push(SettingDifference::MarginType { symbol: symbol.clone(), found, wanted });
+                differences.push(SettingDifference::MarginType {
+                    symbol: symbol.clone(),
+                    found: found.margin_type,
+                    wanted: wanted.margin_type,
+                });
             }
             if found.leverage != wanted.leverage {
-                let (found, wanted) = (found.leverage, wanted.leverage);
-                differences.push(SettingDifference::Leverage { symbol: symbol.clone(), found, wanted });
+                differences.push(SettingDifference::Leverage {
+                    symbol: symbol.clone(),
+                    found: found.leverage,
+                    wanted: wanted.leverage,
+                });
             }
         }
         differences

@@ -82,7 +82,8 @@ mod tests {
     use super::*;
     use crate::exchange::OrderRef;
 
-    /// Asks at the intervals that [`judge`] returns. Returns the time of the complete proof.
+    /// Answers "not found" from `now_ms` on, at the intervals that [`judge`] returns. Returns the time at
+    /// which the proof is complete; `None` if 100 answers prove nothing.
     fn proven_at(deadline_ms: Option<i64>, mut now_ms: i64) -> Option<i64> {
         let order = OrderRef {
             symbol: "BTCUSDT".parse().unwrap(),
@@ -108,6 +109,7 @@ mod tests {
         None
     }
 
+    /// The window of 2 s, 10 s for the engine, 10 s of read lag, and 2 s between the two answers that count.
     #[test]
     fn absence_is_proven_after_24_seconds() {
         assert_eq!(proven_at(Some(2_000), 0), Some(24_001));

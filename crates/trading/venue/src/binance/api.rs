@@ -29,13 +29,16 @@ pub(crate) trait Api: Send + Sync + 'static {
     /// Returns the health of the exchange as a refusal shows it, with the pause that it demands. `now_ms` is the exchange's time.
     fn signal(&self, refusal: &Refusal, now_ms: Option<i64>) -> Signal;
 
+    /// Returns the market's adapter for the account of this session.
     fn account(&self, session: Session) -> Arc<dyn Exchange>;
 
+    /// See [`Queries::symbol_rules`](crate::Queries::symbol_rules).
     fn symbol_rules<'a>(
         &self,
         transport: &'a Transport,
         symbols: &'a BTreeSet<Symbol>,
     ) -> Read<'a, BTreeMap<Symbol, SymbolRules>>;
 
+    /// See [`Venue::quotes`](crate::Venue::quotes).
     fn quotes<'a>(&self, transport: &'a Transport, symbol: &'a Symbol) -> Read<'a, Quotes>;
 }

@@ -64,7 +64,8 @@ pub(super) fn commission(amount: &str, asset: Option<&str>) -> Result<Option<Com
     Ok(Some(Commission { amount: parse(amount)?, asset: parse(asset)? }))
 }
 
-/// Reports those of `fills` that belong to the order of another report.
+/// Returns reports for those `fills` that belong to one order. `of_order` is any report on that order: the
+/// new reports copy its names and its time.
 pub(super) fn fill_reports(of_order: &Report, mut fills: Vec<(FillKey, Fill)>) -> Vec<Report> {
     fills.retain(|(key, _)| Some(&key.venue_order_id) == of_order.venue_order_id.as_ref());
 

@@ -58,10 +58,14 @@ impl OrderLimits {
     /// Returns the time until the account may place orders again; `None` if the answer shows no count at its limit.
     pub(super) fn pause(&self, reply: &Reply, now_ms: i64) -> Option<Duration> {
         let mut limits = self.0.lock();
+
+        // The exchange may raise a limit without notice, so an old one is forgotten.
         limits.retain(|_, limit| now_ms - limit.learned_ms <= ORDER_LIMIT_AGE_MAX.as_millis() as i64);
 
         // The count may be that of an interval that ended before the answer arrived, so it is dated at the start of the request.
         let sent_ms = now_ms - reply.took.as_millis() as i64;
+
+        // If several limits are reached, the pause lasts until the last of their intervals ends.
         let reached = limits.iter().filter(|(header, limit)| reply.number(*header) == Some(limit.orders));
         let end_ms = reached.map(|(_, limit)| limit.interval_end_ms(sent_ms)).max()?;
         if end_ms <= now_ms {
@@ -102,6 +106,7 @@ mod tests {
 
     use super::*;
 
+    /// Returns a row of Binance's list of limits: at most `orders` in each interval of `number` units.
     fn limit(orders: u32, number: u16, unit: &str) -> Row {
         let text = format!(
             r#"{{"rateLimitType":"ORDERS","interval":"{unit}","intervalNum":{number},"limit":{orders}}}"#
@@ -109,8 +114,12 @@ mod tests {
         serde_json::from_str(&text).unwrap()
     }
 
+    /// Returns the pause after an answer that arrives at `now_ms`, took 80 ms, and shows `count` orders. The
+    /// account's limit is 50 orders in 10 s, learned at 5,000 ms.
     fn pause_ms(count: u32, now_ms: i64) -> Option<u128> {
         let limits = OrderLimits::default();
+
+        // The first two rows must be ignored: an interval of length zero, and an unknown unit.
         limits.learn(&[limit(9, 0, "DAY"), limit(9, 1, "WEEK"), limit(50, 10, "SECOND")], 5_000);
         let mut headers = HeaderMap::new();
         headers.insert("x-mbx-order-count-10s", count.into());

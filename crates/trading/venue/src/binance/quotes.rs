@@ -1,4 +1,6 @@
 //! The prices from which a drill chooses its own: public data, which needs no API key.
+//!
+//! A *drill* is a command with which an operator tests an exchange by orders of its own.
 
 use domain::{Decimal, Symbol};
 use serde::Deserialize;
@@ -9,6 +11,7 @@ use super::transport::{Transport, invalid_answer};
 use crate::adapter::Quotes;
 use crate::exchange::ReadError;
 
+/// The answer of `exchangeInfo`, with the rules of each symbol.
 #[derive(Deserialize)]
 pub(super) struct ExchangeInfo {
     symbols: Vec<Row>,
@@ -24,7 +27,8 @@ struct SymbolMessage {
 }
 
 impl ExchangeInfo {
-    /// Returns the limits of a symbol around the price `centre`, without prices of the book.
+    /// Returns the range of prices that the symbol's filters allow, without prices of the book. `centre` is
+    /// the price to which the filters refer. Without it there are no limits.
     pub(super) fn limits(&self, symbol: &Symbol, centre: Option<Decimal>) -> Result<Quotes, ReadError> {
         let is_wanted = |row: &&Row| row.field::<String>("symbol").as_deref() == Some(symbol.as_str());
         let row =
@@ -55,6 +59,8 @@ pub(super) async fn with_book(
 impl SymbolMessage {
     /// Returns the limits of the filters `PERCENT_PRICE` and `PERCENT_PRICE_BY_SIDE` around a price. The strictest holds.
     fn limits(&self, centre: Option<Decimal>) -> Quotes {
+        // A filter states each limit as a multiple of the centre. The two filters have different names for
+        // it.
         let prices = |names: [&str; 2]| {
             let multipliers =
                 self.filters.iter().flat_map(|filter| names.map(|name| positive(&filter[name])));

@@ -79,6 +79,7 @@ impl Transport {
         path: &str,
         build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
     ) -> Result<RawAnswer, ReadError> {
+        // A test exchange has no wallet, so the answer is known without a request.
         let purpose = if path.starts_with(WALLET_PREFIX) { Purpose::Wallet } else { Purpose::Query };
         if purpose == Purpose::Wallet && !self.has_wallet() {
             return Ok(RawAnswer { status: StatusCode::NOT_FOUND.as_u16(), ..RawAnswer::default() });

@@ -66,7 +66,8 @@ impl<'a> Search<'a> {
         }
 
         let recent = self.recent(paths.all_orders, BY_ORDER).await?;
-        let mut seen: BTreeSet<u64> = recent.iter().filter_map(|row| row.field("orderId")).collect();
+        let mut checked_order_ids: BTreeSet<u64> =
+            recent.iter().filter_map(|row| row.field("orderId")).collect();
         if let Some(row) = self.find(recent, "clientOrderId") {
             return Ok(Some(row));
         }
@@ -75,10 +76,12 @@ impl<'a> Search<'a> {
         // placed earlier, and any that the list does not show yet.
         for trade in self.recent(paths.trades, BY_TRADE).await? {
             let order = match trade.field("orderId") {
-                Some(id) if !seen.insert(id) => continue,
+                Some(id) if !checked_order_ids.insert(id) => continue,
                 Some(id) => self.session.order(paths, &self.query.order.symbol, id).await?,
                 None => None,
             };
+
+            // A trade whose order cannot be read could be a trade of the wanted order.
             let Some(order) = order else {
                 self.doubtful = Some(trade);
                 continue;
@@ -100,15 +103,19 @@ impl<'a> Search<'a> {
         self.session.list(path, self.of_symbol(), ("startTime", self.since_ms.to_string()), paging).await
     }
 
-    /// Returns the wanted order among these. Reads only the client order id of the others, in `id_field`, and notes one that has
-    /// none.
+    /// Returns the row among `orders` whose `id_field` has the wanted client order id.
+    ///
+    /// A row without that field could be the wanted order, unless it is too old. It is kept as doubtful,
+    /// which prevents the proof of absence.
     pub(super) fn find(&mut self, orders: impl IntoIterator<Item = Row>, id_field: &str) -> Option<Row> {
         for order in orders {
+            // Only the id is parsed, so that other fields of a foreign order cannot prevent the proof.
             match order.field::<String>(id_field).filter(|id| !id.is_empty()) {
                 Some(id) if ClientOrderId::parse(&id) == self.query.order.client_order_id => {
                     return Some(order);
                 }
                 Some(_) => {}
+                // The row was created before the wanted order can have been.
                 None if order.field("time").is_some_and(|time_ms| (1..self.since_ms).contains(&time_ms)) => {}
                 None => self.doubtful = Some(order),
             }
@@ -126,6 +133,7 @@ impl<'a> Search<'a> {
         absence::not_yet(INCONCLUSIVE_PAUSE_MS, self.query.not_found_ms)
     }
 
+    /// Returns the parameter that restricts a list to the symbol of the wanted order.
     fn of_symbol(&self) -> Parameters {
         vec![("symbol", self.query.order.symbol.to_string())]
     }

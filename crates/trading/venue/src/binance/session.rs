@@ -41,6 +41,7 @@ pub(crate) struct Session {
     pub(super) key: KeySlot,
     pub(super) transport: Arc<Transport>,
     pub(super) order_limits: OrderLimits,
+    /// Passes the exchange's balance events on to the subscribers that relay them to bots.
     pub(super) balance_events: broadcast::Sender<BalanceEvent>,
 }
 
@@ -58,6 +59,7 @@ impl Session {
         order_query: fn(&Placement) -> String,
         gate: &Gate<'_>,
     ) -> Result<Reply, Failure> {
+        // A *planted* bug is one that only the simulation switches on, to show that its checks find it.
         let query = || {
             if planted::is_active(Bug::SignedAtSending) {
                 let timestamp_ms = self.transport.clock.now_ms().unwrap_or(placement.timestamp_ms);
@@ -69,7 +71,7 @@ impl Session {
         let route = self.transport.routes.in_use();
         let sent = self.send(placement.purpose, Method::POST, path, query, gate).await;
 
-        // Only planted bugs, which the simulation must find, send an order again. In the product this is always false.
+        // Two more planted bugs send an order again. In the product this is always false.
         let resends = planted::is_active(Bug::ResentWithoutAnswer)
             || (planted::is_active(Bug::RepeatedAtFallback) && self.transport.routes.in_use() != route);
         if resends && matches!(sent, Err(Failure::Unknown(_))) {

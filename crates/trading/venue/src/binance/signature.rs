@@ -150,12 +150,16 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_validated_and_never_shown() {
+    fn malformed_key_is_refused() {
         let wrong = |id, secret| ApiKey::new(id, secret).unwrap_err();
         assert_eq!(wrong("", "s"), InvalidKey::Id);
         assert_eq!(wrong("a b", "s"), InvalidKey::Id);
         assert_eq!(wrong("a", " \n"), InvalidKey::Empty);
         assert_eq!(wrong("a", "-----BEGIN PRIVATE KEY-----\nx\n-----END PRIVATE KEY-----"), InvalidKey::Pem);
+    }
+
+    #[test]
+    fn debug_output_shows_no_key() {
         let key = format!("{:?}", ApiKey::new("visible", "hidden").unwrap());
         assert!(!key.contains("visible") && !key.contains("hidden"), "{key}");
     }

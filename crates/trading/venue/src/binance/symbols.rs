@@ -14,6 +14,7 @@ use serde_json::Value;
 use super::row::Row;
 use crate::queries::SymbolRules;
 
+/// The answer of `exchangeInfo`.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ExchangeInfo {
@@ -22,6 +23,7 @@ pub(super) struct ExchangeInfo {
     symbols: Vec<Row>,
 }
 
+/// A row in its list of symbols.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct SymbolMessage {
@@ -54,7 +56,8 @@ struct Filter {
 }
 
 impl ExchangeInfo {
-    /// Converts each of these symbols that is listed with `rules`; every listed one if `symbols` is empty.
+    /// Returns the rules of those `symbols` that the exchange lists; of all listed ones if `symbols` is
+    /// empty. `rules` converts one row, as its market requires.
     pub(super) fn rules(
         &self,
         symbols: &BTreeSet<Symbol>,

@@ -94,6 +94,7 @@ impl Transport {
         self.routes.endpoint(self.routes.in_use())
     }
 
+    /// Returns the circuit breaker; `None` if none was set, or if it was dropped.
     pub(super) fn breaker(&self) -> Option<Arc<dyn Breaker>> {
         self.breaker.get().and_then(Weak::upgrade)
     }
@@ -124,8 +125,12 @@ impl Transport {
         WeightBudget { weight_per_minute: self.weight.per_minute(), used, window: weight::WINDOW }
     }
 
-    /// Sends a query and returns the answer, whatever its status. Retries after a failure of the exchange, which is safe because
-    /// a query changes nothing.
+    /// Sends a query, signed if there is a key, and returns a result or a refusal, such as "no such order" or
+    /// a rate limit.
+    ///
+    /// No answer, or one that shows a failure of the exchange, such as a 5xx, is retried, which is safe
+    /// because a query changes nothing. It becomes an error after [`READ_RETRIES`] retries. A query that this
+    /// node holds back, or whose answer is too large, fails at once.
     pub(super) async fn get(
         &self,
         path: &str,
@@ -138,7 +143,9 @@ impl Transport {
         attempt.retry(backoff).when(|error: &ReadError| error.signal == Signal::Failing).await
     }
 
-    /// Sends a request that changes nothing. Returns any answer that is not a failure of the route.
+    /// Sends a request that changes nothing, once, and returns a result or a refusal. Fails without an
+    /// answer, or with one that shows a failure of the exchange. The 404 of a query is returned like any
+    /// refusal, see [`lacks_path`].
     pub(super) async fn read_once(
         &self,
         purpose: Purpose,
@@ -235,6 +242,7 @@ impl Transport {
 
     /// Updates the used weight, the route in use and the circuit breaker from the result of a request.
     fn learn_from(&self, purpose: Purpose, route: Option<Route>, sent: &Result<Reply, Failure>) {
+        // A result shows a healthy exchange. A refusal or a missing answer has a signal of its own.
         let error = match sent {
             Ok(reply) => {
                 self.record_weight(reply);

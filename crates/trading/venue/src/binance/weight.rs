@@ -81,6 +81,8 @@ fn weight_per_minute(limits: &Value) -> Option<u32> {
 mod tests {
     use super::*;
 
+    /// Two requests are in flight together, and the answer with the lower count arrives last. The minute ends
+    /// at 120,000 ms.
     #[test]
     fn highest_count_holds_until_minute_ends() {
         let count = WeightCounter::new(6_000);
@@ -90,6 +92,8 @@ mod tests {
         assert_eq!(count.used(120_000), 0);
     }
 
+    /// An answer arrives just after the minute has ended at 120,000 ms, with the count of the old one. The
+    /// next request corrects it.
     #[test]
     fn count_of_last_minute_is_corrected() {
         let count = WeightCounter::new(6_000);

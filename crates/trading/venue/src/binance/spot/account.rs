@@ -37,6 +37,7 @@ const TAKE_OVER_QUERIES: usize = 2;
 /// An account at Binance Spot.
 pub(super) struct Account {
     pub(super) session: Session,
+    /// The event connection that this node keeps open while it does not lead.
     pub(super) standby: Standby,
 }
 

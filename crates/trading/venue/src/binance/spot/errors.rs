@@ -42,7 +42,7 @@ pub(super) fn unknown_cause(refusal: &Refusal) -> Option<UnknownCause> {
         _ if is_internal_error => Some(UnknownCause::ServerError),
         // A firewall, a ban or a rate limit stops a request before it is executed. A cancel-replace is judged by its halves.
         403 | 418 | 429 => None,
-        // Any other 4xx is a proof only if it comes from Binance itrefusal.
+        // Any other 4xx is a proof only if it comes from Binance itself.
         400..=499 if refusal.error.is_some() && !is_duplicate => None,
         _ => Some(UnknownCause::NotUnderstood),
     }

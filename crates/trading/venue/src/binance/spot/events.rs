@@ -53,7 +53,8 @@ struct IdleConnection {
 }
 
 impl Standby {
-    /// Answers the pings of the connection, or opens one if the last attempt was long enough ago.
+    /// Keeps a connection ready for a take-over: answers the pings of the open one, or opens one if the last
+    /// attempt was long enough ago.
     pub(super) async fn keep(&self, transport: &Transport) {
         // The lock is released before the connection is opened.
         {
@@ -96,8 +97,10 @@ impl StandbyState {
                 Some(Some(Ok(Message::Ping(_)))) => idle.heard_ms = now_ms,
                 // Without a subscription only pings are expected. Anything else is an error or the end of the connection.
                 Some(_) => break true,
+                // Nothing more has arrived. The exchange pings regularly, so a long silence shows a dead connection.
                 None => {
-                    break Duration::from_millis(now_ms.saturating_sub(idle.heard_ms)) > EVENTS_SILENCE_MAX;
+                    let silence = Duration::from_millis(now_ms.saturating_sub(idle.heard_ms));
+                    break silence > EVENTS_SILENCE_MAX;
                 }
             }
         };
@@ -131,6 +134,8 @@ pub(super) async fn subscribe(account: &Account) -> Result<Events, ReadError> {
 /// Returns a connection with a subscription: the standby's connection if there is one, or else a new one.
 async fn open_subscribed(account: &Account) -> Result<Connection, ReadError> {
     let transport = &account.session.transport;
+
+    // A pause of the circuit breaker holds for subscriptions too.
     transport.admit(Purpose::Query).map_err(|why| stream_error(&why.0))?;
     let key = account.session.key.get().map_err(|why| stream_error(&why.0))?;
 

@@ -32,7 +32,8 @@ struct Leg {
     order_id: u64,
 }
 
-/// Converts each order in the answer to a request that changes something with `reports`.
+/// Returns the reports for the log from the answer to a new order or a cancel. The answer has one order, or
+/// all legs of a list, and `reports` converts each of them.
 pub(super) fn reports_in(
     body: &[u8],
     reports: impl Fn(&OrderMessage) -> Result<Vec<Report>, InvalidMessage>,

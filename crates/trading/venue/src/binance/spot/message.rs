@@ -159,6 +159,7 @@ pub(super) struct BalanceUpdate {
 }
 
 impl BalanceUpdate {
+    /// Converts the event. Its time is that of the clearing, or else that of the event itself.
     pub(super) fn transfer(&self) -> Result<Transfer, InvalidMessage> {
         let venue_ms = self.cleared_ms.or(self.event_ms).ok_or(InvalidMessage)?;
         Ok(Transfer { venue_ms, asset: parse(&self.asset)?, amount: parse(&self.delta)? })
@@ -289,6 +290,7 @@ impl OrderMessage {
             reports.push(self.report(account, Fact::Trades(vec![(key, fill)]))?);
         }
 
+        // A leg also reports the id of its order list.
         if let Some(list) = self.order_list_id.filter(|_| self.is_leg()) {
             reports.push(self.report(account, Fact::Listed(parse(&list.to_string())?))?);
         }
@@ -451,12 +453,14 @@ impl TradeMessage {
         parse(&self.order_id.to_string())
     }
 
+    /// Converts the row to a fill with its side, if the row has one.
     pub(super) fn trade(&self) -> Result<Trade, InvalidMessage> {
         let (key, fill) = self.fill()?;
         let side = self.is_buyer.map(|is_buyer| if is_buyer { Side::Buy } else { Side::Sell });
         Ok(Trade { key, fill, side, position_side: PositionSide::Both })
     }
 
+    /// Converts the row to a fill, with the key by which the log recognises a fill that is reported twice.
     pub(super) fn fill(&self) -> Result<(FillKey, Fill), InvalidMessage> {
         // Allocations are numbered apart from trades, so the prefix keeps their keys distinct.
         let prefix = if self.allocation_type.is_some() { "allocation-" } else { "" };
@@ -483,6 +487,8 @@ impl TradeMessage {
 mod tests {
     use super::*;
 
+    /// Returns the reports for a market order of a Tenure cluster to sell 10, of which 4 are filled. `more`
+    /// has further JSON fields, each after a comma.
     fn order(status: &str, more: &str) -> Vec<Report> {
         let text = format!(
             r#"{{"symbol":"BTCUSDT","orderId":28,"clientOrderId":"qtag001000000010","price":"0.00000000","origQty":"10.00000000",
@@ -492,6 +498,7 @@ mod tests {
         message.reports(&"main".parse().unwrap()).unwrap()
     }
 
+    /// Returns the status that the log gets for such an order.
     fn status(status: &str, more: &str) -> VenueStatus {
         let Fact::Status { status, .. } = order(status, more).remove(0).fact else { panic!("no status") };
         status
@@ -520,6 +527,7 @@ mod tests {
         assert_eq!(terms.unwrap().quantity.unwrap().to_string(), "10.00000000", "4 of it are filled");
     }
 
+    /// If two reports have different reasons, the log keeps the one that sorts first.
     #[test]
     fn known_expiry_reason_sorts_before_default() {
         let VenueStatus::Expired(none) = status("EXPIRED", "") else { panic!("not expired") };

@@ -67,13 +67,13 @@ pub(super) fn oco_query([first, second]: &[Placement; 2]) -> String {
     let (above, below) = if is_first_above { (first, second) } else { (second, first) };
 
     let list_id = vec![("listClientOrderId", format!("{}L", first.client_order_id))];
-    query(
-        &[list_id, own_parameters(above, &ABOVE), own_parameters(below, &BELOW), shared_parameters(first)]
-            .concat(),
-    )
+    let parts =
+        [list_id, own_parameters(above, &ABOVE), own_parameters(below, &BELOW), shared_parameters(first)];
+    query(&parts.concat())
 }
 
-/// Returns the parameters that each leg of a list has for itself.
+/// Returns the parameters of an order that each leg of a list has for itself, under these names. Leaves out
+/// those without a value.
 fn own_parameters(Placement { client_order_id, intent, .. }: &Placement, names: &Names) -> Parameters {
     let options = &intent.options;
     let parameters = [
@@ -89,7 +89,7 @@ fn own_parameters(Placement { client_order_id, intent, .. }: &Placement, names: 
     parameters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }
 
-/// Returns the parameters that a list has once.
+/// Returns the other parameters of an order, which the legs of a list share.
 fn shared_parameters(Placement { intent, timestamp_ms, window_ms, .. }: &Placement) -> Parameters {
     let mut parameters =
         vec![("symbol", intent.symbol.to_string()), ("side", intent.side.as_str().to_owned())];

@@ -76,6 +76,7 @@ impl Queries for Account {
         Box::pin(self.read_wallet(since_ms))
     }
 
+    /// Returns an empty page: only futures have a list of income.
     fn income(&self, from_ms: i64) -> Read<'_, IncomePage> {
         Box::pin(ready(Ok(IncomePage { income: Vec::new(), read_to_ms: from_ms, next_ms: None })))
     }
@@ -92,6 +93,7 @@ impl Queries for Account {
         Duration::from_millis(READ_LAG_MS.cast_unsigned())
     }
 
+    /// Returns `None`: no Spot order vanishes from the queries at the moment when it closes.
     fn order_memory(&self, _: bool) -> Option<Duration> {
         None
     }
@@ -155,13 +157,14 @@ impl Account {
     /// Returns the status of orders. An id that is left out of the result was not looked up, and the caller must ask for it again.
     async fn look_up(&self, symbol: &Symbol, ids: &BTreeSet<VenueOrderId>) -> Result<OrderLookup, ReadError> {
         let numbers: BTreeSet<u64> = ids.iter().filter_map(order_number).collect();
-        let (orders, covered_to) = self.fetch_orders(symbol, &numbers).await?;
-        let orders = row::convert(&orders, ALL_ORDERS, Ok::<OrderMessage, _>);
+        let (rows, covered_to) = self.fetch_orders(symbol, &numbers).await?;
+        let messages = row::convert(&rows, ALL_ORDERS, Ok::<OrderMessage, _>);
         let orders: BTreeMap<u64, OrderMessage> =
-            orders.into_iter().map(|order| (order.order_id, order)).collect();
+            messages.into_iter().map(|order| (order.order_id, order)).collect();
 
         let mut statuses = OrderLookup::new();
         for id in ids {
+            // An order beyond the page that was read can still exist, so it gets no answer.
             let number = order_number(id);
             if number.is_some_and(|number| number > covered_to) {
                 continue;
@@ -169,7 +172,8 @@ impl Account {
 
             // An id that is no number, or an order that cannot be parsed, counts as not found.
             let order = number.and_then(|number| orders.get(&number));
-            statuses.insert(id.clone(), Vec::from_iter(order.and_then(|order| self.status_report(order))));
+            let status = order.and_then(|order| self.status_report(order));
+            statuses.insert(id.clone(), Vec::from_iter(status));
         }
         Ok(statuses)
     }

@@ -71,6 +71,7 @@ fn cancel_query(canceled: &OrderRef, only_if_unfilled: bool) -> Result<String, N
     Ok(query(&parameters))
 }
 
+/// Returns the answer for a request whose cancel and new order share one outcome.
 fn for_both_halves(outcome: Outcome, signal: Signal) -> ReplaceAnswer {
     ReplaceAnswer { cancel: outcome.clone(), order: outcome, signal }
 }

@@ -31,9 +31,12 @@ impl Account {
         let answered_ms = self.session.transport.clock.now_ms().unwrap_or_default();
         let asked_ms = reply.sent_ms(answered_ms);
 
+        // Binance no longer keeps the order or its symbol, so no query can show what became of it.
         if is_refused_with(&reply, &[ARCHIVED]) || is_refused_with(&reply, &NO_SUCH_SYMBOL) {
             return Ok(Resolution::BeyondMemory);
         }
+
+        // One "not found" proves nothing: the order can still arrive, or the query can lag.
         if is_refused_with(&reply, &[NO_SUCH_ORDER]) {
             return match absence::judge(query, asked_ms) {
                 Absence::Unproven { ask_after_ms, not_found_ms } => {
@@ -46,7 +49,8 @@ impl Account {
         self.report_order(&self.session.transport.parse(&reply)?, query).await
     }
 
-    /// Reports an order with its fills. Queries the fills only if more is filled than the query knows.
+    /// Reports the order in `row`, and queries its fills if more is filled than the caller knows. Returns
+    /// [`Resolution::BeyondMemory`] if the exchange was reset and has given the id to another order.
     async fn report_order(&self, row: &Row, query: &OrderQuery) -> Result<Resolution, ReadError> {
         let invalid = |InvalidMessage| row.unreadable();
         let message: OrderMessage = row.parse().map_err(invalid)?;
@@ -59,6 +63,7 @@ impl Account {
             return Ok(Resolution::Found(reports));
         }
 
+        // The id 0 starts a list at the first fill of the order.
         let of_order = [("symbol", reports[0].symbol.to_string()), ("orderId", message.order_id.to_string())];
         let list_fills = |path, paging: Paging| {
             self.session.list(path, of_order.to_vec(), (paging.parameter, "0".into()), paging)

@@ -26,6 +26,8 @@ pub(super) async fn read_rules(
     let reply = get_for_symbols(transport, EXCHANGE_INFO, symbols, &brief).await?;
 
     let info: ExchangeInfo = transport.parse(&reply)?;
+
+    // Spot has the same names for order types as Tenure.
     Ok(info.rules(symbols, |symbol| {
         symbol.rules(Market::Spot, |order_type| symbol.lists_type(order_type.as_str()))
     }))

@@ -111,6 +111,8 @@ impl Account {
             withdrawals.map(|rows| row::convert(&rows, WITHDRAWALS, Withdrawal::entries)),
             dust.map(|log| row::convert(&log.conversions.unwrap_or_default(), DUST, Conversion::entries)),
         ];
+
+        // A history that has failed must not hide the entries of the others.
         for list in lists {
             match list {
                 Ok(entries) => history.entries.extend(entries.into_iter().flatten()),
@@ -152,6 +154,7 @@ fn is_not_allowed(refusal: &Refusal) -> bool {
 }
 
 impl Deposit {
+    /// Returns the deposit if it is in the balance, and else nothing.
     fn entries(self) -> Result<Vec<WalletEntry>, InvalidMessage> {
         if !CREDITED.contains(&self.status) {
             return Ok(Vec::new());
@@ -183,14 +186,12 @@ impl Conversion {
     /// Returns an entry for each asset that was given, and one for the asset that was received.
     fn entries(self) -> Result<Vec<WalletEntry>, InvalidMessage> {
         let mut entries = row::convert(&self.parts, DUST, |dust: Dust| {
-            entry(
-                dust.operate_time.ms()?,
-                &dust.from_asset,
-                parse::<Total>(&dust.amount)?.negated(),
-                Total::ZERO,
-            )
+            let venue_ms = dust.operate_time.ms()?;
+            let given: Total = parse(&dust.amount)?;
+            entry(venue_ms, &dust.from_asset, given.negated(), Total::ZERO)
         });
 
+        // The time and the received asset are taken from the first part that can be parsed.
         let first: Dust = self.parts.iter().find_map(|part| part.parse().ok()).ok_or(InvalidMessage)?;
         let target = first.target_asset.as_deref().unwrap_or(DUST_TARGET);
         entries.push(entry(first.operate_time.ms()?, target, parse(&self.received)?, parse(&self.fee)?)?);
@@ -198,11 +199,13 @@ impl Conversion {
     }
 }
 
+/// Returns a change of one balance. A negative `amount` has left the account.
 fn entry(venue_ms: i64, asset: &str, amount: Total, fee: Total) -> Result<WalletEntry, InvalidMessage> {
     Ok(WalletEntry { transfer: Transfer { venue_ms, asset: parse(asset)?, amount }, fee })
 }
 
 impl Time {
+    /// Returns the time in milliseconds since 1970.
     fn ms(&self) -> Result<i64, InvalidMessage> {
         let text = match self {
             Self::Number(ms) => return Ok(*ms),

@@ -1,6 +1,10 @@
 //! The [`Exchange`] adapter for one account at USD-M futures.
 //!
 //! An order, a stop and an amendment must never be sent twice.
+//!
+//! Binance keeps stops apart from orders. At its trigger a stop creates an ordinary order, the *triggered
+//! order*, with the stop's client order id. `gate` is the caller's last check, right before the first byte of
+//! a request.
 
 use std::collections::BTreeSet;
 use std::future::ready;
@@ -74,6 +78,7 @@ impl Account {
         self.cancel_order(order, attempt, gate).await
     }
 
+    /// Cancels a stop that has not triggered.
     async fn cancel_stop(&self, stop: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
         let parameters = match identify_stop(stop) {
             Ok(parameters) => parameters,
@@ -87,6 +92,7 @@ impl Account {
         self.session.send_now(Purpose::Cancel, (Method::DELETE, STOP), parameters, gate, reports).await
     }
 
+    /// Cancels an ordinary order, or a triggered one.
     async fn cancel_order(&self, order: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
         let parameters = match identify(order) {
             Ok(parameters) => parameters,
@@ -108,6 +114,7 @@ impl Account {
         placement: &Placement,
         gate: &Gate<'_>,
     ) -> ReplaceAnswer {
+        // The old order must stay if the new one could not be sent anyway.
         if let Some(why) = unsupported_option(placement) {
             let Answer { outcome, signal } = Answer::not_sent(why);
             return ReplaceAnswer { cancel: outcome.clone(), order: outcome, signal };
@@ -132,6 +139,7 @@ impl Account {
         ReplaceAnswer { cancel, order, signal }
     }
 
+    /// Returns whether the window of the order has ended, so that the exchange would refuse it.
     fn is_late(&self, placement: &Placement) -> bool {
         let deadline_ms = placement.timestamp_ms.saturating_add_unsigned(placement.window_ms);
         self.session.transport.clock.estimate_ms() > Some(deadline_ms)
@@ -151,7 +159,8 @@ impl Account {
         })
     }
 
-    /// Sends a countdown like a cancel: a pause of new orders must not let it run out.
+    /// Sets the countdown after which the exchange cancels the orders of a symbol. It is sent like a cancel:
+    /// a pause of new orders must not let it run out.
     async fn send_countdown(&self, symbol: &Symbol, span: Duration, gate: &Gate<'_>) -> Answer {
         let parameters =
             vec![("symbol", symbol.to_string()), ("countdownTime", span.as_millis().to_string())];
@@ -161,7 +170,8 @@ impl Account {
     }
 }
 
-/// Adds to the last status of an order that the cancel `attempt` has succeeded.
+/// Appends the report that the cancel `attempt` has succeeded. The first of `reports` is the status of the
+/// order.
 fn with_cancel(mut reports: Vec<Report>, attempt: Serial) -> Vec<Report> {
     let fact = Fact::Cancel { cancel: attempt, outcome: CancelOutcome::Done };
     reports.push(Report { terms: None, fact, ..reports[0].clone() });

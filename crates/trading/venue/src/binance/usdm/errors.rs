@@ -15,8 +15,8 @@
 //! | 403 | refused | blocked by a firewall |
 //! | 418 | refused | banned until `Retry-After`, or else the time in its message |
 //! | -1002, -1022, -2008, -2014, -2015, -2017 | refused | the key does not work |
-//! | -1021 | refused | the clock must be measured |
-//! | any other 4xx with a code, such as -5028: too late at the engine | refused | healthy |
+//! | -1021, and -5028: too late at the engine | refused | the clock must be measured |
+//! | any other 4xx with a code | refused | healthy |
 
 use std::time::Duration;
 
@@ -116,6 +116,8 @@ mod tests {
 
     #[test]
     fn only_certain_refusals_count_as_refused() {
+        // The exchange's time is 1,000 ms. So a ban until 9,000 has 8 s left, and one until 900 gets the
+        // default pause.
         for (status, error, is_refused, health) in [
             (503, Some((-1008, "")), true, Signal::Overloaded),
             (429, Some((-1008, "")), true, Signal::Overloaded),

@@ -3,6 +3,9 @@
 //! Nothing may depend on these events: any of them can be lost, only those of one type are in order, and Binance closes a
 //! connection after a day. The stream ends at the first error, and the caller must then subscribe again and compare the open orders.
 //! An event must never book income, because it has no id: it only prompts a query.
+//!
+//! The *listen key* is a secret that the exchange returns to a POST request, and that expires unless it is
+//! posted again.
 
 use std::sync::Arc;
 
@@ -59,16 +62,17 @@ pub(super) async fn subscribe(session: &Session, keys: &Arc<ListenKeys>) -> Resu
     Ok(try_unfold(subscription, next_event).boxed())
 }
 
-/// Posts the listen key, and connects with it. With a kept key, it does both at once.
+/// Returns the account's listen key, and a connection with that key.
 async fn open(transport: &Transport, keys: &ListenKeys) -> Result<(ListenKey, Connection), ReadError> {
     transport.admit(Purpose::Query).map_err(|why| stream_error(&why.0))?;
 
+    // The key from an earlier request is probably still valid. To connect with it during the POST saves a round trip.
     let kept = keys.kept();
-    let early = async { Some(connect(transport, &kept.as_ref()?.path()).await) };
-    let (posted, early) = join(keys.post(), early).await;
+    let connect_with_kept = async { Some(connect(transport, &kept.as_ref()?.path()).await) };
+    let (posted, early) = join(keys.post(), connect_with_kept).await;
     let key = posted.map_err(|error| ReadError { signal: error.signal, ..stream_error(&error) })?;
 
-    // A connection with any other key would be silent.
+    // The early connection counts only if the POST has confirmed its key. One with any other key would be silent.
     let (_, connection) = match early {
         Some(connected) if kept.as_ref() == Some(&key) => connected?,
         _ => connect(transport, &key.path()).await?,
@@ -108,6 +112,8 @@ async fn next_event(mut subscription: Subscription) -> Result<Option<(Event, Sub
 /// Converts an event; `None` if it has no news for the log.
 fn convert(kind: &str, message: &Value, account: &AccountId) -> Result<Option<Event>, InvalidMessage> {
     Ok(match kind {
+        // The field `o` has the order or the stop, `T` the time, `a.m` the cause of a new balance, and `p`
+        // the positions.
         "ORDER_TRADE_UPDATE" => order_event(&message["o"], account)?,
         "ALGO_UPDATE" => {
             let mut stop = StopMessage::deserialize(&message["o"]).map_err(|_| InvalidMessage)?;
@@ -135,6 +141,7 @@ fn order_event(fields: &Value, account: &AccountId) -> Result<Option<Event>, Inv
     let order = OrderMessage::deserialize(fields).map_err(|_| InvalidMessage)?;
     let mut reports = order.reports(account)?;
 
+    // The event of a trade or of a liquidation has the fill among the fields of its order.
     if matches!(order.execution.as_deref(), Some("TRADE" | CALCULATED)) {
         let trade = TradeMessage::deserialize(fields).map_err(|_| InvalidMessage)?;
 
@@ -147,8 +154,11 @@ fn order_event(fields: &Value, account: &AccountId) -> Result<Option<Event>, Inv
     Ok(Some(Event::Order(reports)))
 }
 
+/// Returns the symbol and the side of a position in a margin call; `None` if they cannot be parsed.
 fn position_name(position: &Value) -> Option<PositionName> {
-    Some((position["s"].as_str()?.parse().ok()?, position_side(position["ps"].as_str()?).ok()?))
+    let symbol = position["s"].as_str()?.parse().ok()?;
+    let side = position_side(position["ps"].as_str()?).ok()?;
+    Some((symbol, side))
 }
 
 #[cfg(test)]
@@ -172,6 +182,8 @@ mod tests {
         assert_eq!(call, Event::MarginCall(vec![("ETHUSDT".parse().unwrap(), PositionSide::Long)]));
     }
 
+    /// The event of a liquidation has the trade id (`t`) 0. It must report the status and the cause, but no
+    /// fill.
     #[test]
     fn trade_without_id_is_not_booked() {
         let order = json!({"s": "BTCUSDT", "c": "x", "S": "SELL", "ps": "BOTH", "o": "LIQUIDATION", "q": "1", "p": "9", "z": "1",

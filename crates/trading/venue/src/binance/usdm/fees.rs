@@ -34,12 +34,13 @@ struct Rates {
 }
 
 impl Account {
-    /// Returns the convention of these rows. Queries the account's rate only while no taker's fee has shown it.
+    /// Returns the sign with which these rows of the list of trades write a paid fee, and remembers it.
     pub(super) async fn fee_convention(
         &self,
         symbol: &Symbol,
         trades: &[TradeMessage],
     ) -> Result<Convention, ReadError> {
+        // A taker always pays, so the fee of a taker shows the convention without a query.
         let known = &self.fee_sign.0;
         if let Some(paid) = newest_fee(trades.iter().filter(|trade| !trade.maker)) {
             *known.lock() = Some(Convention::of_paid(paid));
@@ -51,6 +52,8 @@ impl Account {
         // Without a fee the convention makes no difference.
         let Some(written) = newest_fee(trades.iter()) else { return Ok(Convention::PaidIsPositive) };
 
+        // All fees so far are those of a maker. Only the account's rate shows whether they were paid or
+        // received.
         let rates: Rates = self.session.read(COMMISSION_RATE, vec![("symbol", symbol.to_string())]).await?;
         let rate: Decimal =
             rates.maker_commission_rate.parse().map_err(|_| invalid_answer("invalid commission rate"))?;
@@ -74,6 +77,7 @@ fn newest_fee<'a>(trades: impl DoubleEndedIterator<Item = &'a TradeMessage>) -> 
 }
 
 impl Convention {
+    /// Returns the convention in which a paid fee is written like this.
     fn of_paid(written: Decimal) -> Self {
         if written.is_positive() { Self::PaidIsPositive } else { Self::PaidIsNegative }
     }

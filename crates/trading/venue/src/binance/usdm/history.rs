@@ -57,22 +57,28 @@ impl Session {
                 return Ok(Some(Page { rows, next_ms }));
             }
 
-            let [first_ms, last_ms] = [time_of(&rows[0])?, time_of(&rows[rows.len() - 1])?];
+            let first_ms = time_of(&rows[0])?;
+            let last_ms = time_of(&rows[rows.len() - 1])?;
 
-            // A millisecond that fills the page would also fill the answer to that query.
+            // If one millisecond fills the page, it would also fill the answer to a query that includes it,
+            // and hide earlier rows. So the time before it is queried first.
             if first_ms == last_ms && first_ms > from_ms {
                 let earlier =
                     self.rows_between(path, filter, from_ms, Some(first_ms - 1)).await?.unwrap_or_default();
                 if !earlier.is_empty() {
-                    (rows, next_ms) = (earlier, Some(first_ms));
+                    rows = earlier;
+                    next_ms = Some(first_ms);
                     continue;
                 }
             }
 
+            // The page is the oldest if the span up to its first row begins with that same row.
             let earlier = self.rows_between(path, filter, from_ms, Some(first_ms)).await?.unwrap_or_default();
             if earlier.first().is_none_or(|row| *row == rows[0]) {
                 return Ok(Some(Page { rows, next_ms: Some(last_ms) }));
             }
+
+            // Earlier rows exist. They become the page, and are checked in the same way.
             rows = earlier;
             next_ms = Some(first_ms);
         }

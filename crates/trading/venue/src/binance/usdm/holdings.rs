@@ -73,19 +73,20 @@ impl Account {
 
         // A balance that cannot be parsed is left out, which makes it unknown.
         for row in &balances {
-            let _ =
-                row.parse().and_then(|balance: BalanceMessage| balance.add_to(&mut holdings, &mut margins));
+            if let Ok(balance) = row.parse::<BalanceMessage>() {
+                let _ = balance.add_to(&mut holdings, &mut margins);
+            }
         }
 
+        // A position that is left out would count as zero, so it fails the read, unless no desk can have its symbol.
         for row in &positions {
             let Some(symbol) = row.symbol()? else { continue };
-            let added = row
-                .parse()
-                .and_then(|position: PositionMessage| position.add_to(symbol, &mut holdings, &mut margins));
-            added.map_err(|InvalidMessage| row.unreadable())?;
+            let unreadable = |InvalidMessage| row.unreadable();
+            let position: PositionMessage = row.parse().map_err(unreadable)?;
+            position.add_to(symbol, &mut holdings, &mut margins).map_err(unreadable)?;
         }
 
-        // Binance lists every asset that could be a margin.
+        // Binance lists every asset that could be a margin. Only those in use are kept.
         margins
             .assets
             .retain(|_, asset| !asset.margin_balance.is_zero() || !asset.maintenance_margin.is_zero());
@@ -94,6 +95,8 @@ impl Account {
 }
 
 impl BalanceMessage {
+    /// Enters the balance of one asset. Its margin figures are those without positions, which add their
+    /// shares later.
     fn add_to(&self, holdings: &mut Holdings, margins: &mut Margins) -> Result<(), InvalidMessage> {
         let asset: Asset = parse(&self.asset)?;
         let wallet: Decimal = parse(&self.balance)?;
@@ -111,6 +114,8 @@ impl BalanceMessage {
 }
 
 impl PositionMessage {
+    /// Enters an open position, and adds its unrealised profit and its maintenance margin to the figures of
+    /// its margin asset.
     fn add_to(
         &self,
         symbol: Symbol,
@@ -159,6 +164,7 @@ fn figure(text: &str) -> Result<Decimal, InvalidMessage> {
     parse(&format!("{whole}.{}", fraction.get(..places).ok_or(InvalidMessage)?))
 }
 
+/// Adds two figures, and cuts the decimal places that the log cannot hold.
 fn sum(first: Decimal, second: Decimal) -> Result<Decimal, InvalidMessage> {
     figure(&first.saturating_plus(second).to_string())
 }

@@ -51,13 +51,18 @@ impl Account {
         let Page { mut rows, mut next_ms } =
             page.ok_or_else(|| invalid_answer("it has no list of income"))?;
 
-        // The fills of one large order can fill a page with one time, and the list pages only by time.
+        // The fills of one large order can fill a page with one time, and the list pages only by time. The
+        // next page would be the same, so the other types of that millisecond are read by name, and the list
+        // goes on after it.
         if next_ms.is_some_and(|next_ms| next_ms <= start_ms) {
             rows.extend(self.usual_income_at(start_ms).await?);
             next_ms = Some(start_ms + 1);
         }
 
         let income = row::convert(&rows, INCOME, IncomeMessage::income).into_iter().flatten().collect();
+
+        // A row of the last seconds can still be missing from the list, so the caller must read that time
+        // again.
         let complete_to_ms = next_ms.unwrap_or(now_ms).min(now_ms - READ_LAG_MS - ROUNDING_MS);
         Ok(IncomePage { income, read_to_ms: complete_to_ms.max(from_ms), next_ms })
     }
@@ -67,9 +72,8 @@ impl Account {
         let mut rows = Vec::new();
         for income_type in [FUNDING, LIQUIDATION_FEE, TRANSFER] {
             let filter = vec![("incomeType", income_type.to_owned())];
-            rows.extend(
-                self.session.rows_between(INCOME, &filter, time_ms, Some(time_ms)).await?.unwrap_or_default(),
-            );
+            let of_type = self.session.rows_between(INCOME, &filter, time_ms, Some(time_ms)).await?;
+            rows.extend(of_type.unwrap_or_default());
         }
         Ok(rows)
     }

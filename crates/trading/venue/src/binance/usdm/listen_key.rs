@@ -2,6 +2,8 @@
 //!
 //! An account has one key, which all its programs share. It is valid for 60 minutes, and each POST returns and extends it. It must
 //! never be deleted: that would end the streams of the next leader and of other programs.
+//!
+//! A *take-over* is the moment when this node becomes the leader, and subscribes to the events.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,7 +51,8 @@ impl ListenKey {
 
 impl ListenKeys {
     pub(super) fn new(session: &Session) -> Self {
-        let (transport, api_key) = (session.transport.clone(), session.key.clone());
+        let transport = session.transport.clone();
+        let api_key = session.key.clone();
         Self { transport, api_key, kept: Mutex::default(), next_attempt: Mutex::default() }
     }
 
@@ -60,6 +63,7 @@ impl ListenKeys {
         let build = || unsigned_request(Method::POST, LISTEN_KEY, "", Some(api_key.get()?.id()));
         let key: ListenKey = transport.parse(&transport.read_once(Purpose::Query, build).await?)?;
 
+        // The key becomes a part of a URL.
         let is_plain = |character: char| character.is_ascii_alphanumeric() || matches!(character, '-' | '_');
         if key.text.is_empty() || !key.text.chars().all(is_plain) {
             return Err(invalid_answer("invalid listen key"));
@@ -92,7 +96,8 @@ impl ListenKeys {
         }
     }
 
-    /// Renews the key of a stream for as long as that works, and then returns the cause. The socket of an expired key is only silent.
+    /// Renews the key of a stream at intervals. Returns only when the key is lost, with the error that must
+    /// end the stream: the socket of an expired key would just fall silent.
     pub(super) async fn keep_valid(self: Arc<Self>, key: ListenKey) -> ReadError {
         let mut failures = 0;
         loop {

@@ -41,7 +41,10 @@ pub(super) async fn read_rules(
     Ok(info.rules(symbols, rules))
 }
 
+/// Converts the rules of a contract. One that Tenure cannot trade gets the reason instead of its limits.
 fn rules(symbol: &SymbolMessage) -> SymbolRules {
+    // Futures have no type for post-only orders: such an order is a limit order with a time in force of its
+    // own.
     let has_post_only = symbol.time_in_force.iter().any(|name| name == POST_ONLY);
     let offers = |order_type| {
         symbol.lists_type(type_name(order_type)) && (order_type != OrderType::LimitMaker || has_post_only)
@@ -54,6 +57,7 @@ fn rules(symbol: &SymbolMessage) -> SymbolRules {
     }
 }
 
+/// Returns the reason, for people, why Tenure cannot trade a contract; `None` if it can.
 fn unsupported(symbol: &SymbolMessage) -> Option<String> {
     // Binance has several kinds of perpetuals, such as TRADIFI_PERPETUAL.
     let contract_type = symbol.contract_type.as_deref().unwrap_or_default();
@@ -74,14 +78,12 @@ pub(super) async fn read_mark_prices(
     // The prices are dated at the start of the requests: they are at least as new as that.
     let asked_ms = transport.clock.now_ms().unwrap_or_default();
 
+    // For a few symbols, single queries have less request weight than the list of all.
     let rows: Vec<Row> = if symbols.len() > MARK_PRICE_QUERIES_MAX {
         transport.read(MARK_PRICES, &[]).await?
     } else {
-        try_join_all(symbols.iter().map(|symbol| mark_row(transport, symbol)))
-            .await?
-            .into_iter()
-            .flatten()
-            .collect()
+        let found = try_join_all(symbols.iter().map(|symbol| mark_row(transport, symbol))).await?;
+        found.into_iter().flatten().collect()
     };
 
     let prices = rows.iter().filter_map(mark_price).filter(|(symbol, _)| symbols.contains(symbol));
@@ -97,6 +99,8 @@ async fn mark_row(transport: &Transport, symbol: &Symbol) -> Result<Option<Row>,
     transport.parse(&reply).map(Some)
 }
 
+/// Returns the symbol and the mark price in a row; `None` if it cannot be parsed, or if the price is not
+/// above zero.
 fn mark_price(row: &Row) -> Option<(Symbol, Decimal)> {
     let price: Decimal = row.field::<String>("markPrice")?.parse().ok()?;
     let symbol = row.field::<String>("symbol")?.parse().ok()?;

@@ -1,6 +1,8 @@
 //! The JSON of an ordinary order, in an answer or an event, and its conversion to reports for the log.
 //!
 //! A *forced* order is one that the exchange has placed to close a position. Its client order id shows the cause, and is not unique.
+//!
+//! A *report* is one fact about an order, such as its status.
 
 use domain::orders::PositionSide;
 use domain::orders::amendment::AmendOutcome;
@@ -133,6 +135,7 @@ impl OrderMessage {
         Ok(reports)
     }
 
+    /// Returns why the exchange has placed this order itself; `None` for an order of the account's owner.
     fn forced(&self) -> Option<ForcedCause> {
         let by_name = FORCED.iter().find(|(prefix, _)| self.client_order_id.starts_with(prefix));
         let by_execution =
@@ -140,6 +143,7 @@ impl OrderMessage {
         by_name.map(|(_, cause)| *cause).or(by_execution)
     }
 
+    /// Returns a name for the number with which an event explains an expired order.
     fn expiry_reason(&self) -> &'static str {
         match number(&self.expiry_reason) {
             Some(1 | 3) => "SELF_TRADE_PREVENTION",
@@ -176,6 +180,8 @@ impl OrderMessage {
 impl TermsMessage {
     /// Converts the terms. A type or a time in force that Tenure does not know is left out.
     pub(super) fn terms(&self) -> Result<Terms, InvalidMessage> {
+        // A limit order and a post-only order have the same type at Binance. Only the time in force separates
+        // them.
         let time_in_force = self.time_in_force.as_deref();
         let is_post_only =
             self.order_type == type_name(OrderType::LimitMaker) && time_in_force == Some(POST_ONLY);
@@ -183,6 +189,7 @@ impl TermsMessage {
             type_name(*known) == self.order_type && (*known == OrderType::LimitMaker) == is_post_only
         };
 
+        // A price or a quantity that does not apply is missing, empty or 0.
         let number = |text: &Option<String>| {
             text.as_deref().filter(|text| !text.is_empty()).map_or(Ok(None), positive)
         };

@@ -106,6 +106,8 @@ fn terms(Placement { intent, .. }: &Placement) -> Parameters {
     parameters
 }
 
+/// Returns the query string with the timestamp and the *window*: the time after it in which Binance accepts
+/// the request.
 fn with_window(mut parameters: Parameters, timestamp_ms: i64, window_ms: u64) -> String {
     parameters.extend([("recvWindow", window_ms.to_string()), ("timestamp", timestamp_ms.to_string())]);
     query(&parameters)

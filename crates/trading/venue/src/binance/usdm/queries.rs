@@ -1,4 +1,7 @@
 //! The [`Queries`] of an account at USD-M futures, with the lists of open orders and the lookup of orders by their ids.
+//!
+//! Binance keeps stops apart from orders, with ids of their own. At its trigger a stop creates an ordinary
+//! order, the *triggered order*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
@@ -112,6 +115,8 @@ impl Account {
             return Ok(in_page);
         }
 
+        // The ids are few, or the page has none of them. Only a query for the order itself shows that it does
+        // not exist.
         let first_ids = ids.iter().take(SINGLE_LOOKUPS_MAX);
         let found = try_join_all(first_ids.clone().map(|id| self.look_up_one(symbol, id))).await?;
         Ok(first_ids.cloned().zip(found).collect())
@@ -124,6 +129,8 @@ impl Account {
         symbol: &Symbol,
         ids: &BTreeSet<VenueOrderId>,
     ) -> Result<OrderLookup, ReadError> {
+        // The id of a stop is no plain number, and is left out. A few orders weigh less one by one than as a
+        // page.
         let numbers: BTreeSet<u64> = ids.iter().filter_map(|id| id.as_str().parse().ok()).collect();
         let Some(oldest) = numbers.first().filter(|_| numbers.len() > SINGLE_LOOKUPS_MAX) else {
             return Ok(OrderLookup::new());
@@ -165,6 +172,8 @@ impl Account {
         let parameters = vec![("symbol", symbol.to_string()), ("algoId", number.to_owned())];
         let row: Option<Row> = self.session.find(STOP, parameters, PATHS.not_found).await?;
         let stop = row.and_then(|row| row.parse::<StopMessage>().ok());
+
+        // Binance numbers stops by symbol, and may ignore the symbol of the query. A stop of another one counts as not found.
         let Some(stop) = stop.filter(|stop| stop.symbol == symbol.as_str()) else { return Ok(Vec::new()) };
         let Ok(mut reports) = stop.reports(&self.session.id) else { return Ok(Vec::new()) };
 

@@ -2,6 +2,9 @@
 //!
 //! A stop is searched among stops and among orders, because its triggered order can outlast it. Binance forgets an unfilled order
 //! 3 days after its creation, so from then on "not found" must never prove anything.
+//!
+//! At its trigger a stop creates an ordinary order, the *triggered order*, with a new id and the stop's
+//! client order id. [`Resolution::BeyondMemory`] means that no query can decide, so an operator must.
 
 use domain::orders::report::Report;
 use domain::{Decimal, Symbol};
@@ -40,8 +43,9 @@ impl Account {
     pub(super) async fn resolve_order(&self, query: &OrderQuery) -> Result<Resolution, ReadError> {
         let order = &query.order;
 
+        // A stop is queried among the stops first, unless the id of its triggered order is known.
         if order.is_stop && order.venue_order_id.is_none() {
-            match self.ask(STOP, identify_stop(order)?).await? {
+            match self.query_one(STOP, identify_stop(order)?).await? {
                 Lookup::Found(row) => return self.report_stop(&row, query).await,
                 Lookup::UnknownSymbol => return Ok(Resolution::BeyondMemory),
                 // Only a client order id leads to the triggered order.
@@ -52,14 +56,15 @@ impl Account {
             }
         }
 
-        match self.ask(ORDER, identify(order)?).await? {
+        match self.query_one(ORDER, identify(order)?).await? {
             Lookup::Found(row) => self.report_order(&row, query).await,
             Lookup::UnknownSymbol => Ok(Resolution::BeyondMemory),
             Lookup::NotFound { asked_ms } => self.judge_absence(query, asked_ms).await,
         }
     }
 
-    async fn ask(&self, path: &str, parameters: Parameters) -> Result<Lookup, ReadError> {
+    /// Queries the order or the stop that `parameters` name.
+    async fn query_one(&self, path: &str, parameters: Parameters) -> Result<Lookup, ReadError> {
         let reply = self.session.get(path, parameters).await?;
         if is_refused_with(&reply, &[NO_SUCH_SYMBOL]) {
             return Ok(Lookup::UnknownSymbol);
@@ -70,8 +75,10 @@ impl Account {
         self.session.transport.parse(&reply).map(Lookup::Found)
     }
 
-    /// Decides what a "not found" proves.
+    /// Decides what a "not found" at `asked_ms` proves: nothing yet, that the order was never placed, or that
+    /// it is too old for a proof.
     async fn judge_absence(&self, query: &OrderQuery, asked_ms: i64) -> Result<Resolution, ReadError> {
+        // The exchange may have had the order, and have forgotten it.
         let memory_ms = UNFILLED_ORDER_MEMORY.as_millis() as i64;
         if query.deadline_ms.is_some_and(|deadline_ms| asked_ms.saturating_sub(deadline_ms) >= memory_ms) {
             return Ok(Resolution::BeyondMemory);
@@ -127,7 +134,8 @@ impl Account {
         let symbol = &query.order.symbol;
         let stop: StopMessage = row.parse().map_err(invalid)?;
 
-        // A stop is queried by its client order id if it has one, and no reset gives that to another.
+        // An exchange that was reset gives the numbers of forgotten stops to new ones, which only the time of
+        // creation shows. A stop with a client order id is queried by that, and needs no such check.
         let created_ms = stop.created_ms.filter(|_| query.order.client_order_id.is_none());
         if stop.symbol != symbol.as_str() || is_another_order(created_ms, stop.client_order_id(), query) {
             return Ok(Resolution::BeyondMemory);
@@ -136,16 +144,16 @@ impl Account {
         let mut reports = stop.reports(&self.session.id).map_err(invalid)?;
         let asked_ms = self.session.now_ms()?;
         let Some(order) = self.triggered_order(symbol, &stop).await? else {
-            // A stop can outlast its order. It protects nothing any more, so it must not stay open without a word.
-            let is_order_gone = stop.has_triggered()
-                && stop.client_order_id().is_some()
-                && stop
-                    .updated_ms
-                    .is_some_and(|updated_ms| asked_ms.saturating_sub(updated_ms) > READ_LAG_MS);
+            // If the triggered order is still missing after the lag of queries, the exchange has forgotten it. The stop
+            // protects nothing any more, so it must not stay open in the log without an operator's attention.
+            let has_lag_passed =
+                stop.updated_ms.is_some_and(|updated_ms| asked_ms.saturating_sub(updated_ms) > READ_LAG_MS);
+            let is_order_gone = stop.has_triggered() && stop.client_order_id().is_some() && has_lag_passed;
             return Ok(if is_order_gone { Resolution::BeyondMemory } else { Resolution::Found(reports) });
         };
 
-        // Under another name its events have made it an external order. To report it under both would count its fills twice.
+        // With another client order id, its events have entered the log as an external order. To report it as
+        // the stop too would count its fills twice.
         if order.client_order_id() != stop.client_order_id() {
             tracing::warn!(
                 account = %self.session.id, %row,

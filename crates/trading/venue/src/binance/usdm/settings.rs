@@ -75,6 +75,8 @@ impl Account {
             .session
             .send_now(Purpose::Order, (Method::POST, path), parameters, gate, |_| Ok(Vec::new()))
             .await;
+
+        // Binance refuses a change to the value that a setting has already. For the caller that is a success.
         if is_refused_as(&answer, &SET_ALREADY) {
             return Answer { outcome: Outcome::Accepted(Vec::new()), ..answer };
         }
@@ -83,6 +85,7 @@ impl Account {
 }
 
 impl SymbolMessage {
+    /// Converts the row; `None` if its margin type is unknown.
     fn settings(self) -> Option<MarginSettings> {
         let types = [MarginType::Cross, MarginType::Isolated];
         let margin_type = types.into_iter().find(|known| name(*known) == self.margin_type)?;
@@ -90,6 +93,7 @@ impl SymbolMessage {
     }
 }
 
+/// Returns Binance's name of a margin type.
 fn name(margin_type: MarginType) -> &'static str {
     match margin_type {
         MarginType::Cross => "CROSSED",

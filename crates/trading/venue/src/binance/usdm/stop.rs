@@ -2,6 +2,8 @@
 //!
 //! After its trigger, the status of a stop must never close it: `FINISHED` means that the triggered order is filled *or* canceled.
 //! A stop that fails at its trigger must never be reported as rejected, which would contradict its acceptance.
+//!
+//! Binance calls a stop an *algo order*. At its trigger it creates an ordinary order, the *triggered order*.
 
 use domain::orders::id::ClientOrderId;
 use domain::orders::report::{Fact, Report, Text, VenueStatus};
@@ -59,6 +61,7 @@ impl StopMessage {
         ClientOrderId::parse(&self.client_algo_id)
     }
 
+    /// Returns whether the stop has created its order. A rejected stop has failed to.
     pub(super) fn has_triggered(&self) -> bool {
         match self.algo_status.as_str() {
             "TRIGGERED" | "FINISHED" => true,
@@ -67,6 +70,7 @@ impl StopMessage {
         }
     }
 
+    /// Returns the number of the triggered order; `None` if the message has none.
     pub(super) fn triggered_order_id(&self) -> Option<u64> {
         number(&self.actual_order_id).filter(|id| *id > 0)
     }
@@ -102,13 +106,8 @@ impl CanceledStop {
         }
 
         let fact = Fact::Status { status: VenueStatus::Canceled, cumulative: Decimal::ZERO };
-        Ok(report(
-            account,
-            symbol.clone(),
-            ClientOrderId::parse(&self.client_algo_id),
-            stop_id(self.algo_id)?,
-            fact,
-        ))
+        let client_order_id = ClientOrderId::parse(&self.client_algo_id);
+        Ok(report(account, symbol.clone(), client_order_id, stop_id(self.algo_id)?, fact))
     }
 }
 
@@ -123,6 +122,7 @@ pub(super) fn identify_stop(stop: &OrderRef) -> Result<Parameters, NotSentReason
     Ok(vec![("symbol", stop.symbol.to_string()), id])
 }
 
+/// Returns the id of a stop in the log, which differs from that of an order with the same number.
 fn stop_id(number: u64) -> Result<VenueOrderId, InvalidMessage> {
     VenueOrderId::of_stop(&number.to_string()).ok_or(InvalidMessage)
 }

@@ -74,6 +74,8 @@ impl Account {
             TradesFrom::Now => Cursor { time_ms: now_ms - READ_LAG_MS, last_id: None },
         };
 
+        // Trades from before the exchange's history are reported as lost, and the read starts where the
+        // history does.
         let kept_from_ms = now_ms - HISTORY_MS;
         let mut lost = (start.time_ms < kept_from_ms)
             .then_some(LostTrades { from_ms: start.time_ms, to_ms: kept_from_ms });
@@ -88,6 +90,7 @@ impl Account {
             lost = Some(LostTrades { from_ms: start.time_ms, to_ms: cursor.time_ms });
         }
 
+        // A page by time can repeat trades that the caller has. "Now" asks for no trades, only for a cursor.
         let is_now = *from == TradesFrom::Now;
         page.rows.retain(|row| !is_now && row.field("id").is_none_or(|id: u64| Some(id) > start.last_id));
         let trades = self.convert_trades(symbol, &page.rows).await?;
@@ -127,10 +130,11 @@ impl Account {
         parameters
             .extend([("fromId", last_id.saturating_add(1).to_string()), ("limit", PAGE_ROWS.to_string())]);
         let rows: Option<Vec<Row>> = self.session.find(TRADES, parameters, &[NO_SUCH_SYMBOL]).await?;
-        Ok(rows.map(|rows| {
-            let next_ms = rows.get(PAGE_ROWS - 1).and_then(Row::time_ms);
-            Page { rows, next_ms }
-        }))
+        let Some(rows) = rows else { return Ok(None) };
+
+        // Only a full page can have a successor.
+        let next_ms = rows.get(PAGE_ROWS - 1).and_then(Row::time_ms);
+        Ok(Some(Page { rows, next_ms }))
     }
 
     /// Converts rows of the list. One that cannot be parsed is left out: its order then lacks a fill, and its position differs.
@@ -142,10 +146,13 @@ impl Account {
 }
 
 impl Cursor {
+    /// Parses a cursor from the log. Fails for a text of another form.
     fn parse(text: &TradeCursor) -> Result<Self, ReadError> {
         let parts = || {
-            let (time, id) =
-                text.as_str().split_once(':').map_or((text.as_str(), None), |(time, id)| (time, Some(id)));
+            let (time, id) = match text.as_str().split_once(':') {
+                Some((time, id)) => (time, Some(id)),
+                None => (text.as_str(), None),
+            };
             let time_ms = time.parse().ok().filter(|time_ms| (0..=EXCHANGE_TIME_MS_MAX).contains(time_ms))?;
             Some(Self { time_ms, last_id: id.map(str::parse).transpose().ok()? })
         };
@@ -157,6 +164,7 @@ impl Cursor {
         })
     }
 
+    /// Returns the cursor as the log stores it.
     fn text(self) -> TradeCursor {
         self.to_string().parse().expect("two numbers are a name")
     }
@@ -167,6 +175,8 @@ impl Cursor {
 
         // A trade of the last seconds can still be missing from the page.
         let complete_to_ms = page.next_ms.unwrap_or(now_ms).min(now_ms - READ_LAG_MS);
+
+        // Each new cursor is a log entry, so one without new trades moves only to the next page, or when it is old.
         let is_old = now_ms - self.time_ms >= CURSOR_AGE_MAX.as_millis() as i64;
         let must_move = last_id != self.last_id || page.next_ms.is_some() || is_old;
 

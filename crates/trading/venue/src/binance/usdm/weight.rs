@@ -43,6 +43,7 @@ pub(super) fn cost(kind: ReadKind<'_>) -> u32 {
     }
 }
 
+/// Estimates the weight of one step in the search for an order with an unknown outcome.
 fn resolution_cost(query: &OrderQuery) -> u32 {
     // A stop is searched among stops and among orders.
     let kinds = if query.order.is_stop { 2 } else { 1 };
