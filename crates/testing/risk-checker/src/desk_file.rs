@@ -8,14 +8,14 @@ use crate::terms::{Account, Amount, Owner, Place, Strategy, Symbol, Table};
 pub(crate) struct DeskFile {
     pub(crate) accounts: BTreeSet<Account>,
     pub(crate) symbols: BTreeSet<Symbol>,
-    pub(crate) strategies: BTreeMap<Strategy, Mandate>,
+    pub(crate) strategies: BTreeMap<Strategy, StrategySettings>,
     pub(crate) limits: BTreeMap<Table, Limits>,
     pub(crate) day_offset_minutes: i32,
 }
 
 /// Settings of a strategy besides its limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Mandate {
+pub(crate) struct StrategySettings {
     /// Whether it may trade on each of [`Account::ALL`].
     pub(crate) accounts: [bool; 3],
     pub(crate) cancel_after_ms: Option<i64>,
@@ -41,7 +41,7 @@ pub(crate) enum Edit {
     RemoveAccount(Account),
     AddSymbol(Symbol),
     RemoveSymbol(Symbol),
-    SetStrategy(Strategy, Mandate),
+    SetStrategy(Strategy, StrategySettings),
     RemoveStrategy(Strategy),
     Rename { from: Strategy, to: Strategy },
     SetLimits(Table, Limits),
@@ -56,7 +56,7 @@ impl DeskFile {
             Edit::RemoveAccount(account) => _ = file.accounts.remove(&account),
             Edit::AddSymbol(symbol) => _ = file.symbols.insert(symbol),
             Edit::RemoveSymbol(symbol) => _ = file.symbols.remove(&symbol),
-            Edit::SetStrategy(strategy, mandate) => _ = file.strategies.insert(strategy, mandate),
+            Edit::SetStrategy(strategy, settings) => _ = file.strategies.insert(strategy, settings),
             Edit::RemoveStrategy(strategy) => _ = file.strategies.remove(&strategy),
             Edit::Rename { from, to } => file.rename(from, to),
             Edit::SetLimits(table, limits) => _ = file.limits.insert(table, limits),
@@ -73,10 +73,11 @@ impl DeskFile {
 
     /// Returns whether the strategy of a position may trade it.
     pub(crate) fn permits(&self, place: Place) -> bool {
-        self.describes(place) && self.mandate(place).is_some_and(|mandate| mandate.allows(place.account))
+        self.describes(place)
+            && self.strategy_settings(place).is_some_and(|settings| settings.allows(place.account))
     }
 
-    pub(crate) fn mandate(&self, place: Place) -> Option<&Mandate> {
+    pub(crate) fn strategy_settings(&self, place: Place) -> Option<&StrategySettings> {
         self.strategies.get(&place.strategy?)
     }
 
@@ -87,8 +88,8 @@ impl DeskFile {
     }
 
     fn rename(&mut self, from: Strategy, to: Strategy) {
-        let Some(mandate) = self.strategies.remove(&from) else { return };
-        self.strategies.insert(to, mandate);
+        let Some(settings) = self.strategies.remove(&from) else { return };
+        self.strategies.insert(to, settings);
 
         for (table, limits) in self.limits.clone() {
             if table.owner == Owner::Strategy(from) {
@@ -100,13 +101,13 @@ impl DeskFile {
     fn drop_dangling_names(&mut self) {
         let Self { accounts, symbols, strategies, limits, .. } = self;
 
-        for mandate in strategies.values_mut() {
-            mandate.accounts =
-                Account::ALL.map(|account| mandate.allows(account) && accounts.contains(&account));
-            mandate.cancel_after_ms = mandate.cancel_after_ms.filter(|_| mandate.allows(Account::Main));
-            mandate.keep_stops &= mandate.cancel_after_ms.is_some();
+        for settings in strategies.values_mut() {
+            settings.accounts =
+                Account::ALL.map(|account| settings.allows(account) && accounts.contains(&account));
+            settings.cancel_after_ms = settings.cancel_after_ms.filter(|_| settings.allows(Account::Main));
+            settings.keep_stops &= settings.cancel_after_ms.is_some();
         }
-        strategies.retain(|_, mandate| mandate.accounts.contains(&true));
+        strategies.retain(|_, settings| settings.accounts.contains(&true));
 
         limits.retain(|table, _| {
             let has_owner = match table.owner {
@@ -118,7 +119,7 @@ impl DeskFile {
     }
 }
 
-impl Mandate {
+impl StrategySettings {
     pub(crate) fn allows(&self, account: Account) -> bool {
         self.accounts[account as usize]
     }

@@ -189,16 +189,16 @@ fn account_record(file: &DeskFile, account: Account) -> account::Account {
 }
 
 fn strategy_record(file: &DeskFile, strategy: Strategy) -> strategy::Strategy {
-    let mandate = file.strategies[&strategy];
-    let accounts = Account::ALL.into_iter().filter(|account| mandate.allows(*account));
+    let settings = file.strategies[&strategy];
+    let accounts = Account::ALL.into_iter().filter(|account| settings.allows(*account));
     let (limits, symbol_limits) = limits_of(file, Owner::Strategy(strategy));
     strategy::Strategy {
         id: NAMES.strategy(strategy),
         accounts: accounts.map(|account| NAMES.account(account)).collect(),
         lease: NAMES.lease(strategy.lease()),
         symbols: [].into(),
-        cancel_after_lease_loss_ms: mandate.cancel_after_ms.map(i64::cast_unsigned),
-        keep_stops: mandate.keep_stops,
+        cancel_after_lease_loss_ms: settings.cancel_after_ms.map(i64::cast_unsigned),
+        keep_stops: settings.keep_stops,
         protect_positions: false,
         stop_required: false,
         standbys_min: 0,

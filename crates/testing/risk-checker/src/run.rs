@@ -35,7 +35,7 @@ impl Replayable for Run {
 
     const MARKET: &str = "spot";
 
-    fn of_seed(seed: u64, steps: usize, level: FeatureLevel) -> Self {
+    fn from_seed(seed: u64, steps: usize, level: FeatureLevel) -> Self {
         let mut run = Self::new(level, false);
         let mut actors = Actors::new(seed, run.has_risk_rules());
 

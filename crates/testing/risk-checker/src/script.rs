@@ -84,7 +84,7 @@ impl Script {
             }
             Event::Acquire { lease, ttl_ms } => format!("take {} bot ttl={ttl_ms}", lease.name()),
             Event::Release { lease, is_failure } => {
-                format!("free {} bot{}", lease.name(), word(is_failure, "failed"))
+                format!("free {} bot{}", lease.name(), word_if(is_failure, "failed"))
             }
             Event::Submit(request) => self.submit(request),
             Event::Cancel(label, by) => self.cancel(label, by),
@@ -101,7 +101,7 @@ impl Script {
             }
             Event::Kill(scope) => format!("kill {scope}"),
             Event::MassCancel { scope, keep_stops } => {
-                format!("empty {scope}{}", word(keep_stops, "keep_stops"))
+                format!("empty {scope}{}", word_if(keep_stops, "keep_stops"))
             }
             Event::Unkill(scope) => format!("unkill {scope}"),
             Event::Mode(scope, mode) => format!("mode {scope} {mode}"),
@@ -111,7 +111,7 @@ impl Script {
                 format!(
                     "adjust {} to={to}{}{}",
                     signed(Shown(quantity)),
-                    word(is_from_hand, "from=by_hand"),
+                    word_if(is_from_hand, "from=by_hand"),
                     location(place)
                 )
             }
@@ -142,10 +142,10 @@ impl Script {
         };
         let target = field("target", request.target.map(Shown))
             + &field("target_key", request.other_leg().map(|leg| format!("o{leg}")));
-        let flags =
-            word(request.reduce_only, "reduce") + &word(request.is_fenced, &format!("token={FENCED_TOKEN}"));
+        let flags = word_if(request.reduce_only, "reduce")
+            + &word_if(request.is_fenced, &format!("token={FENCED_TOKEN}"));
         let account =
-            word(place.account != Account::Main, &format!("account={} mode=direct", place.account.name()));
+            word_if(place.account != Account::Main, &format!("account={} mode=direct", place.account.name()));
 
         format!(
             "{command}{} {} {}{pricing}{target}{flags} key=o{label} strategy={} lease={}{account}",
@@ -164,7 +164,7 @@ impl Script {
             (Canceler::Cluster, _) => "by=cluster".to_owned(),
             _ => "by=ann".to_owned(),
         };
-        format!("cancel o{label} {authority}{}", word(place.account != Account::Main, "mode=direct"))
+        format!("cancel o{label} {authority}{}", word_if(place.account != Account::Main, "mode=direct"))
     }
 
     fn report(&self, report: &Report) -> String {
@@ -182,7 +182,8 @@ impl Script {
             Fact::Trade(trade) => {
                 let is_money = trade.fee_asset == FeeAsset::Quote;
                 let fee = if is_money { Money(trade.fee).to_string() } else { Shown(trade.fee).to_string() };
-                let fee = word(trade.fee != 0, &format!("fee={fee}/{}", trade.fee_asset.name(place.symbol)));
+                let fee =
+                    word_if(trade.fee != 0, &format!("fee={fee}/{}", trade.fee_asset.name(place.symbol)));
 
                 let amount = field("amount", trade.amount.map(Money));
                 let (id, ms) = (trade.at_ms, START_MS + trade.at_ms);
@@ -244,18 +245,18 @@ fn record(file: &DeskFile, owner: Owner) -> Vec<String> {
         Owner::Account(Account::Trusted) => " mode=direct bot_reports=evidence".to_owned(),
         Owner::Account(Account::Untrusted) => " mode=direct watch=true".to_owned(),
         Owner::Strategy(strategy) => {
-            let Some(mandate) = file.strategies.get(&strategy) else { return Vec::new() };
+            let Some(strategy_settings) = file.strategies.get(&strategy) else { return Vec::new() };
             let accounts: Vec<&str> = Account::ALL
                 .into_iter()
-                .filter(|account| mandate.allows(*account))
+                .filter(|account| strategy_settings.allows(*account))
                 .map(Account::name)
                 .collect();
-            let delay = field("cancel_after_lease_loss_ms", mandate.cancel_after_ms);
+            let delay = field("cancel_after_lease_loss_ms", strategy_settings.cancel_after_ms);
             format!(
                 " accounts={} lease={}{delay}{}",
                 accounts.join("/"),
                 strategy.lease().name(),
-                word(mandate.keep_stops, "keep_stops=true")
+                word_if(strategy_settings.keep_stops, "keep_stops=true")
             )
         }
     };
@@ -275,7 +276,7 @@ pub(crate) fn fields(limits: &Limits) -> String {
         field("daily_loss_max", limits.daily_loss_max.map(Money)),
         field("price_collar_bps", limits.price_collar_bps),
         field("limit_exits", limits.limit_exits),
-        word(limits.long_only, "long_only=true"),
+        word_if(limits.long_only, "long_only=true"),
     ]
     .concat()
 }
@@ -296,6 +297,6 @@ pub(crate) fn field(key: &str, value: Option<impl Display>) -> String {
     value.map(|value| format!(" {key}={value}")).unwrap_or_default()
 }
 
-pub(crate) fn word(is_wanted: bool, word: &str) -> String {
+pub(crate) fn word_if(is_wanted: bool, word: &str) -> String {
     if is_wanted { format!(" {word}") } else { String::new() }
 }

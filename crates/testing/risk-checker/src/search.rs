@@ -17,12 +17,12 @@ const COVERAGE_STEPS_MIN: usize = 500;
 /// Results of all seeds so far.
 struct Findings {
     applied: Vec<u64>,
-    violations: BTreeMap<Kind, Seen>,
+    violations: BTreeMap<Kind, Occurrences>,
     seeds: u64,
     steps: u64,
 }
 
-struct Seen {
+struct Occurrences {
     seeds: u64,
     first_seed: u64,
     /// Prints the script of the desk on which the first seed has found it.
@@ -59,7 +59,7 @@ pub(crate) fn search(options: &Options) -> bool {
         Kind::ALL.iter().filter(|kind| must_cover && findings.applied[**kind as usize] == 0).collect();
     idle.iter().for_each(|kind| println!("the probe {kind} never applied, so its rule was not checked"));
 
-    for (kind, Seen { seeds, first_seed, .. }) in &findings.violations {
+    for (kind, Occurrences { seeds, first_seed, .. }) in &findings.violations {
         println!("violation {kind:<36} in {seeds:>5} seeds, first in seed {first_seed}");
     }
     println!(
@@ -96,19 +96,19 @@ impl Findings {
         if options.market.as_ref().is_some_and(|market| market != R::MARKET) {
             return;
         }
-        let run = R::of_seed(seed, options.steps, options.level);
+        let run = R::from_seed(seed, options.steps, options.level);
 
         self.steps += run.steps().len() as u64;
         self.applied.iter_mut().zip(&run.tally().applied).for_each(|(sum, applied)| *sum += applied);
         for violation in &run.tally().violations {
-            let first = Seen { seeds: 0, first_seed: seed, print_script: print_script::<R> };
+            let first = Occurrences { seeds: 0, first_seed: seed, print_script: print_script::<R> };
             self.violations.entry(violation.kind).or_insert(first).seeds += 1;
         }
     }
 }
 
 fn print_script<R: Replayable>(options: &Options, kind: Kind, seed: u64) {
-    let run = shrink(R::of_seed(seed, options.steps, options.level), options.level, kind);
+    let run = shrink(R::from_seed(seed, options.steps, options.level), options.level, kind);
     let violation = run.tally().find(kind).expect("shrinking keeps the violation");
 
     let (steps, level, market) = (options.steps, options.level.0, R::MARKET);

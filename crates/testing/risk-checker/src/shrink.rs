@@ -13,7 +13,7 @@ pub(crate) trait Replayable {
     const MARKET: &str;
 
     /// Lets the actors of a seed take their steps.
-    fn of_seed(seed: u64, steps: usize, level: FeatureLevel) -> Self;
+    fn from_seed(seed: u64, steps: usize, level: FeatureLevel) -> Self;
 
     /// Repeats steps with all probes, up to the first violation of a kind.
     fn replay(steps: &[Step<Self::Event>], level: FeatureLevel, until: Kind) -> Self;

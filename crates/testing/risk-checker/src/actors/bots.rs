@@ -17,16 +17,16 @@ impl Actors {
         let place = self.choose_place(model);
         let is_crowded = model.orders.open().count() >= OPEN_ORDERS_MAX;
 
-        let mut request = match self.dice.between(0, 99) {
+        let mut request = match self.rng.between(0, 99) {
             choice if choice < 10 || is_crowded && choice < 70 => {
-                let order = self.dice.among(open_orders(model))?;
+                let order = self.rng.among(open_orders(model))?;
                 return Some(Event::Cancel(order.label, Canceler::Bot));
             }
             0..42 => self.entry(place),
             42..75 => self.exit(model, place)?,
             _ => self.replacement(model)?,
         };
-        request.is_fenced = self.temper.has_crashes && self.dice.percent(3);
+        request.is_fenced = self.profile.has_crashes && self.rng.percent(3);
         Some(Event::Submit(if self.has_risk_rules { self.vary(request) } else { request }))
     }
 
@@ -34,17 +34,17 @@ impl Actors {
     fn vary(&mut self, mut request: Request) -> Request {
         let price = self.exchange.price(request.place.symbol);
 
-        if self.dice.percent(self.temper.options) {
+        if self.rng.percent(self.profile.options) {
             if request.pricing.is_stop() {
                 request.pricing = Pricing::Trailing;
             } else if request.pricing == Pricing::Market && request.side == Side::Buy {
                 request.pricing = Pricing::Amount(request.quantity * price);
-                request.quantity = self.dice.pick(&[0, LOT, request.quantity]);
+                request.quantity = self.rng.pick(&[0, LOT, request.quantity]);
             }
         }
 
-        if request.pricing.is_stop() && request.replaces.is_none() && self.dice.percent(self.temper.lists) {
-            request.target = Some(price * self.dice.between(94, 108) / 100);
+        if request.pricing.is_stop() && request.replaces.is_none() && self.rng.percent(self.profile.lists) {
+            request.target = Some(price * self.rng.between(94, 108) / 100);
             // The target takes the next label.
             self.new_label();
         }
@@ -53,7 +53,7 @@ impl Actors {
 
     /// Sends the next order of a runaway bot.
     pub(super) fn flood(&mut self, model: &Model) -> Option<Event> {
-        let place = self.temper.favourite;
+        let place = self.profile.favourite;
         let request = Request::market(self.new_label(), place, Side::Buy, LOT);
 
         // The exchange throttles the bot, so few of its orders stay open.
@@ -65,27 +65,27 @@ impl Actors {
         Some(Event::Submit(request))
     }
 
-    pub(super) fn tend_lease(&mut self, model: &Model) -> Option<Event> {
-        let lease = self.dice.pick(&Lease::ALL);
-        let has_crashes = self.temper.has_crashes;
+    pub(super) fn acquire_or_release_lease(&mut self, model: &Model) -> Option<Event> {
+        let lease = self.rng.pick(&Lease::ALL);
+        let has_crashes = self.profile.has_crashes;
 
         if model.leases.grant(lease).is_some() {
-            let is_failure = self.has_risk_rules && self.dice.percent(70);
-            return (has_crashes && self.dice.percent(35)).then_some(Event::Release { lease, is_failure });
+            let is_failure = self.has_risk_rules && self.rng.percent(70);
+            return (has_crashes && self.rng.percent(35)).then_some(Event::Release { lease, is_failure });
         }
         let ttl_ms =
-            self.dice.maybe(if has_crashes { 45 } else { 0 }, &[300, 900, 3_000]).unwrap_or(HEALTHY_TTL_MS);
+            self.rng.maybe(if has_crashes { 45 } else { 0 }, &[300, 900, 3_000]).unwrap_or(HEALTHY_TTL_MS);
         Some(Event::Acquire { lease, ttl_ms })
     }
 
     /// Reports on an order that the bot has mixed up with another, or a fill that never happened.
     pub(super) fn report_wrongly(&mut self, model: &Model) -> Option<Event> {
-        if !self.dice.percent(4 * self.temper.wrong_reports) {
+        if !self.rng.percent(4 * self.profile.wrong_reports) {
             return None;
         }
-        let order = self.dice.among(open_orders(model).filter(|order| order.is_shown))?;
+        let order = self.rng.among(open_orders(model).filter(|order| order.is_shown))?;
 
-        let quantity = self.dice.pick(&[order.quantity, 3 * order.quantity, ONE / 10]);
+        let quantity = self.rng.pick(&[order.quantity, 3 * order.quantity, ONE / 10]);
         let price = self.exchange.price(order.place.symbol);
         let overfill = Fact::Trade(Trade {
             at_ms: self.now_ms,
@@ -97,17 +97,14 @@ impl Actors {
         });
 
         // A trusted bot that says that an order is closed is believed, so the mistake would not be the cluster's.
-        let can_close = order.place.account != Account::Trusted && self.dice.percent(50);
-        let fact = if can_close {
-            self.dice.pick(&[Fact::Canceled { filled: 0 }, Fact::Rejected])
-        } else {
-            overfill
-        };
+        let can_close = order.place.account != Account::Trusted && self.rng.percent(50);
+        let fact =
+            if can_close { self.rng.pick(&[Fact::Canceled { filled: 0 }, Fact::Rejected]) } else { overfill };
         Some(Event::Report(Report {
             order: order.label,
             source: Source::Bot,
             fact,
-            has_wrong_symbol: self.dice.percent(15),
+            has_wrong_symbol: self.rng.percent(15),
         }))
     }
 
@@ -115,35 +112,35 @@ impl Actors {
         let place = Place { account: Account::Main, ..self.choose_place(model).by_hand() };
         let quantity = self.quantity();
 
-        Some(match self.dice.between(0, 9) {
-            0..2 => Event::Transfer(place.symbol, self.dice.pick(&[-3, -1, 2]) * quantity),
+        Some(match self.rng.between(0, 9) {
+            0..2 => Event::Transfer(place.symbol, self.rng.pick(&[-3, -1, 2]) * quantity),
             2..4 => Event::ByHand(Request::market(self.new_label(), place, Side::Buy, quantity)),
             _ => Event::ByHand(Request::market(self.new_label(), place, Side::Sell, quantity)),
         })
     }
 
     pub(super) fn choose_place(&mut self, model: &Model) -> Place {
-        let mut place = self.temper.favourite;
-        if self.dice.percent(30) {
-            place.account = self.dice.pick(&self.temper.accounts);
+        let mut place = self.profile.favourite;
+        if self.rng.percent(30) {
+            place.account = self.rng.pick(&self.profile.accounts);
         }
-        if self.dice.percent(10) {
-            place.symbol = self.dice.pick(&Symbol::TRADED);
+        if self.rng.percent(10) {
+            place.symbol = self.rng.pick(&Symbol::TRADED);
         }
-        if self.dice.percent(25) || model.desk.mandate(place).is_none() && self.dice.percent(80) {
-            let strategy = self.dice.among(model.desk.strategies.keys().copied());
+        if self.rng.percent(25) || model.desk.strategy_settings(place).is_none() && self.rng.percent(80) {
+            let strategy = self.rng.among(model.desk.strategies.keys().copied());
             place.strategy = Some(strategy.unwrap_or(Strategy::Trend));
         }
         place
     }
 
     pub(super) fn quantity(&mut self) -> Amount {
-        self.dice.pick(&[ONE / 10, ONE / 2, ONE / 2, ONE, ONE, 2 * ONE, 777 * LOT])
+        self.rng.pick(&[ONE / 10, ONE / 2, ONE / 2, ONE, ONE, 2 * ONE, 777 * LOT])
     }
 
     fn entry(&mut self, place: Place) -> Request {
-        let side = if self.dice.percent(75) { Side::Buy } else { Side::Sell };
-        let quantity = self.quantity() * if self.dice.percent(self.temper.turnover) { 100 } else { 1 };
+        let side = if self.rng.percent(75) { Side::Buy } else { Side::Sell };
+        let quantity = self.quantity() * if self.rng.percent(self.profile.turnover) { 100 } else { 1 };
         let pricing = self.pricing(place, 10);
         Request { pricing, ..Request::market(self.new_label(), place, side, quantity) }
     }
@@ -153,8 +150,8 @@ impl Actors {
         let side = Side::closing(position);
         let room = model.room_for_exit(place, side);
 
-        let quantity = self.dice.pick(&[room, room, room, room / 2, room + LOT, position.abs()]) / LOT * LOT;
-        let (pricing, reduce_only) = (self.pricing(place, 55), self.dice.percent(40));
+        let quantity = self.rng.pick(&[room, room, room, room / 2, room + LOT, position.abs()]) / LOT * LOT;
+        let (pricing, reduce_only) = (self.pricing(place, 55), self.rng.percent(40));
         (quantity > 0).then(|| Request {
             pricing,
             reduce_only,
@@ -163,21 +160,21 @@ impl Actors {
     }
 
     fn replacement(&mut self, model: &Model) -> Option<Request> {
-        let prefers_stops = self.dice.percent(70);
-        let old = self.dice.among(
+        let prefers_stops = self.rng.percent(70);
+        let old = self.rng.among(
             open_orders(model).filter(|order| order.is_stop || order.other_leg.is_some() || !prefers_stops),
         )?;
 
-        let side = if self.dice.percent(4) { old.side.opposite() } else { old.side };
+        let side = if self.rng.percent(4) { old.side.opposite() } else { old.side };
         let most = old.remaining() + model.room_for_exit(old.place, side);
         let whole = model.books.position(old.place).abs();
         let quantity =
-            self.dice.pick(&[old.remaining(), old.remaining(), old.remaining() / 2, most, most + LOT, whole]);
+            self.rng.pick(&[old.remaining(), old.remaining(), old.remaining() / 2, most, most + LOT, whole]);
 
         let new = Request::market(self.new_label(), old.place, side, (quantity / LOT * LOT).max(LOT));
         Some(Request {
             pricing: self.pricing(old.place, 70),
-            reduce_only: self.dice.percent(60),
+            reduce_only: self.rng.percent(60),
             replaces: Some(old.label),
             ..new
         })
@@ -185,11 +182,11 @@ impl Actors {
 
     /// Returns a stop with a probability in percent, and else a market or a limit order.
     fn pricing(&mut self, place: Place, stops: i64) -> Pricing {
-        let price = self.exchange.price(place.symbol) * self.dice.between(92, 108) / 100;
-        if self.dice.percent(stops) {
+        let price = self.exchange.price(place.symbol) * self.rng.between(92, 108) / 100;
+        if self.rng.percent(stops) {
             Pricing::Stop(price)
         } else {
-            self.dice.pick(&[Pricing::Market, Pricing::Limit(price)])
+            self.rng.pick(&[Pricing::Market, Pricing::Limit(price)])
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Random numbers from a seed (SplitMix64). They are the checker's own, so that no new version of a library changes a seed.
 
-pub(crate) struct Dice(pub(crate) u64);
+pub(crate) struct Rng(pub(crate) u64);
 
-impl Dice {
+impl Rng {
     /// Returns a number from `least` to `most`, both included.
     pub(crate) fn between(&mut self, least: i64, most: i64) -> i64 {
         least + (self.next() % (most - least + 1).cast_unsigned()).cast_signed()

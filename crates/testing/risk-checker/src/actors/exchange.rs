@@ -84,9 +84,9 @@ impl Actors {
             None => return,
         };
         let Request { label, place, replaces, .. } = request;
-        let is_clusters = place.account == Account::Main && place.strategy.is_some();
+        let is_sent_by_cluster = place.account == Account::Main && place.strategy.is_some();
 
-        if is_clusters && (!cluster.gate(label).is_empty() || self.dice.percent(3)) {
+        if is_sent_by_cluster && (!cluster.gate(label).is_empty() || self.rng.percent(3)) {
             replaces.filter(|_| !is_conditional).into_iter().for_each(|old| self.cancel_at_exchange(old));
             return request.legs().for_each(|leg| self.announce(leg.label, place, Fact::NotSent));
         }
@@ -110,7 +110,7 @@ impl Actors {
         }
 
         self.exchange.resting.insert(label, Resting { request, filled: 0 });
-        if matches!(pricing, Pricing::Market | Pricing::Amount(_)) && self.dice.percent(80) {
+        if matches!(pricing, Pricing::Market | Pricing::Amount(_)) && self.rng.percent(80) {
             self.fill(label);
         } else {
             self.announce(label, place, Fact::Acknowledged);
@@ -128,7 +128,7 @@ impl Actors {
         self.exchange.requests.remove(index);
 
         let source =
-            if self.temper.favourite.account == Account::Trusted { Source::Bot } else { Source::Exchange };
+            if self.profile.favourite.account == Account::Trusted { Source::Bot } else { Source::Exchange };
         self.agenda.push_back(Event::Report(Report {
             order: label,
             source,
@@ -139,34 +139,34 @@ impl Actors {
 
     /// Fills a resting order. Stops are triggered less often than other orders are matched.
     pub(super) fn match_order(&mut self) -> Option<Event> {
-        let resting = self.dice.among(self.exchange.resting.values())?;
-        if !resting.request.pricing.is_stop() || self.dice.percent(20) {
+        let resting = self.rng.among(self.exchange.resting.values())?;
+        if !resting.request.pricing.is_stop() || self.rng.percent(20) {
             self.fill(resting.request.label);
         }
         None
     }
 
     pub(super) fn move_market(&mut self) -> Option<Event> {
-        let symbol = self.dice.pick(&[
-            self.temper.favourite.symbol,
-            self.temper.favourite.symbol,
+        let symbol = self.rng.pick(&[
+            self.profile.favourite.symbol,
+            self.profile.favourite.symbol,
             Symbol::Btc,
             Symbol::Eth,
             Symbol::Bnb,
         ]);
-        let leap = self.dice.maybe(if self.temper.has_wild_market { 15 } else { 0 }, &[40, 220]);
-        let percent = leap.unwrap_or_else(|| self.dice.between(93, 108));
+        let leap = self.rng.maybe(if self.profile.has_wild_market { 15 } else { 0 }, &[40, 220]);
+        let percent = leap.unwrap_or_else(|| self.rng.between(93, 108));
 
         let price = &mut self.exchange.prices[symbol as usize];
         *price = (*price * percent / 100).clamp(PRICE_MIN, PRICE_MAX);
-        (self.temper.has_prices && self.dice.percent(80)).then_some(Event::Price(symbol, *price))
+        (self.profile.has_prices && self.rng.percent(80)).then_some(Event::Price(symbol, *price))
     }
 
     pub(super) fn deliver_report(&mut self) -> Option<Event> {
         let reports = &mut self.exchange.reports;
-        let index = if self.dice.percent(self.temper.delays) { self.dice.index(reports.len()) } else { 0 };
+        let index = if self.rng.percent(self.profile.delays) { self.rng.index(reports.len()) } else { 0 };
         let report = reports.remove(index)?;
-        if self.dice.percent(self.temper.delays / 4) {
+        if self.rng.percent(self.profile.delays / 4) {
             reports.push_back(report);
         }
         Some(Event::Report(report))
@@ -189,16 +189,16 @@ impl Actors {
     fn fill(&mut self, label: Label) {
         let Resting { request, filled } = self.exchange.resting[&label];
         let rest = request.quantity - filled;
-        let quantity = if self.dice.percent(70) { rest } else { (rest / 3 / LOT * LOT).max(LOT) };
-        let price = self.exchange.price(request.place.symbol) + self.dice.between(-1, 1);
+        let quantity = if self.rng.percent(70) { rest } else { (rest / 3 / LOT * LOT).max(LOT) };
+        let price = self.exchange.price(request.place.symbol) + self.rng.between(-1, 1);
 
         // An exchange takes a fee in the base asset only from a purchase.
-        let fee_asset = match self.dice.pick(&self.temper.fee_assets) {
+        let fee_asset = match self.rng.pick(&self.profile.fee_assets) {
             FeeAsset::Base if request.side == Side::Sell => FeeAsset::Quote,
             asset => asset,
         };
         let fee =
-            quantity * self.temper.fee_bps / 10_000 * if fee_asset == FeeAsset::Quote { price } else { 1 };
+            quantity * self.profile.fee_bps / 10_000 * if fee_asset == FeeAsset::Quote { price } else { 1 };
         self.announce_trade(
             &request,
             Trade { at_ms: self.now_ms, quantity, price, amount: None, fee, fee_asset },
@@ -211,7 +211,7 @@ impl Actors {
             self.exchange.resting.insert(label, Resting { request, filled: filled + quantity });
         } else {
             self.exchange.resting.remove(&label);
-            if matches!(request.pricing, Pricing::Amount(_)) || self.dice.percent(30) {
+            if matches!(request.pricing, Pricing::Amount(_)) || self.rng.percent(30) {
                 self.announce(label, request.place, Fact::Filled { filled: request.quantity });
             }
         }
@@ -224,12 +224,12 @@ impl Actors {
         let amount = (trade.quantity * trade.price + fraction) / BALANCE_UNIT * BALANCE_UNIT;
         let event = Fact::Trade(Trade { amount: self.has_risk_rules.then_some(amount), ..trade });
 
-        if self.dice.percent(50) {
+        if self.rng.percent(50) {
             return self.announce(request.label, request.place, event);
         }
 
         self.announce(request.label, request.place, Fact::Trade(trade));
-        if request.place.account != Account::Trusted && self.dice.percent(60) {
+        if request.place.account != Account::Trusted && self.rng.percent(60) {
             let report = Report {
                 order: request.label,
                 source: Source::Exchange,
@@ -245,7 +245,7 @@ impl Actors {
         let is_reported_by_bot = match place.account {
             Account::Main => false,
             Account::Trusted => true,
-            Account::Untrusted => matches!(fact, Fact::Trade(_)) || self.dice.percent(30),
+            Account::Untrusted => matches!(fact, Fact::Trade(_)) || self.rng.percent(30),
         };
         if is_reported_by_bot {
             let fact = self.garbled(fact);
@@ -271,10 +271,10 @@ impl Actors {
         let Fact::Trade(mut trade) = fact else { return fact };
         trade.amount = None;
 
-        if self.dice.percent(self.temper.wrong_reports) {
-            match self.dice.between(0, 3) {
+        if self.rng.percent(self.profile.wrong_reports) {
+            match self.rng.between(0, 3) {
                 0 => trade.fee_asset = FeeAsset::Base,
-                _ => trade.price = trade.price * self.dice.pick(&[10, 80, 130, 1_000]) / 100,
+                _ => trade.price = trade.price * self.rng.pick(&[10, 80, 130, 1_000]) / 100,
             }
         }
         Fact::Trade(trade)

@@ -14,21 +14,21 @@ impl Actors {
             if !model.switches.is_reconciled {
                 return Some(Event::Reconcile);
             }
-            if model.books.balances.is_none() && self.temper.has_trader {
-                return Some(Event::Opening(self.dice.pick(&[0, ONE, 10 * ONE])));
+            if model.books.balances.is_none() && self.profile.has_trader {
+                return Some(Event::Opening(self.rng.pick(&[0, ONE, 10 * ONE])));
             }
         }
 
         // A leader with an old view proposes cancels that are no longer due.
-        let has_old_view = self.dice.percent(5);
+        let has_stale_view = self.rng.percent(5);
         let state = &cluster.state;
         let is_due = |order: &&Order| {
             let row = cluster.order(order.label);
-            has_old_view || row.is_some_and(|row| state.is_in_mass_cancel(row) || state.is_abandoned(row))
+            has_stale_view || row.is_some_and(|row| state.is_in_mass_cancel(row) || state.is_abandoned(row))
         };
         let orders =
             open_orders(model).filter(|order| order.place.account == Account::Main && !order.has_firm_cancel);
-        let order = self.dice.among(orders.filter(is_due))?;
+        let order = self.rng.among(orders.filter(is_due))?;
 
         Some(Event::Cancel(order.label, Canceler::Cluster))
     }

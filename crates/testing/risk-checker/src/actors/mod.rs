@@ -17,13 +17,13 @@ use crate::model::Model;
 use crate::step::{Event, Step};
 use crate::terms::{DAY_MS, Label, Lease, MINUTE_MS};
 
-use dice::Dice;
+use dice::Rng;
 use exchange::Exchange;
-use temper::Temper;
+use temper::Profile;
 
 pub(crate) struct Actors {
-    dice: Dice,
-    temper: Temper,
+    rng: Rng,
+    profile: Profile,
     /// Whether the commands and fields of feature level 6 may be used.
     has_risk_rules: bool,
     now_ms: i64,
@@ -35,11 +35,11 @@ pub(crate) struct Actors {
 
 impl Actors {
     pub(crate) fn new(seed: u64, has_risk_rules: bool) -> Self {
-        let mut dice = Dice(seed);
-        let temper = Temper::new(&mut dice);
+        let mut rng = Rng(seed);
+        let profile = Profile::new(&mut rng);
         let exchange = Exchange::new();
         let mut actors =
-            Self { dice, temper, has_risk_rules, now_ms: 0, labels: 0, exchange, agenda: VecDeque::new() };
+            Self { rng, profile, has_risk_rules, now_ms: 0, labels: 0, exchange, agenda: VecDeque::new() };
         actors.open_desk();
         actors
     }
@@ -47,7 +47,7 @@ impl Actors {
     pub(crate) fn next_step(&mut self, model: &Model, cluster: &Cluster) -> Step {
         loop {
             // Every action has a time of its own, so that prices and trades have one order.
-            self.now_ms += self.dice.between(1, 150);
+            self.now_ms += self.rng.between(1, 150);
 
             // The leader logs an entry when a lease expires.
             let expiries = Lease::ALL.into_iter().filter_map(|lease| model.leases.grant(lease));
@@ -81,45 +81,45 @@ impl Actors {
 
     /// Lets one actor act. Returns `None` if nothing reaches the log by that.
     fn act(&mut self, model: &Model, cluster: &Cluster) -> Option<Event> {
-        if self.temper.has_flood && self.dice.percent(45) {
+        if self.profile.has_flood && self.rng.percent(45) {
             return self.flood(model);
         }
-        if self.exchange.has_reports() && !self.dice.percent(self.temper.delays) {
+        if self.exchange.has_reports() && !self.rng.percent(self.profile.delays) {
             return self.deliver_report();
         }
-        if self.exchange.has_requests() && self.dice.percent(60) {
+        if self.exchange.has_requests() && self.rng.percent(60) {
             self.send_request(cluster);
             return None;
         }
 
-        match self.dice.between(0, 99) {
+        match self.rng.between(0, 99) {
             0..32 => self.trade(model),
             32..54 => self.match_order(),
             54..63 => self.move_market(),
             63..70 => self.lead(model, cluster),
-            70..76 => self.tend_lease(model),
+            70..76 => self.acquire_or_release_lease(model),
             76..82 => self.remedy(model),
             82..85 => self.report_wrongly(model),
-            85..88 if self.temper.has_trader => self.trade_by_hand(model),
-            88..92 if self.temper.has_switches => self.switch(model),
-            92..95 if self.temper.has_desk_changes => self.change_desk(model),
+            85..88 if self.profile.has_trader => self.trade_by_hand(model),
+            88..92 if self.profile.has_switches => self.switch(model),
+            92..95 if self.profile.has_desk_changes => self.change_desk(model),
             95..98 => self.pass_time(),
             _ => None,
         }
     }
 
     fn pass_time(&mut self) -> Option<Event> {
-        self.now_ms += self.dice.pick(&[1_000, 3_000, 6_000, 11 * MINUTE_MS]);
-        if !self.temper.has_calendar {
+        self.now_ms += self.rng.pick(&[1_000, 3_000, 6_000, 11 * MINUTE_MS]);
+        if !self.profile.has_calendar {
             return Some(Event::Tick);
         }
 
         // Reports are late by minutes, not by days.
         if !self.exchange.has_reports() {
-            self.now_ms += self.dice.maybe(40, &[DAY_MS / 4, DAY_MS / 2, DAY_MS, 200 * DAY_MS]).unwrap_or(0);
+            self.now_ms += self.rng.maybe(40, &[DAY_MS / 4, DAY_MS / 2, DAY_MS, 200 * DAY_MS]).unwrap_or(0);
         }
-        let clock_ahead_days = self.dice.maybe(6, &[1, 365]).unwrap_or(0);
-        Some(if self.dice.percent(75) { Event::RollDay { clock_ahead_days } } else { Event::Tick })
+        let clock_ahead_days = self.rng.maybe(6, &[1, 365]).unwrap_or(0);
+        Some(if self.rng.percent(75) { Event::RollDay { clock_ahead_days } } else { Event::Tick })
     }
 
     fn new_label(&mut self) -> Label {

@@ -5,7 +5,7 @@ use domain::trading::BlockCause;
 
 use super::Actors;
 use super::bots::{HEALTHY_TTL_MS, open_orders};
-use crate::desk_file::{Edit, Limits, Mandate};
+use crate::desk_file::{Edit, Limits, StrategySettings};
 use crate::model::Model;
 use crate::model::problems::Problem;
 use crate::step::{Canceler, Event};
@@ -18,16 +18,16 @@ impl Actors {
     /// Puts the first steps of a run on the agenda. Each record is a step of its own, so that shrinking can remove it.
     pub(super) fn open_desk(&mut self) {
         let mut edits = Vec::from(Symbol::TRADED.map(Edit::AddSymbol));
-        edits.extend(self.dice.percent(65).then_some(Edit::AddSymbol(Symbol::Bnb)));
-        edits.extend(self.temper.accounts.iter().copied().map(Edit::AddAccount));
+        edits.extend(self.rng.percent(65).then_some(Edit::AddSymbol(Symbol::Bnb)));
+        edits.extend(self.profile.accounts.iter().copied().map(Edit::AddAccount));
 
-        let mut owners: Vec<Owner> = self.temper.accounts.iter().copied().map(Owner::Account).collect();
+        let mut owners: Vec<Owner> = self.profile.accounts.iter().copied().map(Owner::Account).collect();
         for strategy in [Strategy::Trend, Strategy::Maker] {
-            edits.push(Edit::SetStrategy(strategy, self.mandate()));
+            edits.push(Edit::SetStrategy(strategy, self.random_strategy_settings()));
             owners.push(Owner::Strategy(strategy));
         }
         for owner in owners {
-            if self.dice.percent(self.temper.limits) {
+            if self.rng.percent(self.profile.limits) {
                 edits.push(self.new_limits(owner));
             }
         }
@@ -35,26 +35,26 @@ impl Actors {
         self.agenda.extend(edits.into_iter().map(Event::Edit));
         self.agenda.push_back(Event::Reconcile);
         self.agenda.extend(Lease::ALL.map(|lease| Event::Acquire { lease, ttl_ms: HEALTHY_TTL_MS }));
-        self.agenda.extend(self.temper.has_flood.then_some(Event::LimitKeys(FLOODED_KEYS)));
+        self.agenda.extend(self.profile.has_flood.then_some(Event::LimitKeys(FLOODED_KEYS)));
     }
 
     pub(super) fn change_desk(&mut self, model: &Model) -> Option<Event> {
         let place = self.choose_place(model);
         let strategy = place.strategy?;
-        let owner = self.dice.pick(&[Owner::Account(place.account), Owner::Strategy(strategy)]);
+        let owner = self.rng.pick(&[Owner::Account(place.account), Owner::Strategy(strategy)]);
 
-        Some(Event::Edit(match self.dice.between(0, 19) {
+        Some(Event::Edit(match self.rng.between(0, 19) {
             0 => Edit::RemoveAccount(place.account),
-            1 => Edit::RemoveSymbol(self.dice.pick(&Symbol::ALL)),
+            1 => Edit::RemoveSymbol(self.rng.pick(&Symbol::ALL)),
             2 => Edit::RemoveStrategy(strategy),
             3..5 if model.desk.strategies.contains_key(&Strategy::Maker) => {
                 Edit::Rename { from: Strategy::Maker, to: Strategy::Quoter }
             }
             3..5 => Edit::Rename { from: Strategy::Quoter, to: Strategy::Maker },
-            5..7 => Edit::SetStrategy(strategy, self.mandate()),
-            7..11 => Edit::DayOffset(self.dice.pick(&[-720, -300, 0, 330, 840])),
+            5..7 => Edit::SetStrategy(strategy, self.random_strategy_settings()),
+            7..11 => Edit::DayOffset(self.rng.pick(&[-720, -300, 0, 330, 840])),
             11 => Edit::AddSymbol(Symbol::Bnb),
-            _ if self.temper.has_flood => return None,
+            _ if self.profile.has_flood => return None,
             _ => self.new_limits(owner),
         }))
     }
@@ -62,25 +62,25 @@ impl Actors {
     pub(super) fn switch(&mut self, model: &Model) -> Option<Event> {
         let place = self.choose_place(model);
         let owners = [Owner::Account(place.account), Owner::Strategy(place.strategy?)].map(Scope::Owner);
-        let scope = self.dice.pick(&[Scope::All, Scope::Symbol(place.symbol), owners[0], owners[1]]);
+        let scope = self.rng.pick(&[Scope::All, Scope::Symbol(place.symbol), owners[0], owners[1]]);
 
-        Some(match self.dice.between(0, 19) {
+        Some(match self.rng.between(0, 19) {
             0 => Event::Kill(scope),
             1..8 => {
                 let scope = model.switches.mass_cancel.as_ref().map_or(scope, |running| running.scope);
-                Event::MassCancel { scope, keep_stops: self.has_risk_rules && self.dice.percent(70) }
+                Event::MassCancel { scope, keep_stops: self.has_risk_rules && self.rng.percent(70) }
             }
             8..13 => Event::Mode(scope, Mode::ReduceOnly),
-            13 => Event::Mode(scope, self.dice.pick(&[Mode::CancelOnly, Mode::Halted])),
+            13 => Event::Mode(scope, self.rng.pick(&[Mode::CancelOnly, Mode::Halted])),
             14 => Event::Breaker { is_open: true },
             15..17 => Event::TradingBlock(
                 place.symbol,
-                Some(self.dice.pick(&[BlockCause::UnresolvedOrder, BlockCause::Halted])),
+                Some(self.rng.pick(&[BlockCause::UnresolvedOrder, BlockCause::Halted])),
             ),
-            17 => Event::Cancel(self.dice.among(open_orders(model))?.label, Canceler::Operator),
+            17 => Event::Cancel(self.rng.among(open_orders(model))?.label, Canceler::Operator),
             _ => Event::Adjust {
                 place,
-                quantity: self.quantity() * self.dice.pick(&[-1, 1]),
+                quantity: self.quantity() * self.rng.pick(&[-1, 1]),
                 is_from_hand: false,
             },
         })
@@ -96,20 +96,21 @@ impl Actors {
         remedies.extend(switches.blocks.keys().map(|symbol| Event::TradingBlock(*symbol, None)));
         remedies.extend(switches.is_breaker_open.then_some(Event::Breaker { is_open: false }));
 
-        let favourite = self.temper.favourite;
+        let favourite = self.profile.favourite;
         if !desk.accounts.contains(&favourite.account) {
             remedies.push(Event::Edit(Edit::AddAccount(favourite.account)));
         } else if !desk.symbols.contains(&favourite.symbol) {
             remedies.push(Event::Edit(Edit::AddSymbol(favourite.symbol)));
         } else if !desk.permits(favourite) {
-            remedies.push(Event::Edit(Edit::SetStrategy(favourite.strategy?, self.mandate())));
+            remedies
+                .push(Event::Edit(Edit::SetStrategy(favourite.strategy?, self.random_strategy_settings())));
         }
 
-        if remedies.is_empty() || self.dice.percent(30) {
-            let problem = self.dice.among(model.problems().into_keys())?;
+        if remedies.is_empty() || self.rng.percent(30) {
+            let problem = self.rng.among(model.problems().into_keys())?;
             return self.deal_with(problem, model);
         }
-        Some(self.dice.pick(&remedies))
+        Some(self.rng.pick(&remedies))
     }
 
     fn deal_with(&mut self, problem: Problem, model: &Model) -> Option<Event> {
@@ -118,14 +119,14 @@ impl Actors {
                 let (table, limits) = model.desk.limits_on(place).find(|(_, limits)| limits.sizes_exits())?;
                 Some(Event::Edit(Edit::SetLimits(table, Limits { limit_exits: Some(false), ..*limits })))
             }
-            Problem::Unassigned(by_hand) if self.dice.percent(40) => {
+            Problem::Unassigned(by_hand) if self.rng.percent(40) => {
                 let place = Place { strategy: self.choose_place(model).strategy, ..by_hand };
                 Some(Event::Adjust { place, quantity: model.books.position(by_hand), is_from_hand: true })
             }
             Problem::CoinsMissing(symbol) => Some(Event::Transfer(symbol, 3 * ONE)),
             Problem::Stranded(place) => self.clear_stranded(place, model),
             Problem::DayAhead if self.has_risk_rules => Some(Event::SetDay),
-            Problem::FeesLeftOut(_) if self.dice.percent(20) => {
+            Problem::FeesLeftOut(_) if self.rng.percent(20) => {
                 Some(Event::Edit(Edit::AddSymbol(Symbol::Bnb)))
             }
             _ => None,
@@ -137,7 +138,7 @@ impl Actors {
         if let Some(order) = open_orders(model).find(|order| order.place == place && !order.has_firm_cancel) {
             let scope = Scope::Owner(Owner::Strategy(place.strategy?));
             let cancels = [Canceler::Bot, Canceler::Operator].map(|by| Event::Cancel(order.label, by));
-            return Some(self.dice.pick(&[
+            return Some(self.rng.pick(&[
                 cancels[0],
                 cancels[1],
                 Event::MassCancel { scope, keep_stops: false },
@@ -146,33 +147,33 @@ impl Actors {
 
         let quantity = Some(model.books.position(place)).filter(|quantity| *quantity != 0)?;
         let heirs = Strategy::ALL.into_iter().map(|strategy| Place { strategy: Some(strategy), ..place });
-        let heir = self.dice.among(heirs.filter(|heir| model.desk.permits(*heir)));
+        let heir = self.rng.among(heirs.filter(|heir| model.desk.permits(*heir)));
         self.agenda.extend(heir.map(|place| Event::Adjust { place, quantity, is_from_hand: false }));
         Some(Event::Adjust { place, quantity: -quantity, is_from_hand: false })
     }
 
-    fn mandate(&mut self) -> Mandate {
-        let favourite = self.temper.favourite.account;
-        Mandate {
-            accounts: Account::ALL.map(|account| account == favourite || self.dice.percent(75)),
-            cancel_after_ms: self.dice.maybe(65, &[1_000, 2_000, 5_000]),
-            keep_stops: self.has_risk_rules && self.dice.percent(50),
+    fn random_strategy_settings(&mut self) -> StrategySettings {
+        let favourite = self.profile.favourite.account;
+        StrategySettings {
+            accounts: Account::ALL.map(|account| account == favourite || self.rng.percent(75)),
+            cancel_after_ms: self.rng.maybe(65, &[1_000, 2_000, 5_000]),
+            keep_stops: self.has_risk_rules && self.rng.percent(50),
         }
     }
 
     fn new_limits(&mut self, owner: Owner) -> Edit {
-        let dice = &mut self.dice;
+        let rng = &mut self.rng;
         let limits = Limits {
-            quantity_max: dice.maybe(20, &[ONE, 2 * ONE]),
-            notional_max: dice.maybe(25, &[100 * ONE, 250 * ONE]),
-            daily_notional_max: dice.maybe(20, &[1_000 * ONE, 4_000 * ONE]),
-            open_orders_max: dice.maybe(20, &[1, 3, 5]),
-            position_max: dice.maybe(60, &[ONE, 2 * ONE, 5 * ONE]),
-            daily_loss_max: dice.maybe(40, &[10 * ONE, 60 * ONE]),
-            price_collar_bps: dice.maybe(15, &[500]),
-            limit_exits: dice.maybe(75, &[false, false, true]).filter(|_| self.has_risk_rules),
-            long_only: dice.percent(25) && self.has_risk_rules,
+            quantity_max: rng.maybe(20, &[ONE, 2 * ONE]),
+            notional_max: rng.maybe(25, &[100 * ONE, 250 * ONE]),
+            daily_notional_max: rng.maybe(20, &[1_000 * ONE, 4_000 * ONE]),
+            open_orders_max: rng.maybe(20, &[1, 3, 5]),
+            position_max: rng.maybe(60, &[ONE, 2 * ONE, 5 * ONE]),
+            daily_loss_max: rng.maybe(40, &[10 * ONE, 60 * ONE]),
+            price_collar_bps: rng.maybe(15, &[500]),
+            limit_exits: rng.maybe(75, &[false, false, true]).filter(|_| self.has_risk_rules),
+            long_only: rng.percent(25) && self.has_risk_rules,
         };
-        Edit::SetLimits(Table { owner, symbol: dice.maybe(25, &[self.temper.favourite.symbol]) }, limits)
+        Edit::SetLimits(Table { owner, symbol: rng.maybe(25, &[self.profile.favourite.symbol]) }, limits)
     }
 }

@@ -1,13 +1,13 @@
-//! Temper of a seed: which actors take part, and which mistakes they make.
+//! Profile of a seed: which actors take part, and which mistakes they make.
 //!
 //! Each seed leaves most of them out (swarm testing). With everything at once, kill switches and refusals would keep every run
 //! from the states that take many steps to reach.
 
-use super::dice::Dice;
+use super::dice::Rng;
 use crate::step::FeeAsset;
 use crate::terms::{Account, Place, Strategy, Symbol};
 
-pub(super) struct Temper {
+pub(super) struct Profile {
     pub(super) accounts: Vec<Account>,
     /// Position that most orders are about.
     pub(super) favourite: Place,
@@ -39,37 +39,34 @@ pub(super) struct Temper {
     pub(super) has_flood: bool,
 }
 
-impl Temper {
-    pub(super) fn new(dice: &mut Dice) -> Self {
-        let account = dice.pick(&[Account::Main, Account::Main, Account::Trusted, Account::Untrusted]);
-        let strategy = Some(dice.pick(&[Strategy::Trend, Strategy::Maker]));
-        let has_flood = dice.percent(4);
+impl Profile {
+    pub(super) fn new(rng: &mut Rng) -> Self {
+        let account = rng.pick(&[Account::Main, Account::Main, Account::Trusted, Account::Untrusted]);
+        let strategy = Some(rng.pick(&[Strategy::Trend, Strategy::Maker]));
+        let has_flood = rng.percent(4);
 
         let mut fee_assets =
-            vec![dice.pick(&[FeeAsset::Base, FeeAsset::Base, FeeAsset::Quote, FeeAsset::Bnb])];
-        fee_assets.extend(dice.maybe(40, &[FeeAsset::Base, FeeAsset::Bnb]));
+            vec![rng.pick(&[FeeAsset::Base, FeeAsset::Base, FeeAsset::Quote, FeeAsset::Bnb])];
+        fee_assets.extend(rng.maybe(40, &[FeeAsset::Base, FeeAsset::Bnb]));
 
         Self {
-            accounts: Account::ALL
-                .into_iter()
-                .filter(|other| *other == account || dice.percent(45))
-                .collect(),
-            favourite: Place { account, symbol: dice.pick(&Symbol::TRADED), strategy },
+            accounts: Account::ALL.into_iter().filter(|other| *other == account || rng.percent(45)).collect(),
+            favourite: Place { account, symbol: rng.pick(&Symbol::TRADED), strategy },
             fee_assets,
-            fee_bps: dice.pick(&[10, 10, 100]),
-            limits: if has_flood { 0 } else { dice.pick(&[15, 35, 60]) },
-            delays: dice.pick(&[0, 15, 50]),
-            wrong_reports: dice.pick(&[0, 0, 5, 20]),
-            turnover: dice.pick(&[0, 0, 10]),
-            lists: dice.pick(&[0, 30, 70]),
-            options: dice.pick(&[0, 20, 50]),
-            has_prices: dice.percent(85),
-            has_wild_market: dice.percent(25),
-            has_trader: dice.percent(40) && !has_flood,
-            has_crashes: dice.percent(40),
-            has_switches: dice.percent(50) && !has_flood,
-            has_desk_changes: dice.percent(40),
-            has_calendar: dice.percent(45),
+            fee_bps: rng.pick(&[10, 10, 100]),
+            limits: if has_flood { 0 } else { rng.pick(&[15, 35, 60]) },
+            delays: rng.pick(&[0, 15, 50]),
+            wrong_reports: rng.pick(&[0, 0, 5, 20]),
+            turnover: rng.pick(&[0, 0, 10]),
+            lists: rng.pick(&[0, 30, 70]),
+            options: rng.pick(&[0, 20, 50]),
+            has_prices: rng.percent(85),
+            has_wild_market: rng.percent(25),
+            has_trader: rng.percent(40) && !has_flood,
+            has_crashes: rng.percent(40),
+            has_switches: rng.percent(50) && !has_flood,
+            has_desk_changes: rng.percent(40),
+            has_calendar: rng.percent(45),
             has_flood,
         }
     }

@@ -8,7 +8,7 @@ use super::run::Run;
 use super::step::{Event, Fact, NOTIONAL_MIN, Origin, Position, Report, Request, owner_of};
 use crate::cluster::FENCED_TOKEN;
 use crate::names::QUANTITY_MAX;
-use crate::script::{ENDING, beginning, field, fields, signed, word};
+use crate::script::{ENDING, beginning, field, fields, signed, word_if};
 use crate::step::{Canceler, Step};
 use crate::terms::{DAY_MS, Label, Money, Owner, START_MS, Scope, Shown, Symbol};
 use crate::violation::Violation;
@@ -71,7 +71,7 @@ impl Run {
             Event::Configure { mode, cancel_after_ms } => configure(mode, cancel_after_ms),
             Event::SetLimits(table, limits) => format!("limits {table}{}\nconfigure", fields(&limits)),
             Event::Kill(scope) => format!("kill {scope}"),
-            Event::MassCancel { scope, flatten } => format!("empty {scope}{}", word(flatten, "flatten")),
+            Event::MassCancel { scope, flatten } => format!("empty {scope}{}", word_if(flatten, "flatten")),
             Event::Unkill(scope) => format!("unkill {scope}"),
             Event::Mode(scope, mode) => format!("mode {scope} {mode}"),
             Event::Accept(finding) => format!("accept {}", in_script(self.cluster.finding_id(finding))),
@@ -100,7 +100,7 @@ impl Run {
             Event::SettingDiffers(symbol, differs) => {
                 return format!(
                     "settings{} symbol={}",
-                    word(differs, "leverage"),
+                    word_if(differs, "leverage"),
                     symbol.map_or("none", Symbol::name)
                 );
             }
@@ -140,7 +140,7 @@ impl Run {
         format!(
             "venue {name} {}{}{}",
             self.fact(report.fact),
-            word(report.shows_order(), &shown),
+            word_if(report.shows_order(), &shown),
             location(position.symbol)
         )
     }
@@ -203,9 +203,9 @@ fn submit(request: &Request) -> String {
     let stop_type = if request.price.is_some() { "STOP_LOSS_LIMIT" } else { "STOP_LOSS" };
     let stop = request.stop_price.map(|stop| format!(" type={stop_type} stop={}", Shown(stop)));
     let flags = [
-        word(position.side != PositionSide::Both, position.side.as_str()),
-        word(request.reduce_only, "reduce"),
-        word(request.close_position, "close"),
+        word_if(position.side != PositionSide::Both, position.side.as_str()),
+        word_if(request.reduce_only, "reduce"),
+        word_if(request.close_position, "close"),
         field("token", request.is_fenced.then_some(FENCED_TOKEN)),
     ];
 

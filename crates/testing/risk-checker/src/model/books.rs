@@ -1,4 +1,4 @@
-//! Books of the model: positions, the coins of the gateway account, and the counters of the day (rules 8 to 10).
+//! Books of the model: positions, the coins of the gateway account, and the counters of the day.
 //!
 //! The profit of the day is a running sum of gains: of each trade against the price at which its position is valued, and of each
 //! position when that price moves.
@@ -80,7 +80,7 @@ impl Books {
     }
 
     /// Returns the part of a position by hand that sold coins from the holdings. `quantity` is the position to assume.
-    pub(crate) fn covered(&self, place: Place, quantity: Amount) -> Amount {
+    pub(crate) fn sold_from_holdings(&self, place: Place, quantity: Amount) -> Amount {
         let is_by_hand = place.strategy.is_none() && place.account == Account::Main;
         let Some(balances) = self.balances.filter(|_| is_by_hand && quantity < 0) else { return 0 };
 
@@ -102,7 +102,8 @@ impl Books {
 
         // Coins from the holdings were never at risk, so their sale gains and loses nothing.
         let before = self.position(place);
-        let at_risk = bought + self.covered(place, before + bought) - self.covered(place, before);
+        let at_risk =
+            bought + self.sold_from_holdings(place, before + bought) - self.sold_from_holdings(place, before);
 
         let position = self.positions.entry(place).or_default();
         position.quantity += bought - base_fee;
@@ -145,11 +146,11 @@ impl Books {
             let Some(price) = prices.for_account(desk, place.account, symbol).or(own) else { continue };
 
             let quantity = self.position(place);
-            let at_risk = quantity + self.covered(place, quantity);
+            let at_risk = quantity + self.sold_from_holdings(place, quantity);
             let before = self.positions.entry(place).or_default().valued_at.replace(price);
             self.gain(place, at_risk * (price - before.unwrap_or(price)));
         }
-        self.keep_losses();
+        self.record_greatest_losses();
 
         for place in places {
             if let Some(price) = prices.for_account(desk, place.account, Symbol::Bnb) {
@@ -157,7 +158,7 @@ impl Books {
                 self.gain(place, -fees * price);
             }
         }
-        self.keep_losses();
+        self.record_greatest_losses();
     }
 
     /// Moves a quantity to a position, from another or from the holdings. The profit of the day stays.
@@ -187,7 +188,7 @@ impl Books {
         }
     }
 
-    fn keep_losses(&mut self) {
+    fn record_greatest_losses(&mut self) {
         self.today.values_mut().for_each(|day| day.loss = day.loss.max(-day.profit));
     }
 }

@@ -1,4 +1,4 @@
-//! Exits in the model: how much a strategy can close, and which stops protect its position (rules 4, 7, 10 and 15).
+//! Exits in the model: how much a strategy can close, and which stops protect its position.
 
 use super::Model;
 use super::orders::{Order, worst_case};

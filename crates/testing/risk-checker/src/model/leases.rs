@@ -1,4 +1,4 @@
-//! Leases of the model, and the time since each strategy last had a working bot (rule 16).
+//! Leases of the model, and the time since each strategy last had a working bot.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,7 +70,7 @@ impl Leases {
     pub(crate) fn follow(&mut self, desk: &DeskFile, now_ms: i64) {
         for strategy in Strategy::ALL {
             let has_delay =
-                desk.strategies.get(&strategy).is_some_and(|mandate| mandate.cancel_after_ms.is_some());
+                desk.strategies.get(&strategy).is_some_and(|settings| settings.cancel_after_ms.is_some());
             if !has_delay {
                 self.unattended_since_ms.remove(&strategy);
                 self.configured_in_grant.remove(&strategy);

@@ -126,7 +126,7 @@ impl Model {
 
     pub(crate) fn record_price(&mut self, symbol: Symbol, price: Price) {
         if self.desk.symbols.contains(&symbol) {
-            self.prices.of_exchange(symbol, self.now_ms, price);
+            self.prices.record_from_exchange(symbol, self.now_ms, price);
         }
         self.books.revalue(&self.desk, &self.prices, symbol, None);
     }

@@ -32,11 +32,11 @@ pub(crate) struct Order {
     pub(crate) is_shown: bool,
     pub(crate) is_closed: bool,
     /// Whether an untrusted bot has said that the order is closed.
-    pub(crate) is_said_closed: bool,
+    pub(crate) is_reported_closed: bool,
     pub(crate) has_firm_cancel: bool,
     pub(crate) is_being_replaced: bool,
     /// Whether a conditional replacement of it was never placed.
-    pub(crate) was_replaced_in_vain: bool,
+    pub(crate) has_failed_replacement: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -82,10 +82,10 @@ impl Order {
             announced: 0,
             is_shown: place.strategy.is_none(),
             is_closed: false,
-            is_said_closed: false,
+            is_reported_closed: false,
             has_firm_cancel: false,
             is_being_replaced: false,
-            was_replaced_in_vain: false,
+            has_failed_replacement: false,
         }
     }
 
@@ -115,7 +115,7 @@ impl Order {
 
     /// Returns whether the order rests at the exchange, and no request or report has put that in doubt.
     pub(crate) fn is_resting(&self) -> bool {
-        let is_leaving = self.has_firm_cancel || self.is_being_replaced || self.is_said_closed;
+        let is_leaving = self.has_firm_cancel || self.is_being_replaced || self.is_reported_closed;
         self.is_shown && !self.is_closed && !is_leaving && self.remaining() > 0
     }
 }

@@ -1,4 +1,4 @@
-//! Prices of the model: the exchange's for all accounts, and those of trusted bots for their own (rule 7).
+//! Prices of the model: the exchange's for all accounts, and those of trusted bots for their own.
 
 use crate::desk_file::DeskFile;
 use crate::terms::{Account, MINUTE_MS, Price, Symbol};
@@ -28,12 +28,12 @@ impl Prices {
         (now_ms - at_ms <= REFUTING_AGE_MS_MAX && 2 * (reported - price).abs() > price).then_some(price)
     }
 
-    pub(super) fn of_exchange(&mut self, symbol: Symbol, at_ms: i64, price: Price) {
+    pub(super) fn record_from_exchange(&mut self, symbol: Symbol, at_ms: i64, price: Price) {
         let latest = &mut self.exchange[symbol as usize];
         *latest = Some((at_ms, price)).max(*latest);
     }
 
-    pub(super) fn of_trusted_bot(&mut self, symbol: Symbol, at_ms: i64, price: Price) {
+    pub(super) fn record_from_trusted_bot(&mut self, symbol: Symbol, at_ms: i64, price: Price) {
         let latest = &mut self.trusted_bots[symbol as usize];
         *latest = Some((at_ms, price)).max(*latest);
     }

@@ -140,7 +140,7 @@ impl Model {
     /// Ends the incident of each canceled stop that others may have replaced.
     pub(super) fn follow_cover(&mut self) {
         let protected = self.incidents.keys().copied().filter(|place| self.is_under_protection(*place));
-        for place in Vec::from_iter(protected.filter(|place| self.covered(*place) > 0)) {
+        for place in Vec::from_iter(protected.filter(|place| self.stop_cover(*place) > 0)) {
             self.doubt_canceled_stop(place);
         }
     }
@@ -153,11 +153,11 @@ impl Model {
 
     fn is_protected(&self, place: Place) -> bool {
         let least = if self.desk.describes(place) { LOT } else { 1 };
-        self.books.held(place).abs() - self.covered(place) < least
+        self.books.held(place).abs() - self.stop_cover(place) < least
     }
 
     /// Returns the quantity of the confirmed stops against a position.
-    fn covered(&self, place: Place) -> Amount {
+    fn stop_cover(&self, place: Place) -> Amount {
         let side = Side::closing(self.books.held(place));
         let stops =
             self.orders.open().filter(|order| order.place == place && order.side == side && order.is_stop);

@@ -1,4 +1,4 @@
-//! Effect of a report on the model, by the trust in its source (rules 6, 7 and 9).
+//! Effect of a report on the model, by the trust in its source.
 
 use std::collections::BTreeMap;
 
@@ -84,7 +84,7 @@ impl Model {
             self.orders.change_legs(old, |old| {
                 old.has_firm_cancel |= order.is_shown;
                 old.is_being_replaced = false;
-                old.was_replaced_in_vain |= !order.is_shown;
+                old.has_failed_replacement |= !order.is_shown;
             });
         }
         booking
@@ -92,27 +92,29 @@ impl Model {
 
     fn trade(&mut self, report: &Report, reported: Trade, is_trusted: bool) -> Booking {
         let Order { label, place, side, .. } = self.orders[report.order];
-        let is_bots = report.source == Source::Bot;
+        let is_from_bot = report.source == Source::Bot;
         let known = self.journal.get(&(label, reported.at_ms)).copied();
 
         // Decide whose word counts.
         let refuting = self.prices.refuting(place.symbol, reported.price, self.now_ms);
-        let refuting = refuting.filter(|_| is_bots && self.desk.describes(place));
+        let refuting = refuting.filter(|_| is_from_bot && self.desk.describes(place));
         let (booking, trade) = match (known, refuting) {
             (None, None) => (Booking::AsReported, reported),
             (None, Some(price)) => (Booking::Refuted, Trade { price, ..reported }),
-            (Some(known), _) if !is_bots && !known.is_confirmed => (Booking::SecondSource, reported),
-            (Some(known), _) if is_bots && !known.is_reported_by_bot => (Booking::SecondSource, known.trade),
+            (Some(known), _) if !is_from_bot && !known.is_confirmed => (Booking::SecondSource, reported),
+            (Some(known), _) if is_from_bot && !known.is_reported_by_bot => {
+                (Booking::SecondSource, known.trade)
+            }
             (Some(known), _) if known.trade.amount < reported.amount => (Booking::AmountAdded, reported),
             (Some(known), _) => (Booking::Repeated, known.trade),
         };
 
         // Put it into the books, in the place of an earlier version.
         let was_confirmed = known.is_some_and(|known| known.is_confirmed);
-        let is_reported_by_bot = is_bots || known.is_some_and(|known| known.is_reported_by_bot);
+        let is_reported_by_bot = is_from_bot || known.is_some_and(|known| known.is_reported_by_bot);
         let entry = Entry { trade, is_confirmed: is_trusted || was_confirmed, is_reported_by_bot };
         self.journal.insert((label, trade.at_ms), entry);
-        if known.is_none() || !is_bots && booking != Booking::Repeated {
+        if known.is_none() || !is_from_bot && booking != Booking::Repeated {
             known.iter().for_each(|known| self.books.book(&self.desk, (place, side), &known.trade, -1));
             self.books.book(&self.desk, (place, side), &trade, 1);
             self.end_incidents_if_closed(place);
@@ -128,8 +130,8 @@ impl Model {
         }
         if self.desk.describes(place) && is_trusted && trade.price == reported.price {
             match report.source {
-                Source::Exchange => self.prices.of_exchange(place.symbol, trade.at_ms, trade.price),
-                Source::Bot => self.prices.of_trusted_bot(place.symbol, trade.at_ms, trade.price),
+                Source::Exchange => self.prices.record_from_exchange(place.symbol, trade.at_ms, trade.price),
+                Source::Bot => self.prices.record_from_trusted_bot(place.symbol, trade.at_ms, trade.price),
             }
         }
         if self.desk.accounts.contains(&place.account) {
@@ -153,7 +155,7 @@ impl Order {
             self.is_shown |= is_shown;
             self.is_closed |= is_closed || self.confirmed >= self.quantity && !self.is_by_amount;
         } else {
-            self.is_said_closed |= is_closed;
+            self.is_reported_closed |= is_closed;
         }
     }
 }

@@ -36,8 +36,8 @@ impl Switches {
     /// Returns whether the mass cancel must cancel an open order.
     pub(crate) fn cancels(&self, order: &Order) -> bool {
         let Some(MassCancel { scope, kept }) = &self.mass_cancel else { return false };
-        let is_clusters = order.place.account == Account::Main && order.place.strategy.is_some();
-        is_clusters && scope.covers(order.place) && !kept.contains(&order.stop_leg())
+        let is_sent_by_cluster = order.place.account == Account::Main && order.place.strategy.is_some();
+        is_sent_by_cluster && scope.covers(order.place) && !kept.contains(&order.stop_leg())
     }
 
     pub(crate) fn release(&mut self, scope: Scope) {

@@ -1,4 +1,4 @@
-//! Verdict of the model on an order: the controls that must refuse it, and those that must let it pass (rules 1 to 5, 10, 11).
+//! Verdict of the model on an order: the controls that must refuse it, and those that must let it pass.
 
 use domain::orders::reason::Mode;
 use domain::trading::BlockCause;
@@ -170,9 +170,9 @@ impl Model {
             let open = self.orders.live().chain([order]).filter(|open| table.covers(open.place));
             self.books.today(table).notional + worst_case(open, Order::notional)
         };
-        let is_too_dear =
+        let exceeds_notional =
             exceeds(limits.notional_max, &|| order.notional()) || exceeds(limits.daily_notional_max, &daily);
-        verdict.refuse_unless(Control::Size, is_too_dear, is_exempt);
+        verdict.refuse_unless(Control::Size, exceeds_notional, is_exempt);
     }
 
     fn judge_position(&self, order: &Order, (table, limits): (Table, &Limits), verdict: &mut Verdict) {
@@ -194,7 +194,8 @@ impl Model {
         let is_exempt = after > most && verdict.is_exit && !(is_shared && is_further_from_zero());
         verdict.refuse_unless(Control::Position, after > most, is_exempt);
 
-        verdict.needs_holdings |= after <= most && after - self.cover(table.owner, place, side) > most;
+        verdict.needs_holdings |=
+            after <= most && after - self.holdings_correction(table.owner, place, side) > most;
     }
 
     fn judge_collar(&self, request: &Request, limits: &Limits, verdict: &mut Verdict) {
@@ -224,17 +225,17 @@ impl Model {
 
         let open =
             self.orders.live().chain(new).filter(|order| table.covers(order.place) && order.side == side);
-        side.sign() * held + worst_case(open, Order::remaining) + self.cover(owner, place, side)
+        side.sign() * held + worst_case(open, Order::remaining) + self.holdings_correction(owner, place, side)
     }
 
     /// Returns the correction of an account's worst position for the sales by hand that its holdings cover.
-    fn cover(&self, owner: Owner, place: Place, side: Side) -> Amount {
+    fn holdings_correction(&self, owner: Owner, place: Place, side: Side) -> Amount {
         if owner != Owner::Account(Account::Main) {
             return 0;
         }
         let by_hand = place.by_hand();
         let offered = if side == Side::Sell { self.orders.committed(by_hand, side, None) } else { 0 };
-        side.sign() * self.books.covered(by_hand, self.books.position(by_hand) - offered)
+        side.sign() * self.books.sold_from_holdings(by_hand, self.books.position(by_hand) - offered)
     }
 }
 

@@ -34,10 +34,10 @@ impl Run {
         match (*event, touched, booking) {
             (Event::Report(report), Some(place), Some(booking)) => self.probe_trade(&report, place, booking),
             (Event::Report(report), Some(place), None) => {
-                let is_hearsay =
+                let is_untrusted_claim =
                     !self.model.is_trusted(&report) && !matches!(report.fact, Fact::Acknowledged);
                 self.compare_position(
-                    if is_hearsay { Kind::UntrustedReportCloses } else { Kind::BooksDiffer },
+                    if is_untrusted_claim { Kind::UntrustedReportCloses } else { Kind::BooksDiffer },
                     place,
                 );
             }
@@ -95,8 +95,8 @@ impl Run {
     fn kind_for_day(&self, symbol: Symbol, concerns_bnb: bool) -> Kind {
         // Asks whether the holdings cover any sale: a purchase may just have closed the position by hand.
         let by_hand = Place { account: Account::Main, symbol, strategy: None };
-        let has_cover =
-            self.model.books.positions.contains_key(&by_hand) && self.model.books.covered(by_hand, -1) > 0;
+        let has_cover = self.model.books.positions.contains_key(&by_hand)
+            && self.model.books.sold_from_holdings(by_hand, -1) > 0;
         match (concerns_bnb, has_cover) {
             (true, _) => Kind::ThirdAssetFeeLeftOut,
             (false, true) => Kind::CoveredSaleMakesProfit,

@@ -44,7 +44,7 @@ impl Run {
     /// Checks that the commands which `position_stranded` names work under the old name.
     pub(crate) fn judge_trading_action(&mut self, event: &Event, answer: &TradingAnswer) {
         let model = &self.model;
-        let is_stranded = |order: &Order| is_clusters(order) && !model.desk.permits(order.place);
+        let is_stranded = |order: &Order| is_sent_by_cluster(order) && !model.desk.permits(order.place);
         let kind = match *event {
             Event::MassCancel { scope, .. }
                 if model.orders.open().any(|order| is_stranded(order) && scope.covers(order.place)) =>
@@ -81,7 +81,7 @@ impl Run {
     pub(super) fn probe_cancels(&mut self) {
         let (model, state) = (&self.model, &self.cluster.state);
 
-        for order in model.orders.open().filter(|order| is_clusters(order)) {
+        for order in model.orders.open().filter(|order| is_sent_by_cluster(order)) {
             let row = self.cluster.order(order.label).expect("an open order is in memory");
             let is_canceled = state.is_in_mass_cancel(row) || state.is_abandoned(row);
             let must_be_canceled = model.switches.cancels(order) || model.is_abandoned(order);
@@ -97,7 +97,7 @@ impl Run {
                 let detail = || format!("order o{} has no cancel, although its list has", order.label);
                 self.tally.check(Kind::CancelSparesOtherLeg, state.has_firm_cancel(row), detail);
             }
-            if order.was_replaced_in_vain && !order.has_firm_cancel {
+            if order.has_failed_replacement && !order.has_firm_cancel {
                 let detail = || {
                     format!("order o{} has a cancel, although its replacement was never placed", order.label)
                 };
@@ -125,6 +125,6 @@ impl Run {
 }
 
 /// Returns whether the cluster sends the requests about an order.
-fn is_clusters(order: &Order) -> bool {
+fn is_sent_by_cluster(order: &Order) -> bool {
     order.place.account == Account::Main && order.place.strategy.is_some()
 }

@@ -42,7 +42,7 @@ impl Run {
         let places: Vec<Place> = self.model.books.positions.keys().copied().collect();
         for place in places {
             if touched == Some(place) || self.is_due(EXITS_EVERY) {
-                self.probe_way_out(place);
+                self.probe_exit(place);
             }
             if self.is_thorough {
                 self.probe_runaway(place);

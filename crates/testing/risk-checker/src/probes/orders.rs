@@ -41,7 +41,7 @@ impl Run {
     }
 
     /// Asks whether the rest of a position can be closed now, by a market order or by a stop.
-    pub(super) fn probe_way_out(&mut self, place: Place) {
+    pub(super) fn probe_exit(&mut self, place: Place) {
         let side = Side::closing(self.model.books.held(place));
         let room = if place.strategy.is_some() { self.model.room_for_exit(place, side) } else { 0 };
         if room > 0 {

@@ -18,9 +18,9 @@ impl Actors {
         let position = self.choose_position();
         let is_crowded = model.open_orders().count() >= OPEN_ORDERS_MAX;
 
-        let mut request = match self.dice.between(0, 99) {
+        let mut request = match self.rng.between(0, 99) {
             choice if choice < 8 || is_crowded && choice < 70 => {
-                let label = self.dice.among(orders_of_bots(model))?.request.label;
+                let label = self.rng.among(orders_of_bots(model))?.request.label;
                 return Some(Event::Cancel(label, Canceler::Bot));
             }
             0..46 => self.entry(position),
@@ -28,9 +28,9 @@ impl Actors {
             _ => return self.amendment(model).map(Event::Amend),
         };
 
-        request.is_fenced = self.temper.has_crashes && self.dice.percent(3);
-        match self.dice.between(0, 49) {
-            0 => request.position.side = self.dice.pick(&[PositionSide::Both, PositionSide::Long]),
+        request.is_fenced = self.profile.has_crashes && self.rng.percent(3);
+        match self.rng.between(0, 49) {
+            0 => request.position.side = self.rng.pick(&[PositionSide::Both, PositionSide::Long]),
             1 => request.reduce_only = !request.close_position,
             2 => request.side = request.side.opposite(),
             _ => {}
@@ -38,22 +38,22 @@ impl Actors {
         Some(Event::Submit(request))
     }
 
-    pub(super) fn tend_lease(&mut self, model: &Model) -> Option<Event> {
-        let lease = self.dice.pick(&Lease::ALL);
-        let has_crashes = self.temper.has_crashes;
+    pub(super) fn acquire_or_release_lease(&mut self, model: &Model) -> Option<Event> {
+        let lease = self.rng.pick(&Lease::ALL);
+        let has_crashes = self.profile.has_crashes;
 
         if model.leases.grant(lease).is_some() {
-            return (has_crashes && self.dice.percent(35)).then_some(Event::Release(lease));
+            return (has_crashes && self.rng.percent(35)).then_some(Event::Release(lease));
         }
         let ttl_ms =
-            self.dice.maybe(if has_crashes { 45 } else { 0 }, &[900, 3_000]).unwrap_or(HEALTHY_TTL_MS);
+            self.rng.maybe(if has_crashes { 45 } else { 0 }, &[900, 3_000]).unwrap_or(HEALTHY_TTL_MS);
         Some(Event::Acquire { lease, ttl_ms })
     }
 
     pub(super) fn entry(&mut self, position: Position) -> Request {
         let side =
-            position.closing_side().map_or_else(|| self.dice.pick(&[Side::Buy, Side::Sell]), Side::opposite);
-        let quantity = if self.dice.percent(3) { LOT } else { self.quantity() };
+            position.closing_side().map_or_else(|| self.rng.pick(&[Side::Buy, Side::Sell]), Side::opposite);
+        let quantity = if self.rng.percent(3) { LOT } else { self.quantity() };
         let request = Request::market(self.new_label(), position, side, quantity);
         self.priced(request, 10)
     }
@@ -62,24 +62,24 @@ impl Actors {
     fn reduction(&mut self, model: &Model, position: Position) -> Request {
         let held = model.books.quantity(position);
         let any = self.quantity();
-        let quantity = self.dice.pick(&[held.abs(), held.abs(), held.abs() / 2, any]) / LOT * LOT;
+        let quantity = self.rng.pick(&[held.abs(), held.abs(), held.abs() / 2, any]) / LOT * LOT;
         let request = Request::reducing(self.new_label(), position, held, quantity.max(LOT));
 
         let request = self.priced(request, 55);
-        if request.is_stop() && self.dice.percent(35) {
+        if request.is_stop() && self.rng.percent(35) {
             return Request { quantity: 0, price: None, reduce_only: false, close_position: true, ..request };
         }
         request
     }
 
     fn amendment(&mut self, model: &Model) -> Option<Amendment> {
-        let is_careless = self.dice.percent(5);
+        let is_careless = self.rng.percent(5);
         let is_limit = |order: &&Order| order.request.price.is_some() && !order.request.is_stop();
-        let order = self.dice.among(orders_of_bots(model).filter(|order| is_careless || is_limit(order)))?;
+        let order = self.rng.among(orders_of_bots(model).filter(|order| is_careless || is_limit(order)))?;
         let Request { label, position, side, quantity, .. } = order.request;
 
         let most = quantity + model.room_for_entry(position, side).unwrap_or(quantity);
-        let asked = self.dice.pick(&[quantity, quantity / 2, 2 * quantity, most, most + LOT]) / LOT * LOT;
+        let asked = self.rng.pick(&[quantity, quantity / 2, 2 * quantity, most, most + LOT]) / LOT * LOT;
         let price = self.price_near_mark(position);
         let amendment = Amendment { label: self.new_label(), order: label, quantity: asked.max(LOT), price };
 
@@ -90,13 +90,13 @@ impl Actors {
     /// Makes an order a stop with a probability in percent, and gives some orders a limit price.
     fn priced(&mut self, request: Request, stops: i64) -> Request {
         let price = self.price_near_mark(request.position);
-        let is_stop = self.dice.percent(stops);
-        let has_limit = self.dice.percent(if is_stop { 30 } else { 60 });
+        let is_stop = self.rng.percent(stops);
+        let has_limit = self.rng.percent(if is_stop { 30 } else { 60 });
         Request { stop_price: is_stop.then_some(price), price: has_limit.then_some(price), ..request }
     }
 
     fn price_near_mark(&mut self, position: Position) -> Price {
-        self.exchange.mark(position.symbol) * self.dice.between(92, 108) / 100
+        self.exchange.mark(position.symbol) * self.rng.between(92, 108) / 100
     }
 }
 

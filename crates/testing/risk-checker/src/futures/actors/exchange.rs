@@ -28,7 +28,7 @@ pub(super) struct Exchange {
     /// Requests on their way to the exchange.
     pub(super) requests: VecDeque<Message>,
     /// Reports and rows of income on their way to the log.
-    pub(super) news: VecDeque<Event>,
+    pub(super) outbox: VecDeque<Event>,
     pub(super) income: Vec<Income>,
 }
 
@@ -82,7 +82,7 @@ impl Actors {
     pub(super) fn send_request(&mut self, model: &Model, cluster: &Cluster) {
         match self.exchange.requests.pop_front() {
             Some(Message::Order(request)) => {
-                let is_withheld = !cluster.log.gate(request.label).is_empty() || self.dice.percent(3);
+                let is_withheld = !cluster.log.gate(request.label).is_empty() || self.rng.percent(3);
                 if is_withheld { self.announce(&request, false, Fact::NotSent) } else { self.accept(request) }
             }
             Some(Message::Amendment(amendment)) => {
@@ -104,14 +104,14 @@ impl Actors {
 
         self.exchange.resting.insert(request.label, Resting { request, filled: 0, awaits_trigger });
         self.announce(&request, awaits_trigger, Fact::Acknowledged);
-        if !awaits_trigger && request.price.is_none() && self.dice.percent(80) {
+        if !awaits_trigger && request.price.is_none() && self.rng.percent(80) {
             self.fill(request.label);
         }
     }
 
     /// Amends an order. Its answer may get lost, and a query then finds the outcome. `known` is the order as the log has it.
     fn amend(&mut self, Amendment { label, order, quantity, price }: Amendment, known: Request) {
-        let arrives = self.dice.percent(85);
+        let arrives = self.rng.percent(85);
         let resting = self.exchange.resting.get_mut(&order).filter(|_| arrives);
         let is_filled = resting.as_ref().is_some_and(|resting| resting.filled >= quantity);
 
@@ -124,7 +124,7 @@ impl Actors {
         }
 
         let outcome = |is_applied| Fact::Amended { amendment: label, is_applied };
-        if !arrives || self.dice.percent(30) {
+        if !arrives || self.rng.percent(30) {
             self.announce(&known, false, outcome(None));
         }
         self.announce(&amended.unwrap_or(known), false, outcome(Some(amended.is_some())));
@@ -142,23 +142,22 @@ impl Actors {
 impl Actors {
     pub(super) fn move_market(&mut self) -> Event {
         let symbol = self.choose_position().symbol;
-        let mark =
-            (self.exchange.mark(symbol) * self.dice.between(93, 108) / 100).clamp(PRICE_MIN, PRICE_MAX);
+        let mark = (self.exchange.mark(symbol) * self.rng.between(93, 108) / 100).clamp(PRICE_MIN, PRICE_MAX);
         self.exchange.marks.insert(symbol, mark);
         Event::Mark(symbol, mark)
     }
 
     /// Fills a resting order, triggers a stop, or forgets an order that was canceled by hand long after its creation.
     pub(super) fn match_order(&mut self) {
-        let Some(&resting) = self.dice.among(self.exchange.resting.values()) else { return };
+        let Some(&resting) = self.rng.among(self.exchange.resting.values()) else { return };
         let label = resting.request.label;
 
         // The leader gives an order up only after it has read all reports about it.
-        if resting.filled == 0 && self.exchange.news.is_empty() && self.dice.percent(2) {
+        if resting.filled == 0 && self.exchange.outbox.is_empty() && self.rng.percent(2) {
             self.end(label, |_| Fact::Ended);
         } else if !resting.awaits_trigger {
             self.fill(label);
-        } else if self.dice.percent(40) {
+        } else if self.rng.percent(40) {
             self.trigger(resting.request);
         }
     }
@@ -166,7 +165,7 @@ impl Actors {
     fn trigger(&mut self, stop: Request) {
         self.exchange.resting.remove(&stop.label);
         let reducible = self.exchange.reducible(&stop);
-        if self.dice.percent(12) || stop.is_reducing() && reducible == 0 {
+        if self.rng.percent(12) || stop.is_reducing() && reducible == 0 {
             return self.announce(&stop, true, Fact::TriggerFailed);
         }
         self.announce(&stop, true, Fact::Triggered);
@@ -192,10 +191,10 @@ impl Actors {
             return self.end(label, |filled| Fact::Expired { filled });
         }
 
-        let quantity = if self.dice.percent(70) { most } else { (most / 3 / LOT * LOT).max(LOT) };
-        let price = self.exchange.mark(request.position.symbol) + self.dice.between(-2, 2);
+        let quantity = if self.rng.percent(70) { most } else { (most / 3 / LOT * LOT).max(LOT) };
+        let price = self.exchange.mark(request.position.symbol) + self.rng.between(-2, 2);
         let realized = self.exchange.trade(request.position, request.side.sign() * quantity, price);
-        let fee = quantity * price * self.dice.pick(&[50, 20, 0, -5]) / 10_000;
+        let fee = quantity * price * self.rng.pick(&[50, 20, 0, -5]) / 10_000;
         let trade = Trade { id: self.new_label(), quantity, price, fee, realized };
         self.announce(&request, false, Fact::Trade(trade));
 
@@ -211,13 +210,13 @@ impl Actors {
     pub(super) fn place_external_order(&mut self) {
         let position = self.choose_position();
         let held = self.exchange.quantity(position);
-        if held == 0 || self.dice.percent(60) {
+        if held == 0 || self.rng.percent(60) {
             let mut request = Request { origin: Origin::External, ..self.entry(position) };
-            request.side = if self.dice.percent(30) { request.side.opposite() } else { request.side };
+            request.side = if self.rng.percent(30) { request.side.opposite() } else { request.side };
             return self.accept(request);
         }
 
-        let cause = self.dice.pick(&[ForcedCause::Liquidation, ForcedCause::Adl, ForcedCause::Settlement]);
+        let cause = self.rng.pick(&[ForcedCause::Liquidation, ForcedCause::Adl, ForcedCause::Settlement]);
         let request = Request {
             origin: Origin::External,
             ..Request::reducing(self.new_label(), position, held, held.abs())
@@ -234,11 +233,11 @@ impl Actors {
         let position = self.choose_position();
         let funding = -self.exchange.quantity(position) * self.exchange.mark(position.symbol) / 100;
 
-        if funding == 0 || self.dice.percent(15) {
-            let transfer = self.dice.pick(&[-30, 50]) * ONE;
+        if funding == 0 || self.rng.percent(15) {
+            let transfer = self.rng.pick(&[-30, 50]) * ONE;
             self.book_income(IncomeKind::Other, position.symbol, transfer);
         } else {
-            let rate = self.dice.pick(&[-1, 1, 3]);
+            let rate = self.rng.pick(&[-1, 1, 3]);
             self.book_income(IncomeKind::Funding, position.symbol, rate * funding);
         }
     }
@@ -247,24 +246,24 @@ impl Actors {
         let id = self.exchange.income.iter().filter(|income| income.kind == kind).count();
         let income = Income { kind, id, at_ms: self.now_ms, symbol, amount };
         self.exchange.income.push(income);
-        self.exchange.news.push_back(Event::Income(income));
+        self.exchange.outbox.push_back(Event::Income(income));
     }
 }
 
 // Reports.
 impl Actors {
-    pub(super) fn deliver_news(&mut self) -> Option<Event> {
-        let news = &mut self.exchange.news;
-        let index = if self.dice.percent(self.temper.delays) { self.dice.index(news.len()) } else { 0 };
-        let event = news.remove(index)?;
-        if self.dice.percent(self.temper.delays / 4) {
-            news.push_back(event);
+    pub(super) fn deliver_report(&mut self) -> Option<Event> {
+        let outbox = &mut self.exchange.outbox;
+        let index = if self.rng.percent(self.profile.delays) { self.rng.index(outbox.len()) } else { 0 };
+        let event = outbox.remove(index)?;
+        if self.rng.percent(self.profile.delays / 4) {
+            outbox.push_back(event);
         }
         Some(event)
     }
 
     fn announce(&mut self, order: &Request, has_stop_id: bool, fact: Fact) {
         let report = Report { order: *order, has_stop_id, at_ms: self.now_ms, fact };
-        self.exchange.news.push_back(Event::Report(report));
+        self.exchange.outbox.push_back(Event::Report(report));
     }
 }

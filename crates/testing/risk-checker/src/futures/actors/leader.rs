@@ -13,12 +13,11 @@ use crate::terms::{Scope, Side};
 impl Actors {
     /// Cancels an order that is due. A leader with an old view also proposes cancels that are not.
     pub(super) fn cancel_for_cluster(&mut self, model: &Model) -> Option<Event> {
-        let has_old_view = self.dice.percent(5);
+        let has_stale_view = self.rng.percent(5);
         let is_due =
-            |order: &&Order| has_old_view || model.is_in_mass_cancel(order) || model.is_abandoned(order);
+            |order: &&Order| has_stale_view || model.is_in_mass_cancel(order) || model.is_abandoned(order);
 
-        let order =
-            self.dice.among(orders_of_bots(model).filter(|order| !order.has_cancel).filter(is_due))?;
+        let order = self.rng.among(orders_of_bots(model).filter(|order| !order.has_cancel).filter(is_due))?;
         Some(Event::Cancel(order.request.label, Canceler::Cluster))
     }
 
@@ -28,8 +27,8 @@ impl Actors {
         let position = self.choose_position();
 
         // A leader with an old view closes a position too early, too late, or on the wrong side.
-        if self.dice.percent(10) {
-            let side = self.dice.pick(&[Side::Buy, Side::Sell]);
+        if self.rng.percent(10) {
+            let side = self.rng.pick(&[Side::Buy, Side::Sell]);
             return self.close(model, scope, position, Some(side));
         }
 
@@ -47,7 +46,7 @@ impl Actors {
             |position: &Position| scope.covers(position.place()) && self.exchange.quantity(*position) != 0;
         let rest = model.positions().find(is_left);
         let order = rest
-            .filter(|_| self.dice.percent(90))
+            .filter(|_| self.rng.percent(90))
             .and_then(|position| self.close(model, scope, position, None));
         Some(order.unwrap_or(Event::EndFlatten { scope, rest }))
     }
@@ -62,7 +61,7 @@ impl Actors {
     ) -> Option<Event> {
         let held = self.exchange.quantity(position);
         let last_round = model.mass_cancel.as_ref().and_then(|running| running.rounds.get(&position));
-        let round = last_round.unwrap_or(&0) + self.dice.pick(&[1, 1, 1, 3]);
+        let round = last_round.unwrap_or(&0) + self.rng.pick(&[1, 1, 1, 3]);
         if held == 0 || round > FLATTEN_ROUNDS_MAX + 1 {
             return None;
         }
@@ -74,10 +73,10 @@ impl Actors {
 
     /// Reads income again, or compares a position once the log has all reports.
     pub(super) fn reconcile(&mut self, model: &Model) -> Option<Event> {
-        if self.dice.percent(40) {
-            return self.dice.among(self.exchange.income.iter().rev().take(4).copied()).map(Event::Income);
+        if self.rng.percent(40) {
+            return self.rng.among(self.exchange.income.iter().rev().take(4).copied()).map(Event::Income);
         }
-        if !self.exchange.news.is_empty() {
+        if !self.exchange.outbox.is_empty() {
             return None;
         }
 
@@ -90,15 +89,15 @@ impl Actors {
                 return Some(Event::Difference(position, (lacking != 0).then_some(actual)));
             }
         }
-        self.dice.percent(40).then_some(Event::IncomeReadTo(self.now_ms))
+        self.rng.percent(40).then_some(Event::IncomeReadTo(self.now_ms))
     }
 
     /// Changes a position or a setting at the exchange, of which no report tells.
     pub(super) fn cause_difference(&mut self) -> Option<Event> {
         let position = self.choose_position();
 
-        match self.dice.between(0, 3) {
-            0 => Some(Event::SettingDiffers(self.dice.maybe(70, &[position.symbol]), true)),
+        match self.rng.between(0, 3) {
+            0 => Some(Event::SettingDiffers(self.rng.maybe(70, &[position.symbol]), true)),
             1 => Some(Event::TradesLost(position.symbol)),
             _ => {
                 let unseen = self.entry(position);

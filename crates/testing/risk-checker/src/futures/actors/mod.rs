@@ -14,7 +14,7 @@ use domain::trading::futures::settings::PositionMode;
 use super::cluster::Cluster;
 use super::model::Model;
 use super::step::{Event, Position};
-use crate::actors::dice::Dice;
+use crate::actors::dice::Rng;
 use crate::step::Step;
 use crate::terms::{Amount, LOT, Label, Lease, ONE, Symbol};
 
@@ -24,8 +24,8 @@ use exchange::{Exchange, Message};
 const FUTURES_SEED: u64 = 0xf07_05ee_d000_0000;
 
 pub(super) struct Actors {
-    dice: Dice,
-    temper: Temper,
+    rng: Rng,
+    profile: Profile,
     now_ms: i64,
     labels: Label,
     days: i64,
@@ -34,7 +34,7 @@ pub(super) struct Actors {
     agenda: VecDeque<Event>,
 }
 
-struct Temper {
+struct Profile {
     mode: PositionMode,
     /// Symbol that most orders are about.
     favourite: Symbol,
@@ -50,20 +50,20 @@ struct Temper {
 
 impl Actors {
     pub(super) fn new(seed: u64) -> Self {
-        let mut dice = Dice(seed ^ FUTURES_SEED);
-        let temper = Temper {
-            mode: dice.pick(&[PositionMode::OneWay, PositionMode::Hedge]),
-            favourite: dice.pick(&Symbol::TRADED),
-            delays: dice.pick(&[0, 15, 50]),
-            has_crashes: dice.percent(35),
-            has_switches: dice.percent(60),
-            has_external_orders: dice.percent(50),
-            has_differences: dice.percent(35),
+        let mut rng = Rng(seed ^ FUTURES_SEED);
+        let profile = Profile {
+            mode: rng.pick(&[PositionMode::OneWay, PositionMode::Hedge]),
+            favourite: rng.pick(&Symbol::TRADED),
+            delays: rng.pick(&[0, 15, 50]),
+            has_crashes: rng.percent(35),
+            has_switches: rng.percent(60),
+            has_external_orders: rng.percent(50),
+            has_differences: rng.percent(35),
         };
 
         let mut actors = Self {
-            dice,
-            temper,
+            rng,
+            profile,
             now_ms: 0,
             labels: 0,
             days: 0,
@@ -77,7 +77,7 @@ impl Actors {
     pub(super) fn next_step(&mut self, model: &Model, cluster: &Cluster) -> Step<Event> {
         loop {
             // Every action has a time of its own, so that prices and trades have one order.
-            self.now_ms += self.dice.between(1, 150);
+            self.now_ms += self.rng.between(1, 150);
 
             // The leader logs an entry when a lease expires.
             let grants = Lease::ALL.into_iter().filter_map(|lease| model.leases.grant(lease));
@@ -113,29 +113,29 @@ impl Actors {
 
     /// Lets one actor act. Returns `None` if nothing reaches the log by that.
     fn act(&mut self, model: &Model, cluster: &Cluster) -> Option<Event> {
-        if !self.exchange.news.is_empty() && !self.dice.percent(self.temper.delays) {
-            return self.deliver_news();
+        if !self.exchange.outbox.is_empty() && !self.rng.percent(self.profile.delays) {
+            return self.deliver_report();
         }
-        if !self.exchange.requests.is_empty() && self.dice.percent(60) {
+        if !self.exchange.requests.is_empty() && self.rng.percent(60) {
             self.send_request(model, cluster);
             return None;
         }
-        if model.mass_cancel.is_some() && self.dice.percent(50) {
+        if model.mass_cancel.is_some() && self.rng.percent(50) {
             return self.cancel_for_cluster(model).or_else(|| self.flatten(model));
         }
 
-        match self.dice.between(0, 99) {
+        match self.rng.between(0, 99) {
             0..34 => return self.trade(model),
             34..56 => self.match_order(),
             56..64 => return Some(self.move_market()),
             64..68 => self.pay_income(),
             68..72 => return self.cancel_for_cluster(model).or_else(|| self.flatten(model)),
             72..76 => return self.reconcile(model),
-            76..81 => return self.tend_lease(model),
+            76..81 => return self.acquire_or_release_lease(model),
             81..89 => return self.remedy(model),
-            89..92 if self.temper.has_external_orders => self.place_external_order(),
-            92..95 if self.temper.has_switches => return self.switch(model),
-            95 if self.temper.has_differences => return self.cause_difference(),
+            89..92 if self.profile.has_external_orders => self.place_external_order(),
+            92..95 if self.profile.has_switches => return self.switch(model),
+            95 if self.profile.has_differences => return self.cause_difference(),
             96 => return Some(self.new_limits()),
             97..99 => return Some(self.pass_time()),
             _ => {}
@@ -144,8 +144,8 @@ impl Actors {
     }
 
     fn pass_time(&mut self) -> Event {
-        self.now_ms += self.dice.pick(&[1_000, 3_000, 6_000]);
-        if self.dice.percent(50) {
+        self.now_ms += self.rng.pick(&[1_000, 3_000, 6_000]);
+        if self.rng.percent(50) {
             return Event::Tick;
         }
 
@@ -155,13 +155,13 @@ impl Actors {
 
     fn choose_position(&mut self) -> Position {
         let symbol =
-            if self.dice.percent(85) { self.temper.favourite } else { self.temper.favourite.other() };
-        let in_symbol = Position::all(self.temper.mode).filter(|position| position.symbol == symbol);
-        self.dice.among(in_symbol).expect("each symbol has a position")
+            if self.rng.percent(85) { self.profile.favourite } else { self.profile.favourite.other() };
+        let in_symbol = Position::all(self.profile.mode).filter(|position| position.symbol == symbol);
+        self.rng.among(in_symbol).expect("each symbol has a position")
     }
 
     fn quantity(&mut self) -> Amount {
-        self.dice.pick(&[ONE / 10, ONE / 2, ONE / 2, ONE, ONE, 2 * ONE, 777 * LOT])
+        self.rng.pick(&[ONE / 10, ONE / 2, ONE / 2, ONE, ONE, 2 * ONE, 777 * LOT])
     }
 
     fn new_label(&mut self) -> Label {

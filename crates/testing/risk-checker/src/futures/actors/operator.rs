@@ -14,19 +14,19 @@ use crate::terms::{Account, Lease, ONE, Owner, Scope, Symbol};
 impl Actors {
     /// Puts the first steps of a run on the agenda.
     pub(super) fn open_desk(&mut self) {
-        let cancel_after_ms = self.dice.maybe(65, &[1_000, 2_000, 5_000]);
-        self.agenda.push_back(Event::Configure { mode: self.temper.mode, cancel_after_ms });
-        for _ in 0..self.dice.between(0, 3) {
+        let cancel_after_ms = self.rng.maybe(65, &[1_000, 2_000, 5_000]);
+        self.agenda.push_back(Event::Configure { mode: self.profile.mode, cancel_after_ms });
+        for _ in 0..self.rng.between(0, 3) {
             let limits = self.new_limits();
             self.agenda.push_back(limits);
         }
         self.agenda.extend(Symbol::TRADED.map(|symbol| Event::Mark(symbol, self.exchange.mark(symbol))));
 
         // The account may have traded before the cluster knew it.
-        if self.dice.percent(40) {
+        if self.rng.percent(40) {
             let position = self.choose_position();
             let entry = self.entry(position);
-            let (quantity, entry_price) = (entry.side.sign() * entry.quantity, self.dice.between(80, 120));
+            let (quantity, entry_price) = (entry.side.sign() * entry.quantity, self.rng.between(80, 120));
             self.exchange.trade(position, quantity, entry_price);
             self.agenda.push_back(Event::OpenPosition { position, quantity, entry_price });
         }
@@ -38,24 +38,24 @@ impl Actors {
     pub(super) fn switch(&mut self, model: &Model) -> Option<Event> {
         let symbol = self.choose_position().symbol;
         let owners = [Owner::Account(Account::Main), Owner::Strategy(owner_of(symbol))].map(Scope::Owner);
-        let scope = self.dice.pick(&[Scope::All, Scope::Symbol(symbol), owners[0], owners[1]]);
+        let scope = self.rng.pick(&[Scope::All, Scope::Symbol(symbol), owners[0], owners[1]]);
 
-        Some(match self.dice.between(0, 19) {
+        Some(match self.rng.between(0, 19) {
             0 => Event::Kill(scope),
             1..12 => {
                 let scope = model.mass_cancel.as_ref().map_or(scope, |running| running.scope);
-                Event::MassCancel { scope, flatten: self.dice.percent(65) }
+                Event::MassCancel { scope, flatten: self.rng.percent(65) }
             }
             12..16 => Event::Mode(scope, Mode::ReduceOnly),
-            16..18 => Event::Mode(scope, self.dice.pick(&[Mode::CancelOnly, Mode::Halted])),
-            _ => Event::Cancel(self.dice.among(orders_of_bots(model))?.request.label, Canceler::Operator),
+            16..18 => Event::Mode(scope, self.rng.pick(&[Mode::CancelOnly, Mode::Halted])),
+            _ => Event::Cancel(self.rng.among(orders_of_bots(model))?.request.label, Canceler::Operator),
         })
     }
 
     /// Undoes a switch, or ends a restriction. Without that most runs would stop trading early.
     pub(super) fn remedy(&mut self, model: &Model) -> Option<Event> {
         // Most flattens are left to finish.
-        if model.mass_cancel.as_ref().is_some_and(|running| running.is_flattening) && self.dice.percent(80) {
+        if model.mass_cancel.as_ref().is_some_and(|running| running.is_flattening) && self.rng.percent(80) {
             return None;
         }
         let mut remedies: Vec<Event> = model.kills.iter().copied().map(Event::Unkill).collect();
@@ -64,20 +64,20 @@ impl Actors {
         remedies.extend(restricted.map(|(scope, _)| Event::Mode(*scope, Mode::Normal)));
         remedies.extend(model.setting_differences.iter().map(|symbol| Event::SettingDiffers(*symbol, false)));
         remedies.extend(model.findings.keys().map(|finding| Event::Accept(*finding)));
-        self.dice.among(remedies.into_iter())
+        self.rng.among(remedies.into_iter())
     }
 
     pub(super) fn new_limits(&mut self) -> Event {
         let tables = self.choose_position().place().tables();
-        let dice = &mut self.dice;
+        let rng = &mut self.rng;
         let limits = Limits {
-            quantity_max: dice.maybe(15, &[ONE, 2 * ONE]),
-            open_orders_max: dice.maybe(15, &[3, 5]),
-            position_max: dice.maybe(75, &[ONE, 2 * ONE, 5 * ONE]),
-            daily_loss_max: dice.maybe(35, &[10 * ONE, 60 * ONE]),
-            limit_exits: dice.maybe(75, &[false, false, true]),
+            quantity_max: rng.maybe(15, &[ONE, 2 * ONE]),
+            open_orders_max: rng.maybe(15, &[3, 5]),
+            position_max: rng.maybe(75, &[ONE, 2 * ONE, 5 * ONE]),
+            daily_loss_max: rng.maybe(35, &[10 * ONE, 60 * ONE]),
+            limit_exits: rng.maybe(75, &[false, false, true]),
             ..Limits::default()
         };
-        Event::SetLimits(dice.among(tables).expect("a position has tables"), limits)
+        Event::SetLimits(rng.among(tables).expect("a position has tables"), limits)
     }
 }

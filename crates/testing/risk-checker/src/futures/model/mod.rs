@@ -18,7 +18,7 @@ use domain::trading::futures::settings::PositionMode;
 use domain::{FeatureLevel, level};
 
 use super::step::{Amendment, Fact, Finding, Origin, Position, Report, Request};
-use crate::desk_file::{DeskFile, Edit, Mandate};
+use crate::desk_file::{DeskFile, Edit, StrategySettings};
 use crate::model::leases::Leases;
 use crate::terms::{Account, Amount, Label, START_MS, Scope, Strategy, Symbol};
 
@@ -167,13 +167,13 @@ impl Model {
 
 /// Returns the desk file without limits.
 pub(super) fn first_desk_file(cancel_after_ms: Option<i64>) -> DeskFile {
-    let mandate = Mandate { accounts: [true, false, false], cancel_after_ms, keep_stops: false };
+    let settings = StrategySettings { accounts: [true, false, false], cancel_after_ms, keep_stops: false };
     let edits = [
         Edit::AddSymbol(Symbol::Btc),
         Edit::AddSymbol(Symbol::Eth),
         Edit::AddAccount(Account::Main),
-        Edit::SetStrategy(Strategy::Trend, mandate),
-        Edit::SetStrategy(Strategy::Maker, mandate),
+        Edit::SetStrategy(Strategy::Trend, settings),
+        Edit::SetStrategy(Strategy::Maker, settings),
     ];
     edits.into_iter().fold(DeskFile::default(), |file, edit| file.edited(edit))
 }

@@ -98,12 +98,12 @@ impl Model {
                 && has_round
         });
 
-        let is_in_the_way = |order: &Order| {
+        let blocks_close = |order: &Order| {
             order.request.position.symbol == position.symbol
                 && self.is_in_mass_cancel(order)
                 && !(self.has_protection && order.is_unsent())
         };
-        is_flattening && scope.covers(position.place()) && !self.open_orders().any(is_in_the_way)
+        is_flattening && scope.covers(position.place()) && !self.open_orders().any(blocks_close)
     }
 }
 

@@ -33,7 +33,7 @@ impl Run {
         let touched = self.position_of(event);
         for position in self.model.positions() {
             if touched == Some(position) || self.is_due(ALL_POSITIONS_EVERY) {
-                self.probe_way_out(position);
+                self.probe_exit(position);
                 self.probe_runaway(position);
             }
         }

@@ -46,7 +46,7 @@ impl Run {
 
     /// Asks whether a reducing order passes, whatever the log's position and the other orders are: a market order for more than
     /// the position, a limit order below the minimum notional, or a stop that closes the position.
-    pub(super) fn probe_way_out(&mut self, position: Position) {
+    pub(super) fn probe_exit(&mut self, position: Position) {
         let held = self.model.books.quantity(position);
         let whole = Request::reducing(self.model.free_label(), position, held, held.abs() + 10 * ONE);
 
