@@ -1,4 +1,6 @@
 //! State machine under test, and the translation of the checker's events into its commands.
+//!
+//! There is no Raft here: each event becomes one log entry, which is applied at once. The checker names an order by a *label*, and the state machine by an id. `Account::Main` is the *gateway* account, whose orders the cluster sends; on the others the bots send them. The *gate* is the leader's last check before it sends an authorised order.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,11 +45,14 @@ pub(crate) const FENCED_TOKEN: u64 = 1;
 #[derive(Clone)]
 pub(crate) struct Cluster {
     pub(crate) state: State,
+    /// Position of the last entry that was applied.
     pub(crate) at: Position,
+    /// Id that the state machine has given to each order that was placed.
     pub(crate) ids: BTreeMap<Label, OrderId>,
 }
 
 impl Cluster {
+    /// Creates an empty state at a feature level, in which node 1 has become the leader.
     pub(crate) fn new(level: FeatureLevel) -> Self {
         let at = Position { index: 0, offset: 0, term: TERM, stamp: None };
         let mut cluster = Self { state: State::default(), at, ids: BTreeMap::new() };
@@ -78,6 +83,7 @@ impl Cluster {
         action.resolve_wall_clock(model.wall_ms());
         let answer = self.apply(model.now_ms, action);
 
+        // Later events need the id of a new order, and of both legs of an OCO list.
         if let (Event::Submit(request) | Event::ByHand(request), Answer::Order(answer)) = (event, &answer)
             && let OrderAnswer::Authorized { order, .. }
             | OrderAnswer::Replacing { order, .. }
@@ -107,6 +113,7 @@ impl Cluster {
         self.state.reasons_against(intent, Sender::Cluster, present, wall_ms)
     }
 
+    /// Runs the pre-trade check on the present state. Returns its reasons; none if the order would pass.
     fn check_intent(&self, intent: &Intent, mode: AccountMode, wall_ms: i64) -> Vec<Reason> {
         let now = self.state.now();
         let lease = self.state.lease(&intent.lease.key(), now).unwrap_or_default();
@@ -142,16 +149,19 @@ impl Cluster {
         self.order(label).map(reasons).unwrap_or_default()
     }
 
+    /// Returns the order that a request asks for. Its idempotency key is made from its label.
     pub(crate) fn intent(&self, request: &Request, model: &Model) -> Intent {
         self.intent_under(request, parsed(&format!("o{}", request.label)), model)
     }
 
+    /// Applies an action as the next log entry, at the log time `now_ms`.
     pub(crate) fn apply(&mut self, now_ms: i64, action: Action) -> Answer {
         self.at.index += 1;
         self.at.stamp = Some(Stamp { term: TERM, time: LogTime::from_ms(now_ms.cast_unsigned()) });
         self.state.apply(self.at, Command::harmless(action)).answer
     }
 
+    /// Translates an event into the command that a node would propose for it.
     fn action(&self, event: &Event, model: &Model) -> Action {
         let order = |action| Action::Order(Box::new(action));
 
@@ -175,6 +185,7 @@ impl Cluster {
         }
     }
 
+    /// Returns the command for a request: a replacement, a single order or an OCO list.
     fn submit(&self, request: &Request, model: &Model) -> OrderAction {
         let intent = self.intent(request, model);
         let submit = Submit {
@@ -184,9 +195,12 @@ impl Cluster {
             wall_ms: None,
             state: Default::default(),
         };
+
         if let Some(old) = request.replaces {
             return OrderAction::Replace(Replace { cancel: self.ids[&old], submit });
         }
+
+        // Only a list has a second leg.
         let Some(target) = request.legs().nth(1) else { return OrderAction::Submit(submit) };
 
         let Intent { key, order_type, price, .. } = self.intent(&target, model);
@@ -203,14 +217,15 @@ impl Cluster {
         OrderAction::SubmitOco(SubmitOco { stop: submit, target, name: parsed("list") })
     }
 
+    /// Returns the order that a request asks for, with the given idempotency key.
     fn intent_under(&self, request: &Request, key: domain::OrderKey, model: &Model) -> Intent {
         let Request { place, quantity, pricing, reduce_only, is_fenced, .. } = *request;
-        let (order_type, limit, stop) = match pricing {
+        let (order_type, limit_price, stop_price) = match pricing {
             Pricing::Market | Pricing::Amount(_) => (OrderType::Market, None, None),
-            Pricing::Limit(limit) => (OrderType::Limit, Some(limit), None),
-            Pricing::Stop(stop) => (OrderType::StopLoss, None, Some(stop)),
+            Pricing::Limit(limit_price) => (OrderType::Limit, Some(limit_price), None),
+            Pricing::Stop(stop_price) => (OrderType::StopLoss, None, Some(stop_price)),
             Pricing::Trailing => (OrderType::StopLoss, None, None),
-            Pricing::Maker(limit) => (OrderType::LimitMaker, Some(limit), None),
+            Pricing::Maker(limit_price) => (OrderType::LimitMaker, Some(limit_price), None),
         };
         let options = match pricing {
             Pricing::Trailing => {
@@ -231,8 +246,8 @@ impl Cluster {
             order_type,
             time_in_force: order_type.has_time_in_force().then_some(TimeInForce::Gtc),
             quantity: decimal(quantity),
-            price: limit.map(price),
-            stop_price: stop.map(price),
+            price: limit_price.map(price),
+            stop_price: stop_price.map(price),
             reduce_only,
             options,
             lease: NAMES.lease(lease_of(place)),
@@ -246,6 +261,7 @@ impl Cluster {
         Cancel { order: self.ids[&label], sender: sender(place), by, wall_ms: None }
     }
 
+    /// Translates a report about an order that the log has. The exchange's id of the order is made from its label.
     fn report(&self, report: &Report, model: &Model) -> orders::Report {
         let order = &model.orders[report.order];
         let symbol = if report.has_wrong_symbol { order.place.symbol.other() } else { order.place.symbol };
@@ -265,9 +281,12 @@ impl Cluster {
                     trade: parsed(&trade.at_ms.to_string()),
                     venue_order_id: venue_order_id.clone(),
                 };
+
+                // A fee in USDT is a sum of money, which has a finer unit than a quantity of coins.
                 let amount =
                     if trade.fee_asset == FeeAsset::Quote { money(trade.fee) } else { decimal(trade.fee) };
                 let fee = Commission { amount, asset: parsed(trade.fee_asset.name(symbol)) };
+
                 let fill = Fill {
                     quantity: decimal(trade.quantity),
                     price: price(trade.price),
@@ -282,20 +301,22 @@ impl Cluster {
             }
         };
 
+        // The exchange has no id for an order that it never accepted.
+        let has_venue_id = !matches!(report.fact, Fact::Rejected | Fact::NotSent);
         orders::Report {
             account: NAMES.account(order.place.account),
             symbol: NAMES.symbol(symbol),
             order: OrderName::Id(self.ids[&report.order]),
             by: if report.source == Source::Bot { ReportSource::Bot } else { ReportSource::Venue },
             venue_ms,
-            venue_order_id: (!matches!(report.fact, Fact::Rejected | Fact::NotSent))
-                .then_some(venue_order_id),
+            venue_order_id: has_venue_id.then_some(venue_order_id),
             terms: None,
             fact,
         }
     }
 }
 
+/// Translates an event of the leader or the operator that is about no single order.
 fn trading_action(event: &Event, model: &Model) -> TradingAction {
     let wall_ms = model.wall_ms();
     let audit = || audit(wall_ms);
@@ -376,6 +397,7 @@ fn trading_action(event: &Event, model: &Model) -> TradingAction {
     }
 }
 
+/// Returns the exchange's first report about an order that a trader has placed there. It has the terms, because the log does not know the order yet.
 fn shown_by_hand(request: &Request) -> orders::Report {
     let id: domain::VenueOrderId = parsed(&format!("v{}", request.label));
     let quantity = Some(decimal(request.quantity));
@@ -404,7 +426,8 @@ fn lease_of(place: Place) -> Lease {
 }
 
 pub(crate) fn acquire(lease: Lease, ttl_ms: i64) -> Action {
-    let (key, holder) = (NAMES.lease_key(lease), Arc::from(HOLDER));
+    let key = NAMES.lease_key(lease);
+    let holder = Arc::from(HOLDER);
     Action::Acquire { key, holder, ttl_ms: ttl_ms.cast_unsigned(), take_over: false }
 }
 
@@ -412,6 +435,7 @@ pub(crate) fn release(lease: Lease, is_failure: bool) -> Action {
     Action::Release { key: NAMES.lease_key(lease), holder: Arc::from(HOLDER), token: None, is_failure }
 }
 
+/// Returns the authority with which a bot, the operator or the cluster asks for a cancel.
 pub(crate) fn authority(by: Canceler, place: Place, leases: &Leases, wall_ms: i64) -> Authority {
     match by {
         Canceler::Bot => Authority::Lease {
@@ -423,6 +447,7 @@ pub(crate) fn authority(by: Canceler, place: Place, leases: &Leases, wall_ms: i6
     }
 }
 
+/// Returns the fencing token that a bot sends: that of the present grant, or a stale one if the bot is fenced or the lease is free.
 pub(crate) fn token(lease: Lease, is_fenced: bool, leases: &Leases) -> Token {
     let grant = leases.grant(lease).filter(|_| !is_fenced);
     Token::from_u64(grant.map_or(FENCED_TOKEN, |grant| grant.token)).expect("it was a token")
@@ -432,6 +457,7 @@ fn sender(place: Place) -> Sender {
     if place.account == Account::Main { Sender::Cluster } else { Sender::Bot }
 }
 
+/// Returns an audit record for a command of the operator. No probe reads its texts.
 pub(crate) fn audit(wall_ms: i64) -> Box<Audit> {
     let [actor, action, subject, reason] = ["ann", "change", "", "drill"].map(str::to_owned);
     Box::new(Audit { wall_ms, actor, action, subject, reason })

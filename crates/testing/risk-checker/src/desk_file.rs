@@ -1,4 +1,6 @@
 //! Desk file of a run, and the edits that an operator makes to it. Every edit leaves a valid file.
+//!
+//! The desk file is the trading configuration: accounts, symbols, strategies and their limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +20,9 @@ pub(crate) struct DeskFile {
 pub(crate) struct StrategySettings {
     /// Whether it may trade on each of [`Account::ALL`].
     pub(crate) accounts: [bool; 3],
+    /// Time after the loss of its lease at which the cluster cancels its orders; `None`: never.
     pub(crate) cancel_after_ms: Option<i64>,
+    /// Whether those cancels spare its protective stops.
     pub(crate) keep_stops: bool,
 }
 
@@ -31,6 +35,7 @@ pub(crate) struct Limits {
     pub(crate) position_max: Option<Amount>,
     pub(crate) daily_loss_max: Option<Amount>,
     pub(crate) price_collar_bps: Option<u32>,
+    /// Whether the limits on size apply to exits too; `None`: not set, which means that they do.
     pub(crate) limit_exits: Option<bool>,
     pub(crate) long_only: bool,
 }
@@ -49,6 +54,7 @@ pub(crate) enum Edit {
 }
 
 impl DeskFile {
+    /// Returns a copy with the edit, and without the records that the edit has made invalid.
     pub(crate) fn edited(&self, edit: Edit) -> Self {
         let mut file = self.clone();
         match edit {
@@ -87,6 +93,7 @@ impl DeskFile {
         covering.map(|(table, limits)| (*table, limits))
     }
 
+    /// Gives the settings and limits of a strategy to a new name. `drop_dangling_names` then removes the old limits.
     fn rename(&mut self, from: Strategy, to: Strategy) {
         let Some(settings) = self.strategies.remove(&from) else { return };
         self.strategies.insert(to, settings);
@@ -98,12 +105,15 @@ impl DeskFile {
         }
     }
 
+    /// Removes every reference to an account, symbol or strategy that the file no longer has.
     fn drop_dangling_names(&mut self) {
         let Self { accounts, symbols, strategies, limits, .. } = self;
 
         for settings in strategies.values_mut() {
             settings.accounts =
                 Account::ALL.map(|account| settings.allows(account) && accounts.contains(&account));
+
+            // The cluster can cancel orders only on the gateway account.
             settings.cancel_after_ms = settings.cancel_after_ms.filter(|_| settings.allows(Account::Main));
             settings.keep_stops &= settings.cancel_after_ms.is_some();
         }
@@ -126,6 +136,7 @@ impl StrategySettings {
 }
 
 impl Limits {
+    /// Returns whether one of the limits is on notionals, and so needs the price of an order.
     pub(crate) fn has_notional(&self) -> bool {
         self.notional_max.is_some() || self.daily_notional_max.is_some()
     }

@@ -1,4 +1,6 @@
 //! Names, numbers and the desk file of the checker in the types of `domain`.
+//!
+//! The checker counts in integers: quantities and prices in millionths, and sums of money in millionths of millionths.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -99,6 +101,7 @@ impl Names {
     }
 }
 
+/// Converts the key of a position back into the checker's terms.
 pub(crate) fn place_of(key: &PositionKey) -> Place {
     let is_holder =
         |strategy: &Strategy| key.holder.strategy().is_some_and(|id| id.as_str() == strategy.name());
@@ -120,12 +123,14 @@ pub(crate) fn account_of(id: &AccountId) -> Account {
         .expect("a run has no other accounts")
 }
 
+/// Converts a number of millionths.
 pub(crate) fn decimal(amount: Amount) -> Decimal {
     let size =
         Decimal::from(amount.unsigned_abs()).times(NAMES.millionth).expect("64 bits fit into a decimal");
     if amount < 0 { size.negated() } else { size }
 }
 
+/// Converts a number of millionths into the type in which `domain` keeps sums.
 pub(crate) fn total(amount: Amount) -> Total {
     if amount == 0 { Total::ZERO } else { decimal(amount).into() }
 }
@@ -143,6 +148,7 @@ pub(crate) fn side(side: Side) -> orders::Side {
     if side == Side::Buy { orders::Side::Buy } else { orders::Side::Sell }
 }
 
+/// Converts a desk file into the argument of the command that applies it.
 pub(crate) fn draft(file: &DeskFile) -> Draft {
     let symbols = file.symbols.iter().map(|symbol| (NAMES.symbol(*symbol), instrument(*symbol)));
     Draft {
@@ -153,6 +159,7 @@ pub(crate) fn draft(file: &DeskFile) -> Draft {
     }
 }
 
+/// Returns trading rules that accept every order in whole lots. The checker does not test the exchange's rules.
 fn instrument(symbol: Symbol) -> Instrument {
     Instrument {
         base: parsed(symbol.base()),
@@ -169,6 +176,7 @@ fn instrument(symbol: Symbol) -> Instrument {
     }
 }
 
+/// Returns the configuration of an account. The variant of [`Account`] decides its mode and the trust in its bots.
 fn account_record(file: &DeskFile, account: Account) -> account::Account {
     let (limits, symbol_limits) = limits_of(file, Owner::Account(account));
     account::Account {
@@ -209,9 +217,16 @@ fn strategy_record(file: &DeskFile, strategy: Strategy) -> strategy::Strategy {
 
 /// Returns the limits of an owner on all symbols, and those on single symbols.
 fn limits_of(file: &DeskFile, owner: Owner) -> (limits::Limits, BTreeMap<domain::Symbol, limits::Limits>) {
-    let table = |symbol| file.limits.get(&Table { owner, symbol }).map(limits_record);
-    let of_symbol = |symbol| Some((NAMES.symbol(symbol), table(Some(symbol))?));
-    (table(None).unwrap_or_default(), Symbol::ALL.into_iter().filter_map(of_symbol).collect())
+    let limits_for = |symbol| file.limits.get(&Table { owner, symbol }).map(limits_record);
+    let on_all_symbols = limits_for(None).unwrap_or_default();
+
+    let mut by_symbol = BTreeMap::new();
+    for symbol in Symbol::ALL {
+        if let Some(symbol_limits) = limits_for(Some(symbol)) {
+            by_symbol.insert(NAMES.symbol(symbol), symbol_limits);
+        }
+    }
+    (on_all_symbols, by_symbol)
 }
 
 fn limits_record(limits: &Limits) -> limits::Limits {

@@ -11,14 +11,17 @@ const LEVEL_MIN: FeatureLevel = level::POSITIONS;
 pub(crate) struct Options {
     pub(crate) first_seed: u64,
     pub(crate) seeds: u64,
+    /// Number of steps in each run.
     pub(crate) steps: usize,
     pub(crate) level: FeatureLevel,
     /// Market of the only desk to run; `None`: each seed runs both.
     pub(crate) market: Option<String>,
+    /// Bug to plant in the state machine, to show that the checker finds it.
     pub(crate) bug: Option<Bug>,
 }
 
 impl Options {
+    /// Parses pairs of `--name value`. The error is the message for the user.
     pub(crate) fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Self, String> {
         let mut options = Self {
             first_seed: 0,
@@ -48,6 +51,7 @@ impl Options {
         if !(LEVEL_MIN..=FeatureLevel::NEWEST).contains(&options.level) {
             return Err(format!("--level must be from {} to {}", LEVEL_MIN.0, FeatureLevel::NEWEST.0));
         }
+
         if options.market.as_deref() == Some("futures") && options.level < level::FUTURES {
             return Err(format!("--market futures needs --level {} or above", level::FUTURES.0));
         }

@@ -1,4 +1,6 @@
 //! One Spot run: applies each step to the state machine and to the model, and then probes the rules.
+//!
+//! The *model* is the checker's own bookkeeping, by the rules of `docs/risk.md`. It *follows* an event by recording its effect. A *probe* compares the two sides, and notes a violation in the *tally*. The books are *spoiled* once the figures of the two sides differ, which ends the run.
 
 use std::collections::BTreeSet;
 
@@ -78,10 +80,9 @@ impl Run {
     }
 
     fn new(level: FeatureLevel, is_thorough: bool) -> Self {
-        let (cluster, model) = (Cluster::new(level), Model::new(level));
         Self {
-            cluster,
-            model,
+            cluster: Cluster::new(level),
+            model: Model::new(level),
             tally: Tally::new(),
             steps: Vec::new(),
             is_thorough,
@@ -89,6 +90,7 @@ impl Run {
         }
     }
 
+    /// Applies a step to both sides and probes them. Skips a step that shrinking has made impossible.
     fn take(&mut self, step: Step) {
         if !self.is_possible(&step) {
             return;
@@ -108,9 +110,11 @@ impl Run {
     fn is_possible(&self, step: &Step) -> bool {
         // A settled order goes to the history after a day, and no source reports that late.
         let is_in_memory = |label| {
-            let is_due =
-                |since: domain::LogTime| since.as_ns().cast_signed() / 1_000_000 + DAY_MS <= step.at_ms;
-            self.cluster.order(label).is_some_and(|order| !order.settled_at.is_some_and(is_due))
+            let is_a_day_old = |settled_at: domain::LogTime| {
+                let settled_ms = settled_at.as_ns().cast_signed() / 1_000_000;
+                settled_ms + DAY_MS <= step.at_ms
+            };
+            self.cluster.order(label).is_some_and(|order| !order.settled_at.is_some_and(is_a_day_old))
         };
 
         match step.event {
@@ -122,6 +126,7 @@ impl Run {
             Event::Adjust { place, .. } => {
                 self.model.desk.describes(place) || self.model.books.position(place) != 0
             }
+            // The model keeps one mass cancel at a time.
             Event::MassCancel { scope, .. } => {
                 self.model.switches.mass_cancel.as_ref().is_none_or(|running| running.scope == scope)
             }
@@ -156,6 +161,7 @@ impl Run {
         None
     }
 
+    /// Judges the answer to a command of the operator or the leader, and records its effect in the model.
     fn follow_trading_action(&mut self, event: &Event, answer: &TradingAnswer) {
         self.judge_trading_action(event, answer);
         let model = &mut self.model;
@@ -178,6 +184,7 @@ impl Run {
                 });
             }
 
+            // The model follows the remaining commands only if the state machine has accepted them.
             _ if !matches!(answer, TradingAnswer::Switched(_)) => {}
             Event::SetDay => model.set_day(),
             Event::Reconcile => model.switches.is_reconciled = true,
@@ -188,7 +195,9 @@ impl Run {
                     Some(Symbol::ALL.map(|symbol| if symbol == Symbol::Btc { coins } else { 0 }));
             }
             Event::Transfer(symbol, coins) => {
-                model.books.balances.iter_mut().for_each(|balances| balances[symbol as usize] += coins);
+                if let Some(balances) = &mut model.books.balances {
+                    balances[symbol as usize] += coins;
+                }
             }
             Event::Kill(scope) => _ = model.switches.kills.insert(scope),
             Event::MassCancel { scope, keep_stops } => self.follow_mass_cancel(scope, keep_stops),

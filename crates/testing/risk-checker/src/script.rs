@@ -1,4 +1,6 @@
 //! Writes a run as a golden script for the test `desk_log` of the crate `domain`.
+//!
+//! A golden script has one command a line. The functions here return such lines, or arguments of them with a leading space.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -44,12 +46,14 @@ struct Script {
     lines: Vec<String>,
     /// Model that follows only the time and the desk file.
     calendar: Model,
+    /// Orders so far. The lines of cancels and reports repeat their account and symbol.
     requests: BTreeMap<Label, Request>,
     /// Desk file as the script last applied it.
     applied: DeskFile,
 }
 
 impl Script {
+    /// Appends the command of a step, after an `at` line if time has passed.
     fn write(&mut self, step: &Step) {
         if step.at_ms > self.calendar.now_ms {
             self.lines.push(format!("at {}", step.at_ms));
@@ -59,6 +63,7 @@ impl Script {
         self.lines.push(line);
     }
 
+    /// Returns the line of an event. For an edit it first appends the lines that change the draft of the desk file.
     fn command(&mut self, event: &Event) -> String {
         let wall_ms = self.calendar.wall_ms();
         match *event {
@@ -125,6 +130,7 @@ impl Script {
         }
     }
 
+    /// Returns the line of an order, a replacement or an OCO list, and remembers the request for later lines.
     fn submit(&mut self, request: Request) -> String {
         self.requests.extend(request.legs().map(|leg| (leg.label, leg)));
         let Request { label, place, side, quantity, .. } = request;
@@ -140,6 +146,8 @@ impl Script {
             Pricing::Trailing => format!(" type=STOP_LOSS trail={}", 100 * TRAILING_PERCENT),
             Pricing::Amount(amount) => format!(" amount={}", Money(amount)),
         };
+
+        // Arguments that only some orders have.
         let target = field("target", request.target.map(Shown))
             + &field("target_key", request.other_leg().map(|leg| format!("o{leg}")));
         let flags = word_if(request.reduce_only, "reduce")
@@ -167,6 +175,7 @@ impl Script {
         format!("cancel o{label} {authority}{}", word_if(place.account != Account::Main, "mode=direct"))
     }
 
+    /// Returns the line of a report. A bot's order is named by its key, and one placed by hand by the exchange's id.
     fn report(&self, report: &Report) -> String {
         let Request { label, mut place, .. } = self.requests[&report.order];
         if report.has_wrong_symbol {
@@ -186,7 +195,8 @@ impl Script {
                     word_if(trade.fee != 0, &format!("fee={fee}/{}", trade.fee_asset.name(place.symbol)));
 
                 let amount = field("amount", trade.amount.map(Money));
-                let (id, ms) = (trade.at_ms, START_MS + trade.at_ms);
+                let id = trade.at_ms;
+                let ms = START_MS + trade.at_ms;
                 format!(
                     "trade {id} {} at={}{amount}{fee} ms={ms} id=v{label}",
                     Shown(trade.quantity),
@@ -204,7 +214,8 @@ impl Script {
 
     /// Writes the commands that turn the applied desk file into the present one. A changed record is dropped and written anew.
     fn write_draft(&mut self) {
-        let (old, new) = (&self.applied, &self.calendar.desk);
+        let old = &self.applied;
+        let new = &self.calendar.desk;
         let mut lines = Vec::new();
 
         lines.extend(old.symbols.difference(&new.symbols).map(|symbol| format!("drop {}", symbol.name())));
@@ -220,7 +231,10 @@ impl Script {
         let accounts = Account::ALL.map(|account| (Owner::Account(account), account.name()));
         let strategies = Strategy::ALL.map(|strategy| (Owner::Strategy(strategy), strategy.name()));
         for (owner, name) in accounts.into_iter().chain(strategies) {
-            let (before, after) = (record(old, owner), record(new, owner));
+            let before = record(old, owner);
+            let after = record(new, owner);
+
+            // A record that has only gained lines needs only those.
             if after.starts_with(&before) {
                 lines.extend_from_slice(&after[before.len()..]);
             } else {
@@ -266,6 +280,7 @@ fn record(file: &DeskFile, owner: Owner) -> Vec<String> {
     [format!("{owner}{settings}")].into_iter().chain(limits).collect()
 }
 
+/// Returns the limits that are set, as arguments of the command `limits`.
 pub(crate) fn fields(limits: &Limits) -> String {
     [
         field("quantity_max", limits.quantity_max.map(Shown)),
@@ -293,10 +308,12 @@ pub(crate) fn signed(number: impl Display) -> String {
     if text.starts_with('-') { format!("\"{text}\"") } else { text }
 }
 
+/// Returns the argument ` key=value`; nothing without a value.
 pub(crate) fn field(key: &str, value: Option<impl Display>) -> String {
     value.map(|value| format!(" {key}={value}")).unwrap_or_default()
 }
 
+/// Returns a word with a leading space if it is wanted, and else nothing.
 pub(crate) fn word_if(is_wanted: bool, word: &str) -> String {
     if is_wanted { format!(" {word}") } else { String::new() }
 }

@@ -1,4 +1,6 @@
 //! Search over many seeds, and the report of its findings.
+//!
+//! A *probe* is one comparison of the state machine with the model. It *applies* when a run reaches a state in which its rule can be tested, and is *idle* if no run did.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -16,12 +18,14 @@ const COVERAGE_STEPS_MIN: usize = 500;
 
 /// Results of all seeds so far.
 struct Findings {
+    /// Number of times that the probe of each of [`Kind::ALL`] applied.
     applied: Vec<u64>,
     violations: BTreeMap<Kind, Occurrences>,
     seeds: u64,
     steps: u64,
 }
 
+/// Seeds that have shown one kind of violation.
 struct Occurrences {
     seeds: u64,
     first_seed: u64,
@@ -36,28 +40,23 @@ struct SeedGuard(u64);
 pub(crate) fn search(options: &Options) -> bool {
     let started = Instant::now();
     let findings = run_seeds(options);
-    let (seeds, steps, seconds) = (findings.seeds, findings.steps, started.elapsed().as_secs_f64());
+    let seconds = started.elapsed().as_secs_f64();
+    let Findings { seeds, steps, .. } = findings;
 
     // An old level breaks many rules, and their scripts would hide the list.
     let has_risk_rules = options.level >= level::RISK_RULES;
     if has_risk_rules || options.seeds == 1 {
-        findings
-            .violations
-            .iter()
-            .for_each(|(kind, seen)| (seen.print_script)(options, *kind, seen.first_seed));
+        for (kind, occurrences) in &findings.violations {
+            (occurrences.print_script)(options, *kind, occurrences.first_seed);
+        }
     }
 
+    // An idle probe is a failure only in a search that is large enough, and has both desks and all rules.
     let must_cover = has_risk_rules
         && options.market.is_none()
         && seeds >= COVERAGE_SEEDS_MIN
         && options.steps >= COVERAGE_STEPS_MIN;
-    if must_cover {
-        println!("{:<36}{:>12}", "probe", "applied");
-        Kind::ALL.iter().for_each(|kind| println!("{kind:<36}{:>12}", findings.applied[*kind as usize]));
-    }
-    let idle: Vec<&Kind> =
-        Kind::ALL.iter().filter(|kind| must_cover && findings.applied[**kind as usize] == 0).collect();
-    idle.iter().for_each(|kind| println!("the probe {kind} never applied, so its rule was not checked"));
+    let has_coverage = !must_cover || print_coverage(&findings);
 
     for (kind, Occurrences { seeds, first_seed, .. }) in &findings.violations {
         println!("violation {kind:<36} in {seeds:>5} seeds, first in seed {first_seed}");
@@ -68,9 +67,23 @@ pub(crate) fn search(options: &Options) -> bool {
         options.first_seed,
         findings.violations.len()
     );
-    findings.violations.is_empty() && idle.is_empty()
+    findings.violations.is_empty() && has_coverage
 }
 
+/// Prints how often each probe applied, and then the idle ones. Returns whether every probe applied.
+fn print_coverage(findings: &Findings) -> bool {
+    println!("{:<36}{:>12}", "probe", "applied");
+    for kind in Kind::ALL {
+        println!("{kind:<36}{:>12}", findings.applied[*kind as usize]);
+    }
+
+    let idle: Vec<&Kind> = Kind::ALL.iter().filter(|kind| findings.applied[**kind as usize] == 0).collect();
+    for kind in &idle {
+        println!("the probe {kind} never applied, so its rule was not checked");
+    }
+    idle.is_empty()
+}
+/// Runs the Spot desk with each seed, and the futures desk if the feature level has futures.
 fn run_seeds(options: &Options) -> Findings {
     let mut findings =
         Findings { applied: vec![0; Kind::ALL.len()], violations: BTreeMap::new(), seeds: 0, steps: 0 };
@@ -83,6 +96,7 @@ fn run_seeds(options: &Options) -> Findings {
             findings.add_run::<futures::Run>(options, seed);
         }
 
+        // One violation is enough to show that the checker finds a planted bug.
         if options.bug.is_some() && !findings.violations.is_empty() {
             break;
         }
@@ -99,7 +113,9 @@ impl Findings {
         let run = R::from_seed(seed, options.steps, options.level);
 
         self.steps += run.steps().len() as u64;
-        self.applied.iter_mut().zip(&run.tally().applied).for_each(|(sum, applied)| *sum += applied);
+        for (sum, applied) in self.applied.iter_mut().zip(&run.tally().applied) {
+            *sum += applied;
+        }
         for violation in &run.tally().violations {
             let first = Occurrences { seeds: 0, first_seed: seed, print_script: print_script::<R> };
             self.violations.entry(violation.kind).or_insert(first).seeds += 1;
@@ -107,6 +123,7 @@ impl Findings {
     }
 }
 
+/// Runs a failing seed again, shrinks it, and prints the remaining steps as a golden script.
 fn print_script<R: Replayable>(options: &Options, kind: Kind, seed: u64) {
     let run = shrink(R::from_seed(seed, options.steps, options.level), options.level, kind);
     let violation = run.tally().find(kind).expect("shrinking keeps the violation");

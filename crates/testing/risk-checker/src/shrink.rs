@@ -18,6 +18,7 @@ pub(crate) trait Replayable {
     /// Repeats steps with all probes, up to the first violation of a kind.
     fn replay(steps: &[Step<Self::Event>], level: FeatureLevel, until: Kind) -> Self;
 
+    /// Returns the steps that were applied. Those that had become impossible are left out.
     fn steps(&self) -> &[Step<Self::Event>];
 
     fn tally(&self) -> &Tally<Self::Event>;
@@ -37,10 +38,13 @@ pub(crate) fn shrink<R: Replayable>(mut run: R, level: FeatureLevel, kind: Kind)
         let mut end = run.steps().len();
         while end > 0 {
             let start = end.saturating_sub(chunk);
-            let shorter = R::replay(&[&run.steps()[..start], &run.steps()[end..]].concat(), level, kind);
+            let without_chunk = [&run.steps()[..start], &run.steps()[end..]].concat();
+            let shorter = R::replay(&without_chunk, level, kind);
             if shorter.tally().find(kind).is_some() {
                 run = shorter;
             }
+
+            // A replay stops at the violation and skips impossible steps, so it can lose more than the chunk.
             end = start.min(run.steps().len());
         }
 

@@ -25,9 +25,11 @@ pub(crate) enum Event {
     RollDay {
         clock_ahead_days: i64,
     },
+    /// Closes a symbol of the gateway account, or with `None` opens it again.
     TradingBlock(Symbol, Option<BlockCause>),
     /// Opening balance of the gateway account in BTC.
     Opening(Amount),
+    /// Deposit of the symbol's base asset on the gateway account; a withdrawal if it is below zero.
     Transfer(Symbol, Amount),
 
     // Bots and the exchange.
@@ -86,6 +88,7 @@ pub(crate) struct Request {
     /// Price of the target, if the order is a leg of a list. The target has the label after that of the stop.
     pub(crate) target: Option<Price>,
     pub(crate) reduce_only: bool,
+    /// Order that is canceled in favour of this one.
     pub(crate) replaces: Option<Label>,
     /// Whether it comes from a former holder of the lease.
     pub(crate) is_fenced: bool,
@@ -113,6 +116,7 @@ pub(crate) enum Canceler {
     Cluster,
 }
 
+/// Report of the exchange or of a bot about one order.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Report {
     pub(crate) order: Label,
@@ -186,6 +190,7 @@ impl Request {
         std::iter::once(self).chain(target)
     }
 
+    /// Returns the label of the other order of its OCO list; `None` for a single order.
     pub(crate) fn other_leg(&self) -> Option<Label> {
         let is_target = matches!(self.pricing, Pricing::Maker(_));
         self.target.map(|_| if is_target { self.label - 1 } else { self.label + 1 })

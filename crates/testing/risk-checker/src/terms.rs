@@ -165,15 +165,16 @@ impl Side {
 }
 
 impl Place {
+    /// Returns the position of the trades by hand on the same account and symbol.
     pub(crate) fn by_hand(self) -> Self {
         Self { strategy: None, ..self }
     }
 
-    /// Returns the tables of limits that cover the position.
+    /// Returns the tables of limits that cover the position: those of its account and of its strategy, each for all symbols and for this one.
     pub(crate) fn tables(self) -> impl Iterator<Item = Table> {
-        let owners = [Some(Owner::Account(self.account)), self.strategy.map(Owner::Strategy)];
+        let account_and_strategy = [Some(Owner::Account(self.account)), self.strategy.map(Owner::Strategy)];
         let of_owner = move |owner| [None, Some(self.symbol)].map(|symbol| Table { owner, symbol });
-        owners.into_iter().flatten().flat_map(of_owner)
+        account_and_strategy.into_iter().flatten().flat_map(of_owner)
     }
 }
 
@@ -247,9 +248,13 @@ impl fmt::Display for Money {
     }
 }
 
+/// Writes `units` / 10^`places`, without trailing zeros.
 fn write_decimal(f: &mut fmt::Formatter<'_>, units: i64, places: u32) -> fmt::Result {
     let sign = if units < 0 { "-" } else { "" };
     let one = 10_i64.pow(places);
-    let digits = format!("{}.{:0width$}", units.abs() / one, units.abs() % one, width = places as usize);
+    let whole = units.abs() / one;
+    let fraction = units.abs() % one;
+
+    let digits = format!("{}.{:0width$}", whole, fraction, width = places as usize);
     write!(f, "{sign}{}", digits.trim_end_matches('0').trim_end_matches('.'))
 }

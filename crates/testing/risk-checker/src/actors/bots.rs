@@ -1,4 +1,6 @@
 //! Bots, and the trader at the exchange: they enter, exit, protect and cancel, crash, and report what never happened.
+//!
+//! A *place* is the key of a position: account, symbol and strategy. An *exit* is an order that only reduces its position, and the *room* for exits is the part of the position that open orders do not close already. The percentages are weights of random choices.
 
 use super::Actors;
 use crate::model::Model;
@@ -13,6 +15,7 @@ pub(crate) const HEALTHY_TTL_MS: i64 = 10_000 * DAY_MS;
 const OPEN_ORDERS_MAX: usize = 10;
 
 impl Actors {
+    /// Lets a bot cancel an order, or send an entry, an exit or a replacement. Returns `None` if it has nothing to act on.
     pub(super) fn trade(&mut self, model: &Model) -> Option<Event> {
         let place = self.choose_place(model);
         let is_crowded = model.orders.open().count() >= OPEN_ORDERS_MAX;
@@ -26,6 +29,8 @@ impl Actors {
             42..75 => self.exit(model, place)?,
             _ => self.replacement(model)?,
         };
+
+        // A few requests come from a bot that has lost its lease and not noticed.
         request.is_fenced = self.profile.has_crashes && self.rng.percent(3);
         Some(Event::Submit(if self.has_risk_rules { self.vary(request) } else { request }))
     }
@@ -39,6 +44,8 @@ impl Actors {
                 request.pricing = Pricing::Trailing;
             } else if request.pricing == Pricing::Market && request.side == Side::Buy {
                 request.pricing = Pricing::Amount(request.quantity * price);
+
+                // The bot's estimate of the quantity is missing, far too low, or right.
                 request.quantity = self.rng.pick(&[0, LOT, request.quantity]);
             }
         }
@@ -65,6 +72,7 @@ impl Actors {
         Some(Event::Submit(request))
     }
 
+    /// Picks a lease, and acquires it if it is free. In a run with crashes a held lease may be released, and a new grant may be so short that it expires.
     pub(super) fn acquire_or_release_lease(&mut self, model: &Model) -> Option<Event> {
         let lease = self.rng.pick(&Lease::ALL);
         let has_crashes = self.profile.has_crashes;
@@ -73,8 +81,9 @@ impl Actors {
             let is_failure = self.has_risk_rules && self.rng.percent(70);
             return (has_crashes && self.rng.percent(35)).then_some(Event::Release { lease, is_failure });
         }
-        let ttl_ms =
-            self.rng.maybe(if has_crashes { 45 } else { 0 }, &[300, 900, 3_000]).unwrap_or(HEALTHY_TTL_MS);
+
+        let expiry_percent = if has_crashes { 45 } else { 0 };
+        let ttl_ms = self.rng.maybe(expiry_percent, &[300, 900, 3_000]).unwrap_or(HEALTHY_TTL_MS);
         Some(Event::Acquire { lease, ttl_ms })
     }
 
@@ -96,7 +105,7 @@ impl Actors {
             fee_asset: FeeAsset::Quote,
         });
 
-        // A trusted bot that says that an order is closed is believed, so the mistake would not be the cluster's.
+        // The cluster believes a trusted bot that reports its order as closed, so that mistake would not be the cluster's.
         let can_close = order.place.account != Account::Trusted && self.rng.percent(50);
         let fact =
             if can_close { self.rng.pick(&[Fact::Canceled { filled: 0 }, Fact::Rejected]) } else { overfill };
@@ -108,6 +117,7 @@ impl Actors {
         }))
     }
 
+    /// Lets a person withdraw or deposit coins, or place a market order, directly at the exchange on the gateway account.
     pub(super) fn trade_by_hand(&mut self, model: &Model) -> Option<Event> {
         let place = Place { account: Account::Main, ..self.choose_place(model).by_hand() };
         let quantity = self.quantity();
@@ -119,6 +129,7 @@ impl Actors {
         })
     }
 
+    /// Returns the position for the next action: mostly the favourite one, so that the orders of a run affect each other.
     pub(super) fn choose_place(&mut self, model: &Model) -> Place {
         let mut place = self.profile.favourite;
         if self.rng.percent(30) {
@@ -127,6 +138,8 @@ impl Actors {
         if self.rng.percent(10) {
             place.symbol = self.rng.pick(&Symbol::TRADED);
         }
+
+        // A strategy that the desk file has lost is mostly exchanged for one that it has.
         if self.rng.percent(25) || model.desk.strategy_settings(place).is_none() && self.rng.percent(80) {
             let strategy = self.rng.among(model.desk.strategies.keys().copied());
             place.strategy = Some(strategy.unwrap_or(Strategy::Trend));
@@ -138,27 +151,33 @@ impl Actors {
         self.rng.pick(&[ONE / 10, ONE / 2, ONE / 2, ONE, ONE, 2 * ONE, 777 * LOT])
     }
 
+    /// Returns an order of a random side and size, without regard to the position.
     fn entry(&mut self, place: Place) -> Request {
         let side = if self.rng.percent(75) { Side::Buy } else { Side::Sell };
-        let quantity = self.quantity() * if self.rng.percent(self.profile.turnover) { 100 } else { 1 };
+        let usual_quantity = self.quantity();
+        let quantity =
+            if self.rng.percent(self.profile.turnover) { 100 * usual_quantity } else { usual_quantity };
         let pricing = self.pricing(place, 10);
         Request { pricing, ..Request::market(self.new_label(), place, side, quantity) }
     }
 
+    /// Returns an order against the position; `None` if the chosen quantity is less than a lot.
     fn exit(&mut self, model: &Model, place: Place) -> Option<Request> {
         let position = model.books.position(place);
         let side = Side::closing(position);
         let room = model.room_for_exit(place, side);
 
+        // Most quantities lie at the edge between an exit and an entry.
         let quantity = self.rng.pick(&[room, room, room, room / 2, room + LOT, position.abs()]) / LOT * LOT;
-        let (pricing, reduce_only) = (self.pricing(place, 55), self.rng.percent(40));
-        (quantity > 0).then(|| Request {
-            pricing,
-            reduce_only,
-            ..Request::market(self.new_label(), place, side, quantity)
-        })
+        let pricing = self.pricing(place, 55);
+        let reduce_only = self.rng.percent(40);
+        if quantity <= 0 {
+            return None;
+        }
+        Some(Request { pricing, reduce_only, ..Request::market(self.new_label(), place, side, quantity) })
     }
 
+    /// Returns a request that replaces an open order, mostly a stop or a leg of a list; `None` if there is no such order.
     fn replacement(&mut self, model: &Model) -> Option<Request> {
         let prefers_stops = self.rng.percent(70);
         let old = self.rng.among(
@@ -166,10 +185,18 @@ impl Actors {
         )?;
 
         let side = if self.rng.percent(4) { old.side.opposite() } else { old.side };
-        let most = old.remaining() + model.room_for_exit(old.place, side);
-        let whole = model.books.position(old.place).abs();
-        let quantity =
-            self.rng.pick(&[old.remaining(), old.remaining(), old.remaining() / 2, most, most + LOT, whole]);
+
+        // The new order keeps its size, shrinks, or tests the edge between an exit and an entry.
+        let greatest_exit = old.remaining() + model.room_for_exit(old.place, side);
+        let whole_position = model.books.position(old.place).abs();
+        let quantity = self.rng.pick(&[
+            old.remaining(),
+            old.remaining(),
+            old.remaining() / 2,
+            greatest_exit,
+            greatest_exit + LOT,
+            whole_position,
+        ]);
 
         let new = Request::market(self.new_label(), old.place, side, (quantity / LOT * LOT).max(LOT));
         Some(Request {
@@ -181,9 +208,9 @@ impl Actors {
     }
 
     /// Returns a stop with a probability in percent, and else a market or a limit order.
-    fn pricing(&mut self, place: Place, stops: i64) -> Pricing {
+    fn pricing(&mut self, place: Place, stop_percent: i64) -> Pricing {
         let price = self.exchange.price(place.symbol) * self.rng.between(92, 108) / 100;
-        if self.rng.percent(stops) {
+        if self.rng.percent(stop_percent) {
             Pricing::Stop(price)
         } else {
             self.rng.pick(&[Pricing::Market, Pricing::Limit(price)])
@@ -191,6 +218,7 @@ impl Actors {
     }
 }
 
+/// Returns the open orders of bots, without those that were placed by hand.
 pub(super) fn open_orders(model: &Model) -> impl Iterator<Item = &Order> {
     model.orders.open().filter(|order| order.place.strategy.is_some())
 }

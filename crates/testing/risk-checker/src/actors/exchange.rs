@@ -1,6 +1,8 @@
 //! Exchange and market: places, fills and cancels orders, and queues the reports about them.
 //!
 //! The exchange itself makes no mistakes. Its reports come late, twice and out of order, and bots garble theirs.
+//!
+//! `Account::Main` is the gateway account, whose orders the leader sends after a last check, the *gate*. A *conditional* replacement is placed only if the old order has no fills. A *list* is an OCO pair of a stop and a target.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -56,10 +58,12 @@ impl Exchange {
         !self.reports.is_empty()
     }
 
+    /// Returns whether an order is still on its way to the exchange.
     pub(super) fn is_unsent(&self, label: Label) -> bool {
         self.requests.iter().any(|message| message.places(label))
     }
 
+    /// Queues an authorised order on its way to the exchange.
     pub(super) fn expect(&mut self, request: Request, is_conditional: bool) {
         self.requests.push_back(Message::Order { request, is_conditional });
     }
@@ -86,11 +90,20 @@ impl Actors {
         let Request { label, place, replaces, .. } = request;
         let is_sent_by_cluster = place.account == Account::Main && place.strategy.is_some();
 
-        if is_sent_by_cluster && (!cluster.gate(label).is_empty() || self.rng.percent(3)) {
-            replaces.filter(|_| !is_conditional).into_iter().for_each(|old| self.cancel_at_exchange(old));
-            return request.legs().for_each(|leg| self.announce(leg.label, place, Fact::NotSent));
+        // The leader withholds an order that the gate refuses, and a few others at random.
+        let is_withheld = is_sent_by_cluster && (!cluster.gate(label).is_empty() || self.rng.percent(3));
+        if is_withheld {
+            // The cancel of an ordinary replacement holds even without the new order.
+            if let Some(old) = replaces.filter(|_| !is_conditional) {
+                self.cancel_at_exchange(old);
+            }
+            for leg in request.legs() {
+                self.announce(leg.label, place, Fact::NotSent);
+            }
+            return;
         }
 
+        // The exchange places a replacement only if it can cancel the old order.
         if let Some(old) = replaces {
             let can_cancel =
                 self.exchange.resting.get(&old).is_some_and(|old| !is_conditional || old.filled == 0);
@@ -103,6 +116,7 @@ impl Actors {
         request.legs().for_each(|leg| self.accept(leg));
     }
 
+    /// Puts an order into the book. Most market orders get their first fill at once.
     fn accept(&mut self, mut request: Request) {
         let Request { label, place, pricing, .. } = request;
         if let Pricing::Amount(amount) = pricing {
@@ -117,9 +131,12 @@ impl Actors {
         }
     }
 
-    /// Rejects a plain order that is on its way, and reports that at once.
+    /// Rejects an order that is on its way, unless it is a replacement or a list. The report is the next event of the run.
     pub(super) fn reject_unsent(&mut self, label: Label) {
-        let is_plain = |message: &Message| matches!(message, Message::Order { request, .. } if request.replaces.is_none() && request.target.is_none());
+        let is_plain = |message: &Message| match message {
+            Message::Order { request, .. } => request.replaces.is_none() && request.target.is_none(),
+            Message::Cancel(_) => false,
+        };
         let Some(index) =
             self.exchange.requests.iter().position(|message| message.places(label) && is_plain(message))
         else {
@@ -137,7 +154,7 @@ impl Actors {
         }));
     }
 
-    /// Fills a resting order. Stops are triggered less often than other orders are matched.
+    /// Fills a resting order. Stops are triggered less often than other orders are matched. Always returns `None`: the reports reach the log later.
     pub(super) fn match_order(&mut self) -> Option<Event> {
         let resting = self.rng.among(self.exchange.resting.values())?;
         if !resting.request.pricing.is_stop() || self.rng.percent(20) {
@@ -146,6 +163,7 @@ impl Actors {
         None
     }
 
+    /// Moves one price by a few percent, or in a wild market by a jump. Returns the event if the leader logs the new price.
     pub(super) fn move_market(&mut self) -> Option<Event> {
         let symbol = self.rng.pick(&[
             self.profile.favourite.symbol,
@@ -154,18 +172,22 @@ impl Actors {
             Symbol::Eth,
             Symbol::Bnb,
         ]);
-        let leap = self.rng.maybe(if self.profile.has_wild_market { 15 } else { 0 }, &[40, 220]);
-        let percent = leap.unwrap_or_else(|| self.rng.between(93, 108));
+        let jump_probability = if self.profile.has_wild_market { 15 } else { 0 };
+        let jump = self.rng.maybe(jump_probability, &[40, 220]);
+        let percent_of_old = jump.unwrap_or_else(|| self.rng.between(93, 108));
 
         let price = &mut self.exchange.prices[symbol as usize];
-        *price = (*price * percent / 100).clamp(PRICE_MIN, PRICE_MAX);
+        *price = (*price * percent_of_old / 100).clamp(PRICE_MIN, PRICE_MAX);
         (self.profile.has_prices && self.rng.percent(80)).then_some(Event::Price(symbol, *price))
     }
 
+    /// Takes the next report for the log, or a later one out of order. The queue must not be empty.
     pub(super) fn deliver_report(&mut self) -> Option<Event> {
         let reports = &mut self.exchange.reports;
         let index = if self.rng.percent(self.profile.delays) { self.rng.index(reports.len()) } else { 0 };
         let report = reports.remove(index)?;
+
+        // Some reports arrive twice.
         if self.rng.percent(self.profile.delays / 4) {
             reports.push_back(report);
         }
@@ -186,10 +208,11 @@ impl Actors {
         Some(request)
     }
 
+    /// Fills the remainder of a resting order, or a third of it, near the market price, and queues the reports.
     fn fill(&mut self, label: Label) {
         let Resting { request, filled } = self.exchange.resting[&label];
-        let rest = request.quantity - filled;
-        let quantity = if self.rng.percent(70) { rest } else { (rest / 3 / LOT * LOT).max(LOT) };
+        let remaining = request.quantity - filled;
+        let quantity = if self.rng.percent(70) { remaining } else { (remaining / 3 / LOT * LOT).max(LOT) };
         let price = self.exchange.price(request.place.symbol) + self.rng.between(-1, 1);
 
         // An exchange takes a fee in the base asset only from a purchase.
@@ -197,35 +220,39 @@ impl Actors {
             FeeAsset::Base if request.side == Side::Sell => FeeAsset::Quote,
             asset => asset,
         };
-        let fee =
-            quantity * self.profile.fee_bps / 10_000 * if fee_asset == FeeAsset::Quote { price } else { 1 };
+        let fee_in_coins = quantity * self.profile.fee_bps / 10_000;
+        let fee = if fee_asset == FeeAsset::Quote { fee_in_coins * price } else { fee_in_coins };
         self.announce_trade(
             &request,
             Trade { at_ms: self.now_ms, quantity, price, amount: None, fee, fee_asset },
         );
+
+        // The first fill of one leg ends the other leg of an OCO list.
         if let Some(other_leg) = request.other_leg() {
             self.end(other_leg);
         }
 
-        if quantity < rest {
+        if quantity < remaining {
             self.exchange.resting.insert(label, Resting { request, filled: filled + quantity });
         } else {
             self.exchange.resting.remove(&label);
+
+            // The fills alone show that an order is complete, unless it is by amount and so has no fixed quantity.
             if matches!(request.pricing, Pricing::Amount(_)) || self.rng.percent(30) {
                 self.announce(label, request.place, Fact::Filled { filled: request.quantity });
             }
         }
     }
 
-    /// Queues a trade with its rounded amount as an event has it, or without as the answer to an order has it, or both.
+    /// Queues the reports of a trade. The exchange's event has the rounded amount, and its answer to the order does not. The log gets one of the two, or both.
     fn announce_trade(&mut self, request: &Request, trade: Trade) {
         // Buyers pay the fraction, and sellers lose it.
         let fraction = if request.side == Side::Buy { BALANCE_UNIT - 1 } else { 0 };
         let amount = (trade.quantity * trade.price + fraction) / BALANCE_UNIT * BALANCE_UNIT;
-        let event = Fact::Trade(Trade { amount: self.has_risk_rules.then_some(amount), ..trade });
+        let with_amount = Fact::Trade(Trade { amount: self.has_risk_rules.then_some(amount), ..trade });
 
         if self.rng.percent(50) {
-            return self.announce(request.label, request.place, event);
+            return self.announce(request.label, request.place, with_amount);
         }
 
         self.announce(request.label, request.place, Fact::Trade(trade));
@@ -233,7 +260,7 @@ impl Actors {
             let report = Report {
                 order: request.label,
                 source: Source::Exchange,
-                fact: event,
+                fact: with_amount,
                 has_wrong_symbol: false,
             };
             self.exchange.reports.push_back(report);

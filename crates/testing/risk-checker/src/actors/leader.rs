@@ -9,6 +9,7 @@ use crate::step::{Canceler, Event};
 use crate::terms::{Account, ONE};
 
 impl Actors {
+    /// Returns the leader's next command: it reconciles the gateway account, records its opening balance, and then cancels one order that is due. Returns `None` if it has nothing to do.
     pub(super) fn lead(&mut self, model: &Model, cluster: &Cluster) -> Option<Event> {
         if model.desk.accounts.contains(&Account::Main) {
             if !model.switches.is_reconciled {
@@ -19,7 +20,7 @@ impl Actors {
             }
         }
 
-        // A leader with an old view proposes cancels that are no longer due.
+        // A leader with a stale view proposes cancels that are not due, which the state machine must refuse.
         let has_stale_view = self.rng.percent(5);
         let state = &cluster.state;
         let is_due = |order: &&Order| {

@@ -2,6 +2,8 @@
 //!
 //! They make up the steps from a seed, and judge nothing. They may look at the model and at the state machine, as people look at
 //! their screens.
+//!
+//! The `Profile` of a seed decides which of them take part. The ranges and percentages in this folder are weights of random choices, and no rules of the product.
 
 pub(crate) mod bots;
 pub(crate) mod dice;
@@ -27,6 +29,7 @@ pub(crate) struct Actors {
     /// Whether the commands and fields of feature level 6 may be used.
     has_risk_rules: bool,
     now_ms: i64,
+    /// Last label that was given to an order.
     labels: Label,
     exchange: Exchange,
     /// Events that follow at once, such as the second command of a remedy.
@@ -44,16 +47,16 @@ impl Actors {
         actors
     }
 
+    /// Advances the time and lets actors act, until one of them has an event for the log.
     pub(crate) fn next_step(&mut self, model: &Model, cluster: &Cluster) -> Step {
         loop {
             // Every action has a time of its own, so that prices and trades have one order.
             self.now_ms += self.rng.between(1, 150);
 
             // The leader logs an entry when a lease expires.
-            let expiries = Lease::ALL.into_iter().filter_map(|lease| model.leases.grant(lease));
-            if let Some(at_ms) =
-                expiries.map(|grant| grant.until_ms).min().filter(|at_ms| *at_ms < self.now_ms)
-            {
+            let grants = Lease::ALL.into_iter().filter_map(|lease| model.leases.grant(lease));
+            let first_expiry_ms = grants.map(|grant| grant.until_ms).min();
+            if let Some(at_ms) = first_expiry_ms.filter(|at_ms| *at_ms < self.now_ms) {
                 return Step { at_ms, event: Event::Tick };
             }
 
@@ -67,13 +70,16 @@ impl Actors {
     pub(crate) fn observe(&mut self, event: &Event, model: &Model) {
         match *event {
             Event::Submit(request) | Event::ByHand(request) => {
+                // The model has no order that was refused.
                 if let Some(order) = model.orders.get(request.label) {
                     self.exchange.expect(request, order.conditional_on.is_some());
                 }
             }
             Event::Cancel(label, _) if model.orders.get(label).is_some_and(|order| order.has_firm_cancel) => {
                 self.exchange.expect_cancel(label);
-                model.orders[label].other_leg.into_iter().for_each(|leg| self.exchange.expect_cancel(leg));
+                if let Some(other_leg) = model.orders[label].other_leg {
+                    self.exchange.expect_cancel(other_leg);
+                }
             }
             _ => {}
         }
@@ -84,6 +90,8 @@ impl Actors {
         if self.profile.has_flood && self.rng.percent(45) {
             return self.flood(model);
         }
+
+        // Reports and requests in flight mostly arrive before an actor does something new.
         if self.exchange.has_reports() && !self.rng.percent(self.profile.delays) {
             return self.deliver_report();
         }
@@ -108,6 +116,7 @@ impl Actors {
         }
     }
 
+    /// Jumps ahead by seconds or minutes, and in a run with a calendar also by days. Returns the leader's next entry.
     fn pass_time(&mut self) -> Option<Event> {
         self.now_ms += self.rng.pick(&[1_000, 3_000, 6_000, 11 * MINUTE_MS]);
         if !self.profile.has_calendar {
@@ -118,6 +127,8 @@ impl Actors {
         if !self.exchange.has_reports() {
             self.now_ms += self.rng.maybe(40, &[DAY_MS / 4, DAY_MS / 2, DAY_MS, 200 * DAY_MS]).unwrap_or(0);
         }
+
+        // Now and then the leader's clock is wrong, and begins a day too early.
         let clock_ahead_days = self.rng.maybe(6, &[1, 365]).unwrap_or(0);
         Some(if self.rng.percent(75) { Event::RollDay { clock_ahead_days } } else { Event::Tick })
     }

@@ -1,4 +1,6 @@
 //! Operator: writes the desk file, throws switches, and runs the commands that problems name.
+//!
+//! A *place* is the key of a position: account, symbol and strategy. A position or an order is *stranded* if the desk file no longer permits its place. The ranges and percentages are weights of random choices.
 
 use domain::orders::reason::Mode;
 use domain::trading::BlockCause;
@@ -38,6 +40,7 @@ impl Actors {
         self.agenda.extend(self.profile.has_flood.then_some(Event::LimitKeys(FLOODED_KEYS)));
     }
 
+    /// Returns a random edit of the desk file: a removal, a rename, other settings, another start of the day, or new limits.
     pub(super) fn change_desk(&mut self, model: &Model) -> Option<Event> {
         let place = self.choose_place(model);
         let strategy = place.strategy?;
@@ -54,11 +57,13 @@ impl Actors {
             5..7 => Edit::SetStrategy(strategy, self.random_strategy_settings()),
             7..11 => Edit::DayOffset(self.rng.pick(&[-720, -300, 0, 330, 840])),
             11 => Edit::AddSymbol(Symbol::Bnb),
+            // Limits would stop the runaway bot before it fills the key store.
             _ if self.profile.has_flood => return None,
             _ => self.new_limits(owner),
         }))
     }
 
+    /// Returns a random intervention: a kill switch, a mode, the breaker, a closed symbol, a cancel or an adjustment.
     pub(super) fn switch(&mut self, model: &Model) -> Option<Event> {
         let place = self.choose_place(model);
         let owners = [Owner::Account(place.account), Owner::Strategy(place.strategy?)].map(Scope::Owner);
@@ -67,6 +72,7 @@ impl Actors {
         Some(match self.rng.between(0, 19) {
             0 => Event::Kill(scope),
             1..8 => {
+                // The model keeps one mass cancel at a time, so a running one is repeated.
                 let scope = model.switches.mass_cancel.as_ref().map_or(scope, |running| running.scope);
                 Event::MassCancel { scope, keep_stops: self.has_risk_rules && self.rng.percent(70) }
             }
@@ -88,7 +94,7 @@ impl Actors {
 
     /// Undoes a switch or a removal, or deals with a problem. Without that most runs would stop trading early.
     pub(super) fn remedy(&mut self, model: &Model) -> Option<Event> {
-        let (switches, desk) = (&model.switches, &model.desk);
+        let Model { switches, desk, .. } = model;
         let mut remedies: Vec<Event> = switches.kills.iter().copied().map(Event::Unkill).collect();
 
         let restricted = switches.modes.iter().filter(|(_, mode)| **mode != Mode::Normal);
@@ -96,6 +102,7 @@ impl Actors {
         remedies.extend(switches.blocks.keys().map(|symbol| Event::TradingBlock(*symbol, None)));
         remedies.extend(switches.is_breaker_open.then_some(Event::Breaker { is_open: false }));
 
+        // Restore the first thing that the desk file lacks for the position that most orders are about.
         let favourite = self.profile.favourite;
         if !desk.accounts.contains(&favourite.account) {
             remedies.push(Event::Edit(Edit::AddAccount(favourite.account)));
@@ -113,6 +120,7 @@ impl Actors {
         Some(self.rng.pick(&remedies))
     }
 
+    /// Returns the command with which an operator answers a problem of `status`; `None` to leave it alone this time.
     fn deal_with(&mut self, problem: Problem, model: &Model) -> Option<Event> {
         match problem {
             Problem::ExitRefused(place) if self.has_risk_rules => {
@@ -146,12 +154,15 @@ impl Actors {
         }
 
         let quantity = Some(model.books.position(place)).filter(|quantity| *quantity != 0)?;
-        let heirs = Strategy::ALL.into_iter().map(|strategy| Place { strategy: Some(strategy), ..place });
-        let heir = self.rng.among(heirs.filter(|heir| model.desk.permits(*heir)));
-        self.agenda.extend(heir.map(|place| Event::Adjust { place, quantity, is_from_hand: false }));
+
+        // A move takes two adjustments: this one empties the old position, and the next step fills the new one.
+        let targets = Strategy::ALL.into_iter().map(|strategy| Place { strategy: Some(strategy), ..place });
+        let target = self.rng.among(targets.filter(|target| model.desk.permits(*target)));
+        self.agenda.extend(target.map(|place| Event::Adjust { place, quantity, is_from_hand: false }));
         Some(Event::Adjust { place, quantity: -quantity, is_from_hand: false })
     }
 
+    /// Draws the settings of a strategy. It can always trade on the favourite account.
     fn random_strategy_settings(&mut self) -> StrategySettings {
         let favourite = self.profile.favourite.account;
         StrategySettings {
@@ -161,6 +172,7 @@ impl Actors {
         }
     }
 
+    /// Draws a table of limits for an owner, on all symbols or on the favourite one. The values are near the usual sizes of orders, so that runs reach them.
     fn new_limits(&mut self, owner: Owner) -> Edit {
         let rng = &mut self.rng;
         let limits = Limits {

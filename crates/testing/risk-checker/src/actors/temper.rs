@@ -8,9 +8,11 @@ use crate::step::FeeAsset;
 use crate::terms::{Account, Place, Strategy, Symbol};
 
 pub(super) struct Profile {
+    /// Accounts of the first desk file. The favourite one is always among them.
     pub(super) accounts: Vec<Account>,
     /// Position that most orders are about.
     pub(super) favourite: Place,
+    /// Assets in which the exchange can charge a fee.
     pub(super) fee_assets: Vec<FeeAsset>,
     pub(super) fee_bps: i64,
 
@@ -28,18 +30,25 @@ pub(super) struct Profile {
     /// A stop trails, and a market buy is by amount.
     pub(super) options: i64,
 
+    /// Whether the leader logs market prices.
     pub(super) has_prices: bool,
+    /// Whether a price sometimes jumps by more than half.
     pub(super) has_wild_market: bool,
+    /// Whether a person trades by hand on the gateway account, and transfers coins.
     pub(super) has_trader: bool,
+    /// Whether bots lose their leases, and send orders with stale tokens.
     pub(super) has_crashes: bool,
+    /// Whether the operator uses kill switches, modes and the like.
     pub(super) has_switches: bool,
     pub(super) has_desk_changes: bool,
+    /// Whether days pass.
     pub(super) has_calendar: bool,
     /// Whether a runaway bot fills the key store.
     pub(super) has_flood: bool,
 }
 
 impl Profile {
+    /// Draws a profile. A run with a runaway bot starts without limits and has no switches, so that its orders pass.
     pub(super) fn new(rng: &mut Rng) -> Self {
         let account = rng.pick(&[Account::Main, Account::Main, Account::Trusted, Account::Untrusted]);
         let strategy = Some(rng.pick(&[Strategy::Trend, Strategy::Maker]));

@@ -1,4 +1,6 @@
 //! State machine under test, and the translation of the events of a futures run into its commands.
+//!
+//! The checker names an order or an amendment by a *label*, and the state machine by an id. A *finding* is a difference from the exchange, or a forced trade, that an operator must accept.
 
 use std::collections::BTreeMap;
 
@@ -43,6 +45,7 @@ impl Cluster {
         action.resolve_wall_clock(model.wall_ms());
         let answer = self.log.apply(model.now_ms, action);
 
+        // Later events need the id of a new order or amendment. An external order gets its id at its first report.
         let Answer::Order(about_order) = &answer else { return answer };
         match (event, &**about_order) {
             (
@@ -66,6 +69,7 @@ impl Cluster {
         self.log.check_submission(intent, model.wall_ms())
     }
 
+    /// Returns the id by which an operator accepts an open finding.
     pub(super) fn finding_id(&self, wanted: Finding) -> Serial {
         let (id, _) =
             self.findings().find(|(_, finding)| *finding == wanted).expect("the findings were compared");
@@ -86,6 +90,7 @@ impl Cluster {
         })
     }
 
+    /// Translates an event into the command that a node would propose for it.
     fn action(&self, event: &Event, model: &Model) -> Action {
         let order = match *event {
             Event::Tick => return Action::Tick,
@@ -114,12 +119,8 @@ impl Cluster {
                 })
             }
             Event::Cancel(label, by) => {
-                let by = authority(
-                    by,
-                    model.orders[&label].request.position.place(),
-                    &model.leases,
-                    model.wall_ms(),
-                );
+                let place = model.orders[&label].request.position.place();
+                let by = authority(by, place, &model.leases, model.wall_ms());
                 OrderAction::Cancel(Cancel {
                     order: self.log.ids[&label],
                     sender: Sender::Cluster,
@@ -166,6 +167,7 @@ impl Cluster {
         }
     }
 
+    /// Translates a reported fact. `venue_id` and `venue_ms` are the exchange's id of the order and its time of the fact.
     fn fact(&self, fact: Fact, venue_id: &VenueOrderId, venue_ms: i64) -> orders::Fact {
         let status = |status, filled| orders::Fact::Status { status, cumulative: decimal(filled) };
         let reason = || Text::new("reason");
@@ -206,8 +208,10 @@ impl Cluster {
         }
     }
 
+    /// Translates an event of the leader or the operator that is about no single order.
     fn trading_action(&self, event: &Event, model: &Model) -> TradingAction {
-        let (account, wall_ms) = (NAMES.account(Account::Main), model.wall_ms());
+        let account = NAMES.account(Account::Main);
+        let wall_ms = model.wall_ms();
         let audit = || audit(wall_ms);
         let configure = |file: &DeskFile, mode| {
             let tag = Tag::parse("desk").expect("it has four characters");
@@ -273,6 +277,7 @@ pub(super) fn position_key(position: Position) -> PositionKey {
     PositionKey { position_side: position.side, ..NAMES.position(position.place()) }
 }
 
+/// Translates a fact that the leader has read from the exchange about the account: a position, income or a setting.
 fn futures_entry(event: &Event, model: &Model) -> FuturesEntry {
     let venue_ms = model.wall_ms();
     let name = |position: Position| (NAMES.symbol(position.symbol), position.side);
@@ -338,6 +343,7 @@ fn futures_draft(file: &DeskFile, position_mode: PositionMode) -> Draft {
     draft
 }
 
+/// Returns the order that a request asks for, with the given idempotency key, in the name of the strategy that owns its symbol.
 fn intent(request: &Request, key: domain::OrderKey, model: &Model) -> Intent {
     let Request { position, close_position, .. } = *request;
     let order_type = order_type(request);
@@ -362,6 +368,7 @@ fn intent(request: &Request, key: domain::OrderKey, model: &Model) -> Intent {
     }
 }
 
+/// Returns the terms of an order as the exchange shows them. A stop that closes the whole position has no quantity.
 fn terms(order: &Request) -> Terms {
     Terms {
         side: side(order.side),

@@ -1,4 +1,6 @@
 //! One futures run: applies each step to the state machine and to the model, and then probes the rules.
+//!
+//! The *model* is the checker's own bookkeeping, by the rules of `docs/futures.md`. It *follows* an event by recording its effect. A *probe* compares the two sides, and notes a violation in the *tally*. The books are *spoiled* once the figures of the two sides differ, which ends the run.
 
 use domain::trading::SwitchResult;
 use domain::trading::command::TradingAnswer;
@@ -69,10 +71,16 @@ impl Replayable for Run {
 
 impl Run {
     pub(super) fn new(level: FeatureLevel, is_thorough: bool) -> Self {
-        let (cluster, model) = (Cluster::new(level), Model::new(level));
-        Self { cluster, model, tally: Tally::new(), steps: Vec::new(), is_thorough }
+        Self {
+            cluster: Cluster::new(level),
+            model: Model::new(level),
+            tally: Tally::new(),
+            steps: Vec::new(),
+            is_thorough,
+        }
     }
 
+    /// Applies a step to both sides and probes them. Skips a step that shrinking has made impossible.
     pub(super) fn take(&mut self, step: Step<Event>) {
         if !self.is_possible(&step.event) {
             return;
@@ -120,6 +128,7 @@ impl Run {
         }
     }
 
+    /// Returns whether the log has the order or the amendment that a report is about. An external order needs none: its first report creates it.
     fn can_report(&self, report: &Report) -> bool {
         match report.fact {
             Fact::Amended { amendment, .. } => self.cluster.amendments.contains_key(&amendment),
@@ -172,7 +181,7 @@ impl Run {
             Event::SetLimits(table, limits) => model.desk = model.desk.edited(Edit::SetLimits(table, limits)),
             Event::Reconcile => model.is_reconciled = true,
 
-            // The Spot desk probes when a day begins.
+            // The Spot desk checks when a day must begin, so this model takes the state machine's answer.
             Event::RollDay(_) if *answer == TradingAnswer::Switched(SwitchResult::Changed) => {
                 model.books.begin_day()
             }

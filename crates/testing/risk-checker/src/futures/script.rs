@@ -1,4 +1,6 @@
 //! Writes a futures run as a golden script for the test `desk_log` of the crate `domain`.
+//!
+//! A golden script has one command a line. The functions here return such lines, or arguments of them with a leading space.
 
 use domain::orders::PositionSide;
 use domain::trading::futures::settings::PositionMode;
@@ -36,6 +38,7 @@ pub(super) fn script(steps: &[Step<Event>], violation: &Violation<Event>, level:
 }
 
 impl Run {
+    /// Returns the line of an event. The run must not have taken the event yet.
     fn command(&self, event: &Event, wall_ms: i64) -> String {
         match *event {
             Event::Tick => "tick".to_owned(),
@@ -46,7 +49,8 @@ impl Run {
             Event::Drain(scope) => format!("stage {scope} drained"),
             Event::Close { scope, request, round } => {
                 let Request { position, side, quantity, .. } = request;
-                let (scope, owner) = (scope_field(scope), owner_of(position.symbol).name());
+                let scope = scope_field(scope);
+                let owner = owner_of(position.symbol).name();
                 let names = format!("side={} strategy={owner}{}", position.side, location(position.symbol));
                 format!("close {} {} {names} round={round}{scope}", side.name(), Shown(quantity))
             }
@@ -62,7 +66,8 @@ impl Run {
             Event::Submit(request) => submit(&request),
             Event::Amend(amendment) => {
                 let lease = self.model.orders[&amendment.order].request.position.lease().name();
-                let (quantity, price) = (Shown(amendment.quantity), Shown(amendment.price));
+                let quantity = Shown(amendment.quantity);
+                let price = Shown(amendment.price);
                 format!("amend o{} {quantity} {price} lease={lease}", amendment.order)
             }
             Event::Cancel(label, by) => self.cancel(label, by),
@@ -79,15 +84,18 @@ impl Run {
         }
     }
 
+    /// Returns the arguments of the command `futures`, which records a fact about the account.
     fn entry(&self, event: &Event) -> String {
         let (words, symbol) = match *event {
             Event::OpenPosition { position, quantity, entry_price } => {
                 let mark = Shown(self.model.books.mark(position.symbol).expect("the mark prices come first"));
-                let (quantity, entry_price) = (signed(Shown(quantity)), Shown(entry_price));
+                let quantity = signed(Shown(quantity));
+                let entry_price = Shown(entry_price);
                 (format!("opening {} {quantity} {entry_price} {mark}", position.side), position.symbol)
             }
             Event::Income(income) => {
-                let (amount, venue_ms) = (signed(Money(income.amount)), START_MS + income.at_ms);
+                let amount = signed(Money(income.amount));
+                let venue_ms = START_MS + income.at_ms;
                 (format!("income \"{}\" {} {amount} {venue_ms}", income.name(), income.kind), income.symbol)
             }
             Event::IncomeReadTo(at_ms) => return format!("read {}", START_MS + at_ms),
@@ -119,14 +127,18 @@ impl Run {
         }
     }
 
+    /// Returns the line of a report of the exchange.
     fn report(&self, report: &Report) -> String {
         let Request { label, origin, position, side, quantity, price, .. } = report.order;
+
+        // A script names a bot's order by its key, a flatten's by its serial, and an external one by the exchange's id.
         let name = match origin {
             Origin::Bot => format!("o{label} as=client"),
             Origin::Flatten => format!("{} as=client", in_script(self.cluster.log.ids[&label].0)),
             Origin::External => "as=venue".to_owned(),
         };
 
+        // The id, the time and the terms, for a report that shows the order.
         let id = if report.has_stop_id { format!("\"stop:{label}\"") } else { label.to_string() };
         let price = price.map(|price| format!("/{}", Shown(price))).unwrap_or_default();
         let terms =
@@ -149,8 +161,9 @@ impl Run {
         match fact {
             Fact::Acknowledged => "ack".to_owned(),
             Fact::Trade(trade) => {
-                let (quantity, price, profit) =
-                    (Shown(trade.quantity), Shown(trade.price), signed(Money(trade.realized)));
+                let quantity = Shown(trade.quantity);
+                let price = Shown(trade.price);
+                let profit = signed(Money(trade.realized));
                 format!(
                     "trade {} {quantity} at={price} fee=\"{}/USDT\" profit={profit}",
                     trade.id,
@@ -167,18 +180,23 @@ impl Run {
             Fact::TriggerFailed => "failed margin".to_owned(),
             Fact::Forced(cause) => format!("forced {cause}"),
             Fact::Amended { amendment, is_applied } => {
-                let outcome =
-                    is_applied.map_or("unknown", |is_applied| if is_applied { "yes" } else { "no" });
+                let outcome = match is_applied {
+                    None => "unknown",
+                    Some(true) => "yes",
+                    Some(false) => "no",
+                };
                 format!("amended {} {outcome}", in_script(self.cluster.amendments[&amendment]))
             }
         }
     }
 
+    /// Returns the model's quantity of a position as an argument.
     fn held(&self, position: Position) -> String {
         signed(Shown(self.model.books.quantity(position)))
     }
 }
 
+/// Returns the lines that write and apply the first desk file: one futures account, and one strategy for each symbol.
 fn configure(mode: PositionMode, cancel_after_ms: Option<i64>) -> String {
     let mut lines = vec!["kind binance-usdm".to_owned(), format!("account main futures={mode}")];
     let rules = format!(
@@ -190,13 +208,15 @@ fn configure(mode: PositionMode, cancel_after_ms: Option<i64>) -> String {
     let delay = field("cancel_after_lease_loss_ms", cancel_after_ms);
 
     for symbol in Symbol::TRADED {
-        let (name, owner) = (symbol.name(), owner_of(symbol));
+        let name = symbol.name();
+        let owner = owner_of(symbol);
         lines.push(format!("symbol sim {name} base={} {rules} reference_price=none", symbol.base()));
         lines.push(format!("strategy {} symbols={name} lease={}{delay}", owner.name(), owner.lease().name()));
     }
     lines.join("\n") + "\nconfigure"
 }
 
+/// Returns the line of a bot's order.
 fn submit(request: &Request) -> String {
     let Request { label, position, side, quantity, .. } = *request;
     let price = request.price.map(|price| format!(" at {}", Shown(price))).unwrap_or_default();
@@ -221,6 +241,7 @@ fn submit(request: &Request) -> String {
     )
 }
 
+/// Returns the argument for the scope of a flatten; nothing if it covers everything.
 fn scope_field(scope: Scope) -> String {
     let name = match scope {
         Scope::All => None,
@@ -231,10 +252,12 @@ fn scope_field(scope: Scope) -> String {
     field("scope", name)
 }
 
+/// Returns the argument for a symbol; nothing for BTCUSDT, the default of the scripts.
 fn location(symbol: Symbol) -> String {
     field("symbol", (symbol != Symbol::Btc).then_some(symbol.name()))
 }
 
+/// Returns the number that a serial of the run has in its script.
 fn in_script(serial: Serial) -> u64 {
     serial.0 + SERIALS_AHEAD
 }

@@ -165,9 +165,11 @@ pub(super) struct Trade {
     pub(super) price: Price,
     /// Fee in USDT. A rebate is below zero.
     pub(super) fee: Amount,
+    /// Profit that the exchange reports for the closed part of the position.
     pub(super) realized: Amount,
 }
 
+/// Change of the wallet that is no trade: funding, a liquidation fee or a transfer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Income {
     pub(super) kind: IncomeKind,
@@ -178,9 +180,12 @@ pub(crate) struct Income {
     pub(super) amount: Amount,
 }
 
+/// Fact that limits a symbol to reducing orders until an operator accepts it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Finding {
+    /// The exchange shows another quantity than the log.
     Difference(Position),
+    /// The exchange has liquidated or deleveraged a position.
     Forced(Symbol),
     TradesLost(Symbol),
 }
@@ -230,7 +235,7 @@ impl Request {
         }
     }
 
-    /// Returns a market order against a position of this quantity, which the exchange lets only reduce it.
+    /// Returns a market order that the exchange lets only reduce a position, whose present quantity is `held`. In hedge mode its side ensures that, and in one-way mode `reduce_only`.
     pub(super) fn reducing(label: Label, position: Position, held: Amount, quantity: Amount) -> Self {
         let side = position.closing_side().unwrap_or(Side::closing(held));
         Self {
@@ -252,6 +257,7 @@ impl Request {
 impl Report {
     /// Returns whether it comes from an answer or an event that has the order, with its id and its terms.
     pub(super) fn shows_order(&self) -> bool {
+        // These facts are the leader's own conclusions, drawn from a lost answer, a refusal or a query that found nothing.
         let is_conclusion =
             matches!(self.fact, Fact::Amended { is_applied: None | Some(false), .. } | Fact::Ended);
         !is_conclusion && !matches!(self.fact, Fact::Rejected | Fact::NotSent)
@@ -270,10 +276,12 @@ impl Income {
     }
 }
 
+/// Returns the strategy that owns a symbol. On futures each symbol has exactly one.
 pub(super) fn owner_of(symbol: Symbol) -> Strategy {
     if symbol == Symbol::Btc { Strategy::Trend } else { Strategy::Maker }
 }
 
+/// Returns the account, the symbol and its owner: the key by which limits and switches apply.
 pub(super) fn place_of(symbol: Symbol) -> Place {
     Place { account: Account::Main, symbol, strategy: Some(owner_of(symbol)) }
 }

@@ -2,6 +2,8 @@
 //!
 //! The profit of the day is a running sum of gains: of each trade against the price at which its position is valued, and of each
 //! position when that price moves.
+//!
+//! A *place* is the key of a position, and a *table* the key of a set of limits and their counters. The *holdings* are the coins of the gateway account that belong to no position. *Old fees* are fees in the base asset of round trips that are closed: a bot that buys 1, gets 0.999 and sells 1 is flat, although its quantity is −0.001.
 
 use std::collections::BTreeMap;
 
@@ -37,6 +39,7 @@ pub(crate) struct Position {
     pub(crate) old_fees: Amount,
     /// Today's fees in BNB that have no price yet.
     pub(crate) unpriced_fees: Amount,
+    /// Price up to which the profit of the day includes the moves of this position.
     valued_at: Option<Price>,
 }
 
@@ -63,9 +66,11 @@ impl Books {
         let deficit = -self.held(place);
         let Some(position) = self.positions.get_mut(&place) else { return };
 
-        let is_round_trip = 10 * deficit <= sold || position.quantity + position.base_fees == 0;
-        if is_round_trip {
-            position.old_fees += deficit.min(position.base_fees - position.old_fees).max(0);
+        let is_within_a_tenth = 10 * deficit <= sold;
+        let is_flat_without_fees = position.quantity + position.base_fees == 0;
+        if is_within_a_tenth || is_flat_without_fees {
+            let recent_fees = position.base_fees - position.old_fees;
+            position.old_fees += deficit.min(recent_fees).max(0);
         }
     }
 
@@ -86,7 +91,8 @@ impl Books {
 
         let on_account = self.positions.iter().filter(|(other, _)| other.by_hand() == place);
         let in_positions: Amount = on_account.map(|(_, position)| position.quantity).sum();
-        (balances[place.symbol as usize] - in_positions).clamp(0, -quantity)
+        let holdings = balances[place.symbol as usize] - in_positions;
+        holdings.clamp(0, -quantity)
     }
 
     pub(super) fn begin_day(&mut self) {
@@ -102,8 +108,9 @@ impl Books {
 
         // Coins from the holdings were never at risk, so their sale gains and loses nothing.
         let before = self.position(place);
-        let at_risk =
-            bought + self.sold_from_holdings(place, before + bought) - self.sold_from_holdings(place, before);
+        let from_holdings_after = self.sold_from_holdings(place, before + bought);
+        let from_holdings_before = self.sold_from_holdings(place, before);
+        let at_risk = bought + from_holdings_after - from_holdings_before;
 
         let position = self.positions.entry(place).or_default();
         position.quantity += bought - base_fee;
@@ -115,15 +122,19 @@ impl Books {
             return;
         }
         position.unpriced_fees += bnb_fee;
+
         if let Some(balances) = self.balances.as_mut().filter(|_| place.account == Account::Main) {
             balances[place.symbol as usize] += bought - base_fee;
 
+            // The exchange rounds the amount of a trade. Until it reports that amount, the balance is uncertain by one unit.
             let exact = trade.quantity * trade.price;
             self.cash.received -= times * side.sign() * trade.amount.unwrap_or(exact);
             if trade.amount.is_none() && exact % BALANCE_UNIT != 0 {
                 self.cash.unrounded_trades = (self.cash.unrounded_trades + times).max(0);
             }
         }
+
+        // The counters of the day: the gain against the price of the valuation, less the fees, and the notional.
         self.gain(place, at_risk * (valued_at - trade.price) - base_fee * valued_at - quote_fee);
         for table in place.tables() {
             self.today.entry(table).or_default().notional += times * trade.quantity * trade.price;
@@ -142,16 +153,19 @@ impl Books {
             self.positions.keys().copied().filter(|place| desk.describes(*place)).collect();
 
         for &place in places.iter().filter(|place| place.symbol == symbol) {
-            let own = own_fill.filter(|(filled, _)| *filled == place).map(|(_, price)| price);
-            let Some(price) = prices.for_account(desk, place.account, symbol).or(own) else { continue };
+            let fill_price = own_fill.filter(|(filled, _)| *filled == place).map(|(_, price)| price);
+            let Some(price) = prices.for_account(desk, place.account, symbol).or(fill_price) else {
+                continue;
+            };
 
             let quantity = self.position(place);
             let at_risk = quantity + self.sold_from_holdings(place, quantity);
-            let before = self.positions.entry(place).or_default().valued_at.replace(price);
-            self.gain(place, at_risk * (price - before.unwrap_or(price)));
+            let old_price = self.positions.entry(place).or_default().valued_at.replace(price);
+            self.gain(place, at_risk * (price - old_price.unwrap_or(price)));
         }
         self.record_greatest_losses();
 
+        // Fees in BNB enter the profit as soon as BNB has a price.
         for place in places {
             if let Some(price) = prices.for_account(desk, place.account, Symbol::Bnb) {
                 let fees = std::mem::take(&mut self.positions.entry(place).or_default().unpriced_fees);
@@ -172,9 +186,9 @@ impl Books {
         let valued_at = |place: Place| self.positions.get(&place)?.valued_at;
         let price = market.or(source.and_then(valued_at)).or(valued_at(target));
 
-        for (place, change) in
-            source.map(|source| (source, -quantity)).into_iter().chain([(target, quantity)])
-        {
+        let debit = source.map(|source| (source, -quantity));
+        let credit = (target, quantity);
+        for (place, change) in debit.into_iter().chain([credit]) {
             let position = self.positions.entry(place).or_default();
             position.quantity += change;
             position.valued_at = position.valued_at.or(price);
@@ -182,6 +196,7 @@ impl Books {
         self.positions.retain(|_, position| position.quantity != 0 || position.valued_at.is_some());
     }
 
+    /// Adds a gain, or below zero a loss, to today's profit of each table that covers the position.
     fn gain(&mut self, place: Place, gain: Amount) {
         if gain != 0 {
             place.tables().for_each(|table| self.today.entry(table).or_default().profit += gain);

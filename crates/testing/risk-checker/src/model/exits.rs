@@ -1,4 +1,6 @@
 //! Exits in the model: how much a strategy can close, and which stops protect its position.
+//!
+//! A *place* is the key of a position. An *exit* is an order that makes its position smaller even if all other open orders on its side are filled too. `docs/risk.md` has the rules.
 
 use super::Model;
 use super::orders::{Order, worst_case};
@@ -16,8 +18,7 @@ impl Model {
         (self.closable(place, side) - self.orders.committed(place, side, None)).max(0) / LOT * LOT
     }
 
-    /// Returns the oldest stops against a position that together do not exceed it, without the orders being canceled. Those that
-    /// the exchange has shown come first.
+    /// Returns the stops that protect a position: the oldest ones against it that together do not exceed it. Those that the exchange has confirmed come first, and those that are being canceled do not count.
     pub(crate) fn protective_stops(&self, place: Place) -> Vec<Label> {
         let side = Side::closing(self.books.held(place));
         let stays = |order: &&Order| !order.has_firm_cancel && !self.switches.cancels(order);
@@ -37,6 +38,7 @@ impl Model {
         chosen.iter().map(|stop| stop.label).collect()
     }
 
+    /// Returns whether the rules of `docs/protection.md` apply to a position. They need their feature level and a gateway account.
     pub(crate) fn is_under_protection(&self, place: Place) -> bool {
         self.has_protection && place.account == Account::Main && self.desk.accounts.contains(&Account::Main)
     }
@@ -60,10 +62,11 @@ impl Model {
         self.leases.is_lost(&self.desk, strategy, self.now_ms) && !is_kept()
     }
 
-    /// Returns whether an order could close a position, which a rest of less than a lot does not allow.
+    /// Returns whether a position is large enough for an order to close it: at least one lot.
     pub(crate) fn is_tradable(&self, place: Place) -> bool {
-        let least = if self.desk.describes(place) { LOT } else { 1 };
-        self.books.held(place).abs() >= least
+        // The size of a lot is unknown without the account and the symbol, so any remainder counts then.
+        let quantity_min = if self.desk.describes(place) { LOT } else { 1 };
+        self.books.held(place).abs() >= quantity_min
     }
 
     /// Returns the quantity that was traded by hand on a side.
@@ -82,11 +85,12 @@ impl Model {
         self.with_fees(place, Side::Sell, self.certain(place, Side::Sell))
     }
 
+    /// Returns the quantity that all exits on a side can close together. A trade by hand on that side may have been meant to close the position, so it is taken off.
     fn closable(&self, place: Place, side: Side) -> Amount {
         self.with_fees(place, side, self.certain(place, side) - self.unassigned(place, side))
     }
 
-    /// Trades by hand of at most a tenth of a position leave its stops alone.
+    /// Returns the quantity that protective stops can have together. Trades by hand lower it only once they exceed a tenth of the position.
     fn protectable(&self, place: Place, side: Side) -> Amount {
         let position = self.certain(place, side);
         if self.unassigned(place, side) * 10 <= position {
@@ -96,11 +100,12 @@ impl Model {
         }
     }
 
+    /// Returns the quantity that orders on a side would close, without the fills that only an untrusted bot vouches for. It is below zero if such orders would enlarge the position.
     fn certain(&self, place: Place, side: Side) -> Amount {
         -side.sign() * self.books.held(place) - self.unauthorized(place, side)
     }
 
-    /// Adds the fees in the base asset to a long position, at most a tenth of it.
+    /// Adds the fees in the base asset to a long position, at most a tenth of it: a bot that bought 1 and got 0.999 may sell 1. The result is never below zero.
     fn with_fees(&self, place: Place, side: Side, position: Amount) -> Amount {
         let fees =
             self.books.positions.get(&place).map_or(0, |position| position.base_fees - position.old_fees);

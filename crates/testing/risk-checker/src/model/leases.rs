@@ -1,4 +1,6 @@
 //! Leases of the model, and the time since each strategy last had a working bot.
+//!
+//! The *delay* of a strategy is its `cancel_after_lease_loss_ms`: when it has had no working bot for that long, the cluster cancels its orders.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,13 +45,18 @@ impl Leases {
         self.grants[lease as usize] = Some(Grant { token, since_ms: now_ms, until_ms: now_ms + ttl_ms });
     }
 
+    /// Ends the grant of a lease, by a release or by its expiry. `is_failure` is true unless the bot has released it in good order.
     pub(crate) fn end(&mut self, desk: &DeskFile, lease: Lease, is_failure: bool, now_ms: i64) {
         let Some(grant) = self.grants[lease as usize].take() else { return };
 
-        for (&strategy, since_ms) in self.unattended_since_ms.iter_mut().filter(|(id, _)| id.lease() == lease)
-        {
+        let timers = self.unattended_since_ms.iter_mut().filter(|(strategy, _)| strategy.lease() == lease);
+        for (&strategy, since_ms) in timers {
+            // A grant of unknown age counts as held since the start of the run.
             let granted_ms = if self.configured_in_grant.remove(&strategy) { 0 } else { grant.since_ms };
-            if !is_failure || now_ms - granted_ms >= delay_ms(desk, strategy) {
+
+            // A crash loop must not keep orders alive, so a failed grant restarts the delay only if it has lasted as long.
+            let restarts_delay = !is_failure || now_ms - granted_ms >= delay_ms(desk, strategy);
+            if restarts_delay {
                 *since_ms = now_ms;
                 self.crashed.remove(&strategy);
             } else {
@@ -58,6 +65,7 @@ impl Leases {
         }
     }
 
+    /// Ends each grant whose time has passed. An expiry counts as a failure of the bot.
     pub(crate) fn expire(&mut self, desk: &DeskFile, now_ms: i64) {
         for lease in Lease::ALL {
             if self.grant(lease).is_some_and(|grant| grant.until_ms <= now_ms) {
@@ -77,7 +85,9 @@ impl Leases {
                 self.crashed.remove(&strategy);
             } else if let Entry::Vacant(timer) = self.unattended_since_ms.entry(strategy) {
                 timer.insert(now_ms);
-                self.configured_in_grant.extend(self.grant(strategy.lease()).map(|_| strategy));
+                if self.grant(strategy.lease()).is_some() {
+                    self.configured_in_grant.insert(strategy);
+                }
             }
         }
     }

@@ -5,6 +5,8 @@
 //! * Records: [`orders`], [`books`] (positions and the day), [`prices`], [`leases`], [`switches`].
 //! * Changes: this file follows the commands of people, and [`reports`] those about orders.
 //! * Conclusions: [`exits`] (room for exits, protective stops), [`verdict`] (controls against an order), [`problems`].
+//!
+//! A *place* is the key of a position, and a *label* the number of an order. An *incident* is a past event that `status` must or may still show as a problem. Its expectation is ordered `No < Either < Yes`, so `min(Expected::Either)` turns "must" into "may".
 
 pub(crate) mod books;
 mod exits;
@@ -86,6 +88,7 @@ impl Model {
         is_over
     }
 
+    /// Follows `desk set-day`: a day that was ahead of the clock now ends at the next midnight, and keeps its counters.
     pub(crate) fn set_day(&mut self) {
         self.roll_day(self.wall_ms());
         self.day_ends_ms = Some(self.midnight_after(self.wall_ms()));
@@ -102,13 +105,18 @@ impl Model {
 
 // Commands that were carried out.
 impl Model {
+    /// Applies an edit of the desk file, and drops the records under the names that it has removed.
     pub(crate) fn edit(&mut self, edit: Edit) {
         // The day ends at the next midnight by the new offset. A day that is overdue or ahead stays so.
         let midnight_before = self.midnight_after(self.wall_ms());
         self.desk = self.desk.edited(edit);
         let midnight = self.midnight_after(self.wall_ms());
-        let first_day = (!self.desk.accounts.is_empty()).then_some(midnight);
-        self.day_ends_ms = self.day_ends_ms.map(|ends_ms| ends_ms + midnight - midnight_before).or(first_day);
+        if let Some(ends_ms) = &mut self.day_ends_ms {
+            *ends_ms += midnight - midnight_before;
+        } else if !self.desk.accounts.is_empty() {
+            // The first day begins with the first account.
+            self.day_ends_ms = Some(midnight);
+        }
 
         self.prices.follow(&self.desk);
         self.leases.follow(&self.desk, self.now_ms);
@@ -124,6 +132,7 @@ impl Model {
         }
     }
 
+    /// Records a price of the exchange, and values the positions in its symbol anew.
     pub(crate) fn record_price(&mut self, symbol: Symbol, price: Price) {
         if self.desk.symbols.contains(&symbol) {
             self.prices.record_from_exchange(symbol, self.now_ms, price);
@@ -138,6 +147,7 @@ impl Model {
         }
     }
 
+    /// Adds one order. `is_conditional`: it replaces an order that stays until the exchange shows the new one.
     fn place_order(&mut self, request: &Request, is_conditional: bool) {
         let order = self.order_for(request, is_conditional);
         if let Some(old) = request.replaces {
@@ -147,12 +157,15 @@ impl Model {
             });
         }
 
+        // Once the key store is full, each order takes a key from the reserve of its strategy.
         if let Some(strategy) = request.place.strategy.filter(|_| !self.has_room_for_keys(1)) {
             *self.reserve_used.entry(strategy).or_default() += 1;
         }
         self.orders.insert(order);
 
-        if self.is_exit(order.place, order.side, self.orders.committed(order.place, order.side, None)) {
+        // An exit that passes ends the problem of a refused one. A new stop may take the place of a canceled one.
+        let committed = self.orders.committed(order.place, order.side, None);
+        if self.is_exit(order.place, order.side, committed) {
             let incidents = self.incidents.entry(order.place).or_default();
             incidents.refused_exit = Expected::No;
             if order.is_stop {
@@ -161,9 +174,11 @@ impl Model {
         }
     }
 
+    /// Records an authorised cancel of an order, and of the other leg of its list.
     pub(crate) fn cancel(&mut self, label: Label, by: Canceler) {
         self.orders.change_legs(label, |order| order.has_firm_cancel = true);
 
+        // If the cluster takes a stop from a position that needs it, `status` must show that.
         let order = self.orders[self.orders[label].stop_leg()];
         let is_against = order.side == Side::closing(self.books.held(order.place));
         if by == Canceler::Cluster
@@ -176,6 +191,7 @@ impl Model {
         }
     }
 
+    /// Adds a quantity to a position, from the trades by hand or else from the holdings.
     pub(crate) fn adjust(&mut self, place: Place, quantity: Amount, is_from_hand: bool) {
         let market = self.prices.for_account(&self.desk, place.account, place.symbol);
         let source = is_from_hand.then_some(place.by_hand());
@@ -207,26 +223,27 @@ impl Model {
         self.switches.mass_cancel = Some(MassCancel { scope: *scope, kept });
     }
 
+    /// Returns the order that a request would become at the present market price, and changes nothing.
     fn order_for(&self, request: &Request, is_conditional: bool) -> Order {
         let market = self.prices.for_account(&self.desk, request.place.account, request.place.symbol);
         let replaced = request.replaces.filter(|_| is_conditional).map(|old| &self.orders[old]);
-        Order::new(
-            &Request { quantity: self.counted_quantity(request, market), ..*request },
-            market,
-            replaced,
-        )
+        let counted = Request { quantity: self.counted_quantity(request, market), ..*request };
+        Order::new(&counted, market, replaced)
     }
 
-    /// Returns the quantity with which an order counts. For one by amount it is zero if nothing hints at it.
+    /// Returns the quantity with which an order counts for the limits. For a buy by amount it is an estimate in whole lots, and zero if there is neither a market price nor an estimate of the bot.
     fn counted_quantity(&self, request: &Request, market: Option<Price>) -> Amount {
         let Pricing::Amount(amount) = request.pricing else { return request.quantity };
+
+        // The price can fall before the order arrives, so the estimate is raised by the tightest collar.
         let collars = self.desk.limits_on(request.place).filter_map(|(_, limits)| limits.price_collar_bps);
         let factor_bps = 10_000 + i64::from(collars.min().unwrap_or(0));
 
         let at_market = market.map_or(0, |market| amount * factor_bps / 10_000 / market);
-        match at_market.max(request.quantity * factor_bps / 10_000) {
+        let by_bot = request.quantity * factor_bps / 10_000;
+        match at_market.max(by_bot) {
             0 => 0,
-            most => (most / LOT * LOT).max(LOT),
+            estimate => (estimate / LOT * LOT).max(LOT),
         }
     }
 

@@ -1,4 +1,6 @@
 //! Orders of the model, and the sums of the quantities that may still be filled.
+//!
+//! A *list* is an OCO pair: a stop, and a target with the next label. A *conditional* replacement is placed only if the old order has no fills.
 
 use std::collections::BTreeSet;
 use std::ops::Index;
@@ -29,11 +31,14 @@ pub(crate) struct Order {
     /// Greatest filled quantity in a status. Its fills may not have arrived yet.
     pub(crate) announced: Amount,
 
+    /// Whether a trusted source has shown that the exchange has the order.
     pub(crate) is_shown: bool,
     pub(crate) is_closed: bool,
-    /// Whether an untrusted bot has said that the order is closed.
+    /// Whether an untrusted bot has reported the order as closed. It still counts as open.
     pub(crate) is_reported_closed: bool,
+    /// Whether a cancel is authorised that depends on no other order.
     pub(crate) has_firm_cancel: bool,
+    /// Whether a conditional replacement of it has no outcome yet.
     pub(crate) is_being_replaced: bool,
     /// Whether a conditional replacement of it was never placed.
     pub(crate) has_failed_replacement: bool,
@@ -44,6 +49,7 @@ pub(crate) struct Orders {
     by_label: Vec<Option<Order>>,
     /// Orders that still count for a limit.
     live: BTreeSet<Label>,
+    /// Number of orders ever placed, each of which has taken a key.
     count: usize,
 }
 
@@ -51,21 +57,24 @@ impl Order {
     /// Creates an order. `replaced` is the order of which it is a conditional replacement.
     pub(super) fn new(request: &Request, market: Option<Price>, replaced: Option<&Self>) -> Self {
         let Request { label, place, side, quantity, pricing, .. } = *request;
-        let at = |price: Price| price * quantity;
+
+        // A buy cannot cost more than its limit, but a sale below the market gets the market price.
+        let worth_at = |price: Price| price * quantity;
         let worth = match pricing {
             _ if place.strategy.is_none() => None,
-            Pricing::Market => market.map(at),
-            Pricing::Limit(price) if side == Side::Buy => Some(at(price)),
-            Pricing::Limit(price) => market.map(|market| at(market.max(price))),
-            Pricing::Maker(price) => Some(at(price)),
-            Pricing::Stop(stop) => market.max(Some(stop)).map(at),
+            Pricing::Market => market.map(worth_at),
+            Pricing::Limit(price) if side == Side::Buy => Some(worth_at(price)),
+            Pricing::Limit(price) => market.map(|market| worth_at(market.max(price))),
+            Pricing::Maker(price) => Some(worth_at(price)),
+            Pricing::Stop(stop) => market.max(Some(stop)).map(worth_at),
             Pricing::Trailing if side == Side::Buy => {
-                market.map(|market| at(market) * (100 + TRAILING_PERCENT) / 100)
+                market.map(|market| worth_at(market) * (100 + TRAILING_PERCENT) / 100)
             }
-            Pricing::Trailing => market.map(at),
+            Pricing::Trailing => market.map(worth_at),
             Pricing::Amount(amount) => (quantity > 0).then_some(amount),
         };
 
+        let first_leg = request.other_leg().unwrap_or(label).min(label);
         Self {
             label,
             place,
@@ -75,7 +84,7 @@ impl Order {
             is_by_amount: matches!(pricing, Pricing::Amount(_)),
             worth,
             other_leg: request.other_leg(),
-            chain: replaced.map_or(request.other_leg().unwrap_or(label).min(label), |old| old.chain),
+            chain: replaced.map_or(first_leg, |old| old.chain),
             conditional_on: replaced.map(|old| old.label),
             booked: 0,
             confirmed: 0,
@@ -91,16 +100,19 @@ impl Order {
 
     /// Returns the quantity by which the order can still move the position.
     pub(crate) fn remaining(&self) -> Amount {
-        let most = if self.is_closed { self.announced } else { self.quantity.max(self.announced) };
-        (most - self.booked).max(0)
+        // A closed order still moves it by the fills that its status has announced, and that have not arrived.
+        let filled_max = if self.is_closed { self.announced } else { self.quantity.max(self.announced) };
+        (filled_max - self.booked).max(0)
     }
 
     /// Returns the share of its worth that may still be traded, rounded up.
     pub(crate) fn notional(&self) -> Amount {
         let Some(worth) = self.worth else { return 0 };
-        let [worth, rest, whole] = [worth, self.remaining().min(self.quantity), self.quantity]
+
+        // The product can exceed 64 bits.
+        let [worth, remaining, whole] = [worth, self.remaining().min(self.quantity), self.quantity]
             .map(|number| u128::from(number.cast_unsigned()));
-        Amount::try_from((worth * rest).div_ceil(whole)).expect("a share is at most the whole")
+        Amount::try_from((worth * remaining).div_ceil(whole)).expect("a share is at most the whole")
     }
 
     /// Returns the stop of its list, or its own label.
@@ -163,6 +175,7 @@ impl Orders {
         }
     }
 
+    /// Changes an order, and decides anew whether it counts for limits. A late fill can make a closed order count again.
     pub(super) fn change(&mut self, label: Label, change: impl FnOnce(&mut Order)) {
         let order = self.by_label[label].as_mut().expect("steps about unknown orders are skipped");
         change(order);
@@ -183,15 +196,16 @@ impl Index<Label> for Orders {
     }
 }
 
-/// Sums an amount over orders, the oldest first. Each chain counts with its greatest order.
+/// Sums an amount over orders, which must come oldest first. The exchange fills only one order of a chain, so each chain counts with its greatest.
 pub(crate) fn worst_case<'a>(
     orders: impl Iterator<Item = &'a Order>,
     amount: fn(&Order) -> Amount,
 ) -> Amount {
     let mut chains: Vec<(Label, Amount)> = Vec::new();
     for order in orders {
-        let has_earlier = order.chain != order.label;
-        let known = has_earlier.then(|| chains.iter_mut().find(|(chain, _)| *chain == order.chain)).flatten();
+        // The first order of a chain cannot find an earlier one, so it needs no search.
+        let is_first = order.chain == order.label;
+        let known = if is_first { None } else { chains.iter_mut().find(|(chain, _)| *chain == order.chain) };
         match known {
             Some((_, greatest)) => *greatest = amount(order).max(*greatest),
             None => chains.push((order.chain, amount(order))),

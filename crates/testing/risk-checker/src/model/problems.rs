@@ -1,4 +1,6 @@
 //! Problems that `status` must show by the model, and those about which the rules leave it free.
+//!
+//! A *place* is the key of a position. Some problems follow from the present books, and others from an *incident*, a past event of a position.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +26,7 @@ pub(crate) enum Problem {
     FeesLeftOut(Account),
 }
 
+/// Whether `status` must not, may, or must show a problem. The order matters: `min(Either)` turns "must" into "may".
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Expected {
     #[default]
@@ -62,9 +65,9 @@ impl Model {
         problems
     }
 
-    /// Notes that a request was refused as its verdict demands.
+    /// Records a refused request. An exit that a limit on size has refused is the problem `exit_refused`.
     pub(crate) fn note_refusal(&mut self, place: Place, verdict: &Verdict) {
-        // A request that no limit could have let pass says nothing about the limits.
+        // A request that would fail under any limits shows nothing about them.
         let refuses = |control| verdict.refusing.contains(control);
         let is_valid = ![Control::Lease, Control::Names, Control::KeyStore].into_iter().any(refuses);
         if !verdict.is_exit || !is_valid {
@@ -80,6 +83,7 @@ impl Model {
         }
     }
 
+    /// Updates the incidents of a position whose quantity has changed. They end if it is closed. Otherwise a smaller position may no longer miss its canceled stop.
     pub(super) fn end_incidents_if_closed(&mut self, place: Place) {
         if !self.is_tradable(place) {
             let incidents = self.incidents.entry(place).or_default();
@@ -92,12 +96,14 @@ impl Model {
     /// Returns the problems that follow from the books alone.
     fn present_problems(&self) -> BTreeSet<Problem> {
         let mut problems = BTreeSet::new();
+
+        // Sum of the strategies' long positions on the gateway account, for each symbol.
         let mut long = [0; 3];
 
         for (&place, position) in &self.books.positions {
-            let limits_loss =
+            let has_loss_limit =
                 || self.desk.limits_on(place).any(|(_, limits)| limits.daily_loss_max.is_some());
-            if position.unpriced_fees != 0 && limits_loss() {
+            if position.unpriced_fees != 0 && has_loss_limit() {
                 problems.insert(Problem::FeesLeftOut(place.account));
             }
             if place.strategy.is_none() {
@@ -116,10 +122,12 @@ impl Model {
             }
         }
 
+        // An open order is stranded too, even without a position.
         let of_strategies =
             self.orders.open().map(|order| order.place).filter(|place| place.strategy.is_some());
         problems.extend(of_strategies.filter(|place| !self.desk.permits(*place)).map(Problem::Stranded));
 
+        // The strategies must not own more coins than the account has.
         for symbol in Symbol::TRADED {
             let long = long[symbol as usize];
             if self.books.balances.is_some_and(|balances| long > 0 && long > balances[symbol as usize]) {
@@ -128,16 +136,19 @@ impl Model {
         }
 
         let day_begins_ms = self.day_ends_ms.map_or(0, |ends_ms| ends_ms - DAY_MS);
-        problems.extend((day_begins_ms > self.wall_ms() + CLOCK_TOLERANCE_MS).then_some(Problem::DayAhead));
+        if day_begins_ms > self.wall_ms() + CLOCK_TOLERANCE_MS {
+            problems.insert(Problem::DayAhead);
+        }
         problems
     }
 
+    /// Returns whether the strategy of a position is in the desk file, and its lease is held.
     fn has_bot(&self, place: Place) -> bool {
         let strategy = place.strategy.filter(|strategy| self.desk.strategies.contains_key(strategy));
         strategy.is_some_and(|strategy| self.leases.grant(strategy.lease()).is_some())
     }
 
-    /// Ends the incident of each canceled stop that others may have replaced.
+    /// Stops demanding the problem of a canceled stop where the position has confirmed stops, which may have replaced it.
     pub(super) fn follow_cover(&mut self) {
         let protected = self.incidents.keys().copied().filter(|place| self.is_under_protection(*place));
         for place in Vec::from_iter(protected.filter(|place| self.stop_cover(*place) > 0)) {
@@ -145,15 +156,16 @@ impl Model {
         }
     }
 
-    /// A canceled stop can be replaced by a smaller position or by a part of the cover. The model does not keep those amounts.
+    /// Leaves it open whether `status` shows a canceled stop. A smaller position or other stops can make up for it, and the model does not keep the amounts to decide that.
     fn doubt_canceled_stop(&mut self, place: Place) {
         let incidents = self.incidents.entry(place).or_default();
         incidents.canceled_stop = incidents.canceled_stop.min(Expected::Either);
     }
 
+    /// Returns whether confirmed stops would close the position, except for a remainder too small to trade.
     fn is_protected(&self, place: Place) -> bool {
-        let least = if self.desk.describes(place) { LOT } else { 1 };
-        self.books.held(place).abs() - self.stop_cover(place) < least
+        let quantity_min = if self.desk.describes(place) { LOT } else { 1 };
+        self.books.held(place).abs() - self.stop_cover(place) < quantity_min
     }
 
     /// Returns the quantity of the confirmed stops against a position.

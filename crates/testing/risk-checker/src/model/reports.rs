@@ -1,4 +1,6 @@
 //! Effect of a report on the model, by the trust in its source.
+//!
+//! The exchange is always trusted, and a bot only on `Account::Trusted`. A trade can be reported twice by each source, in any order, and must be booked once. `docs/risk.md` has the rules under "Reports of bots".
 
 use std::collections::BTreeMap;
 
@@ -14,6 +16,7 @@ pub(crate) type Journal = BTreeMap<(Label, i64), Entry>;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry {
     trade: Trade,
+    /// Whether a trusted source has reported it.
     is_confirmed: bool,
     is_reported_by_bot: bool,
 }
@@ -40,8 +43,11 @@ pub(crate) enum Booking {
 }
 
 impl Model {
+    /// Returns why the state machine must refuse a report; `None` if it must accept it.
     pub(crate) fn defect_of(&self, report: &Report) -> Option<Defect> {
         let account = self.orders[report.order].place.account;
+
+        // A fee above a tenth of the fill is taken for a mistake in the asset or the amount.
         let has_absurd_fee =
             matches!(report.fact, Fact::Trade(trade) if 10 * trade.fee_in(FeeAsset::Base) > trade.quantity);
 
@@ -71,6 +77,7 @@ impl Model {
         };
         self.orders.change(report.order, |order| order.learn(report.fact, is_trusted));
 
+        // When a strategy's sale is complete, the amount by which it has exceeded the position can be fees.
         let order = self.orders[report.order];
         let is_settled = |order: &Order| order.is_closed && order.remaining() == 0;
         let is_sale = order.side == Side::Sell && order.place.strategy.is_some();
@@ -90,12 +97,13 @@ impl Model {
         booking
     }
 
+    /// Books a reported trade, or corrects an earlier version of it, and takes its price. Returns which of these happened.
     fn trade(&mut self, report: &Report, reported: Trade, is_trusted: bool) -> Booking {
         let Order { label, place, side, .. } = self.orders[report.order];
         let is_from_bot = report.source == Source::Bot;
         let known = self.journal.get(&(label, reported.at_ms)).copied();
 
-        // Decide whose word counts.
+        // Choose the version of the trade that counts. The exchange's beats a bot's, and a bot's price that is far off the market is replaced.
         let refuting = self.prices.refuting(place.symbol, reported.price, self.now_ms);
         let refuting = refuting.filter(|_| is_from_bot && self.desk.describes(place));
         let (booking, trade) = match (known, refuting) {
@@ -114,8 +122,11 @@ impl Model {
         let is_reported_by_bot = is_from_bot || known.is_some_and(|known| known.is_reported_by_bot);
         let entry = Entry { trade, is_confirmed: is_trusted || was_confirmed, is_reported_by_bot };
         self.journal.insert((label, trade.at_ms), entry);
-        if known.is_none() || !is_from_bot && booking != Booking::Repeated {
-            known.iter().for_each(|known| self.books.book(&self.desk, (place, side), &known.trade, -1));
+        let is_correction = !is_from_bot && booking != Booking::Repeated;
+        if known.is_none() || is_correction {
+            if let Some(known) = known {
+                self.books.book(&self.desk, (place, side), &known.trade, -1);
+            }
             self.books.book(&self.desk, (place, side), &trade, 1);
             self.end_incidents_if_closed(place);
         }
@@ -143,6 +154,7 @@ impl Model {
 }
 
 impl Order {
+    /// Records a reported fact. Only a trusted source can confirm or close the order.
     fn learn(&mut self, fact: Fact, is_trusted: bool) {
         let (is_shown, is_closed, announced) = match fact {
             Fact::Acknowledged | Fact::Trade(_) => (true, false, 0),
@@ -153,7 +165,10 @@ impl Order {
         self.announced = self.announced.max(announced);
         if is_trusted {
             self.is_shown |= is_shown;
-            self.is_closed |= is_closed || self.confirmed >= self.quantity && !self.is_by_amount;
+
+            // The quantity of a buy by amount is an estimate, so its fills cannot show that it is complete.
+            let is_filled = self.confirmed >= self.quantity && !self.is_by_amount;
+            self.is_closed |= is_closed || is_filled;
         } else {
             self.is_reported_closed |= is_closed;
         }

@@ -25,10 +25,12 @@ pub(crate) struct Switches {
 #[derive(Clone, Debug)]
 pub(crate) struct MassCancel {
     pub(crate) scope: Scope,
+    /// Protective stops that it spares.
     pub(crate) kept: Vec<Label>,
 }
 
 impl Switches {
+    /// Returns whether a mode is set on any scope that covers the position.
     pub(crate) fn has_mode(&self, place: Place, wanted: Mode) -> bool {
         self.modes.iter().any(|(scope, mode)| *mode == wanted && scope.covers(place))
     }
@@ -40,6 +42,7 @@ impl Switches {
         is_sent_by_cluster && scope.covers(order.place) && !kept.contains(&order.stop_leg())
     }
 
+    /// Releases a kill switch, which also ends its mass cancel.
     pub(crate) fn release(&mut self, scope: Scope) {
         self.kills.remove(&scope);
         self.mass_cancel.take_if(|mass_cancel| mass_cancel.scope == scope);

@@ -1,4 +1,6 @@
 //! Verdict of the model on an order: the controls that must refuse it, and those that must let it pass.
+//!
+//! An *exit* is an order that only reduces its position, and several controls give way to it; the table is in `docs/risk.md`, under "A way out". A *place* is the key of a position, and a *table* the key of a set of limits. A *conditional* replacement counts with the greater of its two orders instead of their sum. The `judge_` functions add their controls to a verdict.
 
 use domain::orders::reason::Mode;
 use domain::trading::BlockCause;
@@ -33,6 +35,7 @@ pub(crate) enum Control {
     KeyStore,
 }
 
+/// Set of controls, with one bit for each.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Controls(u16);
 
@@ -41,6 +44,7 @@ pub(crate) struct Verdict {
     pub(crate) is_exit: bool,
     /// Whether the order is judged as a conditional replacement.
     pub(crate) is_conditional: bool,
+    /// Controls that must refuse the order. It must pass if there are none.
     pub(crate) refusing: Controls,
     /// Controls whose condition is met, but from which a rule exempts the order.
     pub(crate) waived: Controls,
@@ -49,16 +53,20 @@ pub(crate) struct Verdict {
 }
 
 impl Model {
+    /// Returns the answer that the pre-trade check must give to a request now.
     pub(crate) fn verdict(&self, request: &Request) -> Verdict {
         // A list passes only if each leg would.
         let legs = request.legs().map(|leg| self.verdict_as(&leg, false));
         let verdict = legs.reduce(Verdict::with).expect("a request has a leg");
 
+        // A conditional replacement needs the gateway account, the same side, and an old order without fills.
         let can_be_conditional = request.replaces.map(|old| &self.orders[old]).is_some_and(|old| {
             let mut legs = std::iter::once(old).chain(old.other_leg.map(|leg| &self.orders[leg]));
             let has_fills = legs.any(|leg| leg.booked > 0 || leg.announced > 0);
             old.place.account == Account::Main && old.side == request.side && !has_fills
         });
+
+        // The cluster uses it to move a protective stop, and for a replacement that would be refused otherwise.
         let moves_stop = || {
             request.replaces.is_some_and(|old| {
                 self.protective_stops(request.place).contains(&self.orders[old].stop_leg())
@@ -88,6 +96,7 @@ impl Model {
         self.desk.limits_on(place).filter_map(room).min()
     }
 
+    /// Returns the verdict on one order, as a conditional replacement or not.
     fn verdict_as(&self, request: &Request, is_conditional: bool) -> Verdict {
         let order = self.order_for(request, is_conditional);
         let Order { place, side, .. } = order;
@@ -97,23 +106,27 @@ impl Model {
 
         verdict.refuse_if(Control::Names, !self.desk.permits(place));
         verdict.refuse_if(Control::Lease, request.is_fenced || self.leases.grant(strategy.lease()).is_none());
+        // Only a buy by amount without any estimate has no quantity.
         verdict.refuse_if(Control::NoPrice, order.quantity == 0);
         self.judge_switches(place, request.reduce_only, &mut verdict);
 
         let market = self.prices.for_account(&self.desk, place.account, place.symbol);
-        let is_guessed = matches!(request.pricing, Pricing::Amount(_)) && market.is_none();
+        let lacks_market_price = matches!(request.pricing, Pricing::Amount(_)) && market.is_none();
         for (table, limits) in self.desk.limits_on(place) {
             self.judge_size(request, &order, (table, limits), &mut verdict);
             self.judge_position(&order, (table, limits), &mut verdict);
             self.judge_collar(request, limits, &mut verdict);
 
+            // A limit on quantities does not rely on the bot's own estimate of a buy by amount.
             let limits_quantity = limits.quantity_max.is_some() || limits.position_max.is_some();
-            verdict.refuse_if(Control::NoPrice, limits_quantity && is_guessed);
+            verdict.refuse_if(Control::NoPrice, limits_quantity && lacks_market_price);
 
-            let is_lost = limits.daily_loss_max.is_some_and(|most| self.books.today(table).loss > most);
-            verdict.refuse_unless(Control::DailyLoss, is_lost, is_exit);
+            let exceeds_loss_limit =
+                limits.daily_loss_max.is_some_and(|limit| self.books.today(table).loss > limit);
+            verdict.refuse_unless(Control::DailyLoss, exceeds_loss_limit, is_exit);
         }
 
+        // A full key store still takes orders from the strategy's reserve. Half of that is kept for exits.
         let reserve = if is_exit { RESERVED_KEYS } else { RESERVED_KEYS / 2 };
         let keys = 1 + usize::from(request.target.is_some());
         let has_reserve = self.reserve_used.get(&strategy).is_none_or(|used| used + keys <= reserve);
@@ -121,6 +134,7 @@ impl Model {
         verdict
     }
 
+    /// Adds the controls that are no limits: those that stop all orders, and those that let only exits pass.
     fn judge_switches(&self, place: Place, reduce_only: bool, verdict: &mut Verdict) {
         let switches = &self.switches;
         let is_gateway = place.account == Account::Main;
@@ -142,6 +156,7 @@ impl Model {
         verdict.refuse_unless(Control::ReduceOnly, must_reduce, verdict.is_exit);
     }
 
+    /// Adds the limits of one table on quantity, number of open orders and notional. Exits pass them only with `limit_exits = false`.
     fn judge_size(
         &self,
         request: &Request,
@@ -151,53 +166,62 @@ impl Model {
     ) {
         let is_exempt = verdict.is_exit && limits.limit_exits == Some(false);
         let exceeds =
-            |limit: Option<Amount>, found: &dyn Fn() -> Amount| limit.is_some_and(|most| found() > most);
+            |limit: Option<Amount>, found: &dyn Fn() -> Amount| limit.is_some_and(|max| found() > max);
 
         // A replacement takes the place of its old order in the number of open orders. A list is two.
-        let open = || {
+        let open_count = || {
             self.orders.open().filter(|open| table.covers(open.place)).count()
                 + usize::from(request.replaces.is_none())
                 + usize::from(request.target.is_some())
         };
-        let is_too_many = limits.open_orders_max.is_some_and(|most| open() > most as usize);
+        let is_too_many = limits.open_orders_max.is_some_and(|max| open_count() > max as usize);
         let is_too_large = exceeds(limits.quantity_max, &|| order.quantity);
         verdict.refuse_unless(Control::Size, is_too_many || is_too_large, is_exempt);
 
+        // Limits on notionals cannot be checked without a price.
         if order.worth.is_none() {
             return verdict.refuse_unless(Control::NoPrice, limits.has_notional(), is_exempt);
         }
-        let daily = || {
+
+        // Open orders count for the day as if they were filled.
+        let daily_notional = || {
             let open = self.orders.live().chain([order]).filter(|open| table.covers(open.place));
             self.books.today(table).notional + worst_case(open, Order::notional)
         };
-        let exceeds_notional =
-            exceeds(limits.notional_max, &|| order.notional()) || exceeds(limits.daily_notional_max, &daily);
+        let exceeds_notional = exceeds(limits.notional_max, &|| order.notional())
+            || exceeds(limits.daily_notional_max, &daily_notional);
         verdict.refuse_unless(Control::Size, exceeds_notional, is_exempt);
     }
 
+    /// Adds `long_only` and `position_max` of one table.
     fn judge_position(&self, order: &Order, (table, limits): (Table, &Limits), verdict: &mut Verdict) {
         let Order { place, side, .. } = *order;
         if limits.long_only && side == Side::Sell {
+            // An order that adds nothing to the open sales passes, even if those exceed the position already.
             let allowed = self.sellable(place).max(self.orders.committed(place, side, None));
             verdict.refuse_if(Control::LongOnly, self.orders.committed(place, side, Some(order)) > allowed);
         }
 
-        let Some(most) = limits.position_max else { return };
-        let after = self.worst_position(table.owner, place, side, Some(order));
+        let Some(position_max) = limits.position_max else { return };
+        let worst_after = self.worst_position(table.owner, place, side, Some(order));
+
+        // An exit passes the limit, unless the limit sums several positions: there an exit can remove a hedge, and take the sum further from zero.
         let is_shared = match table.owner {
             Owner::Account(_) => true,
             Owner::Strategy(strategy) => {
                 self.desk.strategies[&strategy].accounts.iter().filter(|allowed| **allowed).count() > 1
             }
         };
-        let is_further_from_zero = || after > self.worst_position(table.owner, place, side, None).abs();
-        let is_exempt = after > most && verdict.is_exit && !(is_shared && is_further_from_zero());
-        verdict.refuse_unless(Control::Position, after > most, is_exempt);
+        let is_further_from_zero = || worst_after > self.worst_position(table.owner, place, side, None).abs();
+        let is_exempt =
+            worst_after > position_max && verdict.is_exit && !(is_shared && is_further_from_zero());
+        verdict.refuse_unless(Control::Position, worst_after > position_max, is_exempt);
 
-        verdict.needs_holdings |=
-            after <= most && after - self.holdings_correction(table.owner, place, side) > most;
+        verdict.needs_holdings |= worst_after <= position_max
+            && worst_after - self.holdings_correction(table.owner, place, side) > position_max;
     }
 
+    /// Adds the price collar of one table, which limits the distance of a limit price from the market price.
     fn judge_collar(&self, request: &Request, limits: &Limits, verdict: &mut Verdict) {
         let (Pricing::Limit(price) | Pricing::Maker(price), Some(bps)) =
             (request.pricing, limits.price_collar_bps)
@@ -206,7 +230,8 @@ impl Model {
         };
         match self.prices.for_account(&self.desk, request.place.account, request.place.symbol) {
             Some(market) => {
-                verdict.refuse_if(Control::Collar, 10_000 * (price - market).abs() > i64::from(bps) * market)
+                let is_outside = 10_000 * (price - market).abs() > i64::from(bps) * market;
+                verdict.refuse_if(Control::Collar, is_outside);
             }
             None => verdict.refuse_if(Control::NoPrice, true),
         }
@@ -246,13 +271,20 @@ impl Verdict {
         Self { refusing, waived: Controls(self.waived.0 | other.waived.0), ..self }
     }
 
+    /// Records that a control must refuse the order if its condition is met.
     pub(crate) fn refuse_if(&mut self, control: Control, is_met: bool) {
         self.refuse_unless(control, is_met, false);
     }
 
+    /// Records a control whose condition is met: as waived if the order is exempt from it, and else as refusing.
     pub(crate) fn refuse_unless(&mut self, control: Control, is_met: bool, is_exempt: bool) {
-        if is_met {
-            if is_exempt { &mut self.waived } else { &mut self.refusing }.insert(control);
+        if !is_met {
+            return;
+        }
+        if is_exempt {
+            self.waived.insert(control);
+        } else {
+            self.refusing.insert(control);
         }
     }
 }

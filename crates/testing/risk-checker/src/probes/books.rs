@@ -1,6 +1,8 @@
 //! Probes of the books: positions, open orders, prices and the counters of the day must equal the model's.
 //!
 //! A difference is named after the event that caused it.
+//!
+//! Each `compare_` function reads figures from the state machine (`found`) and from the model (`expected`), and records a violation of the given `kind` if they differ. A *place* is the key of a position.
 
 use domain::orders::Reason;
 use domain::trading::Total;
@@ -26,20 +28,21 @@ impl Run {
             format!("the report on order o{} is answered with {reasons:?}", report.order)
         });
 
-        defect.is_none().then(|| self.model.report(report))?
+        if defect.is_some() {
+            return None;
+        }
+        self.model.report(report)
     }
 
-    /// Compares the figures that an event can change.
+    /// Compares the figures that an event can change. `touched` is the position that the event is about, and `booking` how the model has booked its trade.
     pub(super) fn probe_books(&mut self, event: &Event, touched: Option<Place>, booking: Option<Booking>) {
         match (*event, touched, booking) {
             (Event::Report(report), Some(place), Some(booking)) => self.probe_trade(&report, place, booking),
             (Event::Report(report), Some(place), None) => {
                 let is_untrusted_claim =
                     !self.model.is_trusted(&report) && !matches!(report.fact, Fact::Acknowledged);
-                self.compare_position(
-                    if is_untrusted_claim { Kind::UntrustedReportCloses } else { Kind::BooksDiffer },
-                    place,
-                );
+                let kind = if is_untrusted_claim { Kind::UntrustedReportCloses } else { Kind::BooksDiffer };
+                self.compare_position(kind, place);
             }
             (Event::Submit(request), Some(place), _) if request.target.is_some() => {
                 self.compare_position(Kind::ListMiscounted, place);
@@ -60,6 +63,7 @@ impl Run {
         self.compare_all(Kind::BooksDiffer);
     }
 
+    /// Checks that a node which starts from a snapshot of this state would have the same books.
     pub(super) fn probe_image(&mut self) {
         let is_equal = self.cluster.equals_its_image();
         self.tally.check(Kind::ImageDiffers, is_equal, || {
@@ -67,15 +71,17 @@ impl Run {
         });
     }
 
+    /// Compares everything that a reported trade can change: its position, prices, cash and the counters of the day.
     fn probe_trade(&mut self, report: &Report, place: Place, booking: Booking) {
-        let by_booking = match booking {
+        let kind_of_booking = match booking {
             Booking::AsReported => None,
             Booking::Refuted => Some(Kind::RefutedPriceUsed),
             Booking::SecondSource => Some(Kind::BotOverridesExchange),
             Booking::AmountAdded | Booking::Repeated => Some(Kind::RepeatedFillCounts),
         };
-        self.compare_position(by_booking.unwrap_or(Kind::BooksDiffer), place);
+        self.compare_position(kind_of_booking.unwrap_or(Kind::BooksDiffer), place);
 
+        // All accounts are compared, because a bot's report must not set the price of another account.
         for account in Account::ALL {
             let kind = match report.source {
                 _ if booking == Booking::Refuted => Kind::RefutedPriceUsed,
@@ -89,11 +95,15 @@ impl Run {
         self.compare_cash();
 
         let has_bnb_fee = matches!(report.fact, Fact::Trade(trade) if trade.fee_in(FeeAsset::Bnb) != 0);
-        self.compare_days(by_booking.unwrap_or(self.kind_for_day(place.symbol, has_bnb_fee)), place.symbol);
+        self.compare_days(
+            kind_of_booking.unwrap_or(self.kind_for_day(place.symbol, has_bnb_fee)),
+            place.symbol,
+        );
     }
 
+    /// Returns the name for a difference in the counters of the day, after its likely cause: a fee in BNB, or a sale by hand from the holdings.
     fn kind_for_day(&self, symbol: Symbol, concerns_bnb: bool) -> Kind {
-        // Asks whether the holdings cover any sale: a purchase may just have closed the position by hand.
+        // Asks whether the holdings would cover the smallest sale, −1: a purchase may just have closed the position by hand.
         let by_hand = Place { account: Account::Main, symbol, strategy: None };
         let has_cover = self.model.books.positions.contains_key(&by_hand)
             && self.model.books.sold_from_holdings(by_hand, -1) > 0;
@@ -114,8 +124,10 @@ impl Run {
         }
     }
 
+    /// Compares the quantity of a position, the open quantity on each side, and the number of its open orders.
     fn compare_position(&mut self, kind: Kind, place: Place) {
-        let (state, orders) = (&self.cluster.state, &self.model.orders);
+        let state = &self.cluster.state;
+        let orders = &self.model.orders;
         let key = NAMES.position(place);
         let open = state.exposures().own(&key);
         let found = [state.trading().quantity(&key), open.buy, open.sell];
@@ -173,15 +185,16 @@ impl Run {
         let tables = owners.flat_map(|owner| [None, Some(symbol)].map(|symbol| Table { owner, symbol }));
 
         let mut difference = None;
-        for table in
-            tables.filter(|table| self.model.books.positions.keys().any(|place| table.covers(*place)))
-        {
+        let has_position =
+            |table: &Table| self.model.books.positions.keys().any(|place| table.covers(*place));
+        for table in tables.filter(has_position) {
             let key = NAMES.table(table);
             let found =
                 [trading.counters.notional(&key, &NAMES.quote), trading.profits.loss(&key, &NAMES.quote)];
             let day = self.model.books.today(table);
             if found != [day.notional, day.loss].map(|sum| Total::from(money(sum))) {
-                let (notional, loss) = (Money(day.notional), Money(day.loss));
+                let notional = Money(day.notional);
+                let loss = Money(day.loss);
                 difference = Some(format!(
                     "notional and loss of the day of {table} are {found:?}, not [{notional}, {loss}]"
                 ));

@@ -1,5 +1,7 @@
 //! Probes of cancels: people can cancel and move what a desk file has stranded, and the cluster cancels all orders of a kill switch
 //! or a lost lease but the protective stops that it was told to keep.
+//!
+//! An order or a position is *stranded* if the desk file no longer permits its account, symbol or strategy. An order is *abandoned* if its strategy has lost its lease for too long. `tally.check` records a violation of a kind unless its condition holds.
 
 use domain::orders::Reason;
 use domain::orders::reason::Mode;
@@ -13,7 +15,7 @@ use crate::terms::{Account, Label, Scope};
 use crate::violation::Kind;
 
 impl Run {
-    /// Judges the answer to a cancel, and has the model follow it.
+    /// Judges the answer to a cancel, and records the cancel in the model if it passed. `reasons` are those of its refusal.
     pub(crate) fn follow_cancel(&mut self, label: Label, by: Canceler, reasons: &[Reason]) {
         let model = &self.model;
         let order = &model.orders[label];
@@ -28,6 +30,8 @@ impl Run {
         };
 
         let detail = || format!("the cancel of order o{label} is answered with {reasons:?}");
+
+        // A rightful cancel of an open order must pass, and any other cancel of the cluster must be refused.
         if is_entitled && !order.is_closed {
             let kind =
                 if model.desk.permits(order.place) { Kind::CancelRefused } else { Kind::StrandedOrderStays };
@@ -63,6 +67,7 @@ impl Run {
         });
     }
 
+    /// Records a mass cancel in the model. For a new one, checks the number of protective stops that it reports as canceled.
     pub(crate) fn follow_mass_cancel(&mut self, scope: Scope, keep_stops: bool) {
         let is_new = self.model.switches.mass_cancel.is_none();
         let stops = self.model.mass_cancel(scope, keep_stops);
@@ -79,7 +84,8 @@ impl Run {
 
     /// Asks for each open order of the gateway account whether the leader would cancel it now.
     pub(super) fn probe_cancels(&mut self) {
-        let (model, state) = (&self.model, &self.cluster.state);
+        let model = &self.model;
+        let state = &self.cluster.state;
 
         for order in model.orders.open().filter(|order| is_sent_by_cluster(order)) {
             let row = self.cluster.order(order.label).expect("an open order is in memory");
@@ -97,6 +103,8 @@ impl Run {
                 let detail = || format!("order o{} has no cancel, although its list has", order.label);
                 self.tally.check(Kind::CancelSparesOtherLeg, state.has_firm_cancel(row), detail);
             }
+
+            // A conditional replacement that was never placed must leave the old order alone.
             if order.has_failed_replacement && !order.has_firm_cancel {
                 let detail = || {
                     format!("order o{} has a cancel, although its replacement was never placed", order.label)
@@ -106,6 +114,7 @@ impl Run {
         }
     }
 
+    /// Returns the name of the violation if the leader disagrees with the model about the cancel of an order.
     fn kind_for_cancel(&self, order: &Order, must_be_canceled: bool) -> Kind {
         let model = &self.model;
         let strategy = order.place.strategy.expect("the cluster cancels only orders of strategies");

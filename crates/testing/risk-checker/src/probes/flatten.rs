@@ -1,5 +1,7 @@
 //! Probe of a flatten on Spot, on a copy of the state. No exchange keeps its sales within the positions, so the log must: it waits
 //! for the cancels, passes every limit and switch, and never sells the holdings or takes the account below zero.
+//!
+//! A *flatten* is a kill switch that cancels all orders and then closes all positions. A *place* is the key of a position, and the *holdings* are the account's coins that belong to no position.
 
 use domain::Answer;
 
@@ -11,6 +13,7 @@ use crate::terms::{Account, Amount, LOT, Label, Place, Side};
 use crate::violation::Kind;
 
 impl Run {
+    /// Tries a flatten of each strategy's position on the gateway account, unless something else could refuse its sales.
     pub(super) fn probe_flatten(&mut self) {
         let switches = &self.model.switches;
         if !switches.is_reconciled || switches.is_breaker_open || self.model.key_room.is_some() {
@@ -29,6 +32,7 @@ impl Run {
         }
     }
 
+    /// Plays the leader's part in a flatten of one position, and tries sales that are too early, too large, right, and repeated.
     fn flatten_copy(&mut self, place: Place) {
         let (mut cluster, mut model) = (self.cluster.clone(), self.model.clone());
         self.perform_on_copy(&mut cluster, &model, Event::Flatten);
@@ -47,6 +51,8 @@ impl Run {
         if !open.iter().all(is_kept) {
             self.try_sale(&mut cluster, &model, (place, LOT), Kind::ClosedWithoutCause);
         }
+
+        // The exchange confirms the cancel of each order.
         for order in open {
             let fact = Fact::Canceled { filled: model.orders[order].booked };
             let report = Report { order, source: Source::Exchange, fact, has_wrong_symbol: false };
@@ -54,6 +60,7 @@ impl Run {
             model.report(&report);
         }
 
+        // The quantity to sell: the position without the sales that may already have closed a part of it. Under the protection rules it is at most the sum of the account's positions in the symbol.
         let uncertain = model.orders.committed(place, Side::Sell, None) + model.unassigned(place, Side::Sell);
         let mut held = model.books.held(place) - uncertain;
         if is_protected {
@@ -61,6 +68,7 @@ impl Run {
             held = held.min(holders.map(|holder| model.books.held(*holder)).sum());
         }
 
+        // One lot more must be refused, and the exact quantity must pass.
         let held = held.max(0) / LOT * LOT;
         self.try_sale(&mut cluster, &model, (place, held + LOT), Kind::FlattenSellsHoldings);
         if held > 0 {
@@ -71,7 +79,7 @@ impl Run {
         }
     }
 
-    /// Proposes a sale, which must pass only if the violation would be its refusal.
+    /// Proposes a sale of the flatten. It must pass if `kind` is `FlattenRefused`, and be refused otherwise; `kind` is the violation if it is not so.
     fn try_sale(
         &mut self,
         cluster: &mut Cluster,
@@ -90,6 +98,7 @@ impl Run {
         });
     }
 
+    /// Applies an event to the copy, and notes it for the script of a violation.
     fn perform_on_copy(&mut self, cluster: &mut Cluster, model: &Model, event: Event) -> Answer {
         self.tally.probe.push(event);
         cluster.perform(&event, model)

@@ -48,7 +48,9 @@ impl Run {
                 self.probe_runaway(place);
             }
         }
-        touched.into_iter().for_each(|place| self.probe_runaway(place));
+        if let Some(place) = touched {
+            self.probe_runaway(place);
+        }
         self.probe_gate();
         if self.is_due(MOVES_EVERY) || self.has_overtaken(event) {
             self.probe_moves();
@@ -77,6 +79,7 @@ impl Run {
         self.model.orders[report.order].conditional_on.is_some_and(|old| !self.model.orders[old].is_closed)
     }
 
+    /// Returns the position that an event is about; `None` if it is about no single one.
     fn place_of(&self, event: &Event) -> Option<Place> {
         match *event {
             Event::Submit(request) | Event::ByHand(request) => Some(request.place),

@@ -1,4 +1,6 @@
 //! Probes of the pre-trade check: compares the reasons against an order with the model's verdict, control by control.
+//!
+//! The *verdict* lists the controls that must refuse an order, and those that are *waived* because it is an exit: an order that only reduces its position. `reasons` are the state machine's, and empty if the order passed. The *gate* is the leader's last check before it sends. `tally.check` records a violation of a kind unless its condition holds. Probes vary their orders by the time of the step, so that a replay makes the same ones.
 
 use domain::Answer;
 use domain::orders::Reason;
@@ -32,6 +34,7 @@ impl Run {
             return self.model.note_refusal(request.place, &verdict);
         }
 
+        // A replacement that passes as an ordinary one must not be made conditional.
         let is_conditional = self.cluster.order(request.label).is_some_and(|order| order.is_conditional());
         if request.replaces.is_some() && !verdict.is_conditional {
             let detail = || format!("order o{} passes beside the one that it replaces", request.label);
@@ -59,14 +62,15 @@ impl Run {
         let beyond = self.model.room_for_exit(place, closing) + LOT;
         self.probe_order(Request { reduce_only: true, ..self.request(place, closing, beyond) });
 
-        let turn = self.model.now_ms;
-        let side = if turn % 2 == 0 { Side::Buy } else { Side::Sell };
-        let edge =
-            self.model.room_for_entry(place, side).map_or(ONE, |room| room / LOT * LOT + turn / 2 % 2 * LOT);
+        // The lowest bit of the time chooses the side, and the next one whether the entry exceeds the limit by a lot.
+        let now_ms = self.model.now_ms;
+        let side = if now_ms % 2 == 0 { Side::Buy } else { Side::Sell };
+        let excess = now_ms / 2 % 2 * LOT;
+        let edge = self.model.room_for_entry(place, side).map_or(ONE, |room| room / LOT * LOT + excess);
         self.probe_order(self.request(place, side, edge.max(LOT)));
     }
 
-    /// Asks the gate about each order that the leader has yet to send.
+    /// Asks the gate about each order that the leader has yet to send. It must withhold the order exactly if its lease is lost or a switch stops it.
     pub(super) fn probe_gate(&mut self) {
         let is_unsent = |order: &&Order| order.place.account == Account::Main && !order.is_shown;
         for order in
@@ -105,14 +109,13 @@ impl Run {
         for stop in stops {
             let pricing =
                 if self.model.now_ms % 2 == 0 { Pricing::Market } else { Pricing::Stop(STOP_PRICE) };
+
+            // A stop and its conditional replacements count once, with the greatest of them. The new order can have that quantity, and the free room too.
             let in_chain = self.model.orders.live().filter(|order| order.chain == stop.chain);
             let greatest = in_chain.map(Order::remaining).max().unwrap_or(LOT);
-            let same = self.request(
-                stop.place,
-                stop.side,
-                greatest + self.model.room_for_exit(stop.place, stop.side),
-            );
-            let request = Request { pricing, reduce_only: true, replaces: Some(stop.label), ..same };
+            let quantity = greatest + self.model.room_for_exit(stop.place, stop.side);
+            let order = self.request(stop.place, stop.side, quantity);
+            let request = Request { pricing, reduce_only: true, replaces: Some(stop.label), ..order };
 
             let event = Event::Submit(request);
             let Answer::Order(answer) = self.cluster.clone().perform(&event, &self.model) else {
@@ -124,12 +127,14 @@ impl Run {
         }
     }
 
+    /// Returns a market order for a probe, with a label that no order has.
     fn request(&self, place: Place, side: Side, quantity: i64) -> Request {
         Request::market(self.model.orders.free_label(), place, side, quantity)
     }
 
+    /// Asks the pre-trade check about an order without placing it, and judges the answer.
     fn probe_order(&mut self, request: Request) {
-        // Only a command asks the key store.
+        // The check alone does not look at the key store; only a real command does.
         let mut verdict = self.model.verdict(&request);
         verdict.refusing.remove(Control::KeyStore);
         verdict.waived.remove(Control::KeyStore);
@@ -140,6 +145,7 @@ impl Run {
         self.tally.probe.clear();
     }
 
+    /// Compares the state machine's reasons against an order with the model's verdict, and records each difference.
     fn judge(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
         let detail = || {
             let class = if verdict.is_exit { "an exit" } else { "an entry" };
@@ -155,6 +161,8 @@ impl Run {
         if verdict.refusing.contains(Control::Names) {
             return self.tally.check(Kind::NameIgnored, !reasons.is_empty(), detail);
         }
+
+        // For a conditional replacement only the outcome is compared, not the single controls.
         if verdict.is_conditional {
             let must_pass = verdict.refusing.is_empty();
             let kind = match (must_pass, verdict.is_exit) {
@@ -165,6 +173,7 @@ impl Run {
             return self.tally.check(kind, reasons.is_empty() == must_pass, detail);
         }
 
+        // Each control that must refuse has to be among the reasons, and no waived one. A reason that is left over has no cause.
         let mut given = Controls::default();
         reasons.iter().for_each(|reason| given.insert(control_of(reason)));
         for control in Control::ALL {
@@ -180,6 +189,7 @@ impl Run {
         self.tally.check(Kind::RefusedWithoutCause, given.is_empty(), detail);
     }
 
+    /// Returns the name of the violation if a control that must refuse the request does not.
     fn kind_if_ignored(&self, control: Control, request: &Request) -> Kind {
         match control {
             Control::Lease => Kind::LeaseIgnored,
@@ -203,7 +213,7 @@ impl Run {
         }
     }
 
-    /// Checks that a refusal names the way out that the rules promise.
+    /// Checks that a refusal has the advice that `docs/risk.md` promises: set `limit_exits`, assign a trade by hand, or cancel first.
     fn judge_advice(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
         if !self.has_risk_rules() || verdict.refusing.contains(Control::Names) {
             return;
@@ -217,10 +227,11 @@ impl Run {
             self.tally.check(Kind::AdviceLacksLimitExits, is_named, detail);
         }
 
-        let spares_exits =
-            [Control::ReduceOnly, Control::DailyLoss].map(|control| verdict.refusing.contains(control));
+        // The other advice is for an order against the position that was refused because it does not count as an exit.
+        let is_refused_as_entry =
+            verdict.refusing.contains(Control::ReduceOnly) || verdict.refusing.contains(Control::DailyLoss);
         let position = self.model.books.held(request.place);
-        if !spares_exits.contains(&true) || position == 0 || request.side != Side::closing(position) {
+        if !is_refused_as_entry || position == 0 || request.side != Side::closing(position) {
             return;
         }
         if self.model.unassigned(request.place, request.side) > 0 {
@@ -256,6 +267,7 @@ fn kind_if_not_waived(control: Control, verdict: &Verdict) -> Option<Kind> {
     }
 }
 
+/// Returns the control of the model to which a reason of the state machine belongs.
 pub(crate) fn control_of(reason: &Reason) -> Control {
     match reason {
         Reason::LeaseFree | Reason::Fenced { .. } => Control::Lease,

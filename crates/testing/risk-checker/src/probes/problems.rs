@@ -11,6 +11,7 @@ use crate::terms::Symbol;
 use crate::violation::Kind;
 
 impl Run {
+    /// Checks that `status` shows each problem that the model demands, and none that the model does not allow.
     pub(super) fn probe_problems(&mut self) {
         let shown = self.cluster.state.risk_problems(self.model.wall_ms());
         let shown: BTreeSet<Problem> = shown.iter().filter_map(problem_of).collect();
@@ -30,7 +31,7 @@ impl Run {
     }
 }
 
-/// Returns the violations that it is to leave a problem out, and to show it without its cause.
+/// Returns the two violations for a problem: `status` lacks it, and `status` shows it without its cause.
 fn kinds(problem: Problem) -> (Kind, Kind) {
     match problem {
         Problem::ExitRefused(_) => (Kind::ExitRefusedMissing, Kind::ExitRefusedLingers),
@@ -44,7 +45,7 @@ fn kinds(problem: Problem) -> (Kind, Kind) {
     }
 }
 
-/// Returns `None` for the problems of `docs/protection.md`, which the simulation judges by the ledger of the exchange.
+/// Translates a problem of `status` into the model's. Returns `None` for those of `docs/protection.md`, which the simulation judges by the ledger of the exchange.
 fn problem_of(shown: &RiskProblem) -> Option<Problem> {
     Some(match shown {
         RiskProblem::ExitRefused { position, .. } => Problem::ExitRefused(place_of(position)),

@@ -1,4 +1,6 @@
 //! Bots of a futures run: they enter, reduce, protect, amend and cancel, mix up the position modes, and crash.
+//!
+//! A *reducing* order is one that the exchange keeps from enlarging its position. The ranges and percentages are weights of random choices.
 
 use domain::orders::PositionSide;
 
@@ -14,6 +16,7 @@ use crate::terms::{LOT, Lease, Price, Side};
 const OPEN_ORDERS_MAX: usize = 10;
 
 impl Actors {
+    /// Lets a bot cancel or amend an order, or send an entry or a reducing order. Returns `None` if it has nothing to act on.
     pub(super) fn trade(&mut self, model: &Model) -> Option<Event> {
         let position = self.choose_position();
         let is_crowded = model.open_orders().count() >= OPEN_ORDERS_MAX;
@@ -28,6 +31,7 @@ impl Actors {
             _ => return self.amendment(model).map(Event::Amend),
         };
 
+        // A few requests are mistakes: a stale token, or a position side, flag or side that may not fit the account's mode.
         request.is_fenced = self.profile.has_crashes && self.rng.percent(3);
         match self.rng.between(0, 49) {
             0 => request.position.side = self.rng.pick(&[PositionSide::Both, PositionSide::Long]),
@@ -38,6 +42,7 @@ impl Actors {
         Some(Event::Submit(request))
     }
 
+    /// Picks a lease, and acquires it if it is free. In a run with crashes a held lease may be released, and a new grant may be so short that it expires.
     pub(super) fn acquire_or_release_lease(&mut self, model: &Model) -> Option<Event> {
         let lease = self.rng.pick(&Lease::ALL);
         let has_crashes = self.profile.has_crashes;
@@ -45,14 +50,18 @@ impl Actors {
         if model.leases.grant(lease).is_some() {
             return (has_crashes && self.rng.percent(35)).then_some(Event::Release(lease));
         }
-        let ttl_ms =
-            self.rng.maybe(if has_crashes { 45 } else { 0 }, &[900, 3_000]).unwrap_or(HEALTHY_TTL_MS);
+
+        let expiry_percent = if has_crashes { 45 } else { 0 };
+        let ttl_ms = self.rng.maybe(expiry_percent, &[900, 3_000]).unwrap_or(HEALTHY_TTL_MS);
         Some(Event::Acquire { lease, ttl_ms })
     }
 
+    /// Returns an order that is not reducing: on the opening side in hedge mode, and on either side in one-way mode.
     pub(super) fn entry(&mut self, position: Position) -> Request {
         let side =
             position.closing_side().map_or_else(|| self.rng.pick(&[Side::Buy, Side::Sell]), Side::opposite);
+
+        // A single lot is below the minimum notional.
         let quantity = if self.rng.percent(3) { LOT } else { self.quantity() };
         let request = Request::market(self.new_label(), position, side, quantity);
         self.priced(request, 10)
@@ -61,8 +70,8 @@ impl Actors {
     /// Returns a reducing order, which may well exceed the position.
     fn reduction(&mut self, model: &Model, position: Position) -> Request {
         let held = model.books.quantity(position);
-        let any = self.quantity();
-        let quantity = self.rng.pick(&[held.abs(), held.abs(), held.abs() / 2, any]) / LOT * LOT;
+        let random_quantity = self.quantity();
+        let quantity = self.rng.pick(&[held.abs(), held.abs(), held.abs() / 2, random_quantity]) / LOT * LOT;
         let request = Request::reducing(self.new_label(), position, held, quantity.max(LOT));
 
         let request = self.priced(request, 55);
@@ -72,25 +81,30 @@ impl Actors {
         request
     }
 
+    /// Returns a new quantity and price for an open limit order; `None` if there is no order, or nothing would change.
     fn amendment(&mut self, model: &Model) -> Option<Amendment> {
+        // A careless bot also tries to amend stops and market orders, which must be refused.
         let is_careless = self.rng.percent(5);
         let is_limit = |order: &&Order| order.request.price.is_some() && !order.request.is_stop();
         let order = self.rng.among(orders_of_bots(model).filter(|order| is_careless || is_limit(order)))?;
         let Request { label, position, side, quantity, .. } = order.request;
 
-        let most = quantity + model.room_for_entry(position, side).unwrap_or(quantity);
-        let asked = self.rng.pick(&[quantity, quantity / 2, 2 * quantity, most, most + LOT]) / LOT * LOT;
+        // Some quantities lie at the edge of `position_max`, or one lot beyond it.
+        let at_limit = quantity + model.room_for_entry(position, side).unwrap_or(quantity);
+        let new_quantity =
+            self.rng.pick(&[quantity, quantity / 2, 2 * quantity, at_limit, at_limit + LOT]) / LOT * LOT;
         let price = self.price_near_mark(position);
-        let amendment = Amendment { label: self.new_label(), order: label, quantity: asked.max(LOT), price };
+        let amendment =
+            Amendment { label: self.new_label(), order: label, quantity: new_quantity.max(LOT), price };
 
         let is_change = (amendment.quantity, Some(price)) != (quantity, order.request.price);
         is_change.then_some(amendment)
     }
 
     /// Makes an order a stop with a probability in percent, and gives some orders a limit price.
-    fn priced(&mut self, request: Request, stops: i64) -> Request {
+    fn priced(&mut self, request: Request, stop_percent: i64) -> Request {
         let price = self.price_near_mark(request.position);
-        let is_stop = self.rng.percent(stops);
+        let is_stop = self.rng.percent(stop_percent);
         let has_limit = self.rng.percent(if is_stop { 30 } else { 60 });
         Request { stop_price: is_stop.then_some(price), price: has_limit.then_some(price), ..request }
     }

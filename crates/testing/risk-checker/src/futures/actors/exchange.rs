@@ -2,6 +2,8 @@
 //! and liquidates.
 //!
 //! The exchange itself makes no mistakes. Its reports and its rows of income come late, twice and out of order.
+//!
+//! To *announce* a fact is to queue its report for the log. A stop and the order that it triggers have different ids at the exchange. An *external* order is one that the cluster has not sent. The percentages are weights of random choices.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -64,10 +66,15 @@ impl Exchange {
     /// Adds a signed quantity to a position. Returns the realised profit.
     pub(super) fn trade(&mut self, position: Position, bought: Amount, price: Price) -> Amount {
         let (held, entry_price) = self.positions.entry(position).or_insert((0, price));
-        let closed = if *held * bought.signum() < 0 { bought.abs().min(held.abs()) } else { 0 };
+
+        // A trade against the position first closes it, which realises the profit of that part.
+        let is_against = *held * bought.signum() < 0;
+        let closed = if is_against { bought.abs().min(held.abs()) } else { 0 };
         let realized = closed * held.signum() * (price - *entry_price);
 
-        let (kept, opened) = (held.abs() - closed, bought.abs() - closed);
+        // The remainder opens or enlarges a position. Its entry price is the mean, weighted by quantity.
+        let kept = held.abs() - closed;
+        let opened = bought.abs() - closed;
         if opened > 0 {
             *entry_price = (kept * *entry_price + opened * price) / (kept + opened);
         }
@@ -78,7 +85,7 @@ impl Exchange {
 
 // Requests.
 impl Actors {
-    /// Sends the oldest request. The leader asks the gate first.
+    /// Sends the oldest request. The leader withholds an order that its last check, the gate, refuses, and a few others at random.
     pub(super) fn send_request(&mut self, model: &Model, cluster: &Cluster) {
         match self.exchange.requests.pop_front() {
             Some(Message::Order(request)) => {
@@ -93,9 +100,11 @@ impl Actors {
         }
     }
 
+    /// Puts an order into the book, and fills most market orders at once. A reducing order with nothing to reduce is rejected; a stop is checked only at its trigger.
     fn accept(&mut self, request: Request) {
         let awaits_trigger = request.is_stop();
         if !awaits_trigger && request.is_reducing() && self.exchange.reducible(&request) == 0 {
+            // The log never hears of an external order that was rejected.
             if request.origin != Origin::External {
                 self.announce(&request, false, Fact::Rejected);
             }
@@ -113,6 +122,8 @@ impl Actors {
     fn amend(&mut self, Amendment { label, order, quantity, price }: Amendment, known: Request) {
         let arrives = self.rng.percent(85);
         let resting = self.exchange.resting.get_mut(&order).filter(|_| arrives);
+
+        // An amendment to no more than the filled quantity cancels the order.
         let is_filled = resting.as_ref().is_some_and(|resting| resting.filled >= quantity);
 
         let amended = resting.filter(|_| !is_filled).map(|resting| {
@@ -123,6 +134,7 @@ impl Actors {
             self.end(order, |filled| Fact::Canceled { filled });
         }
 
+        // A lost request or answer is first reported as unknown. The true outcome always follows.
         let outcome = |is_applied| Fact::Amended { amendment: label, is_applied };
         if !arrives || self.rng.percent(30) {
             self.announce(&known, false, outcome(None));
@@ -130,7 +142,7 @@ impl Actors {
         self.announce(&amended.unwrap_or(known), false, outcome(Some(amended.is_some())));
     }
 
-    /// Takes an order out of the book, if it is there.
+    /// Takes an order out of the book, if it is there. `fact` makes its last report from the filled quantity.
     fn end(&mut self, label: Label, fact: fn(Amount) -> Fact) {
         if let Some(Resting { request, filled, awaits_trigger }) = self.exchange.resting.remove(&label) {
             self.announce(&request, awaits_trigger, fact(filled));
@@ -140,9 +152,11 @@ impl Actors {
 
 // The market.
 impl Actors {
+    /// Moves one mark price by a few percent, and returns the event that logs it.
     pub(super) fn move_market(&mut self) -> Event {
         let symbol = self.choose_position().symbol;
-        let mark = (self.exchange.mark(symbol) * self.rng.between(93, 108) / 100).clamp(PRICE_MIN, PRICE_MAX);
+        let percent_of_old = self.rng.between(93, 108);
+        let mark = (self.exchange.mark(symbol) * percent_of_old / 100).clamp(PRICE_MIN, PRICE_MAX);
         self.exchange.marks.insert(symbol, mark);
         Event::Mark(symbol, mark)
     }
@@ -162,6 +176,7 @@ impl Actors {
         }
     }
 
+    /// Turns a stop into an ordinary order. That fails at random, as for lack of margin, and if a reducing stop has nothing to reduce.
     fn trigger(&mut self, stop: Request) {
         self.exchange.resting.remove(&stop.label);
         let reducible = self.exchange.reducible(&stop);
@@ -183,25 +198,28 @@ impl Actors {
         }
     }
 
+    /// Fills as much of a resting order as it allows, or a third of that, near the mark price. A reducing order expires once its position is gone.
     fn fill(&mut self, label: Label) {
         let Resting { request, filled, .. } = self.exchange.resting[&label];
-        let rest = request.quantity - filled;
-        let most = if request.is_reducing() { rest.min(self.exchange.reducible(&request)) } else { rest };
-        if most == 0 {
+        let remaining = request.quantity - filled;
+        let fillable =
+            if request.is_reducing() { remaining.min(self.exchange.reducible(&request)) } else { remaining };
+        if fillable == 0 {
             return self.end(label, |filled| Fact::Expired { filled });
         }
 
-        let quantity = if self.rng.percent(70) { most } else { (most / 3 / LOT * LOT).max(LOT) };
+        let quantity = if self.rng.percent(70) { fillable } else { (fillable / 3 / LOT * LOT).max(LOT) };
         let price = self.exchange.mark(request.position.symbol) + self.rng.between(-2, 2);
         let realized = self.exchange.trade(request.position, request.side.sign() * quantity, price);
-        let fee = quantity * price * self.rng.pick(&[50, 20, 0, -5]) / 10_000;
+        let fee_bps = self.rng.pick(&[50, 20, 0, -5]);
+        let fee = quantity * price * fee_bps / 10_000;
         let trade = Trade { id: self.new_label(), quantity, price, fee, realized };
         self.announce(&request, false, Fact::Trade(trade));
 
         self.exchange
             .resting
             .insert(label, Resting { request, filled: filled + quantity, awaits_trigger: false });
-        if quantity == rest {
+        if quantity == remaining {
             self.end(label, |filled| Fact::Filled { filled });
         }
     }
@@ -229,6 +247,7 @@ impl Actors {
         }
     }
 
+    /// Pays or charges funding on a position. Without a position, and now and then with one, it books a transfer instead.
     pub(super) fn pay_income(&mut self) {
         let position = self.choose_position();
         let funding = -self.exchange.quantity(position) * self.exchange.mark(position.symbol) / 100;
@@ -242,6 +261,7 @@ impl Actors {
         }
     }
 
+    /// Records a row of income, and queues it for the log. Each kind has its own series of ids, so ids repeat between kinds.
     fn book_income(&mut self, kind: IncomeKind, symbol: Symbol, amount: Amount) {
         let id = self.exchange.income.iter().filter(|income| income.kind == kind).count();
         let income = Income { kind, id, at_ms: self.now_ms, symbol, amount };
@@ -252,16 +272,20 @@ impl Actors {
 
 // Reports.
 impl Actors {
+    /// Takes the next report or row of income for the log, or a later one out of order. The queue must not be empty.
     pub(super) fn deliver_report(&mut self) -> Option<Event> {
         let outbox = &mut self.exchange.outbox;
         let index = if self.rng.percent(self.profile.delays) { self.rng.index(outbox.len()) } else { 0 };
         let event = outbox.remove(index)?;
+
+        // Some arrive twice.
         if self.rng.percent(self.profile.delays / 4) {
             outbox.push_back(event);
         }
         Some(event)
     }
 
+    /// Queues a report. `has_stop_id`: it carries the id of the stop, and not that of an ordinary or triggered order.
     fn announce(&mut self, order: &Request, has_stop_id: bool, fact: Fact) {
         let report = Report { order: *order, has_stop_id, at_ms: self.now_ms, fact };
         self.exchange.outbox.push_back(Event::Report(report));

@@ -1,4 +1,6 @@
 //! Leader of a futures run: cancels for kill switches and lost leases, flattens, and compares the log with the exchange.
+//!
+//! A *flatten* is a mass cancel that then closes the positions, with one market order a *round* for each. A mass cancel is *drained* when no order in its scope is being sent any more.
 
 use domain::limits::FLATTEN_ROUNDS_MAX;
 
@@ -11,7 +13,7 @@ use crate::step::Canceler;
 use crate::terms::{Scope, Side};
 
 impl Actors {
-    /// Cancels an order that is due. A leader with an old view also proposes cancels that are not.
+    /// Cancels an order that is due. A leader with a stale view also proposes cancels that are not, which must be refused.
     pub(super) fn cancel_for_cluster(&mut self, model: &Model) -> Option<Event> {
         let has_stale_view = self.rng.percent(5);
         let is_due =
@@ -26,12 +28,13 @@ impl Actors {
         let scope = model.mass_cancel.as_ref().map_or(Scope::All, |running| running.scope);
         let position = self.choose_position();
 
-        // A leader with an old view closes a position too early, too late, or on the wrong side.
+        // A leader with a stale view closes a position too early, too late, or on the wrong side.
         if self.rng.percent(10) {
             let side = self.rng.pick(&[Side::Buy, Side::Sell]);
             return self.close(model, scope, position, Some(side));
         }
 
+        // The proper sequence: drain, wait for the cancels and for the last closing order, then close.
         let running = model.mass_cancel.as_ref()?;
         if !running.is_drained {
             return Some(Event::Drain(scope));
@@ -42,6 +45,7 @@ impl Actors {
             return None;
         }
 
+        // Now and then the leader gives up, and ends the flatten with a position left.
         let is_left =
             |position: &Position| scope.covers(position.place()) && self.exchange.quantity(*position) != 0;
         let rest = model.positions().find(is_left);
@@ -51,7 +55,7 @@ impl Actors {
         Some(order.unwrap_or(Event::EndFlatten { scope, rest }))
     }
 
-    /// Returns the next round for a position; `None` if it is zero, or has had one round more than is allowed.
+    /// Returns the next closing order for a position; `side` overrides the right side. It can exceed the limit of rounds by one, to test the refusal. Returns `None` beyond that, or if the position is zero.
     fn close(
         &mut self,
         model: &Model,
@@ -76,23 +80,25 @@ impl Actors {
         if self.rng.percent(40) {
             return self.rng.among(self.exchange.income.iter().rev().take(4).copied()).map(Event::Income);
         }
+
+        // A report that is still on its way would look like a difference.
         if !self.exchange.outbox.is_empty() {
             return None;
         }
 
         for position in model.positions() {
             let actual = self.exchange.quantity(position);
-            let lacking = actual - model.books.quantity(position);
-            let found =
+            let difference = actual - model.books.quantity(position);
+            let recorded =
                 model.findings.get(&Finding::Difference(position)).map_or(0, |(_, quantity)| *quantity);
-            if lacking != found {
-                return Some(Event::Difference(position, (lacking != 0).then_some(actual)));
+            if difference != recorded {
+                return Some(Event::Difference(position, (difference != 0).then_some(actual)));
             }
         }
         self.rng.percent(40).then_some(Event::IncomeReadTo(self.now_ms))
     }
 
-    /// Changes a position or a setting at the exchange, of which no report tells.
+    /// Changes a setting at the exchange, loses trades, or moves a position without a report. Returns `None` for the last: only a later comparison finds it.
     pub(super) fn cause_difference(&mut self) -> Option<Event> {
         let position = self.choose_position();
 

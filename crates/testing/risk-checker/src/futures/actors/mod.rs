@@ -27,13 +27,16 @@ pub(super) struct Actors {
     rng: Rng,
     profile: Profile,
     now_ms: i64,
+    /// Last label that was given to an order, an amendment or a trade.
     labels: Label,
+    /// Number of days that have begun since the first.
     days: i64,
     exchange: Exchange,
     /// Events that follow at once.
     agenda: VecDeque<Event>,
 }
 
+/// Choices that hold for a whole run: the position mode, and the mistakes and incidents that can happen.
 struct Profile {
     mode: PositionMode,
     /// Symbol that most orders are about.
@@ -74,6 +77,7 @@ impl Actors {
         actors
     }
 
+    /// Advances the time and lets actors act, until one of them has an event for the log.
     pub(super) fn next_step(&mut self, model: &Model, cluster: &Cluster) -> Step<Event> {
         loop {
             // Every action has a time of its own, so that prices and trades have one order.
@@ -81,8 +85,8 @@ impl Actors {
 
             // The leader logs an entry when a lease expires.
             let grants = Lease::ALL.into_iter().filter_map(|lease| model.leases.grant(lease));
-            if let Some(at_ms) = grants.map(|grant| grant.until_ms).min().filter(|at_ms| *at_ms < self.now_ms)
-            {
+            let first_expiry_ms = grants.map(|grant| grant.until_ms).min();
+            if let Some(at_ms) = first_expiry_ms.filter(|at_ms| *at_ms < self.now_ms) {
                 return Step { at_ms, event: Event::Tick };
             }
 
@@ -94,6 +98,7 @@ impl Actors {
 
     /// Passes the requests that the cluster has authorised on towards the exchange.
     pub(super) fn observe(&mut self, event: &Event, model: &Model) {
+        // The model has recorded a request only if it was authorised.
         let order = |label| model.orders.get(&label);
         let message = match *event {
             Event::Submit(request) | Event::Close { request, .. } => {
@@ -113,6 +118,7 @@ impl Actors {
 
     /// Lets one actor act. Returns `None` if nothing reaches the log by that.
     fn act(&mut self, model: &Model, cluster: &Cluster) -> Option<Event> {
+        // Work in progress mostly comes first: reports, requests, and a running mass cancel.
         if !self.exchange.outbox.is_empty() && !self.rng.percent(self.profile.delays) {
             return self.deliver_report();
         }
@@ -124,6 +130,7 @@ impl Actors {
             return self.cancel_for_cluster(model).or_else(|| self.flatten(model));
         }
 
+        // The ranges are weights in percent. An arm without `return` acts only at the exchange, whose reports come later.
         match self.rng.between(0, 99) {
             0..34 => return self.trade(model),
             34..56 => self.match_order(),
@@ -143,6 +150,7 @@ impl Actors {
         None
     }
 
+    /// Jumps ahead by a few seconds. Half of the time the leader then begins the next trading day.
     fn pass_time(&mut self) -> Event {
         self.now_ms += self.rng.pick(&[1_000, 3_000, 6_000]);
         if self.rng.percent(50) {
@@ -153,6 +161,7 @@ impl Actors {
         Event::RollDay(self.days)
     }
 
+    /// Returns the position for the next action: mostly in the favourite symbol, so that the orders of a run affect each other.
     fn choose_position(&mut self) -> Position {
         let symbol =
             if self.rng.percent(85) { self.profile.favourite } else { self.profile.favourite.other() };

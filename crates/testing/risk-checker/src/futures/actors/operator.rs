@@ -12,7 +12,7 @@ use crate::step::Canceler;
 use crate::terms::{Account, Lease, ONE, Owner, Scope, Symbol};
 
 impl Actors {
-    /// Puts the first steps of a run on the agenda.
+    /// Queues the first steps of a run: the desk file, limits, mark prices, the opening state of the account, and the bots' leases.
     pub(super) fn open_desk(&mut self) {
         let cancel_after_ms = self.rng.maybe(65, &[1_000, 2_000, 5_000]);
         self.agenda.push_back(Event::Configure { mode: self.profile.mode, cancel_after_ms });
@@ -26,7 +26,8 @@ impl Actors {
         if self.rng.percent(40) {
             let position = self.choose_position();
             let entry = self.entry(position);
-            let (quantity, entry_price) = (entry.side.sign() * entry.quantity, self.rng.between(80, 120));
+            let quantity = entry.side.sign() * entry.quantity;
+            let entry_price = self.rng.between(80, 120);
             self.exchange.trade(position, quantity, entry_price);
             self.agenda.push_back(Event::OpenPosition { position, quantity, entry_price });
         }
@@ -35,6 +36,7 @@ impl Actors {
         self.agenda.extend(Lease::ALL.map(|lease| Event::Acquire { lease, ttl_ms: HEALTHY_TTL_MS }));
     }
 
+    /// Returns a random intervention: a kill switch, a mass cancel with or without a flatten, a mode, or a cancel.
     pub(super) fn switch(&mut self, model: &Model) -> Option<Event> {
         let symbol = self.choose_position().symbol;
         let owners = [Owner::Account(Account::Main), Owner::Strategy(owner_of(symbol))].map(Scope::Owner);
@@ -43,6 +45,7 @@ impl Actors {
         Some(match self.rng.between(0, 19) {
             0 => Event::Kill(scope),
             1..12 => {
+                // The model keeps one mass cancel at a time, so a running one is repeated.
                 let scope = model.mass_cancel.as_ref().map_or(scope, |running| running.scope);
                 Event::MassCancel { scope, flatten: self.rng.percent(65) }
             }
@@ -67,6 +70,7 @@ impl Actors {
         self.rng.among(remedies.into_iter())
     }
 
+    /// Draws limits for the account or a strategy. The values are near the usual sizes of orders, so that runs reach them.
     pub(super) fn new_limits(&mut self) -> Event {
         let tables = self.choose_position().place().tables();
         let rng = &mut self.rng;

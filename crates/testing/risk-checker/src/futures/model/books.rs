@@ -38,6 +38,7 @@ impl Books {
         self.marks.get(&symbol).copied()
     }
 
+    /// Returns the greatest loss that a table of limits has had today, which `daily_loss_max` is compared with.
     pub(in crate::futures) fn loss(&self, table: Table) -> Amount {
         self.today.get(&table).map_or(0, |day| day.loss)
     }
@@ -50,6 +51,7 @@ impl Books {
         self.today.clear();
     }
 
+    /// Records a mark price. The positions in its symbol gain or lose by the move.
     pub(in crate::futures) fn record_mark(&mut self, symbol: Symbol, mark: Price) {
         let before = self.marks.insert(symbol, mark).unwrap_or(mark);
         let in_symbol = self.quantities.iter().filter(|(position, _)| position.symbol == symbol);
@@ -62,7 +64,9 @@ impl Books {
         *self.quantities.entry(position).or_default() += quantity;
     }
 
+    /// Books a row of income once. Funding and liquidation fees count for the day's profit, and a transfer does not.
     pub(in crate::futures) fn record_income(&mut self, income: &Income) {
+        // The log has all income before `income_read_to_ms`, so an earlier row is a repetition.
         if income.at_ms < self.income_read_to_ms || !self.booked_income.insert(income.name()) {
             return;
         }
@@ -73,6 +77,7 @@ impl Books {
         }
     }
 
+    /// Books a new trade in the position, the wallet and the day's profit.
     pub(super) fn book(&mut self, position: Position, side: Side, trade: &Trade) {
         let bought = side.sign() * trade.quantity;
         let mark = self.marks[&position.symbol];
@@ -86,6 +91,7 @@ impl Books {
         self.wallet = self.wallet.map(|wallet| wallet + amount);
     }
 
+    /// Adds a gain, or below zero a loss, to today's profit of the account and of the symbol's owner.
     fn gain(&mut self, symbol: Symbol, gain: Amount) {
         for table in place_of(symbol).tables() {
             let day = self.today.entry(table).or_default();

@@ -4,6 +4,8 @@
 //!
 //! * Records: [`orders`], [`books`] (positions, wallet and the day).
 //! * Conclusions: [`verdict`] (controls against an order), [`stopping`] (cancels and flatten).
+//!
+//! A *finding* is a difference from the exchange, or a forced trade. It limits its symbol to reducing orders until an operator accepts it.
 
 mod books;
 pub(super) mod orders;
@@ -66,6 +68,7 @@ impl Model {
         START_MS + self.now_ms
     }
 
+    /// Returns every position that the account's mode allows, also the empty ones; none before the first desk file.
     pub(super) fn positions(&self) -> impl Iterator<Item = Position> + use<> {
         self.mode.into_iter().flat_map(Position::all)
     }
@@ -111,6 +114,7 @@ impl Model {
             self.place(Request { reduce_only: false, origin: Origin::External, ..report.order });
         }
 
+        // A report can arrive twice, so only a new trade or a new forced close has an effect.
         let order = &self.orders[&label];
         match report.fact {
             Fact::Trade(trade) if !order.trades.contains(&trade.id) => {
@@ -124,6 +128,7 @@ impl Model {
         self.change(label, |order| order.learn(report));
     }
 
+    /// Opens or updates the finding that the exchange shows `actual` for a position; with `None` it closes it.
     pub(super) fn record_difference(&mut self, position: Position, actual: Option<Amount>) {
         let finding = Finding::Difference(position);
         match actual {
@@ -134,11 +139,11 @@ impl Model {
         }
     }
 
+    /// Closes a finding. The acceptance of a difference also corrects the position by it.
     pub(super) fn accept(&mut self, finding: Finding) {
-        if let (Finding::Difference(position), Some((_, quantity))) =
-            (finding, self.findings.remove(&finding))
-        {
-            self.books.adjust(position, quantity);
+        let Some((_, correction)) = self.findings.remove(&finding) else { return };
+        if let Finding::Difference(position) = finding {
+            self.books.adjust(position, correction);
         }
     }
 
@@ -153,6 +158,7 @@ impl Model {
         self.modes.iter().any(|(scope, mode)| *mode == wanted && scope.covers(position.place()))
     }
 
+    /// Changes an order, and decides anew whether it counts for limits.
     fn change(&mut self, label: Label, change: impl FnOnce(&mut Order)) {
         let order = self.orders.get_mut(&label).expect("steps about unknown orders are skipped");
         change(order);

@@ -11,6 +11,7 @@ pub(in crate::futures) struct Order {
     shown_at_ms: Option<i64>,
     /// Amendment whose outcome is not known yet.
     pub(in crate::futures) amendment: Option<Amendment>,
+    /// Ids of its booked trades, by which a repeated report is recognised.
     pub(super) trades: Vec<Label>,
     /// Quantity of its fills in the books.
     pub(in crate::futures) booked: Amount,
@@ -37,13 +38,14 @@ impl Order {
         }
     }
 
-    /// Returns whether the order cannot be filled any more. Only the exchange knows when a position is closed whole, and the terms
-    /// of an order during an amendment.
+    /// Returns whether the order cannot be filled any more: it has a final status, or its fills add up to its quantity.
     pub(in crate::futures) fn is_closed(&self) -> bool {
+        // Only the exchange knows the quantity of a stop that closes the whole position, or of an order during an amendment.
         let has_known_quantity = !self.request.close_position && self.amendment.is_none();
         self.has_final_status || has_known_quantity && self.booked >= self.request.quantity
     }
 
+    /// Returns whether the order is open, and the exchange has not shown it yet.
     pub(in crate::futures) fn is_unsent(&self) -> bool {
         self.shown_at_ms.is_none() && !self.is_closed()
     }
@@ -55,8 +57,9 @@ impl Order {
 
     /// Returns the quantity by which the order can still move the position.
     pub(super) fn remaining(&self) -> Amount {
-        let most = if self.has_final_status { self.announced } else { self.greatest_quantity() };
-        (most - self.booked).max(0)
+        // After a final status only the fills that it has announced can still arrive.
+        let filled_max = if self.has_final_status { self.announced } else { self.greatest_quantity() };
+        (filled_max - self.booked).max(0)
     }
 
     /// Returns the quantity with which the order may rest: during an amendment the larger terms count.
@@ -64,10 +67,13 @@ impl Order {
         self.request.quantity.max(self.amendment.map_or(0, |amendment| amendment.quantity))
     }
 
+    /// Records a report about the order. Reports can arrive twice and in any order.
     pub(super) fn learn(&mut self, report: &Report) {
+        // An amendment changes the terms, so those with the latest time at the exchange count.
         if report.shows_order() && self.shown_at_ms < Some(report.at_ms) {
             self.shown_at_ms = Some(report.at_ms);
-            (self.request.quantity, self.request.price) = (report.order.quantity, report.order.price);
+            self.request.quantity = report.order.quantity;
+            self.request.price = report.order.price;
         }
 
         match report.fact {
@@ -78,7 +84,8 @@ impl Order {
                 self.booked += trade.quantity;
             }
             Fact::Filled { filled } | Fact::Canceled { filled } | Fact::Expired { filled } => {
-                (self.has_final_status, self.announced) = (true, filled);
+                self.has_final_status = true;
+                self.announced = filled;
             }
             Fact::Ended | Fact::Rejected | Fact::NotSent | Fact::TriggerFailed => {
                 self.has_final_status = true

@@ -1,4 +1,6 @@
 //! Stopping in the futures model: the orders that the cluster cancels, the stops that it keeps, and the orders of a flatten.
+//!
+//! A mass cancel keeps the stops that can only reduce their position, until they are *given up*. A *flatten* also closes the positions, with one market order a *round* for each, and gives up the stops at its end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +16,7 @@ pub(in crate::futures) struct MassCancel {
     pub(in crate::futures) scope: Scope,
     /// Whether a flatten has begun, and has not ended yet.
     pub(in crate::futures) is_flattening: bool,
+    /// Whether the leader has logged that no order in the scope is being sent any more.
     pub(in crate::futures) is_drained: bool,
     /// Last round of the present flatten for each position.
     pub(in crate::futures) rounds: BTreeMap<Position, u32>,
@@ -24,11 +27,17 @@ pub(in crate::futures) struct MassCancel {
 }
 
 impl Model {
+    /// Engages a kill switch with a mass cancel, or repeats the one under way. Each flatten counts its rounds anew.
     pub(in crate::futures) fn begin_mass_cancel(&mut self, scope: Scope, flatten: bool) {
         self.kills.insert(scope);
-        let (rounds, given_up) = Default::default();
-        let begun =
-            MassCancel { scope, is_flattening: false, is_drained: false, rounds, rest: None, given_up };
+        let begun = MassCancel {
+            scope,
+            is_flattening: false,
+            is_drained: false,
+            rounds: BTreeMap::new(),
+            rest: None,
+            given_up: BTreeSet::new(),
+        };
 
         let running = self.mass_cancel.get_or_insert(begun);
         if flatten {
@@ -37,8 +46,11 @@ impl Model {
         }
     }
 
+    /// Records an authorised order of the flatten, and its round.
     pub(in crate::futures) fn close(&mut self, request: Request, round: u32) {
-        self.mass_cancel.iter_mut().for_each(|running| _ = running.rounds.insert(request.position, round));
+        if let Some(running) = &mut self.mass_cancel {
+            running.rounds.insert(request.position, round);
+        }
         self.place(request);
     }
 
@@ -66,6 +78,7 @@ impl Model {
         }
     }
 
+    /// Releases a kill switch, which also ends its mass cancel.
     pub(in crate::futures) fn release(&mut self, scope: Scope) {
         self.kills.remove(&scope);
         self.mass_cancel.take_if(|mass_cancel| mass_cancel.scope == scope);
@@ -90,6 +103,7 @@ impl Model {
     /// Returns whether a flatten may send an order for a position now: it has canceled the resting orders in the symbol.
     pub(in crate::futures) fn may_close(&self, scope: Scope, position: Position, round: u32) -> bool {
         let is_flattening = self.mass_cancel.as_ref().is_some_and(|running| {
+            // Rounds never go back, and their number is limited.
             let last_round = running.rounds.get(&position).copied().unwrap_or(1);
             let has_round = (last_round..=FLATTEN_ROUNDS_MAX).contains(&round);
             running.scope == scope
@@ -98,6 +112,7 @@ impl Model {
                 && has_round
         });
 
+        // Under the protection rules an order that the exchange has not shown does not delay the flatten.
         let blocks_close = |order: &Order| {
             order.request.position.symbol == position.symbol
                 && self.is_in_mass_cancel(order)

@@ -1,4 +1,6 @@
 //! Verdict of the futures model on an order or an amendment: the controls that must refuse it, and those that must let it pass.
+//!
+//! A *reducing* order is one that the exchange keeps from enlarging its position, and most limits give way to it. `refuse_unless(control, is_met, is_exempt)` records a control whose condition is met: as waived if the order is exempt, and else as refusing.
 
 use domain::orders::reason::Mode;
 
@@ -17,12 +19,14 @@ struct Growth {
 }
 
 impl Model {
+    /// Returns the answer that the pre-trade check must give to a new order now.
     pub(in crate::futures) fn verdict(&self, request: &Request) -> Verdict {
         self.verdict_with(request, Growth { quantity: request.quantity, orders: 1 })
     }
 
     /// Returns a request as the cluster checks and sends it: an order within its position gets `reduce_only` if it needs that.
     pub(in crate::futures) fn as_sent(&self, request: Request) -> Request {
+        // Only one-way mode has the flag. The order must be against the position, and no greater than it.
         let closable = -request.side.sign() * self.books.quantity(request.position);
         let is_within =
             request.position.closing_side().is_none() && (1..=closable).contains(&request.quantity);
@@ -54,7 +58,7 @@ impl Model {
         )
     }
 
-    /// Returns the verdict of the gate on an order that is authorised and not sent yet. The gate asks no limit again.
+    /// Returns the verdict of the gate, the leader's last check before it sends an authorised order. The gate looks at switches and modes, and at no limit.
     pub(in crate::futures) fn verdict_at_gate(&self, request: &Request) -> Verdict {
         let position = request.position;
         let mut verdict = Verdict { is_exit: request.is_reducing(), ..Verdict::default() };
@@ -72,11 +76,12 @@ impl Model {
 
     /// Returns the greatest quantity of a new entry that no `position_max` refuses; `None` without such a limit.
     pub(in crate::futures) fn room_for_entry(&self, position: Position, side: Side) -> Option<Amount> {
-        let most =
+        let position_max =
             self.desk.limits_on(position.place()).filter_map(|(_, limits)| limits.position_max).min()?;
-        Some(most - self.worst_position(position, side, most))
+        Some(position_max - self.worst_position(position, side, position_max))
     }
 
+    /// Returns the verdict of all controls on an order with these terms, which adds `growth` to the open orders.
     fn verdict_with(&self, request: &Request, growth: Growth) -> Verdict {
         let position = request.position;
         let is_reducing = request.is_reducing();
@@ -88,20 +93,18 @@ impl Model {
         let is_too_small = request.price.is_some_and(|price| price * request.quantity < NOTIONAL_MIN);
         verdict.refuse_unless(Control::NotionalMin, is_too_small, is_reducing);
 
-        let worst = |most| self.worst_position(position, request.side, most) + growth.quantity;
+        let worst = |limit| self.worst_position(position, request.side, limit) + growth.quantity;
         for (table, limits) in self.desk.limits_on(position.place()) {
-            let is_beyond = limits.position_max.is_some_and(|most| worst(most) > most);
-            verdict.refuse_unless(Control::Position, is_beyond, is_reducing);
+            let exceeds_position_limit = limits.position_max.is_some_and(|limit| worst(limit) > limit);
+            verdict.refuse_unless(Control::Position, exceeds_position_limit, is_reducing);
 
-            let is_lost = limits.daily_loss_max.is_some_and(|most| self.books.loss(table) > most);
-            verdict.refuse_unless(Control::DailyLoss, is_lost, is_reducing);
+            let exceeds_loss_limit =
+                limits.daily_loss_max.is_some_and(|limit| self.books.loss(table) > limit);
+            verdict.refuse_unless(Control::DailyLoss, exceeds_loss_limit, is_reducing);
 
             let is_exempt = is_reducing && limits.limit_exits == Some(false);
-            verdict.refuse_unless(
-                Control::Size,
-                self.is_too_large(request, growth, (table, limits)),
-                is_exempt,
-            );
+            let is_too_large = self.is_too_large(request, growth, (table, limits));
+            verdict.refuse_unless(Control::Size, is_too_large, is_exempt);
         }
         verdict
     }
@@ -109,26 +112,30 @@ impl Model {
     /// Returns whether the position side and the flags of an order fit the account's mode.
     fn is_valid(&self, request: &Request) -> bool {
         let has_position = self.positions().any(|position| position == request.position);
+
+        // Hedge mode has no `reduce_only`, and `close_position` needs the side that closes the position.
         let fits_hedge_side = request.position.closing_side().is_none_or(|closing| {
             !request.reduce_only && (!request.close_position || request.side == closing)
         });
         has_position && fits_hedge_side
     }
 
+    /// Returns whether an order exceeds `quantity_max` or `open_orders_max` of one table of limits.
     fn is_too_large(&self, request: &Request, growth: Growth, (table, limits): (Table, &Limits)) -> bool {
         let open = || self.open_orders().filter(|order| table.covers(order.request.position.place())).count();
-        limits.quantity_max.is_some_and(|most| request.quantity > most)
-            || limits.open_orders_max.is_some_and(|most| open() + growth.orders > most as usize)
+        limits.quantity_max.is_some_and(|max| request.quantity > max)
+            || limits.open_orders_max.is_some_and(|max| open() + growth.orders > max as usize)
     }
 
-    /// Returns one position in the direction of a side, once its entries on that side are filled. The other side of a hedge offsets
-    /// nothing, and a reducing order adds nothing. That order can close an opposite position first, which therefore offsets at most
-    /// the limit.
+    /// Returns the size that one position would have in the direction of a side, once its entries on that side are filled. The other position of a hedge offsets nothing, and a reducing order adds nothing.
     fn worst_position(&self, position: Position, side: Side, limit: Amount) -> Amount {
         let is_entry = |order: &&Order| {
             order.request.position == position && order.request.side == side && !order.request.is_reducing()
         };
         let open: Amount = self.live_orders().filter(is_entry).map(Order::remaining).sum();
-        (side.sign() * self.books.quantity(position)).max(-limit) + open
+
+        // A reducing order can close an opposite position before the entries fill. So that position offsets at most the limit.
+        let held = (side.sign() * self.books.quantity(position)).max(-limit);
+        held + open
     }
 }

@@ -1,6 +1,8 @@
 //! Probes of the futures books: orders, positions, the wallet, the day's loss and the findings must equal the model's.
 //!
 //! A difference is named after the event that caused it.
+//!
+//! Each `compare_` function reads figures from the state machine (`found`) and from the model (`expected`), and records a violation of the given `kind` if they differ.
 
 use domain::orders::Reason;
 use domain::state::{LostStop, RiskProblem};
@@ -29,7 +31,7 @@ impl Run {
         }
     }
 
-    /// Returns the violation that it is if the books differ after an event. The model must not have followed the event yet.
+    /// Returns the name of the violation if the books differ after an event. The model must not have followed the event yet.
     pub(in crate::futures) fn kind_if_books_differ(&self, event: &Event) -> Kind {
         match *event {
             Event::Report(Report { order, fact, .. }) => match fact {
@@ -61,6 +63,7 @@ impl Run {
         self.compare_findings(kind);
     }
 
+    /// Checks that `status` shows a stop that has failed at its trigger, unless it had nothing to protect or its position has another stop.
     fn probe_failed_stop(&mut self, report: &Report) {
         let position = report.order.position;
         let is_other_stop = |order: &Order| order.request.position == position && order.request.is_stop();
@@ -74,20 +77,25 @@ impl Run {
 
         let problems = self.cluster.log.state.risk_problems(self.model.wall_ms());
         let key = position_key(position);
-        let is_shown = problems
-            .iter()
-            .any(|problem| matches!(problem, RiskProblem::StopLost { position, cause: LostStop::Failed(_) } | RiskProblem::EntryStopFailed { position, .. } if *position == key));
+        let is_shown = problems.iter().any(|problem| match problem {
+            RiskProblem::StopLost { position, cause: LostStop::Failed(_) }
+            | RiskProblem::EntryStopFailed { position, .. } => *position == key,
+            _ => false,
+        });
         self.tally.check(Kind::StopFailedMissing, is_shown, || {
             format!("status lacks the failed stop of {position}")
         });
     }
 
+    /// Compares the number of orders, and for one order whether it is open and whether an amendment is pending.
     fn compare_order(&mut self, kind: Kind, label: Label) {
-        let (model, log) = (&self.model, &self.cluster.log);
+        let model = &self.model;
+        let log = &self.cluster.log;
 
         // The model has no denied orders.
         let placed = log.state.orders().iter().filter(|row| row.authorization.is_some() || row.is_external());
-        let (found, expected) = (placed.count(), model.orders.len());
+        let found = placed.count();
+        let expected = model.orders.len();
         self.tally.check(kind, found == expected, || format!("the log has {found} orders, not {expected}"));
 
         let (Some(row), Some(order)) = (log.order(label), model.orders.get(&label)) else { return };
@@ -104,6 +112,7 @@ impl Run {
         });
     }
 
+    /// Compares each position twice: as its strategy's and as the account's. One strategy owns the symbol, so both are equal.
     fn compare_positions(&mut self, kind: Kind) {
         let trading = self.cluster.log.state.trading();
 
@@ -137,8 +146,8 @@ impl Run {
         let profits = &self.cluster.log.state.trading().profits;
 
         for table in Symbol::TRADED.into_iter().flat_map(|symbol| place_of(symbol).tables()) {
-            let (found, expected) =
-                (profits.loss(&NAMES.table(table), &NAMES.quote), self.model.books.loss(table));
+            let found = profits.loss(&NAMES.table(table), &NAMES.quote);
+            let expected = self.model.books.loss(table);
             self.tally.check(kind, found == Total::from(money(expected)), || {
                 format!("the loss of the day of {table} is {found}, not {}", Money(expected))
             });

@@ -26,6 +26,8 @@ impl Run {
                 "the state differs from the one that its image gives".to_owned()
             });
         }
+
+        // The account takes no orders before it is reconciled.
         if !self.model.is_reconciled {
             return;
         }
@@ -46,6 +48,7 @@ impl Run {
         self.is_thorough || self.model.now_ms % every == 0
     }
 
+    /// Returns the position that an event is about; `None` if it is about no single one.
     fn position_of(&self, event: &Event) -> Option<Position> {
         match *event {
             Event::Submit(request) => Some(request.position),

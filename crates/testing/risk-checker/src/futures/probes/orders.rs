@@ -1,4 +1,6 @@
 //! Probes of the pre-trade check on futures: compares the reasons against an order with the model's verdict, control by control.
+//!
+//! The *verdict* lists the controls that must refuse an order, and those that are *waived* because it can only reduce its position. `reasons` are the state machine's, and empty if the order passed. The *gate* is the leader's last check before it sends. `tally.check` records a violation of a kind unless its condition holds. Probes vary their orders by the time of the step, so that a replay makes the same ones.
 
 use domain::orders::Reason;
 
@@ -22,13 +24,15 @@ impl Run {
         }
     }
 
+    /// Judges the answer to an amendment, and records it in the model if it passed.
     pub(in crate::futures) fn follow_amendment(&mut self, amendment: Amendment, reasons: &[Reason]) {
         let order = &self.model.orders[&amendment.order];
         let request = order.request;
         let detail = || format!("the amendment of order o{} is answered with {reasons:?}", request.label);
 
-        // Whether any other order in transition can be amended is a matter of its status, not of a risk rule.
-        if order.amendment.is_some() || order.is_closed() || request.is_stop() || request.price.is_none() {
+        // Only an open limit order can be amended, and once at a time. For an order in transition, such as one that is being canceled, the answer is a matter of its status and is not judged.
+        let is_limit_order = !request.is_stop() && request.price.is_some();
+        if order.amendment.is_some() || order.is_closed() || !is_limit_order {
             self.tally.check(Kind::WrongOrderAmended, !reasons.is_empty(), detail);
         } else if order.is_resting() && amendment.quantity > order.booked {
             let verdict = self.model.verdict_on_amendment(&amendment);
@@ -65,17 +69,20 @@ impl Run {
 
     /// Tries an entry at the edge of `position_max`, or one lot beyond it.
     pub(super) fn probe_runaway(&mut self, position: Position) {
-        let turn = self.model.now_ms;
-        let any_side = if turn % 2 == 0 { Side::Buy } else { Side::Sell };
+        // The lowest bit of the time chooses the side in one-way mode, and the next one whether the entry exceeds the limit.
+        let now_ms = self.model.now_ms;
+        let any_side = if now_ms % 2 == 0 { Side::Buy } else { Side::Sell };
         let side = position.closing_side().map_or(any_side, Side::opposite);
 
-        let edge = self.model.room_for_entry(position, side).map_or(ONE, |room| room + turn / 2 % 2 * LOT);
+        let excess = now_ms / 2 % 2 * LOT;
+        let edge = self.model.room_for_entry(position, side).map_or(ONE, |room| room + excess);
         self.probe_order(Request::market(self.model.free_label(), position, side, edge.max(LOT)));
     }
 
-    /// Asks the gate about each order of a bot that the leader has yet to send.
+    /// Asks the gate about each order of a bot that the leader has yet to send. It must withhold the order exactly if its lease is lost or a switch stops it.
     pub(super) fn probe_gate(&mut self) {
-        let (model, log) = (&self.model, &self.cluster.log);
+        let model = &self.model;
+        let log = &self.cluster.log;
 
         for order in
             model.open_orders().filter(|order| order.is_unsent() && order.request.origin == Origin::Bot)
@@ -99,6 +106,7 @@ impl Run {
         }
     }
 
+    /// Asks the pre-trade check about an order without placing it, and judges the answer.
     fn probe_order(&mut self, request: Request) {
         let reasons = self.cluster.check(&request, &self.model);
         self.tally.probe = vec![Event::Submit(request)];
@@ -107,6 +115,7 @@ impl Run {
         self.tally.probe.clear();
     }
 
+    /// Compares the state machine's reasons against an order with the model's verdict, and records each difference.
     fn judge(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
         let detail = || {
             let class = if request.is_reducing() { "reducing" } else { "an entry" };
@@ -123,6 +132,7 @@ impl Run {
             return self.tally.check(Kind::PositionModeIgnored, !reasons.is_empty(), detail);
         }
 
+        // Each control that must refuse has to be among the reasons, and no waived one. A reason that is left over has no cause.
         let mut given = Controls::default();
         reasons.iter().for_each(|reason| given.insert(control_of(reason)));
         for control in Control::ALL {
@@ -138,6 +148,7 @@ impl Run {
         self.tally.check(Kind::RefusedWithoutCause, given.is_empty(), detail);
     }
 
+    /// Returns the name of the violation if a control that must refuse the request does not.
     fn kind_if_ignored(&self, control: Control, request: &Request) -> Kind {
         let position = request.position;
         let is_other_side = |other: Position| other.symbol == position.symbol && other != position;

@@ -1,5 +1,7 @@
 //! Probes of stopping on futures: the cluster cancels all orders of a kill switch or a lost lease but the reducing stops, and a
 //! flatten passes every switch with orders that cannot reverse a position.
+//!
+//! A *flatten* is a mass cancel that also closes the positions. `reasons` are those of the state machine's refusal, and empty if the command passed. `tally.check` records a violation of a kind unless its condition holds.
 
 use domain::orders::reason::Mode;
 use domain::orders::{OrderType, Reason};
@@ -28,6 +30,8 @@ impl Run {
         };
 
         let detail = || format!("the cancel of order o{label} is answered with {reasons:?}");
+
+        // A rightful cancel of an open order must pass, and any other cancel of the cluster must be refused.
         if is_entitled && !order.is_closed() {
             self.tally.check(Kind::CancelRefused, reasons.is_empty(), detail);
         } else if by == Canceler::Cluster {
@@ -48,12 +52,12 @@ impl Run {
         reasons: &[Reason],
     ) {
         let detail = || format!("order o{} of the flatten is answered with {reasons:?}", request.label);
-        let (kind, must_pass) =
-            match self.model.may_close(scope, request.position, round) && self.model.is_reconciled {
-                false => (Kind::ClosedWithoutCause, false),
-                true if !request.is_reducing() => (Kind::FlattenReversesPosition, false),
-                true => (Kind::FlattenRefused, true),
-            };
+        let is_due = self.model.may_close(scope, request.position, round) && self.model.is_reconciled;
+        let (kind, must_pass) = match is_due {
+            false => (Kind::ClosedWithoutCause, false),
+            true if !request.is_reducing() => (Kind::FlattenReversesPosition, false),
+            true => (Kind::FlattenRefused, true),
+        };
         self.tally.check(kind, reasons.is_empty() == must_pass, detail);
         if !reasons.is_empty() {
             return;
@@ -75,7 +79,7 @@ impl Run {
         });
     }
 
-    /// Has the model follow the stops that the log has given up with a rest.
+    /// Lets the model give up the stops that the log now cancels, if a flatten had left their position open and trades have closed it since. The model allows that, and does not demand it.
     pub(in crate::futures) fn follow_closed_rests(&mut self) {
         let log = &self.cluster.log;
         let is_canceled =
@@ -89,7 +93,8 @@ impl Run {
 
     /// Asks for each open order whether the leader would cancel it now.
     pub(super) fn probe_cancels(&mut self) {
-        let (model, log) = (&self.model, &self.cluster.log);
+        let model = &self.model;
+        let log = &self.cluster.log;
 
         for order in model.open_orders() {
             let request = &order.request;
