@@ -5,10 +5,11 @@
 
 use crate::digest::Hasher;
 use crate::limits::CANCEL_BYTES;
+pub use crate::orders::amend_outcome::AmendOutcome;
 use crate::orders::evidence::Evidence;
 use crate::orders::intent::Intent;
 use crate::orders::order::{Authorization, Order, TermAndTime};
-use crate::orders::report::{Fact, Report, Text};
+use crate::orders::report::{Fact, Report};
 use crate::{Decimal, LeaseName, Token};
 
 /// Last amendment of an order.
@@ -31,16 +32,6 @@ pub struct Amendment {
 pub struct Size {
     pub quantity: Decimal,
     pub price: Decimal,
-}
-
-/// Outcome of an amendment. A later variant is better evidence, and replaces an earlier one.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum AmendOutcome {
-    /// The amendment may have been applied or not.
-    Unknown,
-    /// It was not sent, was refused, or has missed its window.
-    NotApplied(Text),
-    Applied,
 }
 
 impl Order {

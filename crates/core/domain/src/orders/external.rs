@@ -7,11 +7,11 @@
 //! the owner of its symbol, because the venue has only that one position.
 
 use crate::digest::Hasher;
+pub use crate::orders::forced_cause::ForcedCause;
 use crate::orders::id::ClientOrderId;
 use crate::orders::order::{Order, Origin};
 use crate::orders::report::Fact;
 use crate::trading::scope::{Holder, PositionKey};
-use crate::words::words;
 use crate::{AccountId, StrategyId, Symbol, VenueOrderId};
 
 /// Origin of an external order.
@@ -26,25 +26,6 @@ pub struct External {
     /// Strategy that owned the symbol on a futures account when the order was recorded.
     pub owner: Option<StrategyId>,
     pub forced: Option<ForcedCause>,
-}
-
-/// Cause for which a venue closes a position by an order of its own. Digests contain its position: add new ones at the end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ForcedCause {
-    /// The margin was used up.
-    Liquidation,
-    /// Auto-deleveraging: the position took over the other side of another account's liquidation.
-    Adl,
-    /// The contract was delisted.
-    Settlement,
-}
-
-words! {
-    ForcedCause {
-        Liquidation => "liquidation",
-        Adl => "adl",
-        Settlement => "settlement",
-    }
 }
 
 impl Order {

@@ -13,6 +13,7 @@
 //!
 //! Requests may be rejected. A report about a known order must never be rejected because it comes late.
 
+mod amend_outcome;
 pub mod amendment;
 mod authorization;
 pub mod booking;
@@ -26,6 +27,7 @@ pub mod fill;
 mod fill_map;
 pub mod fills;
 pub mod filter;
+mod forced_cause;
 pub mod id;
 pub mod intent;
 mod join;
@@ -42,6 +44,7 @@ pub mod resolution;
 pub mod status;
 pub mod table;
 mod terms;
+mod text;
 pub mod tombstone;
 pub mod transition;
 

@@ -26,7 +26,7 @@ use crate::orders::id::OrderId;
 use crate::orders::intent::{Intent, PositionSide, Side};
 use crate::orders::oco::Oco;
 use crate::orders::reason::Reason;
-use crate::orders::report::{Fact, Report, Text, Weight};
+use crate::orders::report::{Fact, OrderName, Report, ReportSource, Text, Weight};
 use crate::orders::resolution::{Presence, Resolution};
 use crate::orders::status::{self, Flags, Status};
 use crate::orders::tombstone::StrategyKey;
@@ -486,5 +486,21 @@ impl Order {
         let amendment = self.amendment.as_deref().map_or(0, Amendment::bytes);
 
         ORDER_BYTES + texts + reason + amendment + self.cancels.len() * CANCEL_BYTES + evidence
+    }
+}
+
+impl Report {
+    /// Returns a report of one fact about an order in the log.
+    pub fn of(order: &Order, by: ReportSource, fact: Fact) -> Self {
+        Self {
+            account: order.account().clone(),
+            symbol: order.symbol().clone(),
+            order: OrderName::Id(order.id),
+            by,
+            venue_ms: None,
+            venue_order_id: None,
+            terms: None,
+            fact,
+        }
     }
 }

@@ -6,17 +6,14 @@
 //!
 //! A *bust* is the venue's reversal of a trade. A *fault* is an invalid field, for which the whole report is refused.
 
-use std::fmt;
-use std::sync::Arc;
-
-use crate::limits::{NAME_BYTES_MAX, REPORT_TEXT_BYTES_MAX, TRADES_PER_REPORT_MAX};
-use crate::orders::amendment::AmendOutcome;
-use crate::orders::external::ForcedCause;
+use crate::limits::{NAME_BYTES_MAX, TRADES_PER_REPORT_MAX};
+use crate::orders::amend_outcome::AmendOutcome;
 use crate::orders::fill::{Fill, FillKey};
+use crate::orders::forced_cause::ForcedCause;
 use crate::orders::id::{ClientOrderId, OrderId};
 use crate::orders::intent::{OrderType, PositionSide, Side, TimeInForce};
-use crate::orders::order::Order;
 use crate::orders::reason::{Fault, Field, Reason};
+pub use crate::orders::text::Text;
 use crate::words::words;
 use crate::{AccountId, Decimal, FeatureLevel, Serial, Symbol, VenueOrderId, level};
 
@@ -168,25 +165,7 @@ pub enum CancelOutcome {
     Done,
 }
 
-/// Text from a venue, of at most [`REPORT_TEXT_BYTES_MAX`] bytes.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Text(Arc<str>);
-
 impl Report {
-    /// Returns a report of one fact about an order in the log.
-    pub fn of(order: &Order, by: ReportSource, fact: Fact) -> Self {
-        Self {
-            account: order.account().clone(),
-            symbol: order.symbol().clone(),
-            order: OrderName::Id(order.id),
-            by,
-            venue_ms: None,
-            venue_order_id: None,
-            terms: None,
-            fact,
-        }
-    }
-
     /// Drops the fields that the log cannot hold at this feature level.
     pub fn fit_to(&mut self, level: FeatureLevel) {
         if level < level::PROTECTION
@@ -301,35 +280,6 @@ impl Rejection {
     }
 }
 
-impl Text {
-    /// Keeps the beginning of a text that is longer than the limit.
-    pub fn new(text: &str) -> Self {
-        Self(text[..text.floor_char_boundary(REPORT_TEXT_BYTES_MAX)].into())
-    }
-
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
-impl Default for Text {
-    fn default() -> Self {
-        Self::new("")
-    }
-}
-
-impl fmt::Display for Text {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl fmt::Debug for Text {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self.as_str(), f)
-    }
-}
-
 words! {
     Weight {
         Hint => "hint",
@@ -359,14 +309,6 @@ mod tests {
             terms: None,
             fact,
         }
-    }
-
-    #[test]
-    fn long_text_is_cut_between_characters() {
-        let long = "é".repeat(REPORT_TEXT_BYTES_MAX);
-        assert_eq!(Text::new(&long).as_str().len(), REPORT_TEXT_BYTES_MAX);
-        let odd = format!("x{long}");
-        assert_eq!(Text::new(&odd).as_str().len(), REPORT_TEXT_BYTES_MAX - 1);
     }
 
     #[test]

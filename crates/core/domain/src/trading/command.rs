@@ -1,19 +1,19 @@
-//! Commands that change the trading records (configuration, switches, breakers, prices, ledgers), and their answers.
+//! Commands that change the trading records (configuration, switches, breakers, prices, ledgers).
 //!
 //! They come through the log, from an operator or from the elected node. A rejected command must change nothing.
 
 use std::collections::BTreeMap;
 
 use crate::Audit;
-use crate::digest::Hasher;
 use crate::limits::{BLOCK_DETAIL_BYTES_MAX, ELEMENT_BYTES, NAME_BYTES_MAX};
 use crate::orders::id::{OrderId, Tag};
 use crate::orders::intent::PositionSide;
 use crate::orders::reason::Mode;
+pub use crate::trading::answer::TradingAnswer;
 use crate::trading::balance::BalanceEntry;
 use crate::trading::block::TradingBlock;
 use crate::trading::breaker::{BreakerTransition, Phase};
-use crate::trading::configuration::{Day, Draft, Problem, Revision};
+use crate::trading::configuration::{Day, Draft, Revision};
 use crate::trading::delayed_switch::DelayedSwitch;
 use crate::trading::flatten::Rest;
 use crate::trading::futures::books::FuturesEntry;
@@ -21,7 +21,6 @@ use crate::trading::ledger::LedgerEntry;
 use crate::trading::market::MarketPrice;
 use crate::trading::mass_cancel::Stage;
 use crate::trading::scope::{Holder, PositionKey, Subject, Unassigned};
-use crate::trading::switch::SwitchResult;
 use crate::{AccountId, Decimal, Serial, StrategyId, Symbol, VenueId};
 
 /// Upper bound of a sum as text, with its framing.
@@ -98,27 +97,6 @@ pub struct Adjustment {
     pub quantity: Decimal,
     /// Cost of one unit; `None`: the market price.
     pub price: Option<Decimal>,
-}
-
-/// Answer to a command on the trading records.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TradingAnswer {
-    /// The configuration was replaced. `changes` is the number of lines of the difference, `revision` is the current revision.
-    Configured {
-        changes: u64,
-        revision: Revision,
-    },
-    /// Nothing was set. `problems` are the first problems, at most [`PROBLEMS_MAX`](crate::limits::PROBLEMS_MAX).
-    Misconfigured {
-        problems: Vec<Problem>,
-    },
-    Switched(SwitchResult),
-    /// Nothing of this name is configured, and no switch of this name is set.
-    Unknown,
-    /// Revision conflict: nothing was set, because the current record is not the expected one.
-    Stale,
-    /// Nothing was switched: the new mode allows more than the current one, and the command gives no reason.
-    Unexplained,
 }
 
 impl TradingAction {
@@ -226,41 +204,6 @@ impl Adjustment {
             symbol: symbol.clone(),
             position_side: *position_side,
             holder,
-        }
-    }
-}
-
-impl TradingAnswer {
-    /// Returns whether the switch is now in the position that the command asked for.
-    pub(crate) fn is_switched(&self) -> bool {
-        matches!(self, Self::Switched(SwitchResult::Changed | SwitchResult::Unchanged))
-    }
-
-    /// Returns the memory that its texts count for.
-    pub(crate) fn bytes(&self) -> usize {
-        match self {
-            Self::Misconfigured { problems } => {
-                problems.iter().map(|Problem { at, what }| ELEMENT_BYTES + at.len() + what.len()).sum()
-            }
-            Self::Configured { .. } | Self::Switched(_) | Self::Unknown | Self::Stale | Self::Unexplained => {
-                0
-            }
-        }
-    }
-
-    pub(crate) fn feed(&self, hasher: &mut Hasher) {
-        match self {
-            Self::Configured { changes, revision } => _ = hasher.u64(0).u64(*changes).u128(revision.0),
-            Self::Misconfigured { problems } => {
-                hasher.u64(1).u64(problems.len() as u64);
-                for Problem { at, what } in problems {
-                    hasher.bytes(at.as_bytes()).bytes(what.as_bytes());
-                }
-            }
-            Self::Switched(switched) => _ = hasher.u64(2).u64(*switched as u64),
-            Self::Unknown => _ = hasher.u64(3),
-            Self::Stale => _ = hasher.u64(4),
-            Self::Unexplained => _ = hasher.u64(5),
         }
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use crate::digest::Hasher;
-use crate::trading::command::TradingAnswer;
+use crate::trading::answer::TradingAnswer;
 use crate::trading::configuration::Configuration;
 use crate::trading::switch::SwitchResult;
 use crate::{AccountId, AccountNumber, FeatureLevel, Symbol, TradeCursor, VenueId, level};

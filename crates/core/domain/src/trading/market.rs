@@ -14,7 +14,7 @@ use crate::limits::{
     TRADE_AHEAD_MS_MAX,
 };
 use crate::orders::reason::{PriceSource, ReferencePrice};
-use crate::trading::command::TradingAnswer;
+use crate::trading::answer::TradingAnswer;
 use crate::trading::configuration::Configuration;
 use crate::trading::counters::LastTrade;
 use crate::trading::limits::Limits;

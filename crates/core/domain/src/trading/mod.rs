@@ -23,6 +23,7 @@
 
 pub mod account;
 mod accounting;
+mod answer;
 pub mod balance;
 mod before_level_6;
 pub mod block;
