@@ -39,12 +39,15 @@ impl Commands for Held {
 fn main() -> Result<(), lua::Error> {
     let started = Instant::now();
     let mut engine = Engine::new(Arc::new(move || started.elapsed()), Limits::default());
+
     for source in ENDLESS {
         let began = Instant::now();
         let script = Script::new(source.into())?;
-        let ended = engine.run(&script, &Inputs::default(), &mut Held);
-        println!("{:>6.1} ms  {source}\n           {ended:?}", began.elapsed().as_secs_f64() * 1e3);
+        let result = engine.run(&script, &Inputs::default(), &mut Held);
+        println!("{:>6.1} ms  {source}\n           {result:?}", began.elapsed().as_secs_f64() * 1e3);
     }
+
+    // The first run builds the Lua state and compiles the script, so it is not measured.
     let inputs = Inputs { keys: vec!["lock".into()], arguments: vec!["token".into()], seed: 0 };
     let script = Script::new(RELEASE.into())?;
     engine.run(&script, &inputs, &mut Held)?;
@@ -53,11 +56,15 @@ fn main() -> Result<(), lua::Error> {
         engine.run(&script, &inputs, &mut Held)?;
     }
     println!("a compare-and-delete: {:.2} µs", began.elapsed().as_secs_f64() * 1e6 / f64::from(RUNS));
+
+    // The comment makes each source a new one for the cache. Seconds for 1,000 scripts, times 1e3, are µs for one.
     let began = Instant::now();
     for n in 0..1000 {
         engine.check(&Script::new(format!("{RELEASE} -- {n}").into())?)?;
     }
     println!("compiling one script: {:.1} µs", began.elapsed().as_secs_f64() * 1e3);
+
+    // Seconds for 100 engines, times 1e4, are µs for one.
     let began = Instant::now();
     for _ in 0..100 {
         let clock = Arc::new(move || started.elapsed());

@@ -15,7 +15,9 @@ impl ScriptError {
     }
 }
 
+/// Arguments of one call. Each read takes the next one.
 pub(crate) struct Arguments {
+    /// Name of the called function, for error messages.
     function: &'static str,
     values: MultiValue,
     taken: usize,
@@ -36,11 +38,14 @@ impl Arguments {
         self.taken
     }
 
+    /// Reads the next argument, of any type. A missing one counts as read too, so that an error names its
+    /// position.
     pub(crate) fn value(&mut self) -> Option<LuaValue> {
         self.taken += 1;
         self.values.pop_front()
     }
 
+    /// Reads a number, or a string that contains one.
     pub(crate) fn number(&mut self) -> Result<f64, ScriptError> {
         let value = self.value();
         let number = value.as_ref().and_then(number_of);
@@ -68,6 +73,7 @@ impl Arguments {
         }
     }
 
+    /// Reads a string, or a number in the form that `tostring` gives it.
     pub(crate) fn text(&mut self) -> Result<Vec<u8>, ScriptError> {
         let value = self.value();
         match &value {
@@ -78,11 +84,12 @@ impl Arguments {
         }
     }
 
-    /// Returns the error for a wrong argument at position `place`.
+    /// Returns the error for a wrong argument at position `place`, counted from 1.
     pub(crate) fn wrong(&self, place: usize, why: &str) -> ScriptError {
         ScriptError(format!("bad argument #{place} to '{}' ({why})", self.function))
     }
 
+    /// Returns the error for the argument that was read last: it is `value`, and not of the type `kind`.
     fn expected(&self, kind: &str, value: Option<&LuaValue>) -> ScriptError {
         let got = value.map_or("no value", type_name);
         self.wrong(self.taken, &format!("{kind} expected, got {got}"))
@@ -116,11 +123,17 @@ fn parse(text: &[u8]) -> Option<f64> {
         [b'+', ..] => (1.0, &text[1..]),
         _ => (1.0, text),
     };
+
     if let Some(hexadecimal) = digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {
         return u64::from_str_radix(hexadecimal, 16).ok().map(|number| sign * number as f64);
     }
+
     // Rust parses the same decimals as C. The sign has been removed, so a second one is an error.
-    digits.parse().ok().filter(|_| !digits.starts_with(['-', '+'])).map(|number: f64| sign * number)
+    if digits.starts_with(['-', '+']) {
+        return None;
+    }
+    let number: f64 = digits.parse().ok()?;
+    Some(sign * number)
 }
 
 /// Copies the bytes of a Lua string.

@@ -20,7 +20,8 @@ use crate::limits::RESULT_DEPTH_MAX;
 use crate::number::{ARGUMENT_DIGITS, format, to_integer};
 use crate::watch::LimitGuard;
 
-/// Converts the reply of a command for the script.
+/// Converts the reply of a command for the script. `resp3` is whether the script has called
+/// `redis.setresp(3)`.
 pub(crate) fn into_lua(lua: &Lua, value: Value, resp3: bool) -> mlua::Result<LuaValue> {
     let text = |bytes: Bytes| lua.create_string(&bytes).map(LuaValue::String);
     let list = |values: Vec<Value>| {
@@ -30,6 +31,7 @@ pub(crate) fn into_lua(lua: &Lua, value: Value, resp3: bool) -> mlua::Result<Lua
         }
         Ok(LuaValue::Table(table))
     };
+
     match value {
         Value::Nil if resp3 => Ok(LuaValue::Nil),
         Value::Nil => Ok(LuaValue::Boolean(false)),
@@ -71,6 +73,7 @@ pub(crate) fn into_lua(lua: &Lua, value: Value, resp3: bool) -> mlua::Result<Lua
     }
 }
 
+/// Returns the table `{tag = value}`, by which Redis marks a type of reply that Lua does not have.
 fn tagged(lua: &Lua, tag: &str, value: LuaValue) -> mlua::Result<LuaValue> {
     let table = lua.create_table_with_capacity(0, 1)?;
     table.raw_set(tag, value)?;
@@ -94,19 +97,23 @@ pub(crate) struct Results<'a> {
     pub(crate) watch: &'a LimitGuard,
     /// Whether the script chose RESP3. If so, booleans stay booleans.
     pub(crate) resp3: bool,
+    /// Memory that the converted result can still take.
     pub(crate) bytes_left: usize,
 }
 
 impl Results<'_> {
+    /// Converts the value that a script has returned to the reply for the client.
     pub(crate) fn take(&mut self, value: LuaValue) -> Result<Value, ConversionError> {
-        self.within(value, 0)
+        self.convert(value, 0)
     }
 
-    fn within(&mut self, value: LuaValue, depth: usize) -> Result<Value, ConversionError> {
+    /// Converts a value that lies inside `depth` tables.
+    fn convert(&mut self, value: LuaValue, depth: usize) -> Result<Value, ConversionError> {
         if depth > RESULT_DEPTH_MAX {
             return Err(ConversionError::Limit(Limit::ResultDepth));
         }
-        self.spend(size_of::<Value>())?;
+        self.charge(size_of::<Value>())?;
+
         Ok(match value {
             LuaValue::Boolean(flag) if self.resp3 => Value::Bool(flag),
             LuaValue::Boolean(true) => Value::Integer(1),
@@ -118,11 +125,14 @@ impl Results<'_> {
         })
     }
 
+    /// Converts a table. A field such as `err`, `ok` or `map` marks the type of the reply, and the first one
+    /// that is found decides. A table without such a field is an array.
     fn table(&mut self, table: &Table, depth: usize) -> Result<Value, ConversionError> {
         // Each table costs a dozen lookups, and a result can contain the same table many times.
         if let Some(limit) = self.watch.check() {
             return Err(ConversionError::Limit(limit));
         }
+
         if let LuaValue::String(text) = table.raw_get("err")? {
             // Redis leaves out line breaks at the end of an error, but not at the end of a status.
             let text = self.text(&text)?;
@@ -132,16 +142,18 @@ impl Results<'_> {
         if let Some(line) = self.line(table, "ok")? {
             return Ok(Value::Status(line));
         }
+
+        // The types of RESP3.
         match table.raw_get("double")? {
             LuaValue::Number(number) => return Ok(Value::Double(number)),
             LuaValue::Integer(integer) => return Ok(Value::Double(integer as f64)),
             _ => {}
         }
         if let LuaValue::Table(pairs) = table.raw_get("map")? {
-            return self.pairs(&pairs, depth);
+            return self.map(&pairs, depth);
         }
         if let LuaValue::Table(members) = table.raw_get("set")? {
-            return self.members(&members, depth);
+            return self.set(&members, depth);
         }
         if let Some(digits) = self.line(table, "big_number")? {
             return Ok(Value::BigNumber(digits));
@@ -152,49 +164,55 @@ impl Results<'_> {
         {
             return Ok(Value::Verbatim { format: self.text(&format)?, text: self.text(&text)? });
         }
+
         self.array(table, depth)
     }
 
+    /// Converts the items from index 1 up to the first nil.
     fn array(&mut self, table: &Table, depth: usize) -> Result<Value, ConversionError> {
         let mut values = Vec::new();
         loop {
             match table.raw_get(values.len() + 1)? {
                 LuaValue::Nil => return Ok(Value::Array(values)),
-                value => values.push(self.within(value, depth + 1)?),
+                value => values.push(self.convert(value, depth + 1)?),
             }
         }
     }
 
-    fn pairs(&mut self, table: &Table, depth: usize) -> Result<Value, ConversionError> {
+    /// Converts the inner table of `{map = {…}}`.
+    fn map(&mut self, table: &Table, depth: usize) -> Result<Value, ConversionError> {
         let mut pairs = Vec::new();
         for pair in table.pairs::<LuaValue, LuaValue>() {
             let (key, value) = pair?;
-            pairs.push((self.within(key, depth + 1)?, self.within(value, depth + 1)?));
+            pairs.push((self.convert(key, depth + 1)?, self.convert(value, depth + 1)?));
         }
         Ok(Value::Map(pairs))
     }
 
-    fn members(&mut self, table: &Table, depth: usize) -> Result<Value, ConversionError> {
+    /// Converts the inner table of `{set = {…}}`. Its keys are the members, and its values are ignored.
+    fn set(&mut self, table: &Table, depth: usize) -> Result<Value, ConversionError> {
         let mut members = Vec::new();
         for pair in table.pairs::<LuaValue, LuaValue>() {
-            members.push(self.within(pair?.0, depth + 1)?);
+            members.push(self.convert(pair?.0, depth + 1)?);
         }
         Ok(Value::Set(members))
     }
 
-    /// Returns a field whose value becomes one line of the protocol.
+    /// Returns a string field as one line of the protocol, or `None` if the field is missing or no string.
     fn line(&mut self, table: &Table, field: &str) -> Result<Option<Bytes>, ConversionError> {
         let LuaValue::String(text) = table.raw_get(field)? else { return Ok(None) };
         Ok(Some(one_line(&self.text(&text)?)))
     }
 
+    /// Copies a string, and counts it against the size limit of the result.
     fn text(&mut self, text: &mlua::LuaString) -> Result<Bytes, ConversionError> {
         let text = text.as_bytes();
-        self.spend(text.len())?;
+        self.charge(text.len())?;
         Ok(Bytes::copy_from_slice(&text))
     }
 
-    fn spend(&mut self, bytes: usize) -> Result<(), ConversionError> {
+    /// Counts `bytes` against the size limit of the result.
+    fn charge(&mut self, bytes: usize) -> Result<(), ConversionError> {
         self.bytes_left =
             self.bytes_left.checked_sub(bytes).ok_or(ConversionError::Limit(Limit::ResultSize))?;
         Ok(())

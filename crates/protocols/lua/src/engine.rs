@@ -1,6 +1,9 @@
 //! [`Engine`] runs scripts, one at a time, on the caller's thread. It passes their commands to [`Commands`] and stops a
 //! run that exceeds its [`Limits`]. After that, or after an internal error, it discards the Lua state and builds a new one
 //! for the next run. It does not undo commands that have run.
+//!
+//! The *prelude* is `prelude.lua`, which builds the environment of scripts. Its `redis.call`, `redis.pcall`,
+//! `redis.log` and `redis.acl_check_cmd` all reach Rust through one function, `host.world`.
 
 use std::cell::RefCell;
 use std::sync::atomic::Ordering::Relaxed;
@@ -34,6 +37,7 @@ pub struct Inputs {
 pub struct Engine {
     clock: Clock,
     limits: Limits,
+    /// `None` before the first use, and after the state was discarded.
     machine: Option<LuaState>,
 }
 
@@ -59,28 +63,34 @@ impl Engine {
         let limits = self.limits;
         let machine = self.machine()?;
         let chunk = machine.compile(script)?;
+
         machine.watch.start(&limits);
-        let ran = run(machine, &chunk, inputs, &limits, commands);
-        if let Err(ConversionError::Limit(limit)) = ran {
+        let outcome = run(machine, &chunk, inputs, &limits, commands);
+
+        // The guard keeps the first limit that the run exceeded. It overrides any outcome, because the script may
+        // have caught the limit's error.
+        if let Err(ConversionError::Limit(limit)) = outcome {
             machine.watch.end(limit);
         }
-        let over = machine.watch.exceeded();
-        let ran = ran.map_err(|unfit| message(&unfit));
-        if let Some(limit) = over {
+        let exceeded = machine.watch.exceeded();
+        let outcome = outcome.map_err(|failure| message(&failure));
+        if let Some(limit) = exceeded {
             self.machine = None;
             return Err(Error::LimitExceeded { limit, sha: script.sha().to_owned() });
         }
-        match ran {
+
+        match outcome {
             Ok(Outcome::Result(value)) => Ok(value),
-            Ok(Outcome::Raised(raised)) => Err(Error::Raised(raised.line(script.sha()))),
-            Err(words) => {
+            Ok(Outcome::Raised(raised)) => Err(Error::Raised(raised.error_line(script.sha()))),
+            Err(cause_text) => {
                 // The Lua state may be inconsistent.
                 self.machine = None;
-                Err(Error::Internal(words))
+                Err(Error::Internal(cause_text))
             }
         }
     }
 
+    /// Returns the Lua state, and builds one first if there is none.
     fn machine(&mut self) -> Result<&mut LuaState, Error> {
         let machine = match self.machine.take() {
             Some(machine) => machine,
@@ -91,13 +101,14 @@ impl Engine {
     }
 }
 
-fn message(unfit: &ConversionError) -> String {
-    match unfit {
+fn message(failure: &ConversionError) -> String {
+    match failure {
         ConversionError::Limit(limit) => limit.to_string(),
         ConversionError::Lua(error) => error.to_string(),
     }
 }
 
+/// End of a script: it returned a value, or raised an error that it did not catch.
 enum Outcome {
     Result(Value),
     Raised(UncaughtError),
@@ -111,7 +122,7 @@ fn run(
     limits: &Limits,
     commands: &mut dyn Commands,
 ) -> Result<Outcome, ConversionError> {
-    run_within(machine, chunk, inputs, limits, commands).map_err(|unfit| match unfit {
+    run_within(machine, chunk, inputs, limits, commands).map_err(|failure| match failure {
         ConversionError::Lua(error) if matches!(cause(&error), mlua::Error::MemoryError(_)) => {
             ConversionError::Limit(Limit::Memory)
         }
@@ -119,6 +130,7 @@ fn run(
     })
 }
 
+/// Prepares the Lua state, runs the script, and converts its result or its uncaught error.
 fn run_within(
     machine: &mut LuaState,
     chunk: &mlua::Function,
@@ -129,19 +141,24 @@ fn run_within(
     machine.prepare(limits.memory_bytes, inputs.seed)?;
     machine.set_global("KEYS", &inputs.keys)?;
     machine.set_global("ARGV", &inputs.arguments)?;
-    let world =
-        Host { machine, commands: RefCell::new(commands), spent: RefCell::new(RequestBudget::new(limits)) };
-    let (ok, value) = machine.lua.scope(|scope| {
-        let asked = scope.create_function(|lua, values| world.dispatch(lua, values))?;
-        machine.host.raw_set("world", asked)?;
+
+    // `host.world` borrows `commands`, so it is a scoped function: it becomes invalid when the script ends.
+    let host =
+        Host { machine, commands: RefCell::new(commands), budget: RefCell::new(RequestBudget::new(limits)) };
+    let (has_returned, value) = machine.lua.scope(|scope| {
+        let dispatch = scope.create_function(|lua, values| host.dispatch(lua, values))?;
+        machine.host.raw_set("world", dispatch)?;
         machine.run.call::<(bool, LuaValue)>(chunk)
     })?;
+
+    // The nil is a placeholder: `Engine::run` finds the limit in the guard, and reports that instead.
     if machine.watch.check().is_some() {
         return Ok(Outcome::Result(Value::Nil));
     }
-    if !ok {
+    if !has_returned {
         return Ok(Outcome::Raised(UncaughtError::read(&value)?));
     }
+
     let resp3 = machine.resp3.load(Relaxed);
     let mut results = Results { watch: &machine.watch, resp3, bytes_left: limits.result_bytes };
     Ok(Outcome::Result(results.take(value)?))
@@ -150,13 +167,13 @@ fn run_within(
 /// Operations of `host.world`, its first argument. `prelude.lua` has the same numbers.
 const CALL: i64 = 0;
 const LOG: i64 = 1;
-const MAY: i64 = 2;
+const ACL_CHECK: i64 = 2;
 
 /// Host functions with effects outside the Lua state. They exist only while a script runs.
 struct Host<'a> {
     machine: &'a LuaState,
     commands: RefCell<&'a mut dyn Commands>,
-    spent: RefCell<RequestBudget>,
+    budget: RefCell<RequestBudget>,
 }
 
 /// Remaining budget of commands and of their bytes for one run.
@@ -170,6 +187,7 @@ impl RequestBudget {
         Self { requests_left: limits.requests, bytes_left: limits.request_bytes }
     }
 
+    /// Counts one command. Returns `None` if it exceeds the number of commands or their total size.
     fn spend(&mut self, request: &[Bytes]) -> Option<()> {
         self.requests_left = self.requests_left.checked_sub(1)?;
         let bytes: usize = request.iter().map(Bytes::len).sum();
@@ -187,20 +205,25 @@ impl Host<'_> {
         match values.pop_front() {
             Some(LuaValue::Integer(CALL)) => self.call(lua, values),
             Some(LuaValue::Integer(LOG)) => self.log(values),
-            Some(LuaValue::Integer(MAY)) => self.acl_check(lua, values),
+            Some(LuaValue::Integer(ACL_CHECK)) => self.acl_check(lua, values),
             _ => Err(mlua::Error::runtime("unknown operation of host.world")),
         }
     }
 
+    /// Executes the command of `redis.call` or `redis.pcall`. Returns its reply, or nil and an error table,
+    /// which the prelude raises for `redis.call` and returns for `redis.pcall`.
     fn call(&self, lua: &Lua, values: MultiValue) -> mlua::Result<(LuaValue, LuaValue)> {
         let request = match request(&values) {
             Ok(request) => request,
-            Err(words) => return error_table(lua, words.as_bytes()),
+            Err(error_line) => return error_table(lua, error_line.as_bytes()),
         };
-        if self.spent.borrow_mut().spend(&request).is_none() {
+
+        // Unlike the error of a command, an exceeded limit stops the run.
+        if self.budget.borrow_mut().spend(&request).is_none() {
             self.machine.watch.end(Limit::Requests);
             return Err(mlua::Error::runtime(Limit::Requests));
         }
+
         let resp3 = self.machine.resp3.load(Relaxed);
         match self.commands.borrow_mut().call(request, resp3) {
             Value::Error(line) => error_table(lua, &line),
@@ -208,6 +231,8 @@ impl Host<'_> {
         }
     }
 
+    /// Passes a line of `redis.log` on. The prelude has checked the level (`redis.LOG_DEBUG` is 0,
+    /// `redis.LOG_WARNING` 3), and has joined the arguments into one string.
     fn log(&self, values: MultiValue) -> mlua::Result<(LuaValue, LuaValue)> {
         let mut values = values.into_iter();
         if let (Some(level), Some(LuaValue::String(line))) = (values.next(), values.next()) {
@@ -222,15 +247,17 @@ impl Host<'_> {
         Ok((LuaValue::Nil, LuaValue::Nil))
     }
 
+    /// Implements `redis.acl_check_cmd`. Returns whether the client is allowed to send the command, or nil
+    /// and the error message if the command is malformed or unknown.
     fn acl_check(&self, lua: &Lua, values: MultiValue) -> mlua::Result<(LuaValue, LuaValue)> {
-        let words = match request(&values) {
-            Err(words) => words,
+        let error_line = match request(&values) {
+            Err(error_line) => error_line,
             Ok(request) => match self.commands.borrow_mut().is_allowed(&request) {
-                Some(may) => return Ok((LuaValue::Boolean(may), LuaValue::Nil)),
+                Some(is_allowed) => return Ok((LuaValue::Boolean(is_allowed), LuaValue::Nil)),
                 None => "ERR Invalid command passed to redis.acl_check_cmd()",
             },
         };
-        Ok((LuaValue::Nil, LuaValue::String(lua.create_string(words)?)))
+        Ok((LuaValue::Nil, LuaValue::String(lua.create_string(error_line)?)))
     }
 }
 
@@ -249,6 +276,7 @@ fn request(values: &MultiValue) -> Result<Vec<Bytes>, &'static str> {
     request.ok_or("ERR Lua redis lib command arguments must be strings or integers")
 }
 
+/// Returns the results of `host.world` for a failed command: nil, and the table `{err = line}`.
 fn error_table(lua: &Lua, line: &[u8]) -> mlua::Result<(LuaValue, LuaValue)> {
     let refusal = lua.create_table()?;
     refusal.raw_set("err", lua.create_string(line)?)?;
@@ -260,29 +288,34 @@ fn error_table(lua: &Lua, line: &[u8]) -> mlua::Result<(LuaValue, LuaValue)> {
 /// Uncaught error of a script, as the prelude returns it.
 struct UncaughtError {
     text: String,
+    /// Name of the source, such as `@user_script`, and the line in it at which the error was raised.
     place: Option<(String, i64)>,
 }
 
 impl UncaughtError {
+    /// Reads the table `{err, source, line}` that the error handler of the prelude returns.
     fn read(value: &LuaValue) -> mlua::Result<Self> {
         let LuaValue::Table(table) = value else {
             // The error handler itself failed.
             let text = value.to_string().unwrap_or_default();
             return Ok(Self { text: format!("ERR {text}"), place: None });
         };
+
         let text = match table.raw_get("err")? {
             LuaValue::String(text) => String::from_utf8_lossy(&one_line(&text.as_bytes())).into_owned(),
             LuaValue::Integer(integer) => integer.to_string(),
             // Redis crashes here.
             _ => "ERR unknown error".to_owned(),
         };
+
         let source: Option<mlua::LuaString> = table.raw_get("source").unwrap_or_default();
         let line: Option<i64> = table.raw_get("line").unwrap_or_default();
         let source = source.map(|source| source.to_string_lossy());
         Ok(Self { text, place: source.zip(line) })
     }
 
-    fn line(&self, sha: &str) -> String {
+    /// Returns the error line for the client, in Redis's format.
+    fn error_line(&self, sha: &str) -> String {
         let text = &self.text;
         match &self.place {
             Some((source, line)) => format!("{text} script: {sha}, on {source}:{line}."),

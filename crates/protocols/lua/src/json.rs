@@ -26,11 +26,17 @@ pub(crate) struct Settings {
     sparse_ratio: usize,
     /// Length up to which no table is sparse.
     sparse_safe: usize,
+    /// Maximum nesting of tables in `encode`.
     encode_depth: usize,
+    /// Maximum nesting of arrays and objects in `decode`.
     decode_depth: usize,
+    /// Significant digits of an encoded number.
     digits: usize,
+    /// Has no effect. It exists so that scripts can set it and read it back.
     keep_buffer: bool,
+    /// Whether `encode` accepts NaN and infinity, which JSON does not have.
     encode_invalid: bool,
+    /// Whether `decode` accepts `nan`, `inf` and hexadecimal numbers.
     decode_invalid: bool,
 }
 
@@ -57,19 +63,24 @@ pub(crate) fn library(
     settings: &Arc<Mutex<Settings>>,
 ) -> mlua::Result<Table> {
     let library = lua.create_table()?;
-    let (watching, settled) = (watch.clone(), settings.clone());
+
+    let guard = watch.clone();
+    let shared_settings = settings.clone();
     let encode = move |lua: &Lua, values: MultiValue| {
-        let settings = *settled.lock();
-        let json = encode(values, settings, &watching);
+        let settings = *shared_settings.lock();
+        let json = encode(values, settings, &guard);
         reply(lua, json.and_then(|json| Ok(vec![LuaValue::String(lua.create_string(json)?)])))
     };
     library.raw_set("encode", lua.create_function(encode)?)?;
-    let (watching, settled) = (watch.clone(), settings.clone());
+
+    let guard = watch.clone();
+    let shared_settings = settings.clone();
     let decode = move |lua: &Lua, values: MultiValue| {
-        let settings = *settled.lock();
-        reply(lua, decode(lua, values, settings, &watching).map(|value| vec![value]))
+        let settings = *shared_settings.lock();
+        reply(lua, decode(lua, values, settings, &guard).map(|value| vec![value]))
     };
     library.raw_set("decode", lua.create_function(decode)?)?;
+
     for (name, set) in SETTERS {
         let settings = settings.clone();
         let function = move |lua: &Lua, values: MultiValue| {
@@ -81,6 +92,7 @@ pub(crate) fn library(
     Ok(library)
 }
 
+/// Implements `cjson.encode(value)`.
 fn encode(values: MultiValue, settings: Settings, watch: &LimitGuard) -> Result<Vec<u8>, CallError> {
     let mut arguments = Arguments::new("encode", values);
     if arguments.count() != 1 {
@@ -89,6 +101,7 @@ fn encode(values: MultiValue, settings: Settings, watch: &LimitGuard) -> Result<
     write::document(&arguments.value().unwrap_or(LuaValue::Nil), settings, Budget::new(watch))
 }
 
+/// Implements `cjson.decode(text)`.
 fn decode(
     lua: &Lua,
     values: MultiValue,
@@ -107,67 +120,73 @@ type Setter = fn(&mut Settings, &mut Arguments) -> Result<Vec<LuaValue>, ScriptE
 /// Functions that change a setting if they get an argument, and return the current value.
 const SETTERS: [(&str, Setter); 7] = [
     ("encode_sparse_array", |settings, arguments| {
-        flag(&mut settings.convert_sparse, arguments)?;
-        size(&mut settings.sparse_ratio, arguments, 2, 0, i32::MAX as usize)?;
-        size(&mut settings.sparse_safe, arguments, 3, 0, i32::MAX as usize)?;
+        set_flag(&mut settings.convert_sparse, arguments)?;
+        set_integer(&mut settings.sparse_ratio, arguments, 2, 0, i32::MAX as usize)?;
+        set_integer(&mut settings.sparse_safe, arguments, 3, 0, i32::MAX as usize)?;
         let Settings { convert_sparse, sparse_ratio, sparse_safe, .. } = *settings;
-        Ok(vec![LuaValue::Boolean(convert_sparse), count(sparse_ratio), count(sparse_safe)])
+        Ok(vec![LuaValue::Boolean(convert_sparse), lua_number(sparse_ratio), lua_number(sparse_safe)])
     }),
-    ("encode_max_depth", |settings, arguments| depth(&mut settings.encode_depth, arguments)),
-    ("decode_max_depth", |settings, arguments| depth(&mut settings.decode_depth, arguments)),
+    ("encode_max_depth", |settings, arguments| set_depth(&mut settings.encode_depth, arguments)),
+    ("decode_max_depth", |settings, arguments| set_depth(&mut settings.decode_depth, arguments)),
     ("encode_number_precision", |settings, arguments| {
-        size(&mut settings.digits, arguments, 1, 1, TEXT_DIGITS)?;
-        Ok(vec![count(settings.digits)])
+        set_integer(&mut settings.digits, arguments, 1, 1, TEXT_DIGITS)?;
+        Ok(vec![lua_number(settings.digits)])
     }),
     ("encode_keep_buffer", |settings, arguments| {
-        flag(&mut settings.keep_buffer, arguments)?;
+        set_flag(&mut settings.keep_buffer, arguments)?;
         Ok(vec![LuaValue::Boolean(settings.keep_buffer)])
     }),
     ("encode_invalid_numbers", |settings, arguments| {
-        flag(&mut settings.encode_invalid, arguments)?;
+        set_flag(&mut settings.encode_invalid, arguments)?;
         Ok(vec![LuaValue::Boolean(settings.encode_invalid)])
     }),
     ("decode_invalid_numbers", |settings, arguments| {
-        flag(&mut settings.decode_invalid, arguments)?;
+        set_flag(&mut settings.decode_invalid, arguments)?;
         Ok(vec![LuaValue::Boolean(settings.decode_invalid)])
     }),
 ];
 
 /// Sets a maximum nesting. A value above [`JSON_DEPTH_MAX`] is lowered to it, because reading and writing recurse.
-fn depth(depth: &mut usize, arguments: &mut Arguments) -> Result<Vec<LuaValue>, ScriptError> {
-    let mut asked = *depth;
-    size(&mut asked, arguments, 1, 1, i32::MAX as usize)?;
-    *depth = asked.min(JSON_DEPTH_MAX);
-    Ok(vec![count(*depth)])
+fn set_depth(depth: &mut usize, arguments: &mut Arguments) -> Result<Vec<LuaValue>, ScriptError> {
+    let mut requested = *depth;
+    set_integer(&mut requested, arguments, 1, 1, i32::MAX as usize)?;
+    *depth = requested.min(JSON_DEPTH_MAX);
+    Ok(vec![lua_number(*depth)])
 }
 
-fn flag(flag: &mut bool, arguments: &mut Arguments) -> Result<(), ScriptError> {
+/// Sets a flag to the next argument, which must be a boolean. Leaves it as it is if the argument is nil or
+/// missing.
+fn set_flag(flag: &mut bool, arguments: &mut Arguments) -> Result<(), ScriptError> {
     match arguments.value() {
         None | Some(LuaValue::Nil) => Ok(()),
-        Some(LuaValue::Boolean(asked)) => {
-            *flag = asked;
+        Some(LuaValue::Boolean(requested)) => {
+            *flag = requested;
             Ok(())
         }
         Some(_) => Err(arguments.wrong(1, "invalid option")),
     }
 }
 
-fn size(
+/// Sets `size` to the next argument, which must be an integer from `min` to `max`. Leaves it as it is if
+/// there is no further argument. `position` is that of the argument, for the error message.
+fn set_integer(
     size: &mut usize,
     arguments: &mut Arguments,
-    place: usize,
+    position: usize,
     min: usize,
     max: usize,
 ) -> Result<(), ScriptError> {
     if arguments.count() == 0 {
         return Ok(());
     }
-    let asked = usize::try_from(arguments.integer()?).ok().filter(|asked| (min..=max).contains(asked));
+
+    let requested =
+        usize::try_from(arguments.integer()?).ok().filter(|requested| (min..=max).contains(requested));
     let why = format!("expected integer between {min} and {max}");
-    *size = asked.ok_or_else(|| arguments.wrong(place, &why))?;
+    *size = requested.ok_or_else(|| arguments.wrong(position, &why))?;
     Ok(())
 }
 
-fn count(count: usize) -> LuaValue {
+fn lua_number(count: usize) -> LuaValue {
     LuaValue::Number(count as f64)
 }

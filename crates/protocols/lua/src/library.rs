@@ -13,6 +13,7 @@ use crate::watch::LimitGuard;
 
 /// The reason why a call failed.
 pub(crate) enum CallError {
+    /// Error of the library, such as a wrong argument. The prelude raises it with the line of the script.
     Refused(ScriptError),
     /// Error of Lua itself, mostly out of memory.
     Lua(mlua::Error),
@@ -60,6 +61,7 @@ pub(crate) fn reply(lua: &Lua, result: Result<Vec<LuaValue>, CallError>) -> mlua
 /// Checks time and memory of one call against the limits of the run.
 pub(crate) struct Budget<'a> {
     watch: &'a LimitGuard,
+    /// Number of values that the call has processed.
     values: usize,
 }
 
@@ -76,8 +78,10 @@ impl<'a> Budget<'a> {
         if bytes > MEMORY_BYTES_MAX {
             self.watch.end(Limit::Memory);
         }
-        let is_over = self.values.is_multiple_of(VALUES_PER_LOOK) && self.watch.check().is_some();
-        if is_over || self.watch.exceeded().is_some() {
+
+        // Time and steps are checked only once in `VALUES_PER_LOOK` values.
+        let is_stopped_now = self.values.is_multiple_of(VALUES_PER_LOOK) && self.watch.check().is_some();
+        if is_stopped_now || self.watch.exceeded().is_some() {
             return Err(ScriptError::new("a limit has stopped the run").into());
         }
         Ok(())

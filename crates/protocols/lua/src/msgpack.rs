@@ -20,6 +20,7 @@ pub(crate) fn library(lua: &Lua, watch: &Arc<LimitGuard>) -> mlua::Result<Table>
     library::library(lua, watch, &FUNCTIONS)
 }
 
+/// Implements `cmsgpack.pack(…)`, which returns one string with all its arguments, one after the other.
 fn pack(lua: &Lua, values: MultiValue, budget: Budget) -> Result<Vec<LuaValue>, CallError> {
     if values.is_empty() {
         return Err(Arguments::new("pack", values).wrong(0, "MessagePack pack needs input.").into());
@@ -54,6 +55,8 @@ fn unpack_limit(lua: &Lua, values: MultiValue, budget: Budget) -> Result<Vec<Lua
     unpack_from(lua, &data, limit, offset, budget)
 }
 
+/// Unpacks at most `limit` values from the byte `offset` on, counted from 0. Returns first the offset of the
+/// next value, or -1 at the end of the data, and then the values.
 fn unpack_from(
     lua: &Lua,
     data: &[u8],
@@ -62,17 +65,19 @@ fn unpack_from(
     budget: Budget,
 ) -> Result<Vec<LuaValue>, CallError> {
     // Redis prints the offset as 32 bits, and the length of the data as the limit.
-    let (printed, length) = (offset as i32, data.len());
+    let printed = offset as i32;
+    let length = data.len();
     let (Ok(limit), Ok(offset)) = (usize::try_from(limit), usize::try_from(offset)) else {
-        let words = format!("Invalid request to unpack with offset of {printed} and limit of {length}.");
-        return Err(ScriptError(words).into());
+        let message = format!("Invalid request to unpack with offset of {printed} and limit of {length}.");
+        return Err(ScriptError(message).into());
     };
     let Some(rest) = data.get(offset..) else {
-        let words = format!("Start offset {printed} greater than input length {length}.");
-        return Err(ScriptError(words).into());
+        let message = format!("Start offset {printed} greater than input length {length}.");
+        return Err(ScriptError(message).into());
     };
-    let (mut values, read) = read::values(lua, rest, limit, budget)?;
-    let next = if read == rest.len() { -1.0 } else { (offset + read) as f64 };
+
+    let (mut values, bytes_read) = read::values(lua, rest, limit, budget)?;
+    let next = if bytes_read == rest.len() { -1.0 } else { (offset + bytes_read) as f64 };
     values.insert(0, LuaValue::Number(next));
     Ok(values)
 }

@@ -27,36 +27,44 @@ pub(crate) fn format(number: f64, digits: usize) -> String {
     if number.is_infinite() {
         return if number < 0.0 { "-inf".into() } else { "inf".into() };
     }
+
     // C uses the exponent after rounding: 9.9995 in three digits is 1.00e+01.
     let scientific = format!("{number:.*e}", digits - 1);
     let (mantissa, exponent) = scientific.split_once('e').expect("Rust prints an exponent");
     let exponent: i32 = exponent.parse().expect("Rust prints the exponent as an integer");
-    let last = i32::try_from(digits).expect("digits are few") - 1;
-    if exponent < -4 || exponent > last {
+
+    // The rule of `%g`: scientific notation below 0.0001, and if the integer part alone needs more than
+    // `digits`.
+    let exponent_max = i32::try_from(digits).expect("digits are few") - 1;
+    if exponent < -4 || exponent > exponent_max {
         let sign = if exponent < 0 { '-' } else { '+' };
-        return format!("{}e{sign}{:02}", without_zeros(mantissa), exponent.unsigned_abs());
+        return format!("{}e{sign}{:02}", without_trailing_zeros(mantissa), exponent.unsigned_abs());
     }
-    let decimals = usize::try_from(last - exponent).expect("the exponent is at most the last digit");
-    without_zeros(&format!("{number:.decimals$}")).to_owned()
+
+    let decimals = usize::try_from(exponent_max - exponent).expect("the exponent is at most the last digit");
+    without_trailing_zeros(&format!("{number:.decimals$}")).to_owned()
 }
 
-fn without_zeros(text: &str) -> &str {
+/// Removes the zeros at the end of a fraction, and the point if no digit follows it: `1.50` is `1.5`, `2.00`
+/// is `2`.
+fn without_trailing_zeros(text: &str) -> &str {
     if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text }
 }
 
 /// 2^63, the first number above the range of `i64`. The lower bound, -2^63, is in the range and needs no check.
-const BEYOND: f64 = 9_223_372_036_854_775_808.0;
+const TWO_TO_THE_63: f64 = 9_223_372_036_854_775_808.0;
 
 /// Converts a number to the integer of a reply, like the processors that Redis runs on: truncates toward zero, and returns
 /// the smallest integer for numbers out of range and NaN.
 pub fn to_integer(number: f64) -> i64 {
-    if number.is_nan() || number >= BEYOND { i64::MIN } else { number as i64 }
+    if number.is_nan() || number >= TWO_TO_THE_63 { i64::MIN } else { number as i64 }
 }
 
 /// Converts a number to an unsigned integer, like the same processors. A negative number wraps around.
 pub(crate) fn to_unsigned(number: f64) -> u64 {
-    if number >= BEYOND {
-        return to_integer(number - BEYOND).cast_unsigned() ^ 1 << 63;
+    if number >= TWO_TO_THE_63 {
+        // The number does not fit an `i64`: convert it without its top bit, and put that bit back.
+        return to_integer(number - TWO_TO_THE_63).cast_unsigned() ^ (1 << 63);
     }
     to_integer(number).cast_unsigned()
 }
@@ -69,6 +77,7 @@ mod tests {
 
     #[test]
     fn format_matches_c() {
+        // The number, as `tostring` prints it (14 digits), and as an argument of a command (17 digits).
         let cases = [
             (1e15, "1e+15", "1000000000000000"),
             (99_999_999_999_999.0, "99999999999999", "99999999999999"),
@@ -89,6 +98,8 @@ mod tests {
             assert_eq!(format(number, TEXT_DIGITS), text);
             assert_eq!(format(number, ARGUMENT_DIGITS), argument);
         }
+
+        // Rounding carries into one more digit, which can change the notation.
         assert_eq!(format(9.9995, 3), "10");
         assert_eq!(format(999_999.5, 6), "1e+06");
     }

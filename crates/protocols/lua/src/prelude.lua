@@ -14,7 +14,7 @@ local env, redis = {}, {}
 -- Errors ---------------------------------------------------------------------------------------------------------------
 
 -- Returns the current source and line of the script: those of the innermost function outside Rust and this file.
-local function place()
+local function script_position()
   local level = 1
   while true do
     local source, line = debug_info(level, 'sl')
@@ -24,14 +24,14 @@ local function place()
   end
 end
 
--- Returns an error as the script sees it. Must be called where it was raised, so that `place` finds the line.
-local function seen(raised)
+-- Returns an error as the script sees it. Must be called where it was raised, so that `script_position` finds the line.
+local function translate_error(raised)
   is_over(raised)
   local kind = type(raised)
   if kind == 'string' then
     local text = match(raised, '^prelude:%d+: (.*)$')
     if text then
-      local source, line = place()
+      local source, line = script_position()
       raised = source and (source .. ':' .. line .. ': ' .. text) or text
     end
     return reword(raised)
@@ -42,9 +42,9 @@ end
 
 -- Converts an uncaught error to a table with its source and line, like Redis.
 local function uncaught(raised)
-  raised = seen(raised)
+  raised = translate_error(raised)
   if type(raised) ~= 'table' then raised = { err = 'ERR ' .. tostring(raised) } end
-  local source, line = place()
+  local source, line = script_position()
   if source then
     rawset(raised, 'source', match(source, '^%[string "(.*)"%]$') or ('@' .. source))
     rawset(raised, 'line', line)
@@ -53,7 +53,7 @@ local function uncaught(raised)
 end
 
 -- Raises the error of a limit again: a script cannot catch it.
-local function settled(ok, ...)
+local function rethrow_limit(ok, ...)
   if not ok and is_over((...)) then error((...), 0) end
   return ok, ...
 end
@@ -70,12 +70,12 @@ local function caught(ok, ...)
   return false, raised
 end
 
-function env.pcall(f, ...) return caught(xpcall(f, seen, ...)) end
+function env.pcall(f, ...) return caught(xpcall(f, translate_error, ...)) end
 
 function env.xpcall(...)
   if select('#', ...) < 2 then error("bad argument #2 to 'xpcall' (value expected)", 2) end
   local f, handler = ...
-  return settled(xpcall(f, function(raised) return handler(seen(raised)) end))
+  return rethrow_limit(xpcall(f, function(raised) return handler(translate_error(raised)) end))
 end
 
 env.error, env.assert = error, assert
@@ -83,9 +83,10 @@ env.__redis__err__handler = uncaught
 
 -- Formatting of numbers ------------------------------------------------------------------------------------------------
 
--- Whether Luau formats a number like Lua 5.1. It does for most numbers.
+-- Whether Luau formats a number like Lua 5.1: it does for an integer of at most 14 digits.
 local function is_short(number) return number % 1 == 0 and number > -1e14 and number < 1e14 end
 
+-- Returns a number that Luau would format otherwise than Lua 5.1 as its string, and any other value as it is.
 local function text(value)
   if type(value) ~= 'number' or is_short(value) then return value end
   return text_of_number(value)
@@ -101,6 +102,7 @@ end
 function env.tonumber(...)
   if select('#', ...) == 0 then error("bad argument #1 to 'tonumber' (value expected)", 2) end
   local value, base = ...
+  -- Lua 5.1 has no binary numbers such as `0b1`.
   if base == nil and type(value) == 'string' and find(value, '^%s*[-+]?0[bB]') then return nil end
   return tonumber(...)
 end
@@ -113,18 +115,19 @@ local function operand(value)
   if kind == 'number' then return tostring(text(value)) end
 end
 
+-- Metatable of the result of `JOIN .. b`: a table that holds `b` until the left operand arrives.
 local joined = {}
 local join = newproxy(true)
 local join_metatable = getmetatable(join)
 
 function join_metatable.__concat(left, right)
-  local waiting = setmetatable({ right }, joined)
-  if rawequal(left, join) then return waiting end
-  return left .. waiting
+  local pending = setmetatable({ right }, joined)
+  if rawequal(left, join) then return pending end
+  return left .. pending
 end
 
-function joined.__concat(left, waiting)
-  local right = waiting[1]
+function joined.__concat(left, pending)
+  local right = pending[1]
   local a, b = operand(left), operand(right)
   if a and b then return a .. b end
   -- An operand can have its own `__concat`.
@@ -142,6 +145,7 @@ env.__redis__join = join
 
 -- Strings --------------------------------------------------------------------------------------------------------------
 
+-- These functions accept a number in place of their string, which must then be formatted as in Lua 5.1.
 env.string = { byte = 1, char = 1, len = 1, lower = 1, reverse = 1, sub = 1, upper = 1, rep = 1 }
 for name in env.string do
   local native = string[name]
@@ -153,6 +157,8 @@ function env.string.len(...) return string.len(text((...))) end
 
 function env.string.dump() error('unable to dump given function', 2) end
 
+-- Luau's search for plain text is quadratic, and no limit can stop it. So a large one runs in Rust, in linear
+-- time.
 function env.string.find(value, pattern, init, plain)
   value, pattern = text(value), text(pattern)
   if type(value) == 'string' and type(pattern) == 'string' and #value * #pattern > host.search_product_max then
@@ -181,6 +187,7 @@ function env.string.gsub(value, pattern, replacement, ...)
   return gsub(text(value), text(pattern), replacement, ...)
 end
 
+-- Formats the numbers for `%s` and `%q` as Lua 5.1 does, and leaves the rest to Luau.
 function env.string.format(...)
   local form = text((...))
   if type(form) ~= 'string' or not find(form, '%%[^%a%%]*[sq]') then return format(...) end
@@ -201,6 +208,8 @@ env.table = {
   remove = table.remove,
 }
 
+-- Formats the numbers in the list as Lua 5.1 does. That happens in a copy, because the script's table must
+-- not change.
 function env.table.concat(list, separator, first, last)
   if type(list) ~= 'table' then return table.concat(list, separator, first, last) end
   local copy
@@ -232,27 +241,28 @@ function env.math.log(...) return math.log((...)) end
 
 -- Returns the results of a function in Rust, whose first result is whether it succeeded. Raises an error with the line of
 -- the script's call.
-local function answered(ok, ...)
+local function results_or_raise(ok, ...)
   if ok then return ... end
   error((...), 3)
 end
 
-function env.math.random(...) return answered(host.random(...)) end
+function env.math.random(...) return results_or_raise(host.random(...)) end
 
-function env.math.randomseed(...) return answered(host.seed(...)) end
+function env.math.randomseed(...) return results_or_raise(host.seed(...)) end
 
-local function forwarded(library, functions)
+-- Adds functions in Rust to a library, each wrapped so that it raises its errors. Returns the library.
+local function add_host_functions(library, functions)
   for name, native in functions do
-    library[name] = function(...) return answered(native(...)) end
+    library[name] = function(...) return results_or_raise(native(...)) end
   end
   return library
 end
 
-env.bit = forwarded({}, host.bit)
-env.cjson = forwarded({ _NAME = 'cjson', _VERSION = '2.1.0', null = host.null }, host.json)
+env.bit = add_host_functions({}, host.bit)
+env.cjson = add_host_functions({ _NAME = 'cjson', _VERSION = '2.1.0', null = host.null }, host.json)
 function env.cjson.new() return env.cjson end
-env.struct = forwarded({}, host.structs)
-env.cmsgpack = forwarded({
+env.struct = add_host_functions({}, host.structs)
+env.cmsgpack = add_host_functions({
   _NAME = 'cmsgpack', _VERSION = 'lua-cmsgpack 0.4.0', _COPYRIGHT = 'Copyright (C) 2012, Salvatore Sanfilippo',
   _DESCRIPTION = 'MessagePack C implementation for Lua',
 }, host.msgpack)
@@ -263,9 +273,10 @@ env.coroutine = {
   create = create, running = coroutine.running, status = coroutine.status, yield = coroutine.yield,
 }
 
+-- Returns the results of `coroutine.resume`, with the error translated. The error of a limit is raised again.
 local function resumed(ok, ...)
   if ok then return ok, ... end
-  local raised = seen((...))
+  local raised = translate_error((...))
   if is_over(raised) then error(raised, 0) end
   return false, raised
 end
@@ -325,7 +336,7 @@ env._G = env
 -- Redis ----------------------------------------------------------------------------------------------------------------
 
 -- Operations of `host.world`. `engine.rs` has the same numbers.
-local CALL, LOG, MAY = 0, 1, 2
+local CALL, LOG, ACL_CHECK = 0, 1, 2
 
 -- Raises an error like that of a command.
 local function refuse(words) error({ err = words }, 0) end
@@ -397,9 +408,9 @@ function redis.set_repl(...)
 end
 
 function redis.acl_check_cmd(...)
-  local may, refusal = host.world(MAY, ...)
+  local is_allowed, refusal = host.world(ACL_CHECK, ...)
   if refusal then refuse(refusal) end
-  return may
+  return is_allowed
 end
 
 function redis.replicate_commands() return true end
@@ -415,14 +426,16 @@ env.redis = redis
 
 -- Isolation ------------------------------------------------------------------------------------------------------------
 
-local walls = {
+-- Reading a global that does not exist is an error, as in Redis.
+local globals_metatable = {
   __index = function(_, name)
     error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
   end,
 }
-setmetatable(env, walls)
+setmetatable(env, globals_metatable)
 getmetatable('').__index = env.string
-for _, shared in { walls, getmetatable(''), env.string, env.table, env.math, env.bit, env.cjson, env.struct, env.cmsgpack,
+-- All runs share these tables, so no script must change them. Rust makes `env` itself read-only.
+for _, shared in { globals_metatable, getmetatable(''), env.string, env.table, env.math, env.bit, env.cjson, env.struct, env.cmsgpack,
   env.coroutine, redis } do
   table.freeze(shared)
 end

@@ -14,7 +14,7 @@ pub struct Script {
     sha: String,
     flags: Flags,
     /// Offset of the Lua source: the end of the `#!` line, or 0.
-    begin: usize,
+    body_offset: usize,
 }
 
 /// Flags of the line `#!lua flags=…`. A script without the line has none of them.
@@ -28,13 +28,14 @@ pub struct Flags {
 }
 
 impl Script {
+    /// Parses the `#!` line and hashes the source. Fails if that line is malformed or the source is too long.
     pub fn new(source: Bytes) -> Result<Self, Error> {
         if source.len() > SOURCE_BYTES_MAX {
-            let words = format!("the script exceeds the limit of {SOURCE_BYTES_MAX} bytes");
-            return Err(Error::Compile(words));
+            let message = format!("the script exceeds the limit of {SOURCE_BYTES_MAX} bytes");
+            return Err(Error::Compile(message));
         }
-        let (flags, begin) = shebang(&source)?;
-        Ok(Self { sha: sha_of(&source), source, flags, begin })
+        let (flags, body_offset) = parse_shebang(&source)?;
+        Ok(Self { sha: sha_of(&source), source, flags, body_offset })
     }
 
     /// Returns the SHA-1 of the whole source in lower-case hexadecimal, as `EVALSHA` takes it.
@@ -52,7 +53,7 @@ impl Script {
 
     /// Returns the Lua source without the `#!` line. Its newline stays, so that errors have the right line number.
     pub(crate) fn body(&self) -> &[u8] {
-        &self.source[self.begin..]
+        &self.source[self.body_offset..]
     }
 }
 
@@ -61,33 +62,39 @@ pub fn sha_of(bytes: &[u8]) -> String {
     Sha1::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn shebang(source: &[u8]) -> Result<(Flags, usize), Error> {
+/// Parses the first line if it begins with `#!`. Returns its flags and the offset of its newline; without
+/// such a line, no flags and 0.
+fn parse_shebang(source: &[u8]) -> Result<(Flags, usize), Error> {
     let mut flags = Flags::default();
     if !source.starts_with(b"#!") {
         return Ok((flags, 0));
     }
+
     let Some(end) = source.iter().position(|byte| *byte == b'\n') else {
         return Err(Error::Shebang("Invalid script shebang".into()));
     };
     let line = String::from_utf8_lossy(&source[..end]);
     let mut words = line.split_ascii_whitespace();
+
     let engine = words.next().unwrap_or_default();
     if engine != "#!lua" {
         return Err(Error::Shebang(format!("Unexpected engine in script shebang: {engine}")));
     }
+
     for word in words {
         let Some(names) = word.strip_prefix("flags=") else {
             return Err(Error::Shebang(format!("Unknown lua shebang option: {word}")));
         };
         for name in names.split(',').filter(|name| !name.is_empty()) {
-            flags.raise(name)?;
+            flags.set(name)?;
         }
     }
     Ok((flags, end))
 }
 
 impl Flags {
-    fn raise(&mut self, name: &str) -> Result<(), Error> {
+    /// Sets the flag with this name in the `#!` line. An unknown name is an error.
+    fn set(&mut self, name: &str) -> Result<(), Error> {
         let flag = match name {
             "no-writes" => &mut self.no_writes,
             "allow-oom" => &mut self.allow_oom,

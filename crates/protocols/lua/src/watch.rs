@@ -18,22 +18,27 @@ pub(crate) struct LimitGuard {
     clock: Clock,
     deadline_ns: AtomicU64,
     steps_left: AtomicU64,
-    /// Index in [`LIMITS`] of the limit that stopped the run, or `u8::MAX` if none did.
-    over: AtomicU8,
+    /// Index in [`LIMITS`] of the limit that stopped the run, or [`NO_LIMIT_EXCEEDED`].
+    exceeded_index: AtomicU8,
 }
 
+/// An index beyond the end of [`LIMITS`].
+const NO_LIMIT_EXCEEDED: u8 = u8::MAX;
+
+/// Every limit, so that an atomic can hold one as its index.
 const LIMITS: [Limit; 6] =
     [Limit::Time, Limit::Steps, Limit::Memory, Limit::Requests, Limit::ResultSize, Limit::ResultDepth];
 
 impl LimitGuard {
     pub(crate) fn new(clock: Clock) -> Self {
-        Self { clock, deadline_ns: 0.into(), steps_left: 0.into(), over: u8::MAX.into() }
+        Self { clock, deadline_ns: 0.into(), steps_left: 0.into(), exceeded_index: NO_LIMIT_EXCEEDED.into() }
     }
 
+    /// Begins a run: its time counts from now, and the limit that stopped the previous run is forgotten.
     pub(crate) fn start(&self, limits: &Limits) {
         self.deadline_ns.store(nanoseconds((self.clock)() + limits.time), Relaxed);
         self.steps_left.store(limits.steps, Relaxed);
-        self.over.store(u8::MAX, Relaxed);
+        self.exceeded_index.store(NO_LIMIT_EXCEEDED, Relaxed);
     }
 
     /// Counts one step. Returns the limit that stopped the run, now or before.
@@ -54,14 +59,16 @@ impl LimitGuard {
     /// Stops the run. If it has already been stopped, the first limit stays.
     pub(crate) fn end(&self, limit: Limit) {
         if self.exceeded().is_none() {
-            let place = LIMITS.iter().position(|known| *known == limit);
-            let place = place.and_then(|place| u8::try_from(place).ok());
-            self.over.store(place.expect("every limit has its place"), Relaxed);
+            let index = LIMITS.iter().position(|known| *known == limit);
+            let index = index.and_then(|index| u8::try_from(index).ok());
+            self.exceeded_index.store(index.expect("every limit has its place"), Relaxed);
         }
     }
 
+    /// Returns the limit that has stopped the run. Unlike [`Self::check`], it counts no step and reads no
+    /// clock.
     pub(crate) fn exceeded(&self) -> Option<Limit> {
-        LIMITS.get(usize::from(self.over.load(Relaxed))).copied()
+        LIMITS.get(usize::from(self.exceeded_index.load(Relaxed))).copied()
     }
 }
 
@@ -73,6 +80,7 @@ fn nanoseconds(time: Duration) -> u64 {
 mod tests {
     use super::*;
 
+    /// Returns a guard whose clock shows `now_ms`.
     fn watch(now_ms: &Arc<AtomicU64>) -> LimitGuard {
         let now_ms = now_ms.clone();
         LimitGuard::new(Arc::new(move || Duration::from_millis(now_ms.load(Relaxed))))
@@ -83,10 +91,14 @@ mod tests {
         let now_ms = Arc::new(AtomicU64::new(1000));
         let watch = watch(&now_ms);
         watch.start(&Limits { time: Duration::from_millis(100), ..Limits::default() });
+
+        // The deadline itself is still within the limit.
         now_ms.store(1100, Relaxed);
         assert_eq!(watch.check(), None);
         now_ms.store(1101, Relaxed);
         assert_eq!(watch.check(), Some(Limit::Time));
+
+        // Neither a second limit nor a clock before the deadline changes the verdict.
         watch.end(Limit::Memory);
         now_ms.store(0, Relaxed);
         assert_eq!(watch.check(), Some(Limit::Time));

@@ -9,33 +9,43 @@ use lua::{Commands, Error, Inputs, Limits, Script, Value};
 use crate::notation::Reader;
 use crate::{WAIT_TIMEOUT, engine};
 
+/// One script of the corpus, with what redis-server did when it was recorded.
 #[derive(Default)]
 struct Case {
+    /// Number of its line `script` in the file.
     line: usize,
     source: String,
     inputs: Inputs,
     /// Whether the recording client used RESP3.
     resp3: bool,
+    /// Commands that the script must send, in their order, each with its reply.
     calls: VecDeque<(Vec<Bytes>, Value)>,
+    /// Commands that Redis rejects, each with its error. They can come at any time, or never.
     refusals: Vec<(Vec<Bytes>, Value)>,
     result: Option<Value>,
 }
 
-fn cases(text: &str) -> Vec<Case> {
+/// Parses a file of the corpus. A case begins with the line `script`. The lines of its source begin with a
+/// tab, and every other line with a keyword.
+fn parse_cases(text: &str) -> Vec<Case> {
     let mut cases: Vec<Case> = Vec::new();
     for (index, line) in text.lines().enumerate() {
         if line == "script" {
             cases.push(Case { line: index + 1, ..Case::default() });
             continue;
         }
+
+        // Lines before the first script are the comment of the file.
         let Some(case) = cases.last_mut() else { continue };
         if let Some(source) = line.strip_prefix('\t') {
-            if index + 1 > case.line + 1 {
+            let is_first_source_line = index == case.line;
+            if !is_first_source_line {
                 case.source.push('\n');
             }
             case.source.push_str(source);
             continue;
         }
+
         let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
         let mut reader = Reader::new(rest);
         match word {
@@ -59,7 +69,8 @@ fn cases(text: &str) -> Vec<Case> {
 /// Replays the recorded replies. Expects the commands of the case in their order.
 struct Recorded<'a> {
     case: &'a mut Case,
-    wrong: String,
+    /// Description of each command that was not the expected one.
+    differences: String,
 }
 
 impl Commands for Recorded<'_> {
@@ -70,12 +81,13 @@ impl Commands for Recorded<'_> {
         match self.case.calls.pop_front() {
             Some((expected, answer)) if expected == request => answer,
             other => {
-                let _ = write!(self.wrong, "\n  sent     {request:?}\n  expected {other:?}");
+                let _ = write!(self.differences, "\n  sent     {request:?}\n  expected {other:?}");
                 Value::Nil
             }
         }
     }
 
+    /// Allows every command but `nope`, which the corpus uses as one that does not exist.
     fn is_allowed(&mut self, request: &[Bytes]) -> Option<bool> {
         (request[0] != "nope").then_some(true)
     }
@@ -86,7 +98,7 @@ fn in_resp2(value: Value) -> Value {
     let all = |values: Vec<Value>| values.into_iter().map(in_resp2).collect();
     match value {
         Value::Bool(flag) => Value::Integer(flag.into()),
-        Value::Double(number) => Value::Bulk(double(number).into()),
+        Value::Double(number) => Value::Bulk(double_text(number).into()),
         Value::BigNumber(digits) => Value::Bulk(digits),
         Value::Verbatim { text, .. } => Value::Bulk(text),
         Value::Array(values) => Value::Array(all(values)),
@@ -98,36 +110,47 @@ fn in_resp2(value: Value) -> Value {
     }
 }
 
-fn double(number: f64) -> String {
+/// Formats a double as Redis does, with 17 digits. One third is the only one in the corpus that Rust formats
+/// otherwise.
+fn double_text(number: f64) -> String {
     if number == 1.0 / 3.0 { "0.33333333333333331".into() } else { number.to_string() }
 }
 
-fn hold(text: &str) {
+/// Runs all scripts of a corpus file in one engine. Panics with a list of those whose result or commands
+/// differ from the recorded ones.
+fn assert_corpus_matches(text: &str) {
     // On a busy machine even the simplest script can exceed the default time limit.
     let mut engine = engine(Limits { time: WAIT_TIMEOUT, ..Limits::default() });
-    let mut wrong = Vec::new();
-    for mut case in cases(text) {
+    let mut differences = Vec::new();
+    for mut case in parse_cases(text) {
         let expected = case.result.take().unwrap_or_else(|| panic!("line {} has no result", case.line));
-        let (source, inputs) = (case.source.clone(), case.inputs.clone());
-        let (line, resp3) = (case.line, case.resp3);
-        let mut commands = Recorded { case: &mut case, wrong: String::new() };
-        let said =
+        let source = case.source.clone();
+        let inputs = case.inputs.clone();
+        let line = case.line;
+        let resp3 = case.resp3;
+
+        let mut commands = Recorded { case: &mut case, differences: String::new() };
+        let actual =
             Script::new(source.clone().into()).and_then(|script| engine.run(&script, &inputs, &mut commands));
-        let said = match said {
+        let actual = match actual {
             Ok(value) => value,
             Err(error @ Error::LimitExceeded { .. }) => panic!("line {line}: {error}"),
             Err(error) => Value::Error(error.to_string().into()),
         };
-        let mut notes = commands.wrong;
+
+        let mut notes = commands.differences;
         if let Some(missing) = case.calls.front() {
             let _ = write!(notes, "\n  did not send {missing:?}");
         }
-        let said = if resp3 { said } else { in_resp2(said) };
-        if said != expected || !notes.is_empty() {
-            wrong.push(format!("line {line}: {source}\n  expected {expected:?}\n  got      {said:?}{notes}"));
+
+        let actual = if resp3 { actual } else { in_resp2(actual) };
+        if actual != expected || !notes.is_empty() {
+            differences.push(format!(
+                "line {line}: {source}\n  expected {expected:?}\n  got      {actual:?}{notes}"
+            ));
         }
     }
-    assert!(wrong.is_empty(), "{} scripts differ\n{}", wrong.len(), wrong.join("\n"));
+    assert!(differences.is_empty(), "{} scripts differ\n{}", differences.len(), differences.join("\n"));
 }
 
 macro_rules! corpus {
@@ -135,7 +158,7 @@ macro_rules! corpus {
         $(
             #[test]
             fn $name() {
-                hold(include_str!(concat!("corpus/", stringify!($name), ".txt")));
+                assert_corpus_matches(include_str!(concat!("corpus/", stringify!($name), ".txt")));
             }
         )*
     };
@@ -145,8 +168,11 @@ corpus! { cmsgpack commands environment errors json language locks numbers redis
 
 #[test]
 fn corpus_test_detects_wrong_results() {
+    // The script returns 1, but the recorded result is 2.
     let text = "script\n\treturn redis.call('get', 'a')\ncall \"get\" \"a\" => 1\nresult 2\n";
-    assert!(std::panic::catch_unwind(|| hold(text)).is_err());
+    assert!(std::panic::catch_unwind(|| assert_corpus_matches(text)).is_err());
+
+    // The result is right, but the script does not send the recorded command.
     let text = "script\n\treturn 2\ncall \"get\" \"a\" => 1\nresult 2\n";
-    assert!(std::panic::catch_unwind(|| hold(text)).is_err());
+    assert!(std::panic::catch_unwind(|| assert_corpus_matches(text)).is_err());
 }

@@ -34,6 +34,7 @@ impl Commands for Echo {
     }
 }
 
+/// Runs a script without keys and arguments. Its commands go to [`Echo`].
 fn run(engine: &mut Engine, source: &str) -> Result<Value, Error> {
     let script = Script::new(Bytes::copy_from_slice(source.as_bytes()))?;
     engine.run(&script, &Inputs::default(), &mut Echo)

@@ -6,20 +6,22 @@ use proptest::prelude::*;
 
 use crate::{WAIT_TIMEOUT, engine, run};
 
-/// Compares two values, tables by their fields.
-const SAME: &str = "local function same(a, b)
+/// Lua source of `same(a, b)`, which compares two values, tables by their fields. A script that returns its
+/// `true` replies 1.
+const DEEP_EQUAL: &str = "local function same(a, b)
   if type(a) ~= 'table' or type(b) ~= 'table' then return a == b end
   for key, value in pairs(a) do if not same(value, b[key]) then return false end end
   for key in pairs(b) do if a[key] == nil then return false end end
   return true
 end ";
 
-fn answer(source: &str) -> Result<Value, Error> {
+/// Runs a script in a new engine, with a time limit that a busy machine does not reach.
+fn evaluate(source: &str) -> Result<Value, Error> {
     run(&mut engine(Limits { time: WAIT_TIMEOUT, ..Limits::default() }), source)
 }
 
 /// Returns the source of a string with these bytes.
-fn text(bytes: &[u8]) -> String {
+fn lua_string(bytes: &[u8]) -> String {
     let escaped: String = bytes.iter().map(|byte| format!("\\{byte:03}")).collect();
     format!("'{escaped}'")
 }
@@ -32,7 +34,7 @@ fn value() -> impl Strategy<Value = String> {
         (-70_000_i64..70_000).prop_map(|integer| integer.to_string()),
         any::<f64>().prop_map(|number| format!("{number:e}")),
         any::<f32>().prop_map(|number| format!("{:e}", f64::from(number))),
-        vec(any::<u8>(), 0..300).prop_map(|bytes| text(&bytes)),
+        vec(any::<u8>(), 0..300).prop_map(|bytes| lua_string(&bytes)),
     ];
     leaf.prop_recursive(6, 64, 20, |inner| {
         prop_oneof![
@@ -63,18 +65,20 @@ fn field() -> impl Strategy<Value = (String, String)> {
         integer("i16", 0, 1 << 53),
         any::<f32>().prop_map(|number| ("f".to_owned(), format!("{:e}", f64::from(number)))),
         any::<f64>().prop_map(|number| ("d".to_owned(), format!("{number:e}"))),
-        vec(1_u8.., 0..40).prop_map(|bytes| ("s".to_owned(), text(&bytes))),
-        vec(any::<u8>(), 1..40).prop_map(|bytes| (format!("c{}", bytes.len()), text(&bytes))),
+        vec(1_u8.., 0..40).prop_map(|bytes| ("s".to_owned(), lua_string(&bytes))),
+        vec(any::<u8>(), 1..40).prop_map(|bytes| (format!("c{}", bytes.len()), lua_string(&bytes))),
     ]
 }
 
 proptest! {
     #[test]
     fn cmsgpack_unpacks_what_it_packed(value in value()) {
-        let source = format!("{SAME} local value = {value} return same(value, cmsgpack.unpack(cmsgpack.pack(value)))");
-        prop_assert_eq!(answer(&source), Ok(Value::Integer(1)), "{}", source);
+        let source = format!("{DEEP_EQUAL} local value = {value} return same(value, cmsgpack.unpack(cmsgpack.pack(value)))");
+        prop_assert_eq!(evaluate(&source), Ok(Value::Integer(1)), "{}", source);
     }
 
+    /// A random format, whose fields follow random options of byte order and padding, must unpack to the
+    /// packed values and the position after the last byte.
     #[test]
     fn struct_unpacks_what_it_packed(
         fields in vec((prop::sample::select(vec!["", "<", ">", "!4", "!", "x", " "]), field()), 0..12),
@@ -82,26 +86,31 @@ proptest! {
         let format: String = fields.iter().map(|(control, (option, _))| format!("{control}{option}")).collect();
         let values: String = fields.iter().map(|(_, (_, value))| format!("{value},")).collect();
         let source = format!(
-            "{SAME} local values = {{{values}}} local packed = struct.pack('{format}', unpack(values)) \
+            "{DEEP_EQUAL} local values = {{{values}}} local packed = struct.pack('{format}', unpack(values)) \
              values[#values + 1] = #packed + 1 return same(values, {{struct.unpack('{format}', packed)}})"
         );
-        prop_assert_eq!(answer(&source), Ok(Value::Integer(1)), "{}", source);
+        prop_assert_eq!(evaluate(&source), Ok(Value::Integer(1)), "{}", source);
     }
 
+    /// Random bytes give values or an error that `pcall` catches, never an internal error or an exceeded
+    /// limit.
     #[test]
     fn unpack_accepts_any_bytes(bytes in vec(any::<u8>(), 0..60)) {
-        let source = format!("return type(pcall(cmsgpack.unpack, {}))", text(&bytes));
-        prop_assert_eq!(answer(&source), Ok(Value::bulk("boolean")));
+        let source = format!("return type(pcall(cmsgpack.unpack, {}))", lua_string(&bytes));
+        prop_assert_eq!(evaluate(&source), Ok(Value::bulk("boolean")));
     }
 }
 
+/// The byte 145 (0x91) begins an array of one item, so each repetition nests one level deeper. The limit is
+/// 128.
 #[test]
 fn unpack_rejects_deeply_nested_tables() {
     for depth in [129, 10_000_000] {
         let source = format!("return cmsgpack.unpack(string.rep('\\145', {depth}))");
-        let Err(Error::Raised(line)) = answer(&source) else { panic!("{depth} levels") };
+        let Err(Error::Raised(line)) = evaluate(&source) else { panic!("{depth} levels") };
         assert!(line.contains("stack overflow (too many return values at once"), "{line}");
     }
+
     let source = "return #cmsgpack.unpack(string.rep('\\145', 128) .. '\\1')";
-    assert_eq!(answer(source), Ok(Value::Integer(1)));
+    assert_eq!(evaluate(source), Ok(Value::Integer(1)));
 }
