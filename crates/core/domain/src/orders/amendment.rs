@@ -2,6 +2,9 @@
 //!
 //! An amendment is sent at most once, like an order, and an order has at most one that is *pending*: authorised, and without a
 //! known outcome. Until then the order may rest with either size, so the greater one counts.
+//!
+//! *Evidence* is the sum of all reports about an order. Its *terms* are the order as the venue last described
+//! it. A *serial* is the sequence number of a command.
 
 use crate::digest::Hasher;
 use crate::limits::CANCEL_BYTES;
@@ -43,6 +46,8 @@ impl Order {
     /// Returns the amendment without an outcome, unless the venue has reported the end of the order.
     pub(super) fn amendment_pending_in(&self, evidence: &Evidence) -> Option<&Amendment> {
         let amendment = self.amendment.as_deref()?;
+
+        // `None` and `Unknown` sort before the two final outcomes.
         let has_outcome = amendment.outcome > Some(AmendOutcome::Unknown);
         (!has_outcome && !evidence.ends.is_closed_after_acceptance()).then_some(amendment)
     }
@@ -57,8 +62,12 @@ impl Order {
     /// Returns the last amendment as a report changes it; `None` if the report has no news about it.
     pub(super) fn amendment_after(&self, report: &Report) -> Option<Amendment> {
         let Fact::Amend { amendment: serial, outcome } = &report.fact else { return None };
+
+        // The order keeps only its last amendment, so a late report about an earlier one changes nothing.
         let known = self.amendment.as_deref().filter(|known| known.authorization.serial == *serial)?;
 
+        // Reports come in any order, so the greatest outcome and the greatest time are kept, not the last
+        // ones.
         let mut after = known.clone();
         after.outcome = after.outcome.max(Some(outcome.clone()));
         if *outcome == AmendOutcome::Applied {
@@ -78,9 +87,12 @@ impl Amendment {
         }
     }
 
-    /// Returns the size of the order, unless the venue's terms are newer or the venue has closed the order.
+    /// Returns the size that overrides the venue's terms: the requested one if the amendment was applied, and
+    /// otherwise the one before it. Returns `None` if the terms are newer or the venue has closed the order:
+    /// then the terms count.
     ///
-    /// Of two terms in one millisecond the evidence keeps the greater, which need not be the later.
+    /// The terms alone are not enough: of two in one millisecond the evidence keeps the greater, which need
+    /// not be the later.
     pub(super) fn size_over(&self, evidence: &Evidence) -> Option<Size> {
         let described_ms = evidence.terms.as_ref().and_then(|(venue_ms, _)| *venue_ms);
         if described_ms > self.as_of_ms || evidence.ends.is_closed_after_acceptance() {
@@ -98,6 +110,7 @@ impl Amendment {
         }
     }
 
+    /// Adds every field to the digest of the order, the hash by which nodes compare their states.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
         let Self { authorization, lease, token, before, asked, outcome, as_of_ms } = self;
         authorization.feed(hasher.bytes(b"amendment"));

@@ -31,6 +31,7 @@ impl Authorization {
         self.wall_ms.saturating_add_unsigned(self.window_ms)
     }
 
+    /// Adds every field to the digest of the order, the hash by which nodes compare their states.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
         let Self { serial, term, at, sender, wall_ms, window_ms } = *self;
         hasher.u64(serial.0).u64(term).u64(at.as_ns()).u64(sender as u64);

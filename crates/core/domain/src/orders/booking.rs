@@ -41,8 +41,9 @@ impl Order {
         }
 
         // The booked part is in the position already, and must not count twice.
-        let awaited = evidence.missing().saturating_minus(self.booked_missing(&evidence));
-        let remaining = self.open_quantity().unwrap_or_default().saturating_plus(awaited.max(Decimal::ZERO));
+        let awaited_fills = evidence.missing().saturating_minus(self.booked_missing(&evidence));
+        let unfilled = self.open_quantity().unwrap_or_default();
+        let remaining = unfilled.saturating_plus(awaited_fills.max(Decimal::ZERO));
 
         let exposure = OrderExposure {
             key: self.position_key(),
@@ -109,13 +110,15 @@ impl Order {
         Some(Booking { quantity, price: self.estimated_price().unwrap_or_default() })
     }
 
-    /// Returns the price of its valuation, or else its price at the venue, or else that of a fill.
+    /// Returns a price for quantity that has no fill of its own: the price at which the order counts towards
+    /// limits (its valuation), or else its limit price at the venue, or else that of the fill with the
+    /// greatest key.
     pub(crate) fn estimated_price(&self) -> Option<Decimal> {
         let evidence = self.evidence();
-        let valued = self.valuation.as_ref().map(|valuation| valuation.price);
-        let described = evidence.terms.as_ref().and_then(|(_, terms)| terms.price);
-        let traded = evidence.fills.iter().next_back().map(|(_, fill)| fill.price);
-        valued.or(described).or(traded)
+        let valuation_price = self.valuation.as_ref().map(|valuation| valuation.price);
+        let limit_price = evidence.terms.as_ref().and_then(|(_, terms)| terms.price);
+        let fill_price = evidence.fills.iter().next_back().map(|(_, fill)| fill.price);
+        valuation_price.or(limit_price).or(fill_price)
     }
 
     /// Returns the quantity that was reported as filled, has no fills, and is booked in their place.

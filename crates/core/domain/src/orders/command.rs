@@ -240,15 +240,16 @@ impl OrderAction {
     }
 
     /// Returns the account of a request that the cluster sends at most once: a new order or an amendment.
+    /// Returns `None` for an order that a bot sends itself, and for a cancel, a report or a resolution.
     pub fn gateway_account(&self) -> Option<&AccountId> {
         match self {
             Self::Amend(amend) => Some(&amend.account),
             Self::Close(close) => Some(&close.position.account),
             Self::StopStep(step) => Some(&step.position.account),
-            _ => self
-                .submit()
-                .filter(|submit| submit.sender == Sender::Cluster)
-                .map(|submit| &submit.intent.account),
+            _ => {
+                let submit = self.submit()?;
+                (submit.sender == Sender::Cluster).then_some(&submit.intent.account)
+            }
         }
     }
 
@@ -260,10 +261,12 @@ impl OrderAction {
         const OPTIONS_BYTES: usize = 104;
 
         let intent_bytes = |intent: &Intent| {
-            intent.text_bytes() + FIXED_BYTES + if intent.options.is_empty() { 0 } else { OPTIONS_BYTES }
+            let options_bytes = if intent.options.is_empty() { 0 } else { OPTIONS_BYTES };
+            intent.text_bytes() + FIXED_BYTES + options_bytes
         };
         let submit_bytes =
             |submit: &Submit| intent_bytes(&submit.intent) + submit.state.change.encoded_bytes_max();
+
         match self {
             Self::Submit(submit) | Self::Replace(Replace { submit, .. }) => submit_bytes(submit),
             Self::SubmitOco(oco) => {
@@ -277,6 +280,7 @@ impl OrderAction {
             }
             Self::Cancel(Cancel { by: Authority::Cluster, .. }) => FIXED_BYTES,
             Self::Amend(amend) => amend.lease.as_str().len() + NAME_BYTES_MAX + FIXED_BYTES,
+            // The name of the scope, and the account, the symbol and the strategy of the position.
             Self::Close(_) | Self::StopStep(_) => 4 * NAME_BYTES_MAX + FIXED_BYTES,
             Self::Report(report) => report.bytes(),
         }

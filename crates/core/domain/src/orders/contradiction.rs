@@ -122,14 +122,17 @@ impl Contradiction {
             }
             Self::CanceledAndExpired => ends.canceled && ends.expired.is_some(),
             Self::FilledAndEndedShort => {
+                // A cancel or an expiry beside the complete quantity is no contradiction: the order is filled.
                 ends.filled
                     && (ends.canceled || ends.expired.is_some())
                     && order.quantity(evidence).is_none_or(|quantity| evidence.filled() < quantity)
             }
             Self::TwoVenueOrderIds => {
+                // A stop on futures rightly has two ids: one as a stop, and one as the order that it triggers.
                 let ids = &evidence.venue_order_ids;
-                let stops = ids.iter().filter(|id| order.is_stop_id(id)).count();
-                stops > 1 || ids.len() - stops > 1
+                let stop_ids = ids.iter().filter(|id| order.is_stop_id(id)).count();
+                let order_ids = ids.len() - stop_ids;
+                stop_ids > 1 || order_ids > 1
             }
             Self::FillsDiffer => fills.conflict,
             Self::TooManyFills => fills.overflow.is_some(),

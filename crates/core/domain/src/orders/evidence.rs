@@ -77,12 +77,15 @@ impl Evidence {
     /// Returns the evidence of a single report.
     pub fn of(report: &Report, level: FeatureLevel) -> Self {
         let Report { order, venue_ms, venue_order_id, terms, fact, .. } = report;
+
         let mut evidence = Self {
             venue_order_ids: venue_order_id.iter().cloned().collect(),
             terms: terms.clone().map(|terms| (*venue_ms, terms)),
             venue_ms: *venue_ms,
             ..Self::default()
         };
+
+        // A report that names the order by the venue's id shows that id, too.
         if let OrderName::Venue(id) = order {
             evidence.venue_order_ids.insert(id.clone());
         }
@@ -152,17 +155,18 @@ impl Evidence {
         self.set_status(&VenueStatus::Expired(reason), Decimal::ZERO);
     }
 
-    /// Makes the filled quantity of one report the order's quantity for good, if the report shows it as filled with less than
-    /// was `ordered`.
+    /// Makes the filled quantity the order's final quantity, if this evidence of one report shows the order
+    /// as filled with less than was `ordered`.
     ///
-    /// Self-trade prevention can reduce an order. Other reports of the same millisecond still have the greater quantity, and would
-    /// win: the rest would be awaited forever.
+    /// Self-trade prevention can reduce an order. Other reports of the same millisecond still have the
+    /// greater quantity, and would win the join: fills for the difference would be awaited forever.
     pub(super) fn keep_reduced_quantity(&mut self, ordered: Option<Decimal>) {
         let Some((venue_ms, terms)) = &mut self.terms else { return };
         let Some(filled) = self.final_quantity.filter(|filled| filled.is_positive()) else { return };
 
         let is_reduced = ordered.or(terms.quantity).is_some_and(|ordered| filled < ordered);
         if self.ends.filled && is_reduced {
+            // A join keeps the terms with the greatest time, so no other report can replace these.
             *venue_ms = Some(i64::MAX);
             terms.quantity = Some(filled);
         }
@@ -170,6 +174,7 @@ impl Evidence {
 
     /// Adds the evidence of `other`. Returns whether anything was new.
     pub fn join(&mut self, other: &Self) -> bool {
+        // `|` and not `||`: the fills must be joined even if another field has changed.
         self.join_without_fills(other) | self.fills.join(&other.fills)
     }
 
@@ -323,6 +328,7 @@ impl Ends {
 
     /// Adds the statuses of `other`. Returns whether anything was new.
     fn join(&mut self, other: &Self) -> bool {
+        // `|` and not `||`: every field must be joined, also after the first change.
         either(&mut self.filled, other.filled)
             | either(&mut self.canceled, other.canceled)
             | least(&mut self.expired, &other.expired)
@@ -344,6 +350,7 @@ impl CancelEvidence {
 
     /// Adds the outcomes of `other`. Returns whether anything was new.
     fn join(&mut self, other: &Self) -> bool {
+        // `|` and not `||`: every field must be joined, also after the first change.
         either(&mut self.unknown, other.unknown)
             | least(&mut self.refused, &other.refused)
             | either(&mut self.done, other.done)
@@ -390,7 +397,8 @@ fn feed_rejection(hasher: &mut Hasher, rejection: &Option<Rejection>) {
 mod tests {
     use super::*;
 
-    fn cancels(serials: impl Iterator<Item = u64>) -> Evidence {
+    /// Returns the evidence after one report of a successful cancel for each serial, joined in this order.
+    fn join_done_cancels(serials: impl Iterator<Item = u64>) -> Evidence {
         let mut evidence = Evidence::default();
         for serial in serials {
             let outcome = CancelEvidence::of(&CancelOutcome::Done);
@@ -402,11 +410,14 @@ mod tests {
 
     #[test]
     fn latest_cancels_are_kept() {
-        let count = CANCELS_PER_ORDER_MAX as u64;
-        let mut ascending = cancels(0..count + 3);
-        let descending = cancels((0..count + 3).rev());
+        // Three cancels more than an order keeps, reported in both orders.
+        let count = CANCELS_PER_ORDER_MAX as u64 + 3;
+        let mut ascending = join_done_cancels(0..count);
+        let descending = join_done_cancels((0..count).rev());
         assert_eq!(ascending, descending);
-        assert!(!ascending.join(&cancels(0..3)));
+
+        // The three oldest are dropped, and to report them again changes nothing.
+        assert!(!ascending.join(&join_done_cancels(0..3)));
         assert_eq!(ascending.cancels.first_key_value().map(|(serial, _)| *serial), Some(Serial(3)));
         assert_eq!(ascending.cancels.len(), CANCELS_PER_ORDER_MAX);
     }

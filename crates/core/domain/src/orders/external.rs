@@ -38,7 +38,8 @@ impl Order {
             Origin::External(_) => Holder::ByHand,
         };
 
-        let (account, symbol) = (self.account().clone(), self.symbol().clone());
+        let account = self.account().clone();
+        let symbol = self.symbol().clone();
         PositionKey { account, symbol, position_side: self.position_side(), holder }
     }
 
@@ -65,8 +66,9 @@ impl Order {
         self.as_external()?.forced
     }
 
-    /// Returns whether a fact is the first report that the venue has forced the order, or that its trigger has failed. A later one
-    /// must not bring back a problem that an operator has dealt with.
+    /// Returns whether a fact is the first report that the venue has forced the order, or that its trigger
+    /// has failed. Only the first raises a problem: a repetition must not bring back one that an operator has
+    /// dealt with.
     pub(crate) fn lacks_futures_fact(&self, fact: &Fact) -> bool {
         match fact {
             Fact::Forced(_) => self.extends_origin(fact),
@@ -75,6 +77,7 @@ impl Order {
         }
     }
 
+    /// Returns the origin of an external order; `None` for one that was submitted here.
     fn as_external(&self) -> Option<&External> {
         if let Origin::External(external) = &self.origin { Some(external) } else { None }
     }

@@ -77,9 +77,12 @@ impl Fill {
 
     /// Returns an upper bound of the encoded size of the fill in a report.
     pub(super) fn encoded_bytes(&self, key: &FillKey) -> usize {
-        // Three decimals, a time, and their framing; and each optional decimal.
-        let optional = self.quote_quantity.iter().chain(&self.realized_profit).count();
-        self.text_bytes(key) + 176 + 40 * optional
+        // Three decimals, a time, and their framing.
+        const FIXED_BYTES: usize = 176;
+        const OPTIONAL_DECIMAL_BYTES: usize = 40;
+
+        let optional_decimals = self.quote_quantity.iter().chain(&self.realized_profit).count();
+        self.text_bytes(key) + FIXED_BYTES + OPTIONAL_DECIMAL_BYTES * optional_decimals
     }
 
     /// Returns an estimate of the memory that the fill takes.

@@ -29,9 +29,13 @@ pub(super) struct FillMap {
     busted: Decimal,
     /// Whether a sum of quantities has outgrown its digits. It depends on the order of its summands then, and is not used.
     is_rounded: bool,
+    /// Number of busts.
     busts: usize,
+    /// Number of fills that were reported with different values.
     disputed: usize,
+    /// Estimate of the memory that the fills take.
     bytes: usize,
+    /// Sum of the hashes of the fills, for the digest of the order.
     hashes: Sum,
 }
 
@@ -50,6 +54,7 @@ impl FillMap {
 
     /// Inserts or replaces a fill.
     pub(super) fn insert(&mut self, key: FillKey, kept: KeptFill) {
+        // A replaced fill must leave the sums first.
         self.remove(&key);
 
         self.add_quantity(kept.fill.is_bust, kept.fill.quantity);
@@ -81,7 +86,8 @@ impl FillMap {
         self.rows.remove_mut(key);
     }
 
-    /// Adds a quantity to the running sum of busts or of trades. If the result is not exact, both running sums are given up.
+    /// Adds a quantity to the running sum of busts or of trades. If the result is not exact, neither running
+    /// sum is used any more, and each read sums the fills anew.
     fn add_quantity(&mut self, is_bust: bool, quantity: Decimal) {
         let sum = if is_bust { &mut self.busted } else { &mut self.traded };
         match sum.plus_unrounded(quantity) {

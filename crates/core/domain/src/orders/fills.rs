@@ -211,6 +211,8 @@ impl Fills {
                 // The greatest key is dropped, which may be the new one. So the same fills stay in any order of arrival.
                 self.keep(key, row);
                 let is_kept = self.kept.pop_last().as_ref() != Some(key);
+
+                // The loss of a fill is marked as a conflict, which quarantines the order.
                 either(&mut self.conflict, true) || is_kept
             }
             Layout::Summed | Layout::Listed => self.keep(key, row),
@@ -247,7 +249,8 @@ impl Fills {
         true
     }
 
-    /// Makes these fills the union of two sides, given that they are so for all keys but `keys`.
+    /// Updates this cached union of the venue's fills and the hints. Only the fills under `keys` are read:
+    /// all others must be up to date already.
     fn unite<'a>(&mut self, venue: &Self, hints: &Self, keys: impl Iterator<Item = &'a FillKey>) {
         self.layout = Layout::Summed;
         self.conflict |= venue.conflict || hints.conflict;
@@ -280,7 +283,8 @@ impl<F: Into<KeptFill>> FromIterator<(FillKey, F)> for Fills {
 }
 
 impl JoinedFills {
-    /// Returns the union of the two sides.
+    /// Returns the union of the venue's fills and the hints. It is computed at the first call, and then kept
+    /// up to date by [`Self::update`].
     pub(super) fn get(&self, venue: &Fills, hints: &Fills) -> Fills {
         if venue.is_empty() {
             return hints.clone();
@@ -297,6 +301,7 @@ impl JoinedFills {
         }
 
         let cached = self.0.get_or_init(|| {
+            // The union begins as a copy of the venue's side, so only the keys of the hints are left to join.
             joined.unite(venue, hints, hints.iter().map(|(key, _)| key));
             Arc::new(joined)
         });
@@ -329,6 +334,7 @@ fn numeric_order(trade: &TradeId) -> (usize, &TradeId) {
 mod tests {
     use super::*;
 
+    /// Returns the key of a trade. Its id is padded, so that the keys sort as their numbers do.
     fn key(number: usize) -> FillKey {
         FillKey { trade: format!("{number:04}").parse().unwrap(), venue_order_id: "v1".parse().unwrap() }
     }
@@ -346,15 +352,20 @@ mod tests {
         }
     }
 
+    /// One trade is reported again and again. Only a value that contradicts a known one is a conflict.
     #[test]
     fn new_fields_are_added_without_conflict() {
         let mut fills = Fills::default();
         assert!(fills.add(&key(1), &fill("1.0", "100")));
         assert!(!fills.add(&key(1), &fill("1.00", "100")), "the same number");
+
+        // A second report adds the fields that the first lacked. A later time is no news: the earliest is kept.
         let detailed = Fill { maker: Some(true), venue_ms: Some(7), ..fill("1", "100") };
         assert!(fills.add(&key(1), &detailed));
         assert!(!fills.add(&key(1), &Fill { venue_ms: Some(8), ..detailed.clone() }));
         assert_eq!((fills.get(&key(1)), fills.conflict), (Some(&detailed), false));
+
+        // The order cannot have been both maker and taker.
         assert!(fills.add(&key(1), &Fill { maker: Some(false), ..detailed }));
         assert!(fills.conflict);
     }
@@ -363,9 +374,13 @@ mod tests {
     fn average_price_excludes_busted_trades() {
         let mut fills = Fills::default();
         assert_eq!(fills.average_price(), None);
+
+        // (1 × 100 + 3 × 200) / 4
         fills.add(&key(1), &fill("1", "100"));
         fills.add(&key(2), &fill("3", "200"));
         assert_eq!(fills.average_price(), Some("175".parse().unwrap()));
+
+        // A bust is a fill of its own. This one reverses the second trade, and the next one the first.
         fills.add(&key(3), &Fill { is_bust: true, ..fill("3", "200") });
         assert_eq!(fills.average_price(), Some("100".parse().unwrap()));
         fills.add(&key(4), &Fill { is_bust: true, ..fill("1", "100") });
@@ -373,6 +388,8 @@ mod tests {
         assert_eq!((fills.traded(), fills.busted()), ("4".parse().unwrap(), "4".parse().unwrap()));
     }
 
+    /// Two fills more than the listed layout keeps arrive in ascending and in descending order. The same
+    /// fills must stay.
     #[test]
     fn listed_fills_join_in_any_order() {
         let numbers = || 0..FILLS_PER_ORDER_MAX_BEFORE + 2;

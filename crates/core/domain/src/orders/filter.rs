@@ -1,4 +1,7 @@
 //! Filter for lists and watches of orders. It must select the same orders in memory and in the history of archived ones.
+//!
+//! An order's *stage* is its terminal status, if it has one, and whether more reports are expected. The table
+//! of orders is indexed by it.
 
 use std::collections::BTreeSet;
 
@@ -74,7 +77,8 @@ mod tests {
 
     const PRESENT: TermAndTime = TermAndTime { term: 1, now: LogTime::ZERO };
 
-    fn order(id: u64) -> Order {
+    /// Returns an order of `maker` in BTCUSDT on `main` that was recorded at 5 ms, and is not authorised yet.
+    fn held_order(id: u64) -> Order {
         let intent = Intent {
             key: format!("k{id}").parse().unwrap(),
             account: "main".parse().unwrap(),
@@ -96,12 +100,13 @@ mod tests {
         Order { recorded_ms: Some(5), ..Order::recorded(OrderId(Serial(id)), intent, LogTime::ZERO) }
     }
 
+    /// Name of a condition, and a filter that has only that one.
+    type Condition = (&'static str, fn() -> Filter);
+
     #[test]
-    fn filter_requires_every_condition() {
-        let order = order(1);
-        let statuses = |all: &[Status]| all.iter().copied().collect();
-        type Part = (&'static str, fn() -> Filter);
-        let met: [Part; 6] = [
+    fn order_meets_each_matching_condition() {
+        let order = held_order(1);
+        let met: [Condition; 6] = [
             ("nothing", Filter::default),
             ("account", || Filter { account: "main".parse().ok(), ..Filter::default() }),
             ("strategy", || Filter { strategy: "maker".parse().ok(), ..Filter::default() }),
@@ -112,8 +117,12 @@ mod tests {
         for (what, filter) in met {
             assert!(filter().meets(&order, PRESENT), "{what}");
         }
+    }
 
-        let missed: [Part; 5] = [
+    #[test]
+    fn any_other_value_excludes_order() {
+        let order = held_order(1);
+        let missed: [Condition; 5] = [
             ("account", || Filter { account: "other".parse().ok(), ..Filter::default() }),
             ("strategy", || Filter { strategy: "other".parse().ok(), ..Filter::default() }),
             ("symbol", || Filter { symbol: "ETHUSDT".parse().ok(), ..Filter::default() }),
@@ -123,6 +132,13 @@ mod tests {
         for (what, filter) in missed {
             assert!(!filter().meets(&order, PRESENT), "{what}");
         }
+    }
+
+    #[test]
+    fn one_matching_status_is_enough() {
+        // A held order has the status `Intent`.
+        let order = held_order(1);
+        let statuses = |all: &[Status]| all.iter().copied().collect();
 
         for (all, is_met) in [
             (&[Status::Intent][..], true),
@@ -136,16 +152,18 @@ mod tests {
 
     #[test]
     fn time_range_uses_authorisation_time() {
-        let mut order = order(1);
+        let mut order = held_order(1);
         let sender = Sender::Bot;
         let at = LogTime::ZERO;
         let authorization =
             Authorization { serial: Serial(2), term: 1, at, sender, wall_ms: 9, window_ms: 1 };
         order.authorize(authorization).expect("the order is held");
 
+        // The range contains the authorisation at 9 ms, and not the recording at 5 ms.
         let within = Filter { from_ms: Some(9), to_ms: Some(10), ..Filter::default() };
         assert!(within.meets(&order, PRESENT));
 
+        // An order without any time is in no range, but meets a filter that has none.
         let unknown = Order { authorization: None, recorded_ms: None, ..order };
         assert!(!within.meets(&unknown, PRESENT));
         assert!(Filter::default().meets(&unknown, PRESENT));
@@ -153,25 +171,27 @@ mod tests {
 
     #[test]
     fn only_closed_orders_are_history() {
-        let of = |status| Filter { statuses: [status].into(), ..Filter::default() };
+        let with_status = |status| Filter { statuses: [status].into(), ..Filter::default() };
         assert!(Filter::default().may_be_history());
         for status in Status::ALL {
-            assert_eq!(of(status).may_be_history(), status.is_terminal());
+            assert_eq!(with_status(status).may_be_history(), status.is_terminal());
         }
     }
 
     #[test]
     fn orders_of_other_stages_are_skipped() {
+        // Of the orders 1 to 9 every third is denied, and the others are held.
         let deny = |order: &mut Order| order.deny(Denial::Withdrawn, Serial(20), LogTime::ZERO);
         let mut orders = Orders::default();
         for id in 1..=9 {
-            let mut order = order(id);
+            let mut order = held_order(id);
             if id % 3 == 0 {
                 deny(&mut order);
             }
             orders.put(order.into());
         }
 
+        // Lists the ids below 9 whose stage can have one of these statuses, the newest first.
         let found = |orders: &Orders, statuses: &[Status]| -> Vec<u64> {
             let filter = Filter { statuses: statuses.iter().copied().collect(), ..Filter::default() };
             let rows = orders.before(OrderId(Serial(9)), |stage| filter.may_match(stage));
@@ -187,7 +207,8 @@ mod tests {
                 .eq([6, 3].map(|id| { orders.get(OrderId(Serial(id))).expect("it is there") }))
         );
 
-        let mut changed = order(5);
+        // The index of stages follows a change and a removal.
+        let mut changed = held_order(5);
         deny(&mut changed);
         orders.put(changed.into());
         orders.remove(OrderId(Serial(3)));

@@ -22,6 +22,7 @@ impl fmt::Display for OrderId {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Tag([u8; 4]);
 
+/// Digits of base 36.
 const DIGITS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
 const EPOCH_DIGITS: usize = 2;
 const SERIAL_DIGITS: usize = 9;
@@ -80,7 +81,8 @@ impl ClientOrderId {
         let (tag, numbers) = digits.split_at(4);
         let (epoch, serial) = numbers.split_at(EPOCH_DIGITS);
 
-        let epoch = Epoch::new(u16::try_from(parse_base36(epoch)?).ok()?)?;
+        let epoch_number = u16::try_from(parse_base36(epoch)?).ok()?;
+        let epoch = Epoch::new(epoch_number)?;
         let tag = Tag::parse(tag)?;
         let order = OrderId(Serial(parse_base36(serial)?));
         Some(Self { tag, epoch, order })
@@ -133,6 +135,7 @@ mod tests {
 
     #[test]
     fn client_order_id_round_trips() {
+        // A serial has 44 bits and an epoch nine, so the last row is the greatest id.
         let greatest = Serial((1 << 44) - 1);
         for (epoch, serial, text) in [
             (0, Serial(0), "qtag000000000000"),
@@ -147,7 +150,11 @@ mod tests {
             assert_eq!(id.to_string(), text);
             assert_eq!(ClientOrderId::parse(text), Some(id));
         }
+    }
 
+    #[test]
+    fn foreign_text_is_no_client_order_id() {
+        // Too short twice, an id of another program, a tag in upper case, too great an epoch, and another prefix.
         for foreign in
             ["", "q", "web_1234567890ab", "qTAG001000000010", "qtag0zz000000010", "xtag001000000010"]
         {

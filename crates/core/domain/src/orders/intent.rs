@@ -4,6 +4,9 @@
 //! Only an order *by amount* has a quantity that is not sent: the estimate with which it counts towards limits.
 //!
 //! An order with a *fault*, an invalid field, is refused, and the bot gets every fault as a reason.
+//!
+//! The code under `planted::is_active` is a deliberate bug that the checkers must find. It is absent from the
+//! product.
 
 use planted::Bug;
 
@@ -197,7 +200,8 @@ impl Intent {
         self.reduce_only || self.options.made_reducing
     }
 
-    /// Returns the share of its amount that a part of its estimated quantity stands for; `None` unless it is by amount.
+    /// Returns the part of the amount that belongs to `quantity`, a part of the estimated quantity: half of
+    /// the estimate stands for half of the amount. Returns `None` unless the order is by amount.
     pub(crate) fn amount_for(&self, quantity: Decimal) -> Option<Decimal> {
         let amount = self.options.quote_quantity?;
         amount.times(quantity.min(self.quantity))?.divided_by(self.quantity)
@@ -208,6 +212,7 @@ impl Intent {
     pub(crate) fn trigger_price(&self, market: Option<Decimal>) -> Option<Decimal> {
         let Some(delta_bps) = self.options.trailing_delta_bps else { return self.stop_price };
 
+        // Trailing begins at the stop price, or without one at the market price. A buy triggers above it, and a sale below.
         let share_bps = match self.side {
             Side::Buy => 10_000 + u64::from(delta_bps),
             Side::Sell => 10_000_u64.saturating_sub(delta_bps.into()),
@@ -261,6 +266,8 @@ impl Intent {
         let mut faults = Vec::new();
         let mut add_fault = |field, fault| faults.push(Reason::Invalid(field, fault));
 
+        // The size is a quantity, or an amount for a market buy, or the whole position. The quantity of an
+        // order by amount is only an estimate, and can be zero.
         match options.quote_quantity {
             None if options.close_position => {}
             None if !quantity.is_positive() => add_fault(Field::Quantity, Fault::NotPositive),
@@ -274,6 +281,7 @@ impl Intent {
         }
 
         // The order type decides which of these fields are allowed. A stop needs its stop price unless it trails.
+        // Columns: the field, its value, whether it is allowed, and whether it is then required.
         let delta = options.trailing_delta_bps.map(|delta_bps| Decimal::from(u64::from(delta_bps)));
         let numbers = [
             (Field::Price, *price, order_type.has_price(), true),
@@ -309,6 +317,7 @@ impl Intent {
         let is_market_stop = self.order_type.has_stop() && !self.order_type.has_price();
         let opens_its_side = self.options.position_side.closing_side() == Some(self.side.opposite());
 
+        // Columns: whether the order has the fault, the field, and the fault.
         let checks = [
             (!is_market_stop, Field::ClosePosition, Fault::NotOfThisType),
             (opens_its_side, Field::ClosePosition, Fault::WouldNotReduce),

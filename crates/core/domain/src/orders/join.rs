@@ -58,32 +58,48 @@ mod tests {
     use super::*;
 
     #[test]
-    fn repeated_values_change_nothing() {
+    fn either_changes_only_to_true() {
         let mut flag = false;
-        let mut low = Some(5);
-        let mut high = Some(5);
+        assert!(either(&mut flag, true));
+        assert!(!either(&mut flag, true));
+        assert!(!either(&mut flag, false));
+        assert!(flag);
+    }
 
-        assert!(either(&mut flag, true) && !either(&mut flag, true) && !either(&mut flag, false));
-        assert!(least(&mut low, &Some(4)) && !least(&mut low, &Some(4)) && !least(&mut low, &None));
-        assert!(
-            greatest(&mut high, &Some(6)) && !greatest(&mut high, &None) && !greatest(&mut high, &Some(5))
-        );
-        assert_eq!((flag, low, high), (true, Some(4), Some(6)));
+    #[test]
+    fn least_changes_only_for_lesser_value() {
+        let mut low = Some(5);
+        assert!(least(&mut low, &Some(4)));
+        assert!(!least(&mut low, &Some(4)));
+        assert!(!least(&mut low, &None));
+        assert_eq!(low, Some(4));
+    }
+
+    #[test]
+    fn greatest_changes_only_for_greater_value() {
+        let mut high = Some(5);
+        assert!(greatest(&mut high, &Some(6)));
+        assert!(!greatest(&mut high, &None));
+        assert!(!greatest(&mut high, &Some(5)));
+        assert_eq!(high, Some(6));
     }
 
     #[test]
     fn union_keeps_least_in_any_order() {
+        const MEMBERS_MAX: usize = 3;
         let all = [3, 1, 2, 5, 4];
+
         let mut forward = BTreeSet::new();
         let mut backward = BTreeSet::new();
         for number in all {
-            union(&mut forward, &BTreeSet::from([number]), 3);
+            union(&mut forward, &BTreeSet::from([number]), MEMBERS_MAX);
         }
         for number in all.into_iter().rev() {
-            union(&mut backward, &BTreeSet::from([number]), 3);
+            union(&mut backward, &BTreeSet::from([number]), MEMBERS_MAX);
         }
+
         assert_eq!(forward, BTreeSet::from([1, 2, 3]));
         assert_eq!(forward, backward);
-        assert!(!union(&mut forward, &BTreeSet::from(all), 3));
+        assert!(!union(&mut forward, &BTreeSet::from(all), MEMBERS_MAX));
     }
 }

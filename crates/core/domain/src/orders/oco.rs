@@ -33,6 +33,7 @@ pub struct Target {
 }
 
 impl Oco {
+    /// Returns the id of the target leg, which was recorded right after the stop leg.
     pub fn target(self) -> OrderId {
         OrderId(Serial(self.stop.0.0.saturating_add(1)))
     }
@@ -59,7 +60,8 @@ impl Oco {
 }
 
 impl Target {
-    /// Returns the intent of this leg beside a stop leg.
+    /// Returns the intent of the target leg: that of the stop leg, with the fields of this target in place of
+    /// its own.
     pub(super) fn beside(&self, stop: &Intent) -> Intent {
         let Self {
             key,

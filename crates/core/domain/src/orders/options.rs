@@ -1,6 +1,10 @@
 //! Options of an order: the fields that most orders do not have. All need feature level 6.
 //!
 //! An order without options must keep the hashes that it had before they existed.
+//!
+//! An order has two hashes. That of its *terms* covers what is traded, and finds duplicates under other keys.
+//! That of its *payload* adds the key and the labels, and distinguishes a retry from another order under the
+//! same key.
 
 use crate::digest::Hasher;
 use crate::orders::intent::PositionSide;
@@ -102,6 +106,7 @@ impl Options {
         if let Some(amount) = quote_quantity {
             amount.feed(hasher.bytes(b"quote quantity"));
         }
+        // The name of the list is a label. Only being a leg changes what is traded.
         if list_name.is_some() {
             hasher.bytes(b"leg");
         }

@@ -135,6 +135,7 @@ impl Order {
         order.venue.is_alive().then_some(order)
     }
 
+    /// Creates an order without authorisation, evidence or cancels.
     pub(super) fn new(id: OrderId, origin: Origin, at: LogTime) -> Self {
         Self {
             id,
@@ -250,6 +251,7 @@ impl Order {
         };
 
         if changed {
+            // The report may have reopened an order that an operator had resolved as closed.
             self.reopen_resolution();
             self.joined_fills.update(&self.venue.fills, &self.hints.fills, &reported.fills);
             self.changed(serial, at);
@@ -276,6 +278,8 @@ impl Order {
             reported.expire_unfilled(Text::new("triggered: its order is listed by itself"));
         }
 
+        // The venue can fill an order completely with less than was ordered. If the venue chooses the
+        // quantity, there is none to correct.
         if level >= crate::level::FILLED_WITH_LESS && !self.intent().is_some_and(Intent::has_open_size) {
             reported.keep_reduced_quantity(self.greatest_ordered());
         }
@@ -312,10 +316,12 @@ impl Order {
 
     /// Returns the joined evidence of the venue and of bots, which clients are shown.
     pub fn evidence(&self) -> Cow<'_, Evidence> {
+        // Without hints there is nothing to join, and nothing is copied.
         if self.hints == Evidence::default() {
             return Cow::Borrowed(&self.venue);
         }
 
+        // The fills come from a cache, because an order can have thousands of them.
         let mut joined = self.venue.clone();
         joined.join_without_fills(&self.hints);
         joined.fills = self.joined_fills.get(&self.venue.fills, &self.hints.fills);
@@ -400,8 +406,11 @@ impl Order {
     /// Returns the first of its *alternatives*: the legs of an OCO list and conditional replacements, of which the venue fills at
     /// most one. `None` if it has none.
     pub fn first_alternative(&self) -> Option<OrderId> {
+        // A planted bug is one that the checkers must find. It is absent from the product.
         let list = self.oco.filter(|_| !planted::is_active(Bug::ListCountsTwice));
-        self.chain.as_ref().map(|chain| chain.first).or(list.map(|oco| oco.stop))
+
+        let first_of_chain = self.chain.as_ref().map(|chain| chain.first);
+        first_of_chain.or(list.map(|oco| oco.stop))
     }
 
     /// Returns whether the order may be placed only if the one that it replaces is canceled without a fill.
@@ -466,6 +475,8 @@ impl Order {
     /// Returns whether its last cancel may still be carried out.
     pub fn is_cancel_pending(&self, evidence: &Evidence) -> bool {
         let Some(last_cancel) = self.cancels.last() else { return false };
+
+        // A cancel without any report is pending, too.
         evidence.cancels.get(last_cancel).is_none_or(CancelEvidence::is_pending)
     }
 
@@ -482,10 +493,10 @@ impl Order {
             Origin::External(external) => external.text_bytes(),
         };
         let evidence = self.venue.bytes() + self.hints.bytes();
-        let reason = self.resolution.as_ref().map_or(0, |resolution| resolution.reason.as_str().len());
+        let resolution = self.resolution.as_ref().map_or(0, |resolution| resolution.reason.as_str().len());
         let amendment = self.amendment.as_deref().map_or(0, Amendment::bytes);
 
-        ORDER_BYTES + texts + reason + amendment + self.cancels.len() * CANCEL_BYTES + evidence
+        ORDER_BYTES + texts + resolution + amendment + self.cancels.len() * CANCEL_BYTES + evidence
     }
 }
 

@@ -150,7 +150,8 @@ mod tests {
     use crate::orders::{Contradiction, Intent, OrderId, PositionSide, Reason, Side};
     use crate::{Decimal, Serial, StrategyId};
 
-    fn external() -> Order {
+    /// Returns an external order without any evidence.
+    fn bare_order() -> Order {
         let origin = Origin::External(External {
             account: "a".parse().unwrap(),
             symbol: "BTCUSDT".parse().unwrap(),
@@ -182,7 +183,8 @@ mod tests {
         }
     }
 
-    fn fill(order: &mut Order, layout: Layout, change: fn(&mut KeptFill)) {
+    /// Gives the order a single fill of 1 at 1, after `change` has modified that fill.
+    fn set_fill(order: &mut Order, layout: Layout, change: fn(&mut KeptFill)) {
         let key = FillKey { trade: "t".parse().unwrap(), venue_order_id: "v".parse().unwrap() };
         let quantity = Decimal::ONE;
         let price = Decimal::ONE;
@@ -202,15 +204,18 @@ mod tests {
         order.venue.fills.layout = layout;
     }
 
+    /// Gives the order an empty overflow of fills, and returns it for a change.
     fn overflow(order: &mut Order) -> &mut Overflow {
         let overflow = Overflow { last: "1".parse().unwrap(), traded: Decimal::ZERO, busted: Decimal::ZERO };
         order.venue.fills.overflow.insert(Box::new(overflow))
     }
 
+    /// Gives the order an empty resolution, and returns it for a change.
     fn resolution(order: &mut Order) -> &mut Resolution {
         order.resolution.get_or_insert_default()
     }
 
+    /// Gives the order empty evidence about one cancel, and returns it for a change.
     fn cancel(order: &mut Order) -> &mut CancelEvidence {
         order.venue.cancels.entry(Serial(2)).or_default()
     }
@@ -221,6 +226,8 @@ mod tests {
         Authorization { serial: Serial(2), term: 1, at, sender, wall_ms: 0, window_ms: 1 }
     }
 
+    /// Each closure changes a bare order in one way, and the first not at all. Two equal digests would mean
+    /// that a field is not hashed, so that nodes could differ in it unnoticed.
     #[test]
     fn every_change_changes_digest() {
         let changes: [fn(&mut Order); _] = [
@@ -268,15 +275,15 @@ mod tests {
             |order| order.venue.terms = Some((None, Terms { side: Side::Sell, ..terms() })),
             |order| order.venue.terms = Some((None, Terms { price: Some(Decimal::ONE), ..terms() })),
             |order| order.venue.fills.conflict = true,
-            |order| fill(order, Layout::Listed, |_| ()),
-            |order| fill(order, Layout::Listed, |kept| kept.fill.is_bust = true),
-            |order| fill(order, Layout::Listed, |kept| kept.fill.quote_quantity = Some(Decimal::ONE)),
-            |order| fill(order, Layout::Listed, |kept| kept.fill.maker = Some(false)),
-            |order| fill(order, Layout::Listed, |kept| kept.fill.venue_ms = Some(0)),
-            |order| fill(order, Layout::Listed, |kept| kept.fill.commission = Some(commission())),
-            |order| fill(order, Layout::Summed, |_| ()),
-            |order| fill(order, Layout::Summed, |kept| kept.fill.is_bust = true),
-            |order| fill(order, Layout::Summed, |kept| kept.is_disputed = true),
+            |order| set_fill(order, Layout::Listed, |_| ()),
+            |order| set_fill(order, Layout::Listed, |kept| kept.fill.is_bust = true),
+            |order| set_fill(order, Layout::Listed, |kept| kept.fill.quote_quantity = Some(Decimal::ONE)),
+            |order| set_fill(order, Layout::Listed, |kept| kept.fill.maker = Some(false)),
+            |order| set_fill(order, Layout::Listed, |kept| kept.fill.venue_ms = Some(0)),
+            |order| set_fill(order, Layout::Listed, |kept| kept.fill.commission = Some(commission())),
+            |order| set_fill(order, Layout::Summed, |_| ()),
+            |order| set_fill(order, Layout::Summed, |kept| kept.fill.is_bust = true),
+            |order| set_fill(order, Layout::Summed, |kept| kept.is_disputed = true),
             |order| _ = overflow(order),
             |order| overflow(order).last = "2".parse().unwrap(),
             |order| overflow(order).traded = Decimal::ONE,
@@ -300,7 +307,7 @@ mod tests {
         let digests: BTreeSet<Digest> = changes
             .iter()
             .map(|change| {
-                let mut order = external();
+                let mut order = bare_order();
                 change(&mut order);
                 order.digest()
             })
@@ -310,24 +317,34 @@ mod tests {
 
     #[test]
     fn estimated_bytes_cover_real_size() {
-        let row = |bytes: usize| bytes * 3 / 2;
-        let head = 2 * size_of::<usize>();
+        // A map is two thirds full, and each shared text has a header of two reference counts.
+        let in_map = |bytes: usize| bytes * 3 / 2;
+        let text_header = 2 * size_of::<usize>();
 
-        // The estimates cannot grow, and are older than options, lists, futures and conditions.
+        // The estimates must be the same in all builds. They leave out the fields of options, lists, futures and conditions.
         let of_futures =
             size_of::<(Option<Box<Amendment>>, Market, Option<StrategyId>, Option<ForcedCause>)>();
         let of_conditions =
             2 * size_of::<crate::orders::report::Conditions>().next_multiple_of(align_of::<Order>());
         let newer = size_of::<(Options, Option<Oco>)>() + of_futures + of_conditions;
         let newer_in_fill = size_of::<Option<Decimal>>();
-        assert!(ORDER_BYTES + newer >= size_of::<(Order, Intent)>() + 8 * head);
-        assert!(FILL_BYTES >= row(size_of::<(FillKey, Fill)>() - newer_in_fill) + 3 * head);
-        assert!(CANCEL_BYTES >= row(size_of::<Serial>()) + 2 * row(size_of::<(Serial, CancelEvidence)>()));
 
-        let mut order = external();
+        assert!(ORDER_BYTES + newer >= size_of::<(Order, Intent)>() + 8 * text_header);
+        assert!(FILL_BYTES >= in_map(size_of::<(FillKey, Fill)>() - newer_in_fill) + 3 * text_header);
+        assert!(
+            CANCEL_BYTES >= in_map(size_of::<Serial>()) + 2 * in_map(size_of::<(Serial, CancelEvidence)>())
+        );
+    }
+
+    #[test]
+    fn fills_and_cancels_add_to_estimate() {
+        let mut order = bare_order();
         let before = order.bytes();
-        fill(&mut order, Layout::Summed, |_| ());
+
+        // The texts of the fill are its trade id and the venue's order id.
+        set_fill(&mut order, Layout::Summed, |_| ());
         assert_eq!(order.bytes(), before + FILL_BYTES + "t".len() + "v".len());
+
         order.cancels.insert(Serial(2));
         assert_eq!(order.bytes(), before + FILL_BYTES + 2 + CANCEL_BYTES);
     }

@@ -1,6 +1,8 @@
 //! Quantities of an order: what is ordered, what is filled, and what may still be filled.
 //!
-//! The venue's terms count before the intent, because they are what is traded. An amendment can override them for a while.
+//! The *intent* is the order as a bot requested it, and the *terms* are the order as the venue describes it. The terms count
+//! first, because they are what is traded. An *amendment*, a new size for a resting order, overrides them until the venue
+//! reports newer ones. *Evidence* is the sum of the reports about an order.
 
 use crate::Decimal;
 use crate::orders::amendment::Size;
@@ -19,8 +21,8 @@ impl Order {
         }
 
         let (present, _) = self.quantity_and_price(evidence);
-        let asked = self.amendment_pending_in(evidence).map(|amendment| amendment.asked.quantity);
-        present.max(asked)
+        let requested = self.amendment_pending_in(evidence).map(|amendment| amendment.asked.quantity);
+        present.max(requested)
     }
 
     /// Returns the present quantity and limit price, without a pending amendment; `None` unless both are known.
@@ -29,6 +31,8 @@ impl Order {
         Some(Size { quantity: quantity?, price: price? })
     }
 
+    /// Returns the quantity and the limit price, each from the first source that has it: the last amendment,
+    /// the venue's terms, the intent.
     fn quantity_and_price(&self, evidence: &Evidence) -> (Option<Decimal>, Option<Decimal>) {
         if let Some(size) = self.amendment.as_ref().and_then(|amendment| amendment.size_over(evidence)) {
             return (Some(size.quantity), Some(size.price));
@@ -39,7 +43,9 @@ impl Order {
         let price = terms.and_then(|terms| terms.price);
 
         let intent = self.intent();
-        (quantity.or(intent.map(|intent| intent.quantity)), price.or(intent.and_then(|intent| intent.price)))
+        let intended_quantity = intent.map(|intent| intent.quantity);
+        let intended_price = intent.and_then(|intent| intent.price);
+        (quantity.or(intended_quantity), price.or(intended_price))
     }
 
     /// Returns the greatest quantity that the intent or its last amendment has asked for.
@@ -56,10 +62,12 @@ impl Order {
             return Some(Decimal::ZERO);
         }
 
+        // If the venue chooses the quantity, the intent has only an estimate, or zero.
         let evidence = self.evidence();
         let estimate = self.intent().map(|intent| intent.quantity);
-        let open = self.quantity(&evidence).or(estimate)?.saturating_minus(evidence.filled());
-        Some(open.max(Decimal::ZERO))
+        let quantity = self.quantity(&evidence).or(estimate)?;
+
+        Some(quantity.saturating_minus(evidence.filled()).max(Decimal::ZERO))
     }
 
     /// Returns the filled quantity less busted trades, by the reports of the venue and of bots.

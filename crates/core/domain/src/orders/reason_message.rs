@@ -112,6 +112,8 @@ impl ReferencePrice {
 impl fmt::Display for ReferencePrice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "reference price {} from {}", self.price, self.source)?;
+
+        // Seconds up to two minutes, minutes up to two hours, and then hours.
         match self.age_ms.map(|age_ms| age_ms / 1_000) {
             Some(age_s @ 0..120) => write!(f, ", {age_s} s old"),
             Some(age_s @ 120..7_200) => write!(f, ", {} min old", age_s / 60),

@@ -166,7 +166,8 @@ pub enum CancelOutcome {
 }
 
 impl Report {
-    /// Drops the fields that the log cannot hold at this feature level.
+    /// Drops the fields that the log cannot hold at this feature level, the version of the rules that all
+    /// nodes support.
     pub fn fit_to(&mut self, level: FeatureLevel) {
         if level < level::PROTECTION
             && let Some(terms) = &mut self.terms
@@ -241,6 +242,7 @@ impl Report {
         self.account.as_str().len() + self.symbol.as_str().len() + fixed + conditions + fact
     }
 
+    /// Returns whether the reported terms have a trigger, `reduce_only` or `close_position`.
     pub fn has_conditions(&self) -> bool {
         self.terms.as_ref().is_some_and(|terms| terms.conditions != Conditions::default())
     }
@@ -298,6 +300,7 @@ words! {
 mod tests {
     use super::*;
 
+    /// Returns a bot's report of one fact, without terms.
     fn report(fact: Fact) -> Report {
         Report {
             account: "a".parse().unwrap(),
@@ -331,8 +334,9 @@ mod tests {
             };
             (key, fill)
         };
-        let mut described = report(Fact::Acknowledged);
-        described.terms = Some(Terms {
+
+        let mut with_invalid_terms = report(Fact::Acknowledged);
+        with_invalid_terms.terms = Some(Terms {
             side: Side::Buy,
             order_type: None,
             time_in_force: None,
@@ -342,17 +346,21 @@ mod tests {
             conditions: Default::default(),
         });
 
+        // Each report, and the messages of its faults. A valid report has none.
         for (report, expected) in [
             (report(status(Decimal::ZERO)), ""),
             (report(status(number("-1"))), "filled_quantity must not be below zero"),
             (report(Fact::Trades(vec![trade("1", "1")])), ""),
             (report(Fact::Trades(vec![])), "trades is missing"),
-            (report(Fact::Trades(vec![trade("1", "1"); 129])), "trades must be at most 128"),
+            (
+                report(Fact::Trades(vec![trade("1", "1"); TRADES_PER_REPORT_MAX + 1])),
+                "trades must be at most 128",
+            ),
             (
                 report(Fact::Trades(vec![trade("0", "-1")])),
                 "quantity must be above zero, price must be above zero",
             ),
-            (described, "quantity must be above zero, price must be above zero"),
+            (with_invalid_terms, "quantity must be above zero, price must be above zero"),
         ] {
             assert_eq!(fault_messages(report), expected);
         }

@@ -88,6 +88,7 @@ impl Order {
             return Ok(if is_unresolved_at_venue { Verdict::Gone } else { Verdict::KeepsStatus });
         }
 
+        // The venue has never shown the order. It is absent once it can no longer arrive there.
         match self.wait_for_absence_ms(present.now) {
             0 => Ok(Verdict::Absent),
             wait_ms => Err(Obstacle::TooEarly { wait_ms }),
@@ -103,7 +104,8 @@ impl Order {
         }
 
         let absent_at = authorization.at.plus_ms(authorization.window_ms).plus_ms(ABSENCE_DELAY_MS);
-        absent_at.as_ns().saturating_sub(now.as_ns()).div_ceil(1_000_000)
+        let wait_ns = absent_at.as_ns().saturating_sub(now.as_ns());
+        wait_ns.div_ceil(1_000_000)
     }
 
     /// Resolves the order. Afterwards it is not unresolved, and settled if the venue or the operator has closed it.

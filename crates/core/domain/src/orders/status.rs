@@ -256,8 +256,8 @@ fn are_fills_pending(order: &Order, evidence: &Evidence) -> bool {
 }
 
 impl Authorization {
-    /// Returns whether the sender's report is overdue: the node that was to send the order no longer leads in that term, or the
-    /// window has expired, so that the exchange would refuse the order now.
+    /// Returns whether the sender's report is overdue: the node that was to send the order no longer leads in
+    /// that Raft term, or the receive window has expired, so that the exchange would refuse the order now.
     pub(super) fn is_overdue(&self, present: TermAndTime) -> bool {
         let has_lost_sender = self.sender == Sender::Cluster && self.term != present.term;
         has_lost_sender || present.now > self.at.plus_ms(self.window_ms)

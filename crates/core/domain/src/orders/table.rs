@@ -35,6 +35,7 @@ pub struct Stage {
 }
 
 impl Stage {
+    /// Returns the stage that clients are shown, by the reports of the venue and of bots.
     pub fn of(order: &Order) -> Self {
         Self { end: status::end(order, &order.evidence()), is_settled: order.settled_at.is_some() }
     }
@@ -100,6 +101,7 @@ impl Orders {
 
     /// Returns the orders that changed at or after a log time, the last change first.
     pub fn changed_since(&self, time: LogTime) -> impl Iterator<Item = &Row> {
+        // Log time never falls from one serial to the next, so the first older order ends the search.
         let rows = self.by_revision.iter().rev().filter_map(|(_, id)| self.rows.get(id));
         rows.take_while(move |row| row.updated_at >= time)
     }
@@ -143,8 +145,10 @@ impl Orders {
     pub fn stop_leg_of(&self, order: &Order) -> OrderId {
         let Some(list) = order.list() else { return order.stop_leg() };
 
+        // An external list without a resting stop-loss order has no stop leg, so the order stands for itself.
         let mut resting = self.resting(order.account(), order.symbol());
-        resting.find(|leg| leg.list() == Some(list) && leg.is_stop_loss()).map_or(order.id, |stop| stop.id)
+        let stop_leg = resting.find(|leg| leg.list() == Some(list) && leg.is_stop_loss());
+        stop_leg.map_or(order.id, |stop| stop.id)
     }
 
     /// Returns whether the venue has shown an order, and not closed it.
@@ -171,6 +175,7 @@ impl Orders {
 
     /// Returns all orders with this name at the venue, the oldest first. A venue that was reset uses names again.
     pub fn claiming(&self, name: &VenueName) -> impl Iterator<Item = &Row> + use<'_> {
+        // The index is sorted by name and then by id, so this range has every id under the name.
         let first = (name.clone(), OrderId(Serial(0)));
         let last = (name.clone(), OrderId(Serial(u64::MAX)));
         self.by_venue_order_id.range(first..=last).filter_map(|(_, id)| self.rows.get(id))

@@ -1,6 +1,8 @@
 //! Type and conditions of an order: those of its intent, or else those that the venue has reported.
 //!
 //! A stop protects a position by what the venue does with it, so its origin must never decide whether it is one.
+//!
+//! The *intent* is the order as a bot requested it. An *external* order has none: it was not submitted here.
 
 use crate::orders::intent::OrderType;
 use crate::orders::order::Order;
@@ -23,12 +25,15 @@ impl Order {
             return intent.is_reducing(self.market);
         }
 
+        // In hedge mode the side alone makes an order reducing: a sale on the long position, or a buy on the
+        // short one.
         let Conditions { reduce_only, close_position, .. } = self.conditions();
         let closes_its_side =
             self.position_side().closing_side().is_some_and(|side| self.side() == Some(side));
         reduce_only || close_position || closes_its_side
     }
 
+    /// Returns the trigger and the flags with which the venue executes the order; none if they are unknown.
     pub fn conditions(&self) -> Conditions {
         match self.intent() {
             Some(intent) => Conditions {

@@ -124,6 +124,7 @@ impl Tombstones {
     /// Evicts the keys with the oldest timestamps while there are too many tombstones.
     pub(crate) fn evict_surplus(&mut self) {
         while self.len() > self.capacity() {
+            // Without such a key only permanent tombstones are left, and the surplus stays.
             let Some((made_ms, key)) = self.by_timestamp.first().cloned() else { return };
             let until = self.remove(&key);
 
@@ -206,7 +207,10 @@ mod tests {
 
     #[test]
     fn tombstone_outlives_age_of_key() {
+        // A key must be rejected by its age before its tombstone expires, even if it came from a fast clock.
         assert!(i64::try_from(TOMBSTONE_MS).unwrap() >= KEY_AGE_MS_MAX + KEY_AHEAD_MS_MAX);
+
+        // One key begins with a timestamp, and the other does not.
         let mut tombstones = Tombstones::default();
         let strategy: StrategyId = "s".parse().unwrap();
         let now = LogTime::from_ms(5);
@@ -218,6 +222,7 @@ mod tests {
             tombstones.insert((strategy.clone(), key(text)), tombstone);
         }
 
+        // The first stays until the last nanosecond of its time, and the second forever.
         let end = now.plus_ms(TOMBSTONE_MS);
         tombstones.remove_expired(LogTime::from_ns(end.as_ns() - 1));
         assert_eq!(tombstones.len(), 2);

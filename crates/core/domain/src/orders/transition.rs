@@ -41,7 +41,8 @@ const TABLE: [(Status, [Option<Status>; 3]); 12] = [
 
 /// Returns the status that a request leads to; `None` if the current status does not allow the request.
 pub fn next(status: Status, request: OrderRequest) -> Option<Status> {
-    TABLE[status as usize].1[request as usize]
+    let (_, next_by_request) = TABLE[status as usize];
+    next_by_request[request as usize]
 }
 
 #[cfg(test)]
@@ -61,7 +62,8 @@ mod tests {
     const PRESENT: TermAndTime = TermAndTime { term: 1, now: NOW };
     const CANCEL: Serial = Serial(9);
 
-    /// Status after each report, from every status of an order of 2. `!`: and it is quarantined.
+    /// Status of an order for 2 units after one report (the row), by its status before (the column). `!`
+    /// marks an order that is then quarantined, because its reports contradict each other.
     const REPORTS: &str = "
                       INT  DEN  SUB  UNK  OPN  PAR  PEN  FIL  CAN  EXP  REJ  NEV
         acknowledged  OPN! OPN! OPN  OPN  OPN  PAR  PEN  FIL  CAN  EXP  OPN! OPN!
@@ -87,6 +89,7 @@ mod tests {
         text.parse().unwrap()
     }
 
+    /// Returns the fact of one trade at the price 100, or of its bust.
     fn trade(name: &str, quantity: &str, is_bust: bool) -> Fact {
         let key = FillKey { trade: name.parse().unwrap(), venue_order_id: "v1".parse().unwrap() };
         let quantity = number(quantity);
@@ -137,6 +140,7 @@ mod tests {
         }
     }
 
+    /// Adds a report of the venue to the order.
     fn add_report(order: &mut Order, fact: Fact) {
         let report = Report::of(order, ReportSource::Venue, fact);
         order.report(&report, Weight::Hint, Serial(10), NOW, FeatureLevel::NEWEST);
@@ -169,7 +173,7 @@ mod tests {
     }
 
     /// Returns an order that has reached this status by the usual requests and reports.
-    fn order(status: Status) -> Order {
+    fn order_in(status: Status) -> Order {
         let mut order = Order::recorded(OrderId(Serial(7)), intent(), NOW);
         match status {
             Intent => return order,
@@ -180,7 +184,7 @@ mod tests {
             _ => order.authorize(authorization()).unwrap(),
         }
 
-        let name = match status {
+        let report_name = match status {
             Intent | Denied | Submitting => None,
             SubmitUnknown => Some("unknown"),
             Open | PendingCancel => Some("acknowledged"),
@@ -191,7 +195,7 @@ mod tests {
             Rejected => Some("refused"),
             NeverPlaced => Some("absent"),
         };
-        if let Some(name) = name {
+        if let Some(name) = report_name {
             add_report(&mut order, fact(name));
         }
 
@@ -226,14 +230,14 @@ mod tests {
     #[test]
     fn reports_lead_to_statuses_in_table() {
         let mut rows = REPORTS.lines().map(str::trim).filter(|row| !row.is_empty());
-        let heads: Vec<&str> = rows.next().unwrap().split_whitespace().collect();
-        assert_eq!(heads, Status::ALL.map(abbreviation));
+        let column_heads: Vec<&str> = rows.next().unwrap().split_whitespace().collect();
+        assert_eq!(column_heads, Status::ALL.map(abbreviation));
 
         for row in rows {
             let mut cells = row.split_whitespace();
             let name = cells.next().unwrap();
             let found = Status::ALL.map(|status| {
-                let mut order = order(status);
+                let mut order = order_in(status);
                 add_report(&mut order, fact(name));
                 let mark = if order.flags().quarantined { "!" } else { "" };
                 format!("{}{mark}", abbreviation(order.status(PRESENT)))
@@ -242,20 +246,23 @@ mod tests {
         }
     }
 
+    /// Makes each request of an order in each status. It must lead to the status in [`TABLE`], or be refused
+    /// and leave the status as it is.
     #[test]
     fn requests_lead_to_statuses_in_table() {
         assert_eq!(TABLE.map(|(status, _)| status), Status::ALL);
         for (status, leads_to) in TABLE {
             for (request, leads_to) in OrderRequest::ALL.into_iter().zip(leads_to) {
-                let mut order = order(status);
-                let done = match request {
+                let mut order = order_in(status);
+                let result = match request {
                     OrderRequest::Submit => order.authorize(authorization()),
                     OrderRequest::Cancel => order.cancel(Serial(11), PRESENT).map(|_| ()),
+                    // For the old order a replacement is a cancel, once the status allows it.
                     OrderRequest::Replace => order.status_after(request, PRESENT).map(|leads_to| {
                         assert_eq!(order.cancel(Serial(11), PRESENT), Ok(leads_to));
                     }),
                 };
-                assert_eq!(done, leads_to.map(|_| ()).ok_or(Reason::NotInState), "{status} {request:?}");
+                assert_eq!(result, leads_to.map(|_| ()).ok_or(Reason::NotInState), "{status} {request:?}");
                 assert_eq!(order.status(PRESENT), leads_to.unwrap_or(status), "{status} {request:?}");
             }
         }
