@@ -86,6 +86,7 @@ impl Account {
         if self.futures.is_some() { Market::Linear } else { Market::Spot }
     }
 
+    /// Adds every field to the hash of the configuration, which must be the same in all builds.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self {
             id,

@@ -7,6 +7,10 @@
 //!
 //! A fill must never count twice, and an adjustment must never change a balance or the profit of the day. Below feature level 5
 //! a fill changes only the counters.
+//!
+//! The *feature level* is the version of the rules that all nodes apply. A *third asset* is neither the base
+//! nor the quote asset of a symbol. *Old fees* are fees in the base asset that earlier sales have taken from
+//! the holdings.
 
 use std::collections::BTreeSet;
 
@@ -52,6 +56,8 @@ impl Trading {
         let covered_before = self.covered_quantity(key, Total::ZERO, level);
         let newly_covered = covered_after.minus(covered_before);
 
+        // The day gets the difference between the profits before and after the execution, both at the same
+        // price.
         let Self { profits, counters, configuration, .. } = self;
         let instrument = configuration.instrument_of(&key.account, &key.symbol);
         let quantity = counters.position(key);
@@ -71,9 +77,9 @@ impl Trading {
         let Some((instrument, profit_before)) = instrument.zip(profit_before) else { return };
         let profit_after = sums.profit(quantity.plus(change.bought()), instrument);
 
-        // A fee in a third asset counts for the day once that asset has a price. The assets of a position's fees are limited in
-        // number, and so are those that wait. A rebate is left out: the fill does not bound its worth, and it would lower the loss
-        // of the day.
+        // A fee in a third asset is pending until that asset has a price, and then counts for the day. A rebate is left out:
+        // the fill does not bound its worth, and it would lower the loss of the day. The limit on the assets of a position's
+        // fees also bounds the pending ones.
         if let Some((asset, fee)) = change.fee()
             && level >= level::RISK_RULES
             && !change.is_rebate()
@@ -86,7 +92,8 @@ impl Trading {
         profits.add_to_day(key, &instrument.quote, profit_after.minus(profit_before));
     }
 
-    /// Returns the part of a position that is a covered sale by hand, once the position has changed by `bought`.
+    /// Returns the part of a position that is a covered sale by hand, once the position has changed by
+    /// `bought`. It is zero for any other holder.
     fn covered_quantity(&self, key: &PositionKey, bought: Total, level: FeatureLevel) -> Total {
         if key.holder != Holder::ByHand || level < level::RISK_RULES {
             return Total::ZERO;
@@ -130,6 +137,7 @@ impl Trading {
         level: FeatureLevel,
         wall_ms: i64,
     ) {
+        // This copies only a pointer, so that the configuration can be read while the positions change.
         let configuration = self.configuration.clone();
 
         let mut day_keys = Vec::new();
@@ -190,7 +198,8 @@ impl Trading {
         let quantity = Total::from(*quantity);
 
         // `None` is the holdings. They are in no position, so nothing is booked for them.
-        let (source, target) = (adjustment.source(), adjustment.target());
+        let source = adjustment.source();
+        let target = adjustment.target();
 
         // Without a market price, the price at which the source or else the target was last valued takes its place.
         let market_price =
@@ -249,8 +258,9 @@ impl Trading {
         self.profits.sums.get(key).map_or(Total::ZERO, |sums| sums.fee(asset))
     }
 
-    /// Returns the fees in a base asset that have made the positions of an account or a strategy in a symbol smaller. A fee never
-    /// changes a futures position, and old fees are left out.
+    /// Returns the fees in a base asset that have made the positions of an account or a strategy smaller.
+    /// `name` is their symbol and position side. A fee never changes a futures position, and old fees are
+    /// left out.
     pub fn fee_of(&self, owner: &Owner, name: (&Symbol, PositionSide), base: &Asset) -> Total {
         let is_linear = |key: &PositionKey| {
             let instrument = self.configuration.instrument_of(&key.account, &key.symbol);
@@ -258,8 +268,8 @@ impl Trading {
         };
 
         let positions = self.configuration.rows_of(&self.profits.sums, owner, name);
-        let on_spot = positions.into_iter().filter(|(key, _)| !is_linear(key));
-        on_spot.map(|(key, sums)| sums.fee(base).minus(self.old_fees(key))).sum()
+        let spot_positions = positions.into_iter().filter(|(key, _)| !is_linear(key));
+        spot_positions.map(|(key, sums)| sums.fee(base).minus(self.old_fees(key))).sum()
     }
 
     /// Returns the quantity of a position after its fees in the base asset.
@@ -289,13 +299,13 @@ impl Trading {
     ) {
         let mut bases = std::mem::take(&mut self.profits.former_bases);
 
-        let mut keep = |PositionKey { account, symbol, .. }: &PositionKey| {
+        let mut remember_base = |PositionKey { account, symbol, .. }: &PositionKey| {
             if let Some(base) = before.instrument_of(account, symbol).and_then(Instrument::held_asset) {
                 bases.insert((account.clone(), symbol.clone()), base.clone());
             }
         };
-        self.position_keys().for_each(&mut keep);
-        open.for_each(keep);
+        self.position_keys().for_each(&mut remember_base);
+        open.for_each(remember_base);
 
         // A symbol that the desk still has, or has again, names its base asset itself.
         bases.retain(|(account, symbol), _| self.configuration.instrument_of(account, symbol).is_none());
@@ -316,6 +326,7 @@ impl Trading {
 
     /// Returns the key of each position that was ever traded or adjusted, once.
     pub fn position_keys(&self) -> impl Iterator<Item = &PositionKey> {
+        // A closed position has only sums, and one that never had a price only a quantity.
         let unvalued = self.counters.positions.keys().filter(|key| !self.profits.sums.contains_key(key));
         self.profits.sums.keys().chain(unvalued)
     }

@@ -34,7 +34,7 @@ impl TradingAnswer {
         matches!(self, Self::Switched(SwitchResult::Changed | SwitchResult::Unchanged))
     }
 
-    /// Returns the memory that its texts count for.
+    /// Returns an estimate of the memory that its problems take. No other answer has texts.
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Misconfigured { problems } => {
@@ -46,6 +46,8 @@ impl TradingAnswer {
         }
     }
 
+    /// Adds the answer to a digest. The first number identifies the variant, and must never change: all
+    /// builds must compute the same digest.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         match self {
             Self::Configured { changes, revision } => _ = hasher.u64(0).u64(*changes).u128(revision.0),

@@ -4,6 +4,8 @@
 //! logged. The elected node records the rest, and an operator accepts findings, which makes them adjustments.
 //!
 //! An account never keeps more than [`BALANCE_ASSETS_MAX`] assets: a further one is left out.
+//!
+//! The *elected node* is the Raft leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -92,24 +94,28 @@ impl Balance {
         [self.opening, self.fills, self.fees.negated(), self.transfers, self.adjustments].into_iter().sum()
     }
 
-    /// Returns the amount by which the venue's rounding can make its balance differ from the expected one, in either direction.
+    /// Returns the amount by which the venue's rounding can make its balance differ from the expected one, in
+    /// either direction: one unit of the last decimal place for each fill whose rounded amount is not known
+    /// yet.
     pub fn tolerance(self) -> Total {
         Total::from(Decimal::from(self.unrounded_fills)).times(BALANCE_UNIT)
     }
 }
 
 impl Difference {
-    /// Returns what the venue holds beyond the log; below zero it is missing there.
+    /// Returns the amount that the venue holds beyond the expected one. Below zero it is missing there.
     pub fn amount(self) -> Total {
         self.actual.minus(self.expected)
     }
 }
 
 impl Balances {
+    /// Returns the balance of an asset; all zero if the account has no row for it.
     pub fn of(&self, asset: &Asset) -> Balance {
         self.assets.get(asset).copied().unwrap_or_default()
     }
 
+    /// Returns whether the asset has a row, or can get one within the limit.
     pub fn has_room_for(&self, asset: &Asset) -> bool {
         self.assets.len() < BALANCE_ASSETS_MAX || self.assets.contains_key(asset)
     }
@@ -165,6 +171,8 @@ impl Balances {
         }
     }
 
+    /// Corrects a provisional opening balance, or else opens or replaces the finding of an asset that has a
+    /// row.
     fn record_difference(&mut self, asset: Asset, difference: Difference, serial: Serial) {
         if self.is_provisional {
             // The opening balances were read while the account traded, so the difference is their error.
@@ -174,6 +182,7 @@ impl Balances {
         }
     }
 
+    /// Lists a deposit or a withdrawal, and adds it to the balance of its asset.
     fn record_transfer(&mut self, transfer: Transfer) {
         let Transfer { venue_ms, asset, amount } = transfer.clone();
 
@@ -197,6 +206,7 @@ impl Balances {
         Some((asset, finding))
     }
 
+    /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { opened_ms, is_provisional, assets, findings, transfers } = self;
         hasher.i64(*opened_ms).u64((*is_provisional).into());

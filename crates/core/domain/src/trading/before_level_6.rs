@@ -1,6 +1,9 @@
 //! Rules for exits of the feature levels up to 5. An *exit* is an order that makes its strategy's position smaller.
 //!
 //! Old logs and unfinished upgrades must be applied by these rules, so they never change.
+//!
+//! *Unassigned* trades belong to no strategy: they were made by hand, or by orders that the log has lost in a
+//! restore.
 
 use crate::level;
 use crate::orders::intent::Side;
@@ -13,6 +16,7 @@ impl DeskView<'_> {
     /// Returns the quantity that exits can have together: the position before all fees that were ever paid, less unassigned
     /// trades against it.
     pub(super) fn closable_before_level_6(&self, key: &PositionKey, side: Side) -> Total {
+        // This side does not close the position, or there is none.
         if closed_by(side, self.trading.quantity(key)) <= Total::ZERO {
             return Total::ZERO;
         }
@@ -40,7 +44,9 @@ impl DeskView<'_> {
     }
 }
 
-/// Returns the position that `position_max` was compared with. It applied to exits too, but left out the fees of a sale.
+/// Returns the position that `position_max` is compared with at these levels. `worst` is the position if the
+/// order and all open ones on its side are filled. The limit applies to exits too, but a sale that exits may
+/// exceed it by the fees in the base asset.
 pub(super) fn limited_position(worst: Total, is_exit: bool, side: Side, base_fees: Total) -> Total {
     if is_exit && side == Side::Sell { worst.minus(base_fees.max(Total::ZERO)) } else { worst }
 }

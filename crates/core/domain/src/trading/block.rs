@@ -91,7 +91,8 @@ impl BlockCause {
         self == Self::UnresolvedOrder || self.is_restriction()
     }
 
-    /// Returns whether it acts as the trading mode `reduce-only`. Waiting does not end it, so a bot is not told to try again.
+    /// Returns whether it acts as the trading mode `reduce-only`. Waiting does not end it, so a bot is not
+    /// asked to retry.
     pub fn is_restriction(self) -> bool {
         matches!(self, Self::Liquidation | Self::PositionDifference | Self::Settings)
     }
@@ -101,6 +102,7 @@ impl BlockCause {
         matches!(self, Self::OrderCount | Self::TooLate)
     }
 
+    /// Returns the cause as a clause for people, which begins the message of a refused order.
     pub fn meaning(self) -> &'static str {
         match self {
             Self::Unread => "the symbol is not reconciled yet",
@@ -169,6 +171,7 @@ impl TradingBlock {
         &self.detail
     }
 
+    /// Adds the block to the digest, the hash by which nodes compare their states.
     fn feed(&self, hasher: &mut Hasher) {
         hasher.bytes(self.cause.as_str().as_bytes()).bytes(self.detail.as_bytes());
         hasher.option(self.until_ms.map(i64::cast_unsigned));
@@ -197,6 +200,7 @@ impl TradingBlocks {
         before != block
     }
 
+    /// Adds all blocks to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         hasher.u64(self.account.is_some().into()).u64(self.symbols.len() as u64);
         if let Some(block) = &self.account {

@@ -1,5 +1,9 @@
 //! Records about the bots behind the leases: how their grants have ended, and which orders their successors would not know.
 //! They are empty below feature level 7.
+//!
+//! A *grant* is the time for which one bot holds a lease under one fencing token. It *fails* if it ends other
+//! than by an orderly release. A *crash loop* is a series of failed grants in a short time. A bot's *state
+//! files* are saved in the cluster for its successor.
 
 use std::collections::BTreeMap;
 
@@ -10,13 +14,14 @@ use crate::trading::lease_loss::{Grant, GrantEnd};
 use crate::trading::scope::PositionKey;
 use crate::{LeaseName, LogTime, StrategyId, Token};
 
+/// Records about all bots of the desk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bots {
     /// Grants of each strategy that has `standbys_min`.
     pub grants: BTreeMap<StrategyId, Grants>,
     /// Orders of bots with state files, from their authorisation until those files contain them.
     pub unsaved: BTreeMap<OrderId, UnsavedOrder>,
-    /// The token whose holder an operator has asked to give way, for each lease.
+    /// The token whose holder an operator has asked to hand the lease over, for each lease.
     pub hand_overs: BTreeMap<LeaseName, Token>,
 }
 
@@ -29,7 +34,7 @@ pub struct Grants {
     pub ended_at: LogTime,
     /// Ends of the last failed grants, the oldest first. With one more they could be a crash loop.
     pub failures: Vec<LogTime>,
-    /// Time at which a crash loop is over, unless another grant fails.
+    /// Time at which a crash loop ends, unless another grant fails.
     pub looping_until: Option<LogTime>,
 }
 
@@ -41,6 +46,7 @@ pub struct UnsavedOrder {
 }
 
 impl Bots {
+    /// Adds all records to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { grants, unsaved, hand_overs } = self;
         for (strategy, grants) in grants {
@@ -56,18 +62,20 @@ impl Bots {
 }
 
 impl Grants {
+    /// Creates the record of a strategy that has had no grant yet.
     pub(crate) fn begin(now: LogTime) -> Self {
         Self { present: None, ended_at: now, failures: Vec::new(), looping_until: None }
     }
 
-    /// Updates the record with the lease's present token; `None` if it is free.
+    /// Updates the record with the lease's present token; `None` if it is free. If that ends a grant, `end`
+    /// is the cause.
     pub(crate) fn follow(&mut self, token: Option<Token>, end: GrantEnd, now: LogTime) {
         if self.present.map(|grant| grant.token) == token {
             return;
         }
 
         if self.present.is_some() {
-            // A loop that is over must not count towards the next one.
+            // A crash loop that has ended must not count towards the next one.
             if self.looping_until.is_some() && !self.is_looping(now) {
                 self.looping_until = None;
                 self.failures.clear();
@@ -85,20 +93,24 @@ impl Grants {
 
     /// Returns whether the bots of the strategy keep failing.
     pub fn is_looping(&self, now: LogTime) -> bool {
+        // A grant that has lasted shows that the bot works again, and ends the loop early.
         let is_steady = self.present.is_some_and(|grant| grant.at.plus_ms(STEADY_GRANT_MS) <= now);
         !is_steady && self.looping_until.is_some_and(|until| now < until)
     }
 
+    /// Counts a failed grant, which can begin a crash loop or prolong one.
     fn count_failure(&mut self, now: LogTime) {
         self.failures.retain(|failed_at| now <= failed_at.plus_ms(CRASH_LOOP_WINDOW_MS));
         self.failures.push(now);
 
+        // Within a loop a single failure is enough, so the list is no longer needed.
         if self.looping_until.is_some() || self.failures.len() >= CRASH_LOOP_FAILURES {
             self.looping_until = Some(now.plus_ms(CRASH_LOOP_WINDOW_MS));
             self.failures.clear();
         }
     }
 
+    /// Adds every field to the digest, the hash by which nodes compare their states.
     fn feed(&self, hasher: &mut Hasher) {
         let Self { present, ended_at, failures, looping_until } = self;
         hasher

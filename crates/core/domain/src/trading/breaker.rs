@@ -14,6 +14,8 @@
 //!
 //! The log holds the phase, so that it survives a change of leadership. Only the elected node counts the answers that lead to it,
 //! in [`venue_failures`]. Cancels pass in every phase except a ban, during which nothing is sent.
+//!
+//! A *probe* is a request that only tests whether the venue answers. The *elected node* is the Raft leader.
 
 use crate::LogTime;
 use crate::digest::Hasher;
@@ -87,7 +89,8 @@ impl Breaker {
         Self { phase, since: now, until: now.plus_ms(pause_ms), openings, trials, note }
     }
 
-    /// Returns whether new orders are rejected.
+    /// Returns whether new orders are rejected. Unlike authorised ones, they also are once a half-open
+    /// breaker has no trial order left.
     pub fn stops_new(&self, now: LogTime) -> bool {
         self.stops_authorized(now) || (self.phase == Phase::HalfOpen && self.trials == 0)
     }
@@ -101,7 +104,9 @@ impl Breaker {
         }
     }
 
-    /// Returns whether a protected exit is worth a try: requests have failed, but the venue is reachable and has demanded no pause.
+    /// Returns whether a protected exit may pass: requests have failed, but the venue is reachable and has
+    /// demanded no pause. An exit is an order that makes a position smaller; `protect_positions` protects
+    /// those of a strategy.
     pub fn admits_exits(&self) -> bool {
         matches!(self.phase, Phase::Open | Phase::HalfOpen) && !self.is_unreachable()
     }
@@ -113,10 +118,12 @@ impl Breaker {
 
     /// Returns whether the breaker is open because cancels or queries fail. The venue may still answer probes, as in maintenance.
     pub fn is_outage(&self) -> bool {
+        // An opening by failed orders sets `openings` to at least one.
         self.phase == Phase::Open && self.openings == 0 && !self.is_unreachable()
     }
 
-    /// Returns whether the breaker is open because the leader has no route to the venue. Only then has it no pause.
+    /// Returns whether the breaker is open because the leader has no route to the venue. That is the only
+    /// opening without a pause.
     pub fn is_unreachable(&self) -> bool {
         self.phase == Phase::Open && self.until == self.since
     }
@@ -130,6 +137,7 @@ impl Breaker {
         Some(self.until.remaining_ms(now).max(RETRY_AFTER_MS_MIN))
     }
 
+    /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { phase, since, until, openings, trials, note } = self;
         hasher.u64(*phase as u64).u64(since.as_ns()).u64(until.as_ns());

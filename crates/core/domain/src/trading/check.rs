@@ -5,6 +5,10 @@
 //! checked: the orders of a halted desk can still be canceled.
 //!
 //! The check must never change the state. The order of its reasons is replicated state, so the steps must keep their order.
+//!
+//! An *exit* makes its strategy's position smaller, a *protective stop* is an exit that waits for a stop
+//! price, and any other order is an *entry*. An *intent* is an order as its bot requested it. The *feature
+//! level* is the version of the rules that all nodes apply.
 
 use planted::Bug;
 
@@ -43,7 +47,8 @@ impl DeskView<'_> {
         self.check_order(intent, Overlap::None, request)
     }
 
-    /// Checks a leg of a new OCO list.
+    /// Checks one leg of a new OCO list: two orders of which one cancels the other. `other` is the second
+    /// leg.
     pub(crate) fn submit_leg(&self, leg: &Intent, other: &Intent, request: &CheckContext<'_>) -> Checked {
         self.check_order(leg, Overlap::Leg { other_terms: other.terms() }, request)
     }
@@ -75,7 +80,8 @@ impl DeskView<'_> {
         Err(reasons)
     }
 
-    /// Checks an order with the size that an amendment would give it. `present` is the quantity and the notional that it has now.
+    /// Checks an order with the size that an amendment would give it. `quantity` and `notional` are those
+    /// that it counts with now, so only an increase adds to the position and to the notional of the day.
     pub(crate) fn amend(
         &self,
         amended: &Intent,
@@ -92,20 +98,21 @@ impl DeskView<'_> {
             return vec![Reason::Unknown(Field::Account)];
         };
 
-        // On Spot the sale costs the position its stop first, so it waits for an exchange that works.
-        let failed_breaker = self.level >= level::PROTECTION
+        // A breaker that failed requests have opened holds back only a sale on Spot. The position's stop must be canceled
+        // before that sale, and would be gone if the sale then failed.
+        let passes_failed_breaker = self.level >= level::PROTECTION
             && (account.market() == Market::Linear || intent.order_type.has_stop());
-        let mut objections =
-            Objections::against(Class::Exit, Waivers { failed_breaker, ..Waivers::default() });
+        let waivers = Waivers { failed_breaker: passes_failed_breaker, ..Waivers::default() };
+        let mut objections = Objections::against(Class::Exit, waivers);
         objections.add_faults(check_account_mode(Some(account), request));
 
-        // A half-open breaker does not ration them: after a change of leader its trial orders would hold the rest back for a minute.
+        // These orders do not wait for the trial orders of a half-open breaker: after a change of leader that could take a minute.
         let breaker_stops = |breaker: &Breaker| breaker.stops_authorized(request.now);
         self.check_venue(account, &intent.symbol, request, breaker_stops, &mut objections);
 
-        // A difference in a balance acts as a trading mode.
-        let is_mode = |reason: &Reason| matches!(reason, Reason::Closed(block) if block.cause == BlockCause::Difference);
-        objections.reasons.retain(|reason| !is_mode(reason));
+        // A block for a difference in a balance acts as a trading mode, and modes do not apply here.
+        let is_balance_block = |reason: &Reason| matches!(reason, Reason::Closed(block) if block.cause == BlockCause::Difference);
+        objections.reasons.retain(|reason| !is_balance_block(reason));
         objections.reasons
     }
 
@@ -129,6 +136,7 @@ impl DeskView<'_> {
     pub fn cancel(&self, cancel: &CheckedCancel<'_>, request: &CheckContext<'_>) -> Result<(), Vec<Reason>> {
         let mut reasons = self.check_cancel(cancel, request);
 
+        // Only earlier feature levels refuse a cancel for the message rate.
         if self.level < level::CANCELS_PASS_RATE {
             reasons.extend(self.check_message_rate(cancel.order, 1, request.now));
         }
@@ -185,6 +193,8 @@ impl DeskView<'_> {
         }
 
         reasons.extend(check_account_mode(records.account, request));
+
+        // Every mode but `halted` lets cancels pass.
         for (scope, mode) in self.modes(&PositionKey::of(order), Some(&order.trader)) {
             if mode == Mode::Halted {
                 reasons.push(Reason::Mode(scope, mode));
@@ -196,7 +206,8 @@ impl DeskView<'_> {
     /// Runs every check of an order. `overlap` is how it counts beside the order that it replaces, or its other leg.
     fn check_order(&self, intent: &Intent, overlap: Overlap, request: &CheckContext<'_>) -> Checked {
         let (records, name_faults) = self.records(intent);
-        let class = self.classify(intent, overlap.added_quantity(intent.quantity.into()));
+        let added_quantity = overlap.added_quantity(intent.quantity.into());
+        let class = self.classify(intent, added_quantity);
         let mut objections = Objections::against(class, request.waivers);
 
         // Fencing comes first: a fenced bot must stop, whatever else is wrong.
@@ -204,12 +215,15 @@ impl DeskView<'_> {
 
         let faults = intent.faults();
         let has_valid_numbers = faults.is_empty();
+
+        // An amendment keeps the key of its order, which may have rested for longer than a new key is valid.
         if !matches!(overlap, Overlap::Amendment { .. }) {
             objections.add_faults(check_key(intent, request.wall_ms));
         }
         objections.add_faults(faults);
         objections.add_faults(name_faults);
         objections.add_faults(check_account_mode(records.account, request));
+
         if let Some((account, instrument)) = records.account.zip(records.instrument) {
             objections.add(Control::ExchangeRules, instrument.faults(intent, account.market()));
             objections.add(Control::ExchangeRules, account.market_faults(intent));
@@ -274,11 +288,14 @@ fn check_key(intent: &Intent, wall_ms: i64) -> Option<Reason> {
     None
 }
 
-/// Refuses a request for a gateway account on a direct one, and the reverse.
+/// Refuses a request that is meant for the other kind of account: the cluster sends the orders of a *gateway*
+/// account, and bots those of a *direct* one. An unknown account gives no reason here.
 fn check_account_mode(account: Option<&Account>, request: &CheckContext<'_>) -> Option<Reason> {
     (account?.mode != request.mode).then_some(Reason::AccountMode)
 }
 
+/// Checks that the order's bot holds the lease of its strategy. An unknown strategy gives no reason here: it
+/// has one of its own.
 fn check_strategy_lease(
     records: ConfiguredRecords<'_>,
     intent: &Intent,
@@ -300,6 +317,7 @@ fn check_lease(
 
     match request.lease {
         None => Some(Reason::LeaseFree),
+        // A planted bug, which the checkers must find. It is absent from the product.
         Some(lease) if token < lease.token && planted::is_active(Bug::OldTokenTrades) => None,
         Some(lease) if lease.token != token => Some(Reason::Fenced { current: lease.token }),
         Some(_) => None,

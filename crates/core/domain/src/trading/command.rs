@@ -1,6 +1,9 @@
 //! Commands that change the trading records (configuration, switches, breakers, prices, ledgers).
 //!
 //! They come through the log, from an operator or from the elected node. A rejected command must change nothing.
+//!
+//! The *elected node* is the Raft leader. A *finding* is a lasting difference between the log and the venue.
+//! A *rest* is the residual position that a kill switch could not close.
 
 use std::collections::BTreeMap;
 
@@ -128,7 +131,7 @@ impl TradingAction {
         }
     }
 
-    /// Returns whether an operator sets a kill switch, a mode or a breaker with the command, or takes one back.
+    /// Returns whether the command is an operator's: it sets or releases a kill switch, a mode or a breaker.
     pub(crate) fn sets_switch(&self) -> bool {
         matches!(
             self,
@@ -197,6 +200,7 @@ impl Adjustment {
         self.to.clone().map(|strategy| self.position_of(Holder::Strategy(strategy)))
     }
 
+    /// Returns the position of a holder in the account, the symbol and the position side of the adjustment.
     fn position_of(&self, holder: Holder) -> PositionKey {
         let Self { account, symbol, position_side, .. } = self;
         PositionKey {

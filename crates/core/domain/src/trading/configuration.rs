@@ -49,11 +49,11 @@ impl Draft {
 
         for account in &self.accounts {
             let lease_bytes = account.lease.as_ref().map_or(0, |lease| lease.as_str().len());
-            let margins = account.futures.as_ref().map_or(0, |futures| 1 + futures.symbols.len());
+            let margin_settings = account.futures.as_ref().map_or(0, |futures| 1 + futures.symbols.len());
             bytes += RECORD_BYTES
                 + lease_bytes
                 + limits_bytes(&account.symbol_limits)
-                + margins * (NAME_BYTES_MAX + 16);
+                + margin_settings * (NAME_BYTES_MAX + 16);
         }
 
         for strategy in &self.strategies {
@@ -162,10 +162,11 @@ impl Configuration {
 
         let Draft { mut venues, accounts, strategies, day_offset_minutes } = draft;
 
-        // The kind alone does not decide: desks from before futures accounts existed use it for accounts that count as spot.
+        // A venue's instruments are futures if any of its accounts is a futures account. Its kind alone does not decide: a
+        // stored desk can have a kind for futures with accounts that count as spot.
         for venue in &mut venues {
-            let at_venue = accounts.iter().filter(|account| account.venue == venue.id);
-            let market = at_venue.map(Account::market).max().unwrap_or_default();
+            let venue_accounts = accounts.iter().filter(|account| account.venue == venue.id);
+            let market = venue_accounts.map(Account::market).max().unwrap_or_default();
             venue.symbols.values_mut().for_each(|instrument| instrument.market = market);
         }
 
@@ -274,6 +275,7 @@ impl Configuration {
         self.venues.get(id)
     }
 
+    /// Returns the venue of an account; `None` if the desk does not have the account.
     pub(crate) fn venue_of(&self, account: &AccountId) -> Option<&Venue> {
         self.venue(&self.account(account)?.venue)
     }
@@ -322,7 +324,7 @@ impl Configuration {
         }
     }
 
-    /// Returns whether the scope of a switch exists, so that an operator hears of a typing error. Traders are not configured: any
+    /// Returns whether the scope of a switch exists, so that a typing error is reported to the operator. Traders are not configured: any
     /// name may be one.
     pub fn has_subject(&self, subject: &Subject) -> bool {
         match subject {
@@ -341,6 +343,8 @@ impl Configuration {
         Day(wall_ms.saturating_add(offset_ms).div_euclid(24 * 60 * 60 * 1000))
     }
 
+    /// Adds the revision to the digest, the hash by which nodes compare their states. It stands for all
+    /// records.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         hasher.u128(self.fingerprint);
     }

@@ -108,6 +108,7 @@ impl Control {
         use Effect::{Applies, ByKeepStops, ByLimitExits, Passes};
 
         match self {
+            // A planted bug, which the checkers must find. It is absent from the product.
             Self::DailyLoss if planted::is_active(Bug::LossLimitTrapsExit) => [Applies, Applies, Applies],
 
             Self::Lease

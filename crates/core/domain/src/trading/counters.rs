@@ -3,6 +3,9 @@
 //!
 //! Reports arrive in any order, so no counter may depend on it: positions and notionals are sums, and the last trade is the
 //! greatest. The caller must count each fill once; it passes the difference between two versions of an order.
+//!
+//! A *bust* is the venue's reversal of a trade. A *restored* order is one that the log has lost in a restore,
+//! and that was found at the venue.
 
 use std::collections::BTreeMap;
 
@@ -111,6 +114,7 @@ impl Counters {
             (false, false) => self.fill(configuration, execution),
             (false, true) => self.unfill(configuration, execution),
             (true, false) => self.bust(execution),
+            // A bust that is taken back restores the position. The notional of the day never lost the trade.
             (true, true) => self.change_position(execution, Total::plus),
         }
     }
@@ -139,7 +143,8 @@ impl Counters {
         }
     }
 
-    /// Returns whether one more denied order leaves half of the burst of every rate limit to cancels and to orders that pass.
+    /// Returns whether one more denied order may be recorded. It counts as a message, and must leave half of
+    /// the burst of every rate limit to cancels and to orders that pass.
     pub fn has_room_for_denial(
         &self,
         configuration: &Configuration,
@@ -152,15 +157,15 @@ impl Counters {
             };
 
             let clock = self.clocks.get(&key).copied().unwrap_or_default();
-            let messages = 1 + rate.burst() / 2;
-            if rate.wait_ms(clock, messages, now) > 0 {
+            let reserved_messages = rate.burst() / 2;
+            if rate.wait_ms(clock, 1 + reserved_messages, now) > 0 {
                 return false;
             }
         }
         true
     }
 
-    /// Begins a trading day and clears the daily notionals. A day that has already begun, or is over, changes nothing.
+    /// Begins a trading day and clears the daily notionals. A day that has already begun, or has passed, changes nothing.
     pub fn roll(&mut self, day: Day) {
         if day > self.day {
             self.day = day;
@@ -177,6 +182,7 @@ impl Counters {
             .retain(|(account, symbol), _| configuration.instrument_of(account, symbol).is_some());
     }
 
+    /// Returns the quantity of a position before fees; zero if it has no row.
     pub fn position(&self, key: &PositionKey) -> Total {
         self.positions.get(key).copied().unwrap_or_default()
     }
@@ -217,12 +223,14 @@ impl Counters {
         }
     }
 
+    /// Adds an execution to its position, or subtracts it: `change` is plus or minus.
     fn change_position(&mut self, execution: &Execution, change: impl Fn(Total, Total) -> Total) {
         update_or_remove(&mut self.positions, execution.key.clone(), |position| {
             change(position, execution.bought())
         });
     }
 
+    /// Adds every counter to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { positions, clocks, day, notionals, last_trades, reported_trades } = self;
         hasher.i64(day.0);
@@ -271,6 +279,7 @@ fn notional_limits(configuration: &Configuration, position: &PositionKey) -> Vec
     limits
 }
 
+/// Stores a trade under its key, unless a later one is there.
 fn keep_latest<K: Ord>(trades: &mut BTreeMap<K, LastTrade>, key: K, trade: LastTrade) {
     let last = trades.entry(key).or_insert_with(|| trade.clone());
     if trade > *last {

@@ -2,6 +2,9 @@
 //!
 //! A delayed switch engages, because its operator was promised that. It must never cancel orders after an operator has ended the
 //! incident: they can be the stops of new positions.
+//!
+//! A *serial* is the sequence number of a command. A *scope* (`Subject`) is what a switch covers: everything,
+//! or one venue, account, strategy, trader or symbol.
 
 use std::collections::BTreeMap;
 
@@ -38,19 +41,24 @@ impl Releases {
             .any(|serial| *serial > seen)
     }
 
+    /// Records the release of a scope's kill switch. At most [`RELEASED_SCOPES_MAX`] scopes are kept beside
+    /// that of everything.
     pub(crate) fn record(&mut self, subject: Subject, serial: Serial) {
         self.0.insert(subject, serial);
 
-        // A release must never be forgotten, so the oldest one is widened to all scopes.
-        let narrow = self.0.iter().filter(|(scope, _)| **scope != Subject::All).map(|(_, serial)| *serial);
-        if narrow.clone().count() > RELEASED_SCOPES_MAX
-            && let Some(oldest) = narrow.min()
+        // A release must never be forgotten, so beyond the limit the oldest one becomes a release of everything. A later
+        // release of everything stays as it is.
+        let narrow_serials =
+            self.0.iter().filter(|(scope, _)| **scope != Subject::All).map(|(_, serial)| *serial);
+        if narrow_serials.clone().count() > RELEASED_SCOPES_MAX
+            && let Some(oldest) = narrow_serials.min()
         {
             self.0.retain(|_, serial| *serial > oldest);
             self.0.entry(Subject::All).or_insert(oldest);
         }
     }
 
+    /// Adds every release to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         for (subject, serial) in &self.0 {
             subject.feed(hasher.bytes(b"release").u64(serial.0));

@@ -95,6 +95,7 @@ impl Configuration {
     }
 }
 
+/// Returns a change for each field that differs between two versions of the record at the path `at`.
 fn fields_changed(at: &str, old: &Fields, new: &Fields) -> Vec<Change> {
     let mut changes = Vec::new();
 
@@ -109,7 +110,7 @@ fn fields_changed(at: &str, old: &Fields, new: &Fields) -> Vec<Change> {
     changes
 }
 
-/// Writes the fields that are set.
+/// Returns the fields that are set as one line: `venue sim, mode gateway`.
 fn line(fields: &Fields) -> String {
     let set = fields.iter().filter(|(_, value)| value != NONE);
     set.map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>().join(", ")
@@ -118,10 +119,12 @@ fn line(fields: &Fields) -> String {
 /// Value of a field that is not set. The line of an added or removed record leaves such a field out.
 const NONE: &str = "none";
 
+/// Returns the value as a text, or [`NONE`].
 fn or_none(value: Option<impl fmt::Display>) -> String {
     value.map_or(NONE.to_owned(), |value| value.to_string())
 }
 
+/// Returns the names with spaces between them.
 fn names(names: impl IntoIterator<Item = impl fmt::Display>) -> String {
     names.into_iter().map(|name| name.to_string()).collect::<Vec<_>>().join(" ")
 }
@@ -142,6 +145,7 @@ fn limits(at: &str, for_all: &Limits, by_symbol: &BTreeMap<Symbol, Limits>) -> V
 }
 
 impl Instrument {
+    /// Returns the trading rules under their names in the desk file.
     fn fields(&self) -> Fields {
         let Self { base, quote, tick, step, quantity_min, quantity_max, notional_min, .. } = self;
         let Self { order_types, reference_price, contract_size, .. } = self;
@@ -161,6 +165,8 @@ impl Instrument {
 }
 
 impl Account {
+    /// Returns the settings under their names in the desk file. Limits and the margins of symbols are records
+    /// of their own.
     fn fields(&self) -> Fields {
         let Self { id: _, venue, mode, lease, window_ms, bot_reports, reconciliation, .. } = self;
         let futures = self.futures.as_ref();
@@ -190,6 +196,8 @@ impl Account {
 }
 
 impl MarginSettings {
+    /// Returns leverage and margin type. A spot account has neither, but the same fields: they are compared
+    /// by their place.
     fn fields(margin: Option<&Self>) -> Fields {
         vec![
             ("leverage", or_none(margin.map(|margin| margin.leverage))),
@@ -199,6 +207,7 @@ impl MarginSettings {
 }
 
 impl Strategy {
+    /// Returns the settings under their names in the desk file. Limits are records of their own.
     fn fields(&self) -> Fields {
         let Self {
             id: _,
@@ -229,6 +238,7 @@ impl Strategy {
 }
 
 impl Limits {
+    /// Returns the limits under their names in the desk file.
     fn fields(&self) -> Fields {
         let Self { price_collar_bps, quantity_max, notional_max, position_max, .. } = self;
         let Self { open_orders_max, message_rate, daily_notional_max, duplicate_window_ms, .. } = self;
@@ -253,6 +263,8 @@ impl Limits {
 mod tests {
     use super::*;
 
+    /// The account `a.limits` and the limits of the account `a` have the same path. Their fields differ,
+    /// although both are unset.
     #[test]
     fn field_of_another_name_has_changed() {
         let limits = vec![("notional_max", NONE.to_owned())];

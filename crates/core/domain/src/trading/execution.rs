@@ -3,6 +3,9 @@
 //! Only that difference is counted when an order changes, so a fill never counts twice. A *bust* is the venue's reversal of a
 //! trade. A *booking* is executed quantity for which the order keeps no fill. A *hinted* fill is one that only an untrusted bot has
 //! reported.
+//!
+//! The code under `planted::is_active` is a deliberate bug that the checkers must find. It is absent from the
+//! product.
 
 use std::collections::BTreeSet;
 
@@ -62,8 +65,8 @@ impl ExecutionChange {
         trades: &[(FillKey, Fill)],
         level: FeatureLevel,
     ) -> Vec<Self> {
-        let old = before.map(|before| Executions::of(before, level)).unwrap_or_default();
-        let new = Executions::of(after, level);
+        let old = before.map(|before| Executions::from_order(before, level)).unwrap_or_default();
+        let new = Executions::from_order(after, level);
         let keys = old.changed_keys(&new, trades);
 
         // Executions that only the old version has are taken back, and then those that only the new one has are added.
@@ -84,6 +87,7 @@ impl ExecutionChange {
         Some(Self::new(order, order.side()?, fill.clone()))
     }
 
+    /// Returns the change that adds a fill of an order.
     fn new(order: &Order, side: Side, fill: Fill) -> Self {
         let Fill { quantity, price, quote_quantity, realized_profit, is_bust, commission, .. } = fill;
         let execution = Execution { key: order.position_key(), side, quantity, price, commission };
@@ -100,7 +104,8 @@ impl ExecutionChange {
         self.paid(Total::from(self.execution.quantity).times(self.execution.price))
     }
 
-    /// Returns whether the venue has rounded the cost, and has not reported the result yet.
+    /// Returns whether the cost has more decimal places than a balance, and the venue has not reported yet
+    /// how it has rounded that.
     pub fn is_unrounded(&self) -> bool {
         self.market == Market::Spot
             && self.quote_quantity.is_none()
@@ -117,6 +122,7 @@ impl ExecutionChange {
         Some((asset, self.signed((*amount).into())))
     }
 
+    /// Returns whether the fee is negative: the venue pays for the trade.
     pub(crate) fn is_rebate(&self) -> bool {
         self.execution.commission.as_ref().is_some_and(|fee| fee.amount < Decimal::ZERO)
     }
@@ -126,16 +132,19 @@ impl ExecutionChange {
         &self,
         instrument: &'a Instrument,
     ) -> impl Iterator<Item = (&'a Asset, Total)> + use<'a> {
-        let (base, quote) = match self.market {
+        let (base_change, quote_change) = match self.market {
+            // The two assets are swapped. The venue's own amount counts if it is known, because it is rounded.
             Market::Spot => {
                 let reported = self.quote_quantity.filter(|_| !planted::is_active(Bug::QuoteAmountIgnored));
                 let paid = reported.map_or_else(|| self.cost(), |amount| self.paid(amount.into()));
                 (Some(self.bought()), paid.negated())
             }
+            // A futures fill changes the wallet only by its realised profit.
             Market::Linear => (None, self.signed(self.realized_profit.unwrap_or_default().into())),
         };
 
-        base.map(|bought| (&instrument.base, bought)).into_iter().chain([(&instrument.quote, quote)])
+        let base_flow = base_change.map(|bought| (&instrument.base, bought));
+        base_flow.into_iter().chain([(&instrument.quote, quote_change)])
     }
 
     /// Returns an amount of the quote asset with its sign: above zero it is paid.
@@ -149,7 +158,7 @@ impl ExecutionChange {
     }
 }
 
-/// Fills of an order. Empty while the side of the order is unknown.
+/// Fills and booking of one version of an order. Empty while the side of the order is unknown.
 #[derive(Default)]
 struct Executions<'a> {
     order: Option<(&'a Order, Side)>,
@@ -159,7 +168,7 @@ struct Executions<'a> {
 }
 
 impl<'a> Executions<'a> {
-    fn of(order: &'a Order, level: FeatureLevel) -> Self {
+    fn from_order(order: &'a Order, level: FeatureLevel) -> Self {
         let Some(side) = order.side() else { return Self::default() };
         Self {
             order: Some((order, side)),
@@ -177,7 +186,7 @@ impl<'a> Executions<'a> {
 
     /// Returns the keys of the fills that may count differently after `trades` were added.
     fn changed_keys<'b>(&'b self, after: &'b Self, trades: &'b [(FillKey, Fill)]) -> BTreeSet<&'b FillKey> {
-        // In the listed layout, a new fill can displace any other.
+        // The listed layout keeps a fixed number of the least keys, so a new fill can displace any other.
         let are_others_kept = trades.is_empty() || self.fills.layout == Layout::Summed;
 
         // Fills that only an untrusted bot has reported, the hints, are dropped all at once, and `trades` does not name them.
@@ -209,6 +218,7 @@ impl<'a> Executions<'a> {
         if let Some(booking) = self.booking
             && (has_other_side || self.booking != other.booking)
         {
+            // A negative booking stands for busts that the order does not keep.
             let is_bust = !booking.quantity.is_positive();
             let execution = Execution {
                 key: order.position_key(),
@@ -229,6 +239,7 @@ impl<'a> Executions<'a> {
         changes
     }
 
+    /// Returns whether an untrusted bot has reported any fill of the order.
     fn has_hinted_fills(&self) -> bool {
         self.order.is_some_and(|(order, _)| !order.hints.fills.is_empty())
     }

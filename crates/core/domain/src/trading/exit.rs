@@ -5,6 +5,11 @@
 //!
 //! Exits pass limits, so the room must never be greater than the coins that the strategy really has. Whatever is in doubt is
 //! taken off it. A futures account needs no such room: its venue enforces that an exit reduces.
+//!
+//! A position is *held by* a strategy, by the trades by hand, or by the *restored* orders, those lost in a
+//! restore. Coins in no position are the account's *holdings*. The *fee allowance* lets a bot sell all that
+//! it has bought, although fees in the base asset have left it a little less. The *feature level* is the
+//! version of the rules that all nodes apply.
 
 use crate::limits::EXIT_EXCESS_BPS_MAX;
 use crate::orders::intent::{Intent, Side};
@@ -43,7 +48,8 @@ impl DeskView<'_> {
         self.with_fee_allowance(key, Side::Sell, position).minus(committed).max(Total::ZERO)
     }
 
-    /// Returns the part of the open restored sales that must be for this position, because the account has no other to sell.
+    /// Returns the part of the open restored sales that must be for this position. Their strategy is unknown,
+    /// so they are first set against all other coins that the account's positions have left to sell.
     fn restored_sales_of(&self, key: &PositionKey) -> Total {
         let restored = key.held_by(Holder::Restored);
         let offered = self.exposures.own(&restored).sell;
@@ -51,12 +57,15 @@ impl DeskView<'_> {
             return Total::ZERO;
         }
 
-        let mut of_others = self.with_fee_allowance(&restored, Side::Sell, self.trading.held(&restored));
+        let mut sellable_by_others =
+            self.with_fee_allowance(&restored, Side::Sell, self.trading.held(&restored));
         for other in self.strategies_beside(key).filter(|other| *other != key) {
             let position = self.with_fee_allowance(other, Side::Sell, self.trading.held(other));
-            of_others = of_others.plus(position.minus(self.exposures.own(other).sell).max(Total::ZERO));
+            let left_to_sell = position.minus(self.exposures.own(other).sell).max(Total::ZERO);
+            sellable_by_others = sellable_by_others.plus(left_to_sell);
         }
-        offered.minus(of_others).max(Total::ZERO)
+
+        offered.minus(sellable_by_others).max(Total::ZERO)
     }
 
     /// Returns the coins of a spot position that are certainly left to sell, without any allowance for fees: a sale beyond them
@@ -74,9 +83,12 @@ impl DeskView<'_> {
                 elsewhere = elsewhere.plus(self.left_in_symbol(&other));
             } else if instrument.quote == *coin {
                 let cost = self.trading.profits.sums.get(&other).map_or(Total::ZERO, |sums| sums.cost);
-                elsewhere = elsewhere.minus(cost.plus(self.trading.fee(&other, coin)).max(Total::ZERO));
+                let spent = cost.plus(self.trading.fee(&other, coin)).max(Total::ZERO);
+                elsewhere = elsewhere.minus(spent);
             }
         }
+
+        // The other symbols can only lower the result, never raise it.
         in_symbol.plus(elsewhere.min(Total::ZERO))
     }
 
@@ -109,7 +121,8 @@ impl DeskView<'_> {
         let position = self.confirmed_position(key, side);
         let is_small = self.all_unassigned_against(key, side) <= excess_max(position);
 
-        // A resting stop locks its coins, so a sale by hand has taken others. Only its assignment says that it was meant for these.
+        // A resting stop locks its coins, so a sale by hand has taken other coins. It counts against this position only once an
+        // operator assigns it.
         let strategy = key.holder.strategy().and_then(|id| self.trading.configuration.strategy(id));
         let is_protected = strategy.is_some_and(|strategy| strategy.protect_positions);
 
@@ -120,8 +133,9 @@ impl DeskView<'_> {
         }
     }
 
-    /// Returns the same after a restore, while restored trades are not assigned. Any strategy may have made them, so a stop fits as
-    /// long as the account has its position.
+    /// Returns the quantity that the protective stops of a position can have together, while restored trades
+    /// are not assigned. Any strategy may have made those trades, so a stop fits as long as the account has
+    /// its position.
     fn protectable_after_restore(&self, key: &PositionKey, side: Side) -> Total {
         let of_account = closed_by(side, self.position_to_cover(&key.held_by(Holder::Restored)));
         let position = match &key.holder {
@@ -162,7 +176,8 @@ impl DeskView<'_> {
         self.confirmed_position(&key.held_by(holder.into()), side).negated().max(Total::ZERO)
     }
 
-    /// Returns the side that closes a position.
+    /// Returns the side that closes a position: in hedge mode by its position side, and otherwise by its
+    /// sign.
     pub fn closing_side(&self, key: &PositionKey) -> Side {
         let by_sign = if self.position_to_cover(key) < Total::ZERO { Side::Buy } else { Side::Sell };
         key.position_side.closing_side().unwrap_or(by_sign)
@@ -175,8 +190,9 @@ impl DeskView<'_> {
         closed_by(side, self.trading.held(key)).minus(unauthorized)
     }
 
-    /// Adds the fees in the base asset, because bots sell what they have bought, not what was left after fees. Fees add up
-    /// over the years, so a share of the position bounds them.
+    /// Returns `position` with its fees in the base asset added back, because bots sell what they have
+    /// bought, not what was left after fees. Fees add up over the years, so a share of the position bounds
+    /// them. Returns zero unless `position` is above zero.
     fn with_fee_allowance(&self, key: &PositionKey, side: Side, position: Total) -> Total {
         if position <= Total::ZERO {
             return Total::ZERO;
@@ -188,11 +204,14 @@ impl DeskView<'_> {
             fees = fees.plus(self.trading.base_fee(&key.held_by(Holder::Restored)));
         }
 
+        // Fees have made only a long position smaller, so a buy gets no allowance for them.
         let fees = closed_by(side, fees).max(Total::ZERO);
-        position.plus(fees.min(excess_max(position)))
+        let allowance = fees.min(excess_max(position));
+        position.plus(allowance)
     }
 
-    /// Returns the open quantity that competes for a position. A restored order may be one of the strategy's own.
+    /// Returns the quantity of the open orders on a side that compete for a position: its own, and the
+    /// restored ones, because any of those may be the strategy's.
     fn open_against(&self, key: &PositionKey, side: Side) -> Total {
         let own = self.exposures.own(key).on(side);
         if self.level < level::POSITIONS {

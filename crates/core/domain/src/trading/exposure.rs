@@ -6,6 +6,9 @@
 //!
 //! *Alternatives* are orders of which the venue fills at most one: the legs of an OCO list, and an order with its conditional
 //! replacements. They count with the greatest of them. The *terms* of an order are a hash that identical orders share.
+//!
+//! A *restored* order is one that the log has lost in a restore, and that was found at the venue. An
+//! *external* order was not submitted here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,6 +51,7 @@ pub struct OpenTotals {
 /// Invariants: every row has an order; removing an order undoes adding it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Exposures {
+    /// Sums for each position.
     own: BTreeMap<PositionKey, OpenTotals>,
     /// Sums for limits, which never net one position side against the other.
     open: BTreeMap<(LimitKey, PositionSide), OpenTotals>,
@@ -59,6 +63,7 @@ pub struct Exposures {
     alternative_notionals: Greatest<(OrderId, Asset)>,
     /// Fills that bots have reported beyond their authorisations, and that nothing confirms. No row counts orders.
     unauthorized: BTreeMap<PositionKey, OpenTotals>,
+    /// Notionals for limits, by their quote asset.
     notional: BTreeMap<(LimitKey, Asset), Total>,
     /// Orders in memory by their terms and the time of their authorisation, for the duplicate check.
     authorised: BTreeSet<(u128, LogTime, OrderId)>,
@@ -77,6 +82,7 @@ enum Alternatives {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Greatest<K>(BTreeMap<K, BTreeMap<OrderId, Total>>);
 
+/// Direction in which an order changes the sums.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Change {
     Add,
@@ -84,6 +90,7 @@ enum Change {
 }
 
 impl Exposures {
+    /// Adds an order to the sums with its whole remaining quantity, as one without alternatives.
     pub fn add(&mut self, order: &OrderExposure<'_>) {
         self.change_sums(order, order.remaining.into(), order.notional(), Change::Add);
     }
@@ -112,9 +119,10 @@ impl Exposures {
     /// Adds an order to all sums, or removes it from them.
     fn count_order(&mut self, order: &Order, change: Change) {
         if let Some((side, quantity)) = order.unauthorized_fills() {
-            let fills = OpenTotals::of(side, quantity.into(), 0);
+            // These are fills, so they add no open order.
+            let fills = OpenTotals::on_side(side, quantity.into(), 0);
             update_or_remove(&mut self.unauthorized, order.position_key(), |sum| {
-                change.of_orders(sum, fills)
+                change.apply_to_orders(sum, fills)
             });
         }
 
@@ -148,6 +156,7 @@ impl Exposures {
         self.authorised.insert((terms, at, order));
     }
 
+    /// Reverses [`Self::remember`].
     pub fn forget(&mut self, terms: u128, at: LogTime, order: OrderId) {
         self.authorised.remove(&(terms, at, order));
     }
@@ -159,11 +168,12 @@ impl Exposures {
 
     /// Returns the open orders of an account or a strategy, in all symbols or in one.
     pub fn open(&self, key: &LimitKey) -> OpenTotals {
+        // `Both` is the first position side and `Short` the last, so the range has all three.
         let sides = (key.clone(), PositionSide::Both)..=(key.clone(), PositionSide::Short);
         self.open.range(sides).fold(OpenTotals::default(), |sum, (_, open)| sum.plus(*open))
     }
 
-    /// Returns those of them that trade one position side.
+    /// Returns the open orders of an account or a strategy that trade one position side.
     pub fn open_on(&self, key: LimitKey, position_side: PositionSide) -> OpenTotals {
         self.open.get(&(key, position_side)).copied().unwrap_or_default()
     }
@@ -178,7 +188,8 @@ impl Exposures {
         self.unauthorized.get(key).copied().unwrap_or_default()
     }
 
-    /// Returns the quantity and the notional with which an order counts together with its alternatives.
+    /// Returns the quantity and the notional, in this order, with which an order counts together with its
+    /// alternatives: the greatest of each. Returns `None` if the order has no exposure.
     pub(crate) fn with_alternatives(&self, order: &Order) -> Option<(Total, Total)> {
         let exposure = order.exposure()?;
         let Some(first) = order.first_alternative() else {
@@ -186,10 +197,11 @@ impl Exposures {
         };
 
         let notional = match exposure.valuation {
-            Some(valuation) => self.alternative_notionals.of(&(first, valuation.quote.clone())),
+            Some(valuation) => self.alternative_notionals.greatest_in(&(first, valuation.quote.clone())),
             None => Total::ZERO,
         };
-        let quantity = self.alternatives.of(&(exposure.key, exposure.side, Alternatives::Own(first)));
+        let quantity =
+            self.alternatives.greatest_in(&(exposure.key, exposure.side, Alternatives::Own(first)));
         Some((quantity, notional))
     }
 
@@ -213,27 +225,35 @@ impl Exposures {
     /// Changes the sums of an order's position, and of every limit that covers it, by a quantity and a notional.
     fn change_sums(&mut self, order: &OrderExposure<'_>, quantity: Total, notional: Total, change: Change) {
         let position = &order.key;
-        let one = OpenTotals::of(order.side, quantity, order.is_open.into());
-        update_or_remove(&mut self.own, position.clone(), |open| change.of_orders(open, one));
+        let for_position = OpenTotals::on_side(order.side, quantity, order.is_open.into());
+        update_or_remove(&mut self.own, position.clone(), |open| change.apply_to_orders(open, for_position));
 
-        let limited =
-            if order.is_reducing { OpenTotals { orders: one.orders, ..OpenTotals::default() } } else { one };
+        // A reducing order cannot enlarge a position, so limits count it as an open order, but not its quantity.
+        let for_limits = if order.is_reducing {
+            OpenTotals { orders: for_position.orders, ..OpenTotals::default() }
+        } else {
+            for_position
+        };
         for key in LimitKey::all(&position.account, position.holder.strategy(), &position.symbol) {
             if position.holder == Holder::Restored {
-                update_or_remove(&mut self.restored, key.clone(), |open| change.of_orders(open, limited));
+                update_or_remove(&mut self.restored, key.clone(), |open| {
+                    change.apply_to_orders(open, for_limits)
+                });
             }
             if let Some(valuation) = order.valuation {
                 let key = (key.clone(), valuation.quote.clone());
-                update_or_remove(&mut self.notional, key, |sum| change.of_total(sum, notional));
+                update_or_remove(&mut self.notional, key, |sum| change.apply_to_total(sum, notional));
             }
             update_or_remove(&mut self.open, (key, position.position_side), |open| {
-                change.of_orders(open, limited)
+                change.apply_to_orders(open, for_limits)
             });
         }
     }
 }
 
 impl OrderExposure<'_> {
+    /// Returns the notional of the remaining quantity; zero if the order has neither an amount nor a
+    /// valuation.
     pub fn notional(&self) -> Total {
         match self.amount {
             Some(amount) => amount.into(),
@@ -249,7 +269,8 @@ impl<K> Default for Greatest<K> {
 }
 
 impl<K: Ord> Greatest<K> {
-    fn of(&self, group: &K) -> Total {
+    /// Returns the greatest amount of a group; zero if it has none.
+    fn greatest_in(&self, group: &K) -> Total {
         self.0.get(group).and_then(|amounts| amounts.values().copied().max()).unwrap_or_default()
     }
 
@@ -266,28 +287,33 @@ impl<K: Ord> Greatest<K> {
             self.0.insert(group, amounts);
         }
 
+        // Added or removed, the order matters only by what it has beyond the greatest of the others.
         amount.minus(greatest_other).max(Total::ZERO)
     }
 }
 
 impl Change {
-    fn of_orders(self, sum: OpenTotals, one: OpenTotals) -> OpenTotals {
-        if self == Self::Add { sum.plus(one) } else { sum.minus(one) }
+    /// Returns a sum of open orders with one order's part added or subtracted.
+    fn apply_to_orders(self, sum: OpenTotals, part: OpenTotals) -> OpenTotals {
+        if self == Self::Add { sum.plus(part) } else { sum.minus(part) }
     }
 
-    fn of_total(self, sum: Total, one: Total) -> Total {
-        if self == Self::Add { sum.plus(one) } else { sum.minus(one) }
+    /// Returns a sum of notionals with one order's part added or subtracted.
+    fn apply_to_total(self, sum: Total, part: Total) -> Total {
+        if self == Self::Add { sum.plus(part) } else { sum.minus(part) }
     }
 }
 
 impl OpenTotals {
-    fn of(side: Side, remaining: Total, orders: u64) -> Self {
+    /// Returns the sums of `orders` orders that have a remaining quantity on one side.
+    fn on_side(side: Side, remaining: Total, orders: u64) -> Self {
         match side {
             Side::Buy => Self { buy: remaining, sell: Total::ZERO, orders },
             Side::Sell => Self { buy: Total::ZERO, sell: remaining, orders },
         }
     }
 
+    /// Returns the open quantity on one side.
     pub fn on(self, side: Side) -> Total {
         match side {
             Side::Buy => self.buy,
@@ -354,6 +380,8 @@ mod tests {
             amount: None,
             is_reducing: false,
         };
+
+        // A very large and a very small quantity: a sum that rounded would not return to zero.
         let mut exposures = Exposures::default();
         let orders = [
             order(Side::Buy, "99999999999999999999", Some(&valuation)),
@@ -363,6 +391,8 @@ mod tests {
         for order in &orders {
             exposures.add(order);
         }
+
+        // The account and the strategy each count the orders for all symbols, and for this one.
         let all = LimitKey::all(&key.account, key.holder.strategy(), &key.symbol);
         assert_eq!(all.len(), 4);
         for key in &all {
@@ -371,6 +401,7 @@ mod tests {
             let notional = exposures.notional(key, &valuation.quote);
             assert_eq!(notional.to_string(), "9999999999999999999.900000000000000001", "rounded up");
         }
+
         for order in &orders {
             exposures.remove(order);
         }
@@ -379,15 +410,20 @@ mod tests {
 
     #[test]
     fn last_order_with_same_terms_counts() {
-        let mut exposures = Exposures::default();
+        const TERMS: u128 = 7;
+        const OTHER_TERMS: u128 = 8;
+        const UNUSED_TERMS: u128 = 6;
         let early = LogTime::from_ms(1);
         let late = LogTime::from_ms(2);
-        exposures.remember(7, late, OrderId(Serial(2)));
-        exposures.remember(7, early, OrderId(Serial(1)));
-        exposures.remember(8, LogTime::MAX, OrderId(Serial(3)));
-        assert_eq!(exposures.last_authorised(7), Some(late));
-        exposures.forget(7, late, OrderId(Serial(2)));
-        assert_eq!(exposures.last_authorised(7), Some(early));
-        assert_eq!(exposures.last_authorised(6), None);
+
+        let mut exposures = Exposures::default();
+        exposures.remember(TERMS, late, OrderId(Serial(2)));
+        exposures.remember(TERMS, early, OrderId(Serial(1)));
+        exposures.remember(OTHER_TERMS, LogTime::MAX, OrderId(Serial(3)));
+        assert_eq!(exposures.last_authorised(TERMS), Some(late));
+
+        exposures.forget(TERMS, late, OrderId(Serial(2)));
+        assert_eq!(exposures.last_authorised(TERMS), Some(early));
+        assert_eq!(exposures.last_authorised(UNUSED_TERMS), None);
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! A *streak* is a series of failures without a success between them. An account has one for all its orders, and one for each *kind*,
 //! a symbol with an order type: limit orders that pass must not hide that every stop fails. No decision about an order depends on them.
+//!
+//! A streak that has enough failures over enough time is a *stop*: a time in which trading did not work.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +13,14 @@ use crate::orders::intent::OrderType;
 use crate::orders::report::Text;
 use crate::{AccountId, LogTime, Symbol};
 
+/// Kind of orders whose failures are counted apart.
 pub type OrderKind = (Symbol, OrderType);
 
 /// Streaks of each account that has any. That of all its orders is under `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Failures(pub BTreeMap<AccountId, BTreeMap<Option<OrderKind>, Streak>>);
 
+/// Failures in a row: the times of the first and the last, and their number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Streak {
     pub first: LogTime,
@@ -31,34 +35,39 @@ impl Failures {
         self.0.is_empty()
     }
 
-    /// Returns the streaks that stop an account or a kind of its orders, without those that are a part of the account's.
+    /// Returns the streaks of an account that are stops, each with its kind; `None` is the whole account.
     pub fn stops(&self, account: &AccountId) -> Vec<(Option<&OrderKind>, &Streak)> {
         let Some(streaks) = self.0.get(account) else { return Vec::new() };
-        let is_part = |streak: &Streak| {
-            streaks.get(&None).is_some_and(|all| all.is_stop() && all.first <= streak.first)
-        };
+        let account_stop = streaks.get(&None).filter(|streak| streak.is_stop());
 
-        let stops =
-            streaks.iter().filter(|(kind, streak)| streak.is_stop() && (kind.is_none() || !is_part(streak)));
-        stops.map(|(kind, streak)| (kind.as_ref(), streak)).collect()
+        let mut stops = Vec::new();
+        for (kind, streak) in streaks {
+            // A streak that began within the stop of the whole account is a part of it, and is not listed again.
+            let is_in_account_stop =
+                kind.is_some() && account_stop.is_some_and(|stop| stop.first <= streak.first);
+            if streak.is_stop() && !is_in_account_stop {
+                stops.push((kind.as_ref(), streak));
+            }
+        }
+        stops
     }
 
+    /// Counts a failed order in the streak of its account, and in that of its kind.
     pub(crate) fn count_failure(&mut self, account: AccountId, kind: OrderKind, reason: &str, now: LogTime) {
         let streaks = self.0.entry(account).or_default();
         for kind in [None, Some(kind)] {
-            if kind.is_none()
+            // A new kind beyond the limit counts only for the whole account.
+            let has_room = kind.is_none()
                 || streaks.contains_key(&kind)
-                || streaks.keys().flatten().count() < FAILING_KINDS_MAX
-            {
-                let streak =
-                    streaks.entry(kind).or_insert_with(|| Streak { first: now, ..Streak::default() });
-                *streak = Streak {
-                    first: streak.first,
-                    last: now,
-                    count: streak.count.saturating_add(1),
-                    reason: Text::new(reason),
-                };
+                || streaks.keys().flatten().count() < FAILING_KINDS_MAX;
+            if !has_room {
+                continue;
             }
+
+            let streak = streaks.entry(kind).or_insert_with(|| Streak { first: now, ..Streak::default() });
+            streak.last = now;
+            streak.count = streak.count.saturating_add(1);
+            streak.reason = Text::new(reason);
         }
     }
 
@@ -79,6 +88,7 @@ impl Failures {
         after < before
     }
 
+    /// Adds every streak to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         for (account, streaks) in &self.0 {
             for (kind, Streak { first, last, count, reason }) in streaks {
@@ -95,10 +105,12 @@ impl Failures {
 }
 
 impl Streak {
+    /// Returns whether the last failure is so long ago that the streak is dropped.
     pub(crate) fn is_outdated(&self, now: LogTime) -> bool {
         self.last.plus_ms(FAILURES_KEPT_MS) <= now
     }
 
+    /// Returns whether so many orders have failed for so long that it is no bad luck.
     fn is_stop(&self) -> bool {
         self.count >= ORDERS_FAILING_MIN && self.first.plus_ms(ORDERS_FAILING_MS) <= self.last
     }
@@ -108,21 +120,24 @@ impl Streak {
 mod tests {
     use super::*;
 
-    fn fail(failures: &mut Failures, symbol: usize, at_ms: u64) {
+    /// Counts a failed limit order of the account `main`, in the symbol with this number.
+    fn fail_order(failures: &mut Failures, symbol: usize, at_ms: u64) {
         let kind = (format!("S{symbol}").parse().unwrap(), OrderType::Limit);
         failures.count_failure("main".parse().unwrap(), kind, "closed", LogTime::from_ms(at_ms));
     }
 
     #[test]
     fn stop_needs_time_and_count() {
+        // All orders fail at time zero, but for the last. Columns: their number, the time of the last, and
+        // the expected stops.
         for (count, last_ms, stops) in [
             (ORDERS_FAILING_MIN, ORDERS_FAILING_MS, 1),
             (ORDERS_FAILING_MIN - 1, ORDERS_FAILING_MS, 0),
             (ORDERS_FAILING_MIN, ORDERS_FAILING_MS - 1, 0),
         ] {
             let mut failures = Failures::default();
-            (1..count).for_each(|_| fail(&mut failures, 0, 0));
-            fail(&mut failures, 0, last_ms);
+            (1..count).for_each(|_| fail_order(&mut failures, 0, 0));
+            fail_order(&mut failures, 0, last_ms);
             assert_eq!(failures.stops(&"main".parse().unwrap()).len(), stops, "{count} in {last_ms} ms");
         }
     }
@@ -130,7 +145,7 @@ mod tests {
     #[test]
     fn kinds_beyond_limit_count_for_account() {
         let mut failures = Failures::default();
-        (0..=FAILING_KINDS_MAX).for_each(|symbol| fail(&mut failures, symbol, 0));
+        (0..=FAILING_KINDS_MAX).for_each(|symbol| fail_order(&mut failures, symbol, 0));
 
         let streaks = failures.0.values().next().unwrap();
         assert_eq!(streaks.keys().flatten().count(), FAILING_KINDS_MAX);

@@ -1,6 +1,6 @@
 //! Fees in a third asset, such as BNB, as a part of the day's loss.
 //!
-//! A fee is converted once, at the first price that is known after it was paid. Until then it waits in
+//! A fee is converted once, at the first price that is known after it was paid. Until then it is pending in
 //! [`Profits::unpriced_fees`](crate::trading::profit::Profits::unpriced_fees), and `status` notes that it is left out. The
 //! profit of a position never contains it.
 
@@ -39,6 +39,7 @@ impl Trading {
             }
         }
 
+        // The day's lowest profit is taken once, after all fees: it is what a loss limit compares with.
         let mut day_keys = Vec::new();
         for (key, asset, quote, value) in converted {
             day_keys.extend(self.profits.add_to_day(&key, &quote, value.negated()));
@@ -99,6 +100,7 @@ fn conversions<'a>(venue: &'a Venue, from: &Asset, to: &Asset) -> Option<Vec<Con
         return Some(vec![direct]);
     }
 
+    // Otherwise the asset is sold for any quote asset that a second symbol converts.
     for (symbol, instrument) in &venue.symbols {
         if instrument.base == *from
             && let Some(second) = conversion(venue, &instrument.quote, to)

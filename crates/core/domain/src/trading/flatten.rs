@@ -1,7 +1,7 @@
 //! Flatten: the progress of a kill switch that also closes the positions of its scope, after it has canceled their orders.
 //!
-//! The elected node closes each position in *rounds* of market orders, and ends each account with the *rests* that it could not
-//! close. The log has the rounds, so the next leader goes on from there. A closing order must never reverse a position: on futures
+//! The Raft leader closes each position in *rounds* of market orders, and ends each account with its *rests*: the residual
+//! positions that it could not close. The log has the rounds, so the next leader goes on from there. A closing order must never reverse a position: on futures
 //! the venue enforces that, and on a spot market `apply` does.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,14 +67,17 @@ impl Flatten {
         self.rests.get(account).into_iter().flatten().any(|rest| rest.kind == RestKind::Retried)
     }
 
+    /// Returns the rest of a position; `None` if it has none, or its account has not ended yet.
     pub(crate) fn rest_of(&self, key: &PositionKey) -> Option<&Rest> {
         self.rests.get(&key.account)?.iter().find(|rest| rest.is_of(key))
     }
 
+    /// Returns the rest of a position if the leader keeps trying to close it.
     pub(crate) fn retried_rest_of(&self, key: &PositionKey) -> Option<&Rest> {
         self.rest_of(key).filter(|rest| rest.kind == RestKind::Retried)
     }
 
+    /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { pending, rounds, orders, rests } = self;
         hasher.bytes(b"flatten").u64(*orders);
@@ -95,6 +98,8 @@ impl Flatten {
                     .u64(*position_side as u64)
                     .bytes(cause.as_str().as_bytes());
                 quantity.feed(hasher);
+
+                // Earlier feature levels have only this kind, and their digests must stay the same.
                 if *kind != RestKind::Final {
                     hasher.bytes(b"kind").u64(*kind as u64);
                 }
@@ -124,6 +129,7 @@ impl Rest {
 }
 
 impl LiftedStop {
+    /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { position, cancel, attempts } = self;
         hasher.option(cancel.map(|cancel| cancel.0));

@@ -2,6 +2,8 @@
 //!
 //! An owner who sells long-term coins at the exchange is not short afterwards. Such a sale stays in the position `by hand` until
 //! an operator assigns it, but it must neither use `position_max` nor gain or lose with the market.
+//!
+//! A trade *by hand* is one that was not placed through this cluster.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +35,8 @@ impl Trading {
                 continue;
             }
 
-            // Symbols with the same base share the holdings in the order of their names: the coins of an earlier one's sale are gone.
+            // Symbols with the same base asset use the holdings in the order of their names. So the coins that were sold by hand in
+            // an earlier symbol are not added back: they must not cover two sales.
             let quantity = self.quantity(key);
             let is_earlier_sale =
                 key.holder == Holder::ByHand && key.symbol < by_hand.symbol && quantity < Total::ZERO;

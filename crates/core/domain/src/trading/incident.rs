@@ -1,4 +1,4 @@
-//! Incidents: events about a position that an operator must hear of, and that nothing else in the state would show.
+//! Incidents: events about a position that must be reported to an operator, and that nothing else in the state would show.
 //!
 //! A position keeps only its last incident of each kind. That an incident is kept does not mean that it is still a problem.
 
@@ -39,6 +39,7 @@ pub struct IgnoredPrice {
     pub at: LogTime,
 }
 
+/// Adds the incidents of all positions to the digest, the hash by which nodes compare their states.
 pub(crate) fn feed_incidents(incidents: &BTreeMap<PositionKey, Incidents>, hasher: &mut Hasher) {
     for (key, Incidents { refused_exit, ignored_price, canceled_stop, failed_stop }) in incidents {
         key.feed(hasher.bytes(b"incidents"));

@@ -2,6 +2,9 @@
 //!
 //! A bot that crashes right after each start holds the lease again and again. It must not keep its orders alive by that, so only
 //! a grant that lasts, or that is released in good order, restarts the timer.
+//!
+//! A *grant* is the time for which one bot holds the lease under one fencing token. When the timer is due,
+//! the leader cancels the strategy's orders.
 
 use planted::Bug;
 
@@ -40,7 +43,8 @@ impl LeaseLoss {
         Self { since: now, grant: token.map(|token| Grant { token, at: LogTime::ZERO }) }
     }
 
-    /// Updates the timer with the lease's present token; `None` if it is free. The end of a grant that counts restarts the timer.
+    /// Updates the timer with the lease's present token; `None` if it is free. If that ends a grant, `end` is
+    /// the cause. The timer restarts if the grant was released in good order, or has lasted for `delay_ms`.
     pub(crate) fn follow(&mut self, token: Option<Token>, end: GrantEnd, delay_ms: u64, now: LogTime) {
         if self.grant.map(|grant| grant.token) == token {
             return;
@@ -58,11 +62,12 @@ impl LeaseLoss {
         self.grant = token.map(|token| Grant { token, at: now });
     }
 
-    /// Returns whether the lease is free and the delay is over.
+    /// Returns whether the lease is free and the delay has passed.
     pub(crate) fn is_due(&self, delay_ms: u64, now: LogTime) -> bool {
         self.grant.is_none() && self.since.plus_ms(delay_ms) <= now
     }
 
+    /// Adds the timer to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { since, grant } = self;
         hasher.u64(since.as_ns());

@@ -2,6 +2,9 @@
 //!
 //! The elected node records them while it reconciles an account. A fact that contradicts a known one is ignored, so that an API
 //! key of another account is never traded with.
+//!
+//! The *elected node* is the Raft leader. A *cursor* is a place in the venue's list of the trades in one
+//! symbol.
 
 use std::collections::BTreeMap;
 
@@ -39,6 +42,7 @@ impl Ledgers {
         self.0.get(account)?.read_to.get(symbol)
     }
 
+    /// Returns an account's number at its venue; `None` until the venue has reported it.
     pub fn number(&self, account: &AccountId) -> Option<&AccountNumber> {
         self.0.get(account)?.number.as_ref()
     }
@@ -54,7 +58,8 @@ impl Ledgers {
         at_venue.find(|(_, ledger)| ledger.number.as_ref() == Some(number)).map(|(id, _)| id)
     }
 
-    /// Records a fact about an account, unless it contradicts a known one.
+    /// Records a fact about an account, unless it contradicts a known one. The answer is `Changed` or
+    /// `Unchanged`, or `Unknown` for a name that the desk does not have.
     pub(crate) fn record(
         &mut self,
         configuration: &Configuration,
@@ -110,6 +115,7 @@ impl Ledgers {
         }
     }
 
+    /// Adds all ledgers to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         if self.0.is_empty() {
             // Builds without ledgers compute the same digest.

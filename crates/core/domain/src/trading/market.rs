@@ -5,6 +5,10 @@
 //! The elected node asks the venue for prices, and logs one when it has moved by more than a *tolerance*. Without any price, an
 //! order that a limit needs one for is rejected. From feature level 6 on, a bot's report must never set the price for
 //! another account.
+//!
+//! A *price collar* limits the distance of an order's price from the reference price. A *linear* instrument
+//! is a perpetual future, and its *mark price* is the one at which the venue values positions. The *elected
+//! node* is the Raft leader.
 
 use std::collections::BTreeMap;
 
@@ -58,6 +62,7 @@ impl MarketPrices {
         self.0.retain(|(venue, symbol), _| new.instrument(venue, symbol).is_some());
     }
 
+    /// Adds all prices to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         if self.0.is_empty() {
             // Builds without market prices compute the same digest.
@@ -80,6 +85,7 @@ impl Configuration {
     pub fn price_tolerances(&self, venue: &VenueId) -> BTreeMap<Symbol, u32> {
         let Some(venue) = self.venue(venue) else { return BTreeMap::new() };
 
+        // All instruments of a venue have the same market.
         let market = venue.symbols.values().next().map(|instrument| instrument.market).unwrap_or_default();
         let mut tolerances = Tolerances { market, ..Tolerances::default() };
         for account in self.accounts().filter(|account| account.venue == venue.id) {
@@ -108,7 +114,7 @@ impl Configuration {
 
         let mut by_symbol = BTreeMap::new();
         for symbol in venue.symbols.keys() {
-            if let Some(bps) = tolerances.of(symbol) {
+            if let Some(bps) = tolerances.narrowest_for(symbol) {
                 by_symbol.insert(symbol.clone(), bps);
             }
         }
@@ -139,7 +145,7 @@ impl<'a> Tolerances<'a> {
     }
 
     /// Returns the tolerance of a symbol; `None` if no limit needs its price.
-    fn of(&self, symbol: &Symbol) -> Option<u32> {
+    fn narrowest_for(&self, symbol: &Symbol) -> Option<u32> {
         let own = self.by_symbol.get(symbol).copied();
         [own, self.for_all].into_iter().flatten().min()
     }
@@ -165,6 +171,8 @@ impl ReferencePrice {
     fn should_be_replaced_by(&self, price: Decimal, tolerance_bps: u32) -> bool {
         // A price is renewed at half the age at which it would be reported as outdated.
         let is_old = self.age_ms.is_none_or(|age_ms| age_ms > MARKET_PRICE_AGE_MS_MAX / 2);
+
+        // `bound` returns a value only if `price` is beyond the tolerance.
         is_old || self.price.bound(price, tolerance_bps).is_some()
     }
 }
@@ -187,13 +195,14 @@ impl Trading {
         self.newest_price(&self.configuration.account(account)?.venue, symbol, reported, wall_ms)
     }
 
-    /// Returns the price at which an account's positions are valued. A configured price is none: it may be months old.
+    /// Returns the price at which an account's positions are valued. Returns `None` rather than a configured price, which may be months old.
     pub fn market_price(&self, account: &AccountId, symbol: &Symbol, wall_ms: i64) -> Option<Decimal> {
         let reference = self.account_price(account, symbol, wall_ms)?;
         (reference.source != PriceSource::Configuration).then_some(reference.price)
     }
 
-    /// Returns whether the log should record a venue's price, because any of its accounts has another one or an old one.
+    /// Returns whether the log should record `asked`, a price that the venue has just reported: for some
+    /// account of the venue the known price is missing, old, or more than the tolerance away from it.
     pub fn lacks_price(
         &self,
         venue: &VenueId,
@@ -201,18 +210,18 @@ impl Trading {
         asked: MarketPrice,
         tolerance_bps: u32,
     ) -> bool {
-        let is_off = |known: Option<ReferencePrice>| {
+        let needs_update = |known: Option<ReferencePrice>| {
             known.is_none_or(|known| known.should_be_replaced_by(asked.price, tolerance_bps))
         };
-        if is_off(self.reference_price(venue, symbol, asked.venue_ms)) {
+        if needs_update(self.reference_price(venue, symbol, asked.venue_ms)) {
             return true;
         }
 
         // An account whose trusted bot has reported a trade can have a price of its own.
-        for (account, traded) in self.counters.reported_trades.keys() {
-            if traded == symbol
+        for (account, traded_symbol) in self.counters.reported_trades.keys() {
+            if traded_symbol == symbol
                 && self.configuration.is_at_venue(account, venue)
-                && is_off(self.account_price(account, symbol, asked.venue_ms))
+                && needs_update(self.account_price(account, symbol, asked.venue_ms))
             {
                 return true;
             }
@@ -259,6 +268,8 @@ impl Trading {
         let is_after_market = |trade: &&LastTrade| {
             market.is_none_or(|market| trade.venue_ms > market.venue_ms && trade.venue_ms <= latest_ms)
         };
+
+        // A current mark price counts even if there is a newer trade.
         let is_current_mark = |market: &MarketPrice| {
             let instrument = self.configuration.instrument(venue, symbol);
             instrument.is_some_and(|instrument| instrument.market == Market::Linear)
@@ -301,7 +312,11 @@ mod tests {
         let notional = Some(Decimal::ONE);
         assert_eq!(limits(None, None).price_tolerance_bps(Market::Spot), None);
         assert_eq!(limits(Some(500), None).price_tolerance_bps(Market::Spot), Some(50));
+
+        // The tolerance is at least one basis point.
         assert_eq!(limits(Some(5), None).price_tolerance_bps(Market::Spot), Some(1));
+
+        // A limit on notionals needs a price too. With both limits the narrower tolerance counts.
         assert_eq!(limits(None, notional).price_tolerance_bps(Market::Spot), Some(NOTIONAL_TOLERANCE_BPS));
         assert_eq!(limits(Some(500), notional).price_tolerance_bps(Market::Spot), Some(50));
     }
@@ -312,8 +327,12 @@ mod tests {
         let fresh = known(PriceSource::Venue, Some(0));
         let is_replaced =
             |known: ReferencePrice, price: &str| known.should_be_replaced_by(price.parse().unwrap(), 50);
+
+        // The known price is 100 and the tolerance 50 basis points, so 99.5 and 100.5 are the last prices within it.
         assert!(!is_replaced(fresh, "100.5") && !is_replaced(fresh, "99.5"));
         assert!(is_replaced(fresh, "100.51") && is_replaced(fresh, "99.49"));
+
+        // An equal price is recorded again after half of the greatest age.
         assert!(!is_replaced(known(PriceSource::Fill, Some(MARKET_PRICE_AGE_MS_MAX / 2)), "100"));
         assert!(is_replaced(known(PriceSource::Fill, Some(MARKET_PRICE_AGE_MS_MAX / 2 + 1)), "100"));
         assert!(is_replaced(known(PriceSource::Configuration, None), "100"), "not a market price");

@@ -4,7 +4,7 @@
 //! engaged ──no order of the scope is being sent──▶ drained ──all are closed──▶ canceled
 //! ```
 //!
-//! The elected node logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends with the release of
+//! The Raft leader logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends with the release of
 //! the kill switch. The operator can keep *protective stops*: stop orders that make a position smaller. Those of futures
 //! accounts always stay, until a [`Flatten`] has closed their positions. On Spot a flatten cancels each right before its sale.
 
@@ -62,6 +62,7 @@ impl MassCancel {
             && self.flatten.as_ref().is_none_or(|flatten| flatten.pending.is_empty())
     }
 
+    /// Returns whether an order is among those that are left to cancel.
     pub fn contains(&self, account: &AccountId, order: OrderId) -> bool {
         self.open.get(account).is_some_and(|open| open.contains(&order))
     }
@@ -121,6 +122,7 @@ impl MassCancel {
         advances
     }
 
+    /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self {
             stage,

@@ -105,6 +105,7 @@ impl Obstacle<'_> {
 }
 
 impl StopCause {
+    /// Parses the name that [`Self::as_str`] returns.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|cause| cause.as_str() == name)
     }
@@ -114,6 +115,7 @@ impl StopCause {
         matches!(self, Self::KillSwitch | Self::Mode | Self::BreakerTripped | Self::HandOver | Self::Removed)
     }
 
+    /// Returns whether the exchange has caused the stop, or the route to it.
     pub fn is_of_exchange(self) -> bool {
         matches!(self, Self::ExchangeFailing | Self::Throttled | Self::Banned | Self::Halted)
     }
@@ -123,6 +125,7 @@ impl StopCause {
         matches!(self, Self::HandOver | Self::TakeOver | Self::UnresolvedOrder)
     }
 
+    /// Returns the cause as a clause for people, in the past tense.
     pub fn meaning(self) -> &'static str {
         match self {
             Self::KillSwitch => "a kill switch was engaged",
@@ -148,6 +151,7 @@ impl StopCause {
         }
     }
 
+    /// Returns the cause for a phase of a circuit breaker; `None` if orders pass in it.
     fn of_phase(phase: Phase) -> Option<Self> {
         match phase {
             Phase::Closed | Phase::HalfOpen => None,

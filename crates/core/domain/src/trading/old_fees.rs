@@ -2,6 +2,9 @@
 //!
 //! A bot buys 1 BTC, gets 0.999 after the fee, and sells 1. Its position is then −0.001, and after a hundred round trips its next
 //! purchase would look like 0.9. So the controls add old fees back. The books never do: the coins are gone.
+//!
+//! An *exit* is an order that makes its strategy's position smaller. The *holdings* are the coins of an
+//! account that are in no position.
 
 use crate::trading::exposure::update_or_remove;
 use crate::trading::records::Trading;
@@ -14,6 +17,7 @@ impl Trading {
         self.quantity(key).plus(self.old_fees(key))
     }
 
+    /// Returns the old fees of a position, in its base asset; zero if it has none.
     pub(crate) fn old_fees(&self, key: &PositionKey) -> Total {
         self.protection.old_fees.get(key).copied().unwrap_or_default()
     }
@@ -27,14 +31,14 @@ impl Trading {
     /// last sale can have exceeded the position as an exit.
     pub(crate) fn write_off_fees(&mut self, key: &PositionKey, excess_max: Total) {
         let deficit = self.held(key).negated();
-        let explained = deficit.min(self.recent_fees(key));
-        if explained <= Total::ZERO {
+        let explained_by_fees = deficit.min(self.recent_fees(key));
+        if explained_by_fees <= Total::ZERO {
             return;
         }
 
         // A greater deficit is a short position, unless the strategy has sold exactly what it has bought.
         if deficit <= excess_max || self.counters.position(key).is_zero() {
-            update_or_remove(&mut self.protection.old_fees, key.clone(), |fees| fees.plus(explained));
+            update_or_remove(&mut self.protection.old_fees, key.clone(), |fees| fees.plus(explained_by_fees));
         }
     }
 

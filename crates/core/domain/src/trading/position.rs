@@ -53,6 +53,7 @@ impl DeskView<'_> {
         self.position_keys().map(|key| (key.account.clone(), key.symbol.clone())).collect()
     }
 
+    /// Returns the positions that were ever traded or have open orders. A key can come twice.
     fn position_keys(&self) -> impl Iterator<Item = &PositionKey> {
         self.trading.position_keys().chain(self.exposures.positions())
     }
@@ -64,6 +65,7 @@ impl DeskView<'_> {
             self.position_keys().filter(|key| is_wanted(&key.account, &key.symbol)).collect();
         let wanted = Vec::from_iter(wanted);
 
+        // Each chunk has the keys that differ only in their holder. Together they are the row of the account.
         let mut positions = Vec::new();
         for keys in wanted.chunk_by(|one, next| one.held_by(next.holder.clone()) == **next) {
             positions.push(self.sum_of(keys, None));

@@ -64,6 +64,7 @@ impl PositionSums {
         }
     }
 
+    /// Returns the fees that the position has paid in an asset.
     pub fn fee(&self, asset: &Asset) -> Total {
         self.fees.get(asset).copied().unwrap_or_default()
     }
@@ -71,6 +72,8 @@ impl PositionSums {
     /// Adds a fee. One in a further asset is left out once the position has fees in [`FEE_ASSETS_MAX`] assets.
     pub(crate) fn add_fee(&mut self, asset: &Asset, amount: Total) {
         let sum = self.fee(asset).plus(amount);
+
+        // The row is removed first, so that a known asset always has room, and a sum of zero leaves no row.
         self.fees.remove(asset);
         if !sum.is_zero() && self.fees.len() < FEE_ASSETS_MAX {
             self.fees.insert(asset.clone(), sum);
@@ -102,7 +105,8 @@ impl Profits {
         self.today.get(&key).map_or(Total::ZERO, |day| day.loss())
     }
 
-    /// Adds a change of a position's profit to the day of every limit that covers it. Returns their keys.
+    /// Adds a change of a position's profit to the day of every limit that covers it. Returns their keys, for
+    /// [`Self::keep_lowest`].
     pub(crate) fn add_to_day(&mut self, key: &PositionKey, quote: &Asset, change: Total) -> Vec<NotionalKey> {
         let limits = LimitKey::all(&key.account, key.holder.strategy(), &key.symbol);
         let keys: Vec<_> =
@@ -127,6 +131,7 @@ impl Profits {
         }
     }
 
+    /// Adds every row to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         // Builds without profits compute the same digest while there is no row.
         for (key, PositionSums { cost, fees, price, income }) in &self.sums {

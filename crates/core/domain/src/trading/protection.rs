@@ -1,6 +1,7 @@
 //! Records that the protection of positions needs, and that the orders in memory do not show. They are empty below feature level 7.
 //!
-//! *Cover* is the part of a position that confirmed stop-loss orders would close.
+//! *Cover* is the part of a position that confirmed stop-loss orders would close. An *exit* is an order that makes a
+//! position smaller. The *holdings* are the coins of an account that are in no position.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +13,7 @@ use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
 use crate::{LogTime, Serial, StrategyId};
 
+/// Records about the stops and exits of all positions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Protection {
     /// Only open positions have a watch, and never an empty one.
@@ -45,7 +47,7 @@ pub struct EndedStop {
     pub uncovered: Total,
 }
 
-/// Way in which a stop has ended. Digests contain its position: add new ones at the end.
+/// Cause for which a stop has ended. Digests contain its position: add new ones at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StopEnd {
     /// Its bot has canceled it, as bots do before the next stop or the sale. That is no problem yet.
@@ -72,6 +74,7 @@ pub struct FailedExits {
 }
 
 impl Protection {
+    /// Adds all records to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { watches, exit_clocks, old_fees } = self;
         for (key, watch) in watches {
@@ -89,10 +92,12 @@ impl Protection {
 }
 
 impl Watch {
+    /// Returns the watch of a position to which nothing has happened yet. `side` closes that position.
     pub fn empty(side: Side) -> Self {
         Self { side, ended_stop: None, uncovered_since: None, acknowledged: None, failed_exits: None }
     }
 
+    /// Adds every field to the digest, the hash by which nodes compare their states.
     fn feed(&self, hasher: &mut Hasher) {
         let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits } = self;
         hasher.u64(*side as u64).option(uncovered_since.map(LogTime::as_ns));

@@ -20,8 +20,8 @@ impl MessageRate {
 
     /// Returns the interval `T` between two messages at the even pace.
     fn interval_ns(self) -> u64 {
-        let others = u64::from(self.count) - self.burst().min(self.count.into());
-        self.per_ms.saturating_mul(NS_PER_MS).div_ceil(others + 1)
+        let beyond_burst = u64::from(self.count) - self.burst().min(self.count.into());
+        self.per_ms.saturating_mul(NS_PER_MS).div_ceil(beyond_burst + 1)
     }
 
     /// Returns the milliseconds, rounded up, until `messages` more can be sent at once. 0: they can be sent now.
@@ -56,6 +56,7 @@ mod tests {
 
     use super::*;
 
+    /// Sends one message after each gap, and returns the times of those that pass. All are in nanoseconds.
     fn admitted(rate: MessageRate, gaps: &[u64]) -> Vec<u64> {
         let mut clock = LogTime::ZERO;
         let mut now = LogTime::ZERO;
@@ -73,6 +74,7 @@ mod tests {
 
     #[test]
     fn burst_passes_then_even_pace() {
+        // 10 in a second: a burst of 6, and then one every 200 ms.
         let rate = MessageRate { count: 10, per_ms: 1000 };
         let at = |ms: u64| LogTime::from_ms(ms);
         let mut clock = LogTime::ZERO;
@@ -80,19 +82,31 @@ mod tests {
             assert_eq!(rate.wait_ms(clock, 1, at(0)), 0);
             clock = rate.count(clock, 1, at(0));
         }
+
         assert_eq!(rate.wait_ms(clock, 1, at(0)), 200);
         assert_eq!(rate.wait_ms(clock, 1, at(199)), 1);
         assert_eq!(rate.wait_ms(clock, 1, at(200)), 0);
+
+        // Two messages at once need two intervals, and a whole burst needs six.
         assert_eq!(rate.wait_ms(clock, 2, at(200)), 200);
         assert_eq!(rate.wait_ms(clock, 6, at(1200)), 0);
     }
 
     #[test]
-    fn extreme_rates_and_clocks_are_capped() {
+    fn extreme_rate_saturates_the_clock() {
         let rate = MessageRate { count: u32::MAX, per_ms: u64::MAX };
         assert_eq!(rate.count(LogTime::MAX, u64::MAX, LogTime::MAX), LogTime::MAX);
+    }
+
+    #[test]
+    fn far_clock_delays_only_one_interval() {
+        // A clock counts for at most a full burst, however far ahead it is. The interval is 10 ms.
         let rate = MessageRate { count: 2, per_ms: 10 };
         assert_eq!(rate.wait_ms(LogTime::MAX, 1, LogTime::from_ms(5)), 10);
+    }
+
+    #[test]
+    fn count_of_zero_does_not_panic() {
         assert_eq!(
             MessageRate { count: 0, per_ms: 10 }.burst(),
             1,
@@ -113,6 +127,8 @@ mod tests {
             let pace_ns = per_ms * NS_PER_MS / u64::from(count) / 100;
             let gaps: Vec<u64> = gaps.iter().map(|gap| gap * pace_ns).collect();
             let times = admitted(rate, &gaps);
+
+            // The fullest windows are those that begin with an admitted message.
             for (first, from) in times.iter().enumerate() {
                 let until = from + per_ms * NS_PER_MS;
                 let within = times[first..].iter().take_while(|time| **time < until).count();
@@ -123,6 +139,8 @@ mod tests {
         #[test]
         fn half_rate_always_passes(count in 2_u32..100, per_ms in 1_u64..1000) {
             let rate = MessageRate { count, per_ms };
+
+            // Messages at the even pace all pass, and that pace is at least half of the rate.
             let gaps = vec![rate.interval_ns(); 300];
             prop_assert_eq!(admitted(rate, &gaps).len(), gaps.len());
             prop_assert!(rate.interval_ns() <= (per_ms * NS_PER_MS).div_ceil((count / 2).into()));

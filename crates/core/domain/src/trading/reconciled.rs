@@ -2,6 +2,9 @@
 //!
 //! An account that must be reconciled never takes an order before it is. The leader first blocks the symbols that differ from the
 //! log, and then records the account as reconciled. Only *gateway* accounts, whose orders the cluster sends, have blocks.
+//!
+//! A *block* closes an account or one of its symbols to new orders. A *pause* is a block of an account that
+//! ends by itself.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +35,8 @@ impl Reconciled {
         *last = term.max(*last);
     }
 
-    /// Drops the accounts that are no longer `kept`.
+    /// Drops the terms of the accounts that are not `kept`, so that they must be reconciled again. Their
+    /// blocks stay.
     pub fn retain(&mut self, kept: impl Fn(&AccountId) -> bool) {
         self.terms.retain(|account, _| kept(account));
     }
@@ -80,6 +84,7 @@ impl Reconciled {
         });
     }
 
+    /// Adds the terms and the blocks to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         hasher.u64(self.terms.len() as u64);
         for (account, term) in &self.terms {

@@ -2,6 +2,10 @@
 //!
 //! They are replicated state, so only an applied command may change them. In the methods that follow a change of the configuration,
 //! `before` is the one that was replaced. A *finding* is a lasting difference between a balance in the log and at the venue.
+//!
+//! An account is *reconciled* once its orders and trades were compared with the venue, and *followed* if the
+//! leader does that. The cluster sends the orders of a *gateway* account. A *block* closes an account or a
+//! symbol to new orders.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -69,15 +73,18 @@ impl Trading {
         let changes = old.diff(&new);
 
         // Facts that a venue has reported about an account hold only as long as the account stays there, in the same market.
-        let place = |account: &Account| (account.venue.clone(), account.market());
+        let venue_and_market = |account: &Account| (account.venue.clone(), account.market());
         let stays = |id: &AccountId| {
-            new.account(id).is_some_and(|account| old.account(id).map(place) == Some(place(account)))
+            new.account(id).is_some_and(|account| {
+                old.account(id).map(venue_and_market) == Some(venue_and_market(account))
+            })
         };
         self.reconciled.retain(stays);
         self.reconciled.drop_unconfigured(old, &new);
         self.ledgers.0.retain(|id, _| stays(id));
         self.failures.0.retain(|id, _| stays(id));
 
+        // Balances and futures books are kept only while the leader compares them with the venue.
         let stays_followed = |id: &AccountId| stays(id) && new.account(id).is_some_and(Account::is_followed);
         self.balances.retain(|id, _| stays_followed(id));
         self.futures.retain(|id, _| stays_followed(id));
@@ -85,6 +92,7 @@ impl Trading {
             books.retain_symbols(|symbol| new.instrument_of(id, symbol).is_some());
         }
 
+        // Records of removed venues, strategies, symbols and limits are dropped.
         self.breakers.retain(|id, _| new.venue(id).is_some());
         self.protection.exit_clocks.retain(|id, _| new.strategy(id).is_some());
         self.bots
@@ -110,6 +118,8 @@ impl Trading {
     /// Drops the prices that are older than a newly set reference price: the newest price counts.
     pub(crate) fn forget_older_prices(&mut self, before: &Configuration) {
         let Self { configuration, counters, market_prices, .. } = self;
+
+        // The prices of a symbol stay unless this change has set another reference price for it.
         let is_kept = |venue: &VenueId, symbol: &Symbol| {
             let price = configured_price(configuration, venue, symbol);
             price.is_none() || price == configured_price(before, venue, symbol)
@@ -139,6 +149,7 @@ impl Trading {
             self.profits.unpriced_fees.clear();
         }
 
+        // An earlier day corrects a wrong clock: it changes the number, and keeps the counters.
         self.counters.day = day;
         day != before
     }
@@ -146,6 +157,7 @@ impl Trading {
     /// Gives the present day the number that it has under a new `day_offset_minutes`. With its old number the next day would
     /// begin at once, or a day late.
     pub(crate) fn renumber_day(&mut self, before: &Configuration, wall_ms: i64) {
+        // The default day means that none has begun yet.
         if self.counters.day != Day::default() {
             let shift = self.configuration.day_at(wall_ms).0 - before.day_at(wall_ms).0;
             self.counters.day = Day(self.counters.day.0.saturating_add(shift));
@@ -184,9 +196,11 @@ impl Trading {
             OnDifference::CancelOnly => Mode::CancelOnly,
         };
 
-        let stops =
+        // Earlier feature levels also stop for an asset that the desk does not trade.
+        let stops_trading =
             |asset| level < level::FOREIGN_ASSETS_STOP_NOTHING || self.is_traded_asset(account, asset);
-        let (asset, finding) = self.balances.get(account)?.findings.iter().find(|(asset, _)| stops(asset))?;
+        let (asset, finding) =
+            self.balances.get(account)?.findings.iter().find(|(asset, _)| stops_trading(asset))?;
 
         let detail = format!("finding {} in {asset}; on_difference is {mode}", finding.id);
         Some((mode, TradingBlock::new(BlockCause::Difference, &detail)))
@@ -259,7 +273,8 @@ impl Trading {
         by_operators.chain(by_leader)
     }
 
-    /// Counts an order as a trial order of a half-open breaker.
+    /// Uses up one of the trial orders that a half-open breaker at the account's venue allows. No other phase
+    /// has any.
     pub(crate) fn count_trial(&mut self, account: &AccountId) {
         let Some(account) = self.configuration.account(account) else { return };
         if let Some(breaker) = self.breakers.get_mut(&account.venue) {
@@ -274,6 +289,8 @@ impl Trading {
         Digest(hasher.finish())
     }
 
+    /// Adds every record to the digest, the hash by which nodes compare their states. Their order must never
+    /// change.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self {
             configuration,

@@ -2,6 +2,9 @@
 //!
 //! One runaway bot can fill a store. The others then go on trading within their shares, and every strategy can still close its
 //! positions, because entries get only half of a share.
+//!
+//! The *stores* are those of the orders in memory and of the idempotency keys. An *owner* is a strategy, or
+//! an account for its external orders. An *exit* makes a position smaller, and any other order is an *entry*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,13 +25,17 @@ pub struct Reserves {
 }
 
 impl Reserves {
+    /// Returns whether `count` more orders of a class fit into an owner's reserve.
     pub(crate) fn has_room_for_orders(&self, owner: &Owner, class: Class, count: usize) -> bool {
         let used = self.orders.get(owner).map_or(0, BTreeSet::len);
         (used + count) as u64 <= share(RESERVED_ORDERS_MAX, class)
     }
 
+    /// Returns whether `count` more keys without a timestamp fit into a strategy's reserve, for orders of a
+    /// class.
     pub(crate) fn has_room_for_keys(&self, strategy: &StrategyId, class: Class, count: usize) -> bool {
-        self.keys.get(strategy).copied().unwrap_or_default() + count as u64 <= share(RESERVED_KEYS_MAX, class)
+        let used = self.keys.get(strategy).copied().unwrap_or_default();
+        used + count as u64 <= share(RESERVED_KEYS_MAX, class)
     }
 
     /// Frees the place of an order, if it has one.
@@ -40,6 +47,7 @@ impl Reserves {
         }
     }
 
+    /// Adds the use of all reserves to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { orders, keys } = self;
         for (owner, orders) in orders {

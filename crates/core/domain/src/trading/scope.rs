@@ -24,6 +24,7 @@ pub enum Subject {
 }
 
 impl Subject {
+    /// Returns the kind of the scope, without its name.
     pub fn scope(&self) -> Scope {
         match self {
             Self::All => Scope::All,
@@ -35,6 +36,7 @@ impl Subject {
         }
     }
 
+    /// Returns the name of the scope; empty for that of everything.
     fn name(&self) -> &str {
         match self {
             Self::All => "",
@@ -134,12 +136,17 @@ impl PositionKey {
         symbol: &Symbol,
     ) -> impl Iterator<Item = (&'a Self, &'a V)> + use<'a, V> {
         // `Both` sorts before every other side, and `ByHand` before every other holder.
-        let (position_side, holder) = (PositionSide::Both, Holder::ByHand);
-        let first = Self { account: account.clone(), symbol: symbol.clone(), position_side, holder };
+        let first = Self {
+            account: account.clone(),
+            symbol: symbol.clone(),
+            position_side: PositionSide::Both,
+            holder: Holder::ByHand,
+        };
         rows.range(&first..)
             .take_while(move |(key, _)| key.account == first.account && key.symbol == first.symbol)
     }
 
+    /// Adds the key to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let holder = match &self.holder {
             Holder::ByHand => "",
@@ -201,6 +208,7 @@ impl LimitKey {
         keys
     }
 
+    /// Returns the kind of the key without its names, as a refusal reports it.
     pub fn scope(&self) -> LimitScope {
         match (&self.owner, &self.symbol) {
             (Owner::Account(_), None) => LimitScope::Account,
@@ -210,6 +218,7 @@ impl LimitKey {
         }
     }
 
+    /// Adds the key to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let owner = match &self.owner {
             Owner::Account(id) => id.as_str(),

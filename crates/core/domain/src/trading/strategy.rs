@@ -38,6 +38,7 @@ impl Strategy {
         self.symbols.is_empty() || self.symbols.contains(symbol)
     }
 
+    /// Adds every field to the hash of the configuration, which must be the same in all builds.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self {
             id,

@@ -3,6 +3,9 @@
 //! A switch holds until a person releases it, through every change of leadership and every restart. It records its scope, who set
 //! it, and why. The number of switches is limited, but the kill switch and the mode that cover everything must never be refused
 //! for lack of room.
+//!
+//! A *mass cancel* cancels the open orders in the scope of a kill switch, and a *flatten* then closes its
+//! positions. A *protective stop* is a stop order that makes a position smaller.
 
 use std::collections::BTreeMap;
 
@@ -72,7 +75,9 @@ impl Switches {
     /// Releases a kill switch, which also ends its mass cancel.
     pub fn release(&mut self, subject: &Subject) -> SwitchResult {
         self.mass_cancels.remove(subject);
-        self.is_recovering &= *subject != Subject::All;
+        if *subject == Subject::All {
+            self.is_recovering = false;
+        }
         changed(self.kills.remove(subject).is_some())
     }
 
@@ -114,6 +119,7 @@ impl Switches {
         changed(self.breakers.remove(venue).is_some())
     }
 
+    /// Returns the mode that is set for exactly this scope. Those of wider scopes are not considered.
     pub fn mode(&self, subject: &Subject) -> Mode {
         self.modes.get(subject).map_or(Mode::Normal, |(mode, _)| *mode)
     }
@@ -125,12 +131,15 @@ impl Switches {
 
     /// Returns whether a new protective stop may pass a kill switch. After a restore the positions in the log can be wrong.
     pub fn admits_stops(&self, subject: &Subject, market: Market) -> bool {
+        // A switch that cancels nothing admits stops. One that cancels admits them only if it leaves stops:
+        // because the operator has asked for that, or on futures. A flatten admits none.
         let admits = |mass_cancel: &MassCancel| {
             mass_cancel.flatten.is_none() && (mass_cancel.keeps_stops || market == Market::Linear)
         };
         !self.is_recovering && self.mass_cancels.get(subject).is_none_or(admits)
     }
 
+    /// Adds all switches to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = self;
         for len in [kills.len(), modes.len(), breakers.len()] {
@@ -196,13 +205,19 @@ mod tests {
     }
 
     #[test]
-    fn switch_keeps_first_actor() {
+    fn kill_switch_keeps_first_actor() {
         let mut switches = Switches::default();
         assert_eq!(switches.engage(Subject::All, note("ann")), SwitchResult::Changed);
         assert_eq!(switches.engage(Subject::All, note("bob")), SwitchResult::Unchanged);
         assert_eq!(switches.kills[&Subject::All].actor, "ann");
         assert_eq!(switches.release(&Subject::All), SwitchResult::Changed);
         assert_eq!(switches.release(&Subject::All), SwitchResult::Unchanged);
+        assert_eq!(switches, Switches::default());
+    }
+
+    #[test]
+    fn forced_breaker_keeps_first_actor() {
+        let mut switches = Switches::default();
         let venue: VenueId = "sim".parse().unwrap();
         assert_eq!(switches.force_open(venue.clone(), note("ann")), SwitchResult::Changed);
         assert_eq!(switches.force_open(venue.clone(), note("bob")), SwitchResult::Unchanged);
@@ -226,6 +241,8 @@ mod tests {
     #[test]
     fn global_switch_always_has_room() {
         let mut switches = Switches::default();
+
+        // Traders and configured scopes have separate limits. Both are filled.
         let trader = |n: usize| Subject::Trader(format!("t{n}").parse().unwrap());
         for n in 0..TRADER_SWITCHES_MAX {
             assert_eq!(switches.engage(trader(n), note("ann")), SwitchResult::Changed);
@@ -233,21 +250,25 @@ mod tests {
         }
         let venue = |n: usize| format!("v{n}").parse::<VenueId>().unwrap();
         for n in 0..OTHER_SWITCHES_MAX {
-            let venue_of = Subject::Venue(venue(n));
+            let subject = Subject::Venue(venue(n));
             assert_eq!(
-                switches.engage(venue_of.clone(), note("ann")),
+                switches.engage(subject.clone(), note("ann")),
                 SwitchResult::Changed,
                 "beside traders"
             );
-            assert_eq!(switches.set_mode(venue_of, Mode::Halted, note("ann")), SwitchResult::Changed);
+            assert_eq!(switches.set_mode(subject, Mode::Halted, note("ann")), SwitchResult::Changed);
             assert_eq!(switches.force_open(venue(n), note("ann")), SwitchResult::Changed);
         }
+
+        // One more of either kind is refused.
         assert_eq!(switches.force_open(venue(OTHER_SWITCHES_MAX), note("ann")), SwitchResult::Full);
-        let gone = Subject::Venue(venue(OTHER_SWITCHES_MAX));
-        assert_eq!(switches.engage(gone, note("ann")), SwitchResult::Full);
-        let one_more = trader(TRADER_SWITCHES_MAX);
-        assert_eq!(switches.engage(one_more.clone(), note("ann")), SwitchResult::Full);
-        assert_eq!(switches.set_mode(one_more, Mode::Halted, note("ann")), SwitchResult::Full);
+        let one_more_venue = Subject::Venue(venue(OTHER_SWITCHES_MAX));
+        assert_eq!(switches.engage(one_more_venue, note("ann")), SwitchResult::Full);
+        let one_more_trader = trader(TRADER_SWITCHES_MAX);
+        assert_eq!(switches.engage(one_more_trader.clone(), note("ann")), SwitchResult::Full);
+        assert_eq!(switches.set_mode(one_more_trader, Mode::Halted, note("ann")), SwitchResult::Full);
+
+        // A mode that is set can still change, and the scope of everything always has room.
         assert_eq!(switches.set_mode(trader(0), Mode::CancelOnly, note("ann")), SwitchResult::Changed);
         assert_eq!(switches.engage(Subject::All, note("ann")), SwitchResult::Changed);
         assert_eq!(switches.set_mode(Subject::All, Mode::Halted, note("ann")), SwitchResult::Changed);

@@ -9,7 +9,7 @@ use crate::decimal::InvalidDecimal;
 use crate::digest::Hasher;
 use crate::limits::DECIMAL_SCALE_MAX;
 
-/// Units of the last digit that make one.
+/// Number of units of the last decimal place in 1.
 const UNITS: u64 = 10_u64.pow(DECIMAL_SCALE_MAX as u32);
 
 /// Sum of decimals. Numbers with at most [`DECIMAL_SCALE_MAX`] digits behind the point are added and subtracted exactly, in any
@@ -37,7 +37,8 @@ impl Total {
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         let fraction = self.fraction + other.fraction;
-        let whole = self.whole.saturating_add(other.whole).saturating_add((fraction / UNITS).into());
+        let carry = i128::from(fraction / UNITS);
+        let whole = self.whole.saturating_add(other.whole).saturating_add(carry);
         Self { whole, fraction: fraction % UNITS }
     }
 
@@ -50,7 +51,7 @@ impl Total {
     pub fn negated(self) -> Self {
         match self.fraction {
             0 => Self { whole: self.whole.saturating_neg(), fraction: 0 },
-            // -(w + f) = (-w - 1) + (1 - f)
+            // -(w + f) = (-w - 1) + (1 - f). In two's complement `!w` is -w - 1, and cannot overflow.
             fraction => Self { whole: !self.whole, fraction: UNITS - fraction },
         }
     }
@@ -97,6 +98,8 @@ impl std::iter::Sum for Total {
 impl fmt::Display for Total {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let is_negative = self.whole < 0;
+        // The whole part is rounded down, so -1.5 is stored as -2 + 0.5. The digits are those of the absolute
+        // value.
         let size = if is_negative { self.negated() } else { *self };
         let sign = if is_negative { "-" } else { "" };
         write!(f, "{sign}{}", size.whole)?;
@@ -131,6 +134,7 @@ impl FromStr for Total {
             return Err(InvalidDecimal::TooLong);
         }
 
+        // Zeros on the right turn the digits into units of the last decimal place.
         let padded = format!("{fraction:0<width$}", width = DECIMAL_SCALE_MAX);
         let whole = whole.parse().map_err(|_| InvalidDecimal::TooLong)?;
         let size = Self { whole, fraction: padded.parse().map_err(|_| InvalidDecimal::TooLong)? };
@@ -155,6 +159,10 @@ mod tests {
         for text in ["0", "1.5", "-1.5", "-0.000000000000000001", "-7", "123456789012345678901234567890.25"] {
             assert_eq!(total(text).to_string(), text);
         }
+    }
+
+    #[test]
+    fn malformed_text_is_rejected() {
         for text in ["", "-", "1.", ".5", "--1", "1.0000000000000000001"] {
             assert!(text.parse::<Total>().is_err(), "{text}");
         }
@@ -175,6 +183,7 @@ mod tests {
             numbers in prop::collection::vec((any::<i64>(), 0_usize..=DECIMAL_SCALE_MAX), 1..20),
             seed in any::<usize>(),
         ) {
+            // Each number is its digits with the point `scale` places from the right.
             let texts = numbers.iter().map(|(digits, scale)| {
                 let sign = if *digits < 0 { "-" } else { "" };
                 let size = format!("{:019}", digits.unsigned_abs());
@@ -183,10 +192,12 @@ mod tests {
             });
             let totals: Vec<Total> = texts.map(|text| total(text.trim_end_matches('0').trim_end_matches('.'))).collect();
             let sum = totals.iter().fold(Total::ZERO, |sum, total| sum.plus(*total));
-            let mut turned = totals.clone();
-            turned.rotate_left(seed % totals.len());
-            turned.reverse();
-            prop_assert_eq!(turned.iter().fold(Total::ZERO, |sum, total| sum.plus(*total)), sum);
+
+            // The same sum in another order; zero after all are subtracted again; the same after a round trip as text.
+            let mut reordered = totals.clone();
+            reordered.rotate_left(seed % totals.len());
+            reordered.reverse();
+            prop_assert_eq!(reordered.iter().fold(Total::ZERO, |sum, total| sum.plus(*total)), sum);
             prop_assert_eq!(totals.iter().fold(sum, |sum, total| sum.minus(*total)), Total::ZERO);
             prop_assert_eq!(sum.to_string().parse(), Ok(sum));
         }

@@ -109,19 +109,20 @@ impl Valuation {
 }
 
 impl Venue {
-    /// Returns the new name of each asset that an earlier version of the venue has, and this one names differently in every symbol.
+    /// Returns the old and the new name of each asset that an earlier version of the venue has, and that this
+    /// one names differently in every symbol.
     pub(crate) fn renamed_assets<'a>(&'a self, earlier: &'a Self) -> Vec<(&'a Asset, &'a Asset)> {
-        let mut successors: BTreeMap<&Asset, BTreeSet<&Asset>> = BTreeMap::new();
+        let mut new_names: BTreeMap<&Asset, BTreeSet<&Asset>> = BTreeMap::new();
         for (symbol, old) in &earlier.symbols {
             // A removed symbol keeps its names.
             let new = self.symbols.get(symbol).unwrap_or(old);
-            successors.entry(&old.base).or_default().insert(&new.base);
-            successors.entry(&old.quote).or_default().insert(&new.quote);
+            new_names.entry(&old.base).or_default().insert(&new.base);
+            new_names.entry(&old.quote).or_default().insert(&new.quote);
         }
 
         // An asset is renamed only if all its symbols agree on the new name.
         let mut renamed = Vec::new();
-        for (old, names) in successors {
+        for (old, names) in new_names {
             if names.len() == 1
                 && let Some(&new) = names.first()
                 && new != old
@@ -132,6 +133,8 @@ impl Venue {
         renamed
     }
 
+    /// Adds the venue and its instruments to the hash of the configuration, which must be the same in all
+    /// builds.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { id, kind, symbols } = self;
         hasher.bytes(id.as_str().as_bytes()).bytes(kind.as_str().as_bytes()).u64(symbols.len() as u64);
@@ -171,6 +174,7 @@ impl Instrument {
             }
         }
 
+        // A stop that closes the whole position has the quantity zero.
         if intent.quantity < self.quantity_min && !intent.options.close_position {
             reject(Field::Quantity, Fault::BelowMinimum { minimum: self.quantity_min });
         }
@@ -200,15 +204,18 @@ impl Instrument {
         (self.market == Market::Spot).then_some(&self.base)
     }
 
-    /// Returns whether a fill does not change an asset but by a fee, as for BNB in BTCUSDT.
+    /// Returns whether a fill changes an asset only if its fee is paid in it, as for BNB in BTCUSDT.
     pub fn is_third_asset(&self, asset: &Asset) -> bool {
         Some(asset) != self.held_asset() && *asset != self.quote
     }
 
+    /// Returns the valuation of an order in this instrument at a price.
     pub fn valuation(&self, price: Decimal) -> Valuation {
         Valuation { price, contract_size: self.contract_size, quote: self.quote.clone() }
     }
 
+    /// Adds the trading rules to the hash of the configuration. The market is left out: it follows from the
+    /// accounts.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { base, quote, order_types, reference_price, .. } = self;
         hasher.bytes(base.as_str().as_bytes()).bytes(quote.as_str().as_bytes());

@@ -7,6 +7,9 @@
 //!
 //! The counter never changes the breaker itself. Each method takes the breaker's state in the log, where `None` is a closed breaker
 //! without a record, and returns the transition that the caller must log. The counts are not in the log: a new leader begins at zero.
+//!
+//! A *probe* is a request that only tests whether the venue answers. *Trial orders* are the few that a
+//! half-open breaker lets pass.
 
 use std::collections::VecDeque;
 
@@ -18,7 +21,7 @@ use crate::limits::{
 };
 use crate::trading::breaker::{Breaker, BreakerTransition, Phase};
 
-/// Opens the breaker for an outage. Its pause is the least time that this lasts, from which clients get their retry time.
+/// Opens the breaker for an outage. Its pause is the minimum length of an outage, and gives clients their retry time.
 const OUTAGE: BreakerTransition =
     BreakerTransition { phase: Phase::Open, pause_ms: BREAKER_STABLE_MS, openings: 0 };
 
@@ -56,6 +59,7 @@ pub struct VenueFailures {
 /// Recent calls of one kind.
 #[derive(Clone, Debug, Default)]
 struct Window {
+    /// Counts of the last [`BREAKER_WINDOW_MS`], the oldest first.
     seconds: VecDeque<Second>,
     failed_in_a_row: u32,
 }
@@ -102,6 +106,7 @@ impl VenueFailures {
         breaker: Option<&Breaker>,
     ) -> Option<BreakerTransition> {
         let has_stricter_pause = match breaker {
+            // The same pause lasts at least as long already, or a ban is in force.
             Some(breaker) if breaker.phase == phase => breaker.until >= now.plus_ms(pause_ms),
             Some(breaker) => breaker.phase == Phase::Banned && breaker.until > now,
             None => false,
@@ -118,10 +123,11 @@ impl VenueFailures {
         let current = breaker?;
         let has_ended = match current.phase {
             Phase::Throttled => now >= current.until,
+            // The venue has answered without a failure for long enough.
             Phase::Open if current.is_outage() => {
                 self.answered_since.is_some_and(|since| now >= since.plus_ms(BREAKER_STABLE_MS))
             }
-            // No orders came.
+            // Too few orders came for the trial, and none has failed.
             Phase::HalfOpen => now >= current.since.plus_ms(TRIAL_MS_MAX),
             _ => false,
         };
@@ -134,11 +140,15 @@ impl VenueFailures {
 
     /// Allows new trial orders if the last ones have left the breaker half-open. It would refuse every order otherwise.
     pub fn repeat_trials(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
-        if !breaker.is_some_and(|breaker| breaker.phase == Phase::HalfOpen && breaker.trials == 0) {
+        let are_trials_spent =
+            breaker.is_some_and(|breaker| breaker.phase == Phase::HalfOpen && breaker.trials == 0);
+        if !are_trials_spent {
             self.trials_spent_at = None;
             return None;
         }
 
+        // After this wait each trial order is answered or has failed. If the breaker is still half-open, one
+        // was not sent, or was answered to another leader.
         let spent_at = *self.trials_spent_at.get_or_insert(now);
         if now < spent_at.plus_ms(TRIAL_ANSWER_MS_MAX) {
             return None;
@@ -218,7 +228,9 @@ impl VenueFailures {
             Some(breaker) if breaker.phase == Phase::Open && !breaker.is_unreachable() => {
                 (is_outage && !breaker.is_outage()).then_some(OUTAGE)
             }
+            // Throttled, banned, unauthorised or unreachable: orders are stopped already.
             Some(breaker) if breaker.phase != Phase::Closed => None,
+            // The breaker is closed.
             _ if is_outage => Some(OUTAGE),
             _ => is_failing.then(|| open(now, breaker)),
         }
@@ -256,6 +268,7 @@ impl Window {
         }
     }
 
+    /// Returns whether too many calls have failed: in a row, or as a share of the window.
     fn is_failing(&self) -> bool {
         let calls: u32 = self.seconds.iter().map(|second| second.calls).sum();
         let failed: u32 = self.seconds.iter().map(|second| second.failed).sum();
@@ -278,6 +291,8 @@ fn open(now: LogTime, last: Option<&Breaker>) -> BreakerTransition {
         Some(last) => last.openings,
         None => 0,
     };
+
+    // The bound on the shift only prevents an overflow: the pause reaches its maximum earlier.
     let pause_ms = BREAKER_PAUSE_MS.saturating_mul(1 << openings.min(8)).min(BREAKER_PAUSE_MS_MAX);
 
     // Jitter: 90 to 110 %, derived from the time, so that several desks do not return to a venue at the same moment.
@@ -304,6 +319,7 @@ mod tests {
             LogTime::from_ms(self.now_ms)
         }
 
+        /// Applies a transition as the log would. Returns the phase after it, as the methods below do.
         fn apply(&mut self, transition: Option<BreakerTransition>) -> Phase {
             if let Some(transition) = transition {
                 let note =
@@ -313,15 +329,21 @@ mod tests {
             self.breaker.as_ref().map_or(Phase::Closed, |breaker| breaker.phase)
         }
 
-        fn see(&mut self, call: Call, result: VenueCallResult) -> Phase {
+        /// Counts the result of one call.
+        fn record(&mut self, call: Call, result: VenueCallResult) -> Phase {
             let transition = self.failures.record(self.now(), call, result, self.breaker.as_ref());
             self.apply(transition)
         }
 
-        fn fail(&mut self, times: u32) -> Phase {
-            (0..times).map(|_| self.see(Call::Order, VenueCallResult::Failed)).last().expect("at least once")
+        /// Counts failed orders in a row.
+        fn fail_orders(&mut self, times: u32) -> Phase {
+            (0..times)
+                .map(|_| self.record(Call::Order, VenueCallResult::Failed))
+                .last()
+                .expect("at least once")
         }
 
+        /// Calls a method of the counter at the present time, and applies its transition.
         fn decide(
             &mut self,
             decide: impl FnOnce(&mut VenueFailures, LogTime, Option<&Breaker>) -> Option<BreakerTransition>,
@@ -331,12 +353,14 @@ mod tests {
             self.apply(transition)
         }
 
-        fn demand(&mut self, phase: Phase, pause_ms: u64) -> Phase {
+        /// Starts a pause that the venue demands.
+        fn demand_pause(&mut self, phase: Phase, pause_ms: u64) -> Phase {
             self.decide(|failures, now, breaker| failures.pause(now, phase, pause_ms, breaker))
         }
 
-        /// Waits until the pause is over, and answers the probe. Returns the length of the pause.
-        fn pause(&mut self) -> u64 {
+        /// Moves the clock to the end of the pause, and checks that an answered probe makes the breaker
+        /// half-open then, and not a millisecond earlier. Returns the length of the pause.
+        fn wait_out_pause(&mut self) -> u64 {
             let breaker = self.breaker.clone().expect("it has turned");
             let pause_ms = breaker.until.remaining_ms(self.now());
             self.now_ms += pause_ms - 1;
@@ -350,52 +374,58 @@ mod tests {
     #[test]
     fn consecutive_failures_open_breaker() {
         let mut bench = Bench::default();
-        assert_eq!(bench.fail(4), Phase::Closed);
-        bench.see(Call::Order, VenueCallResult::Answered);
-        assert_eq!(bench.fail(4), Phase::Closed);
-        assert_eq!(bench.fail(1), Phase::Open);
+        assert_eq!(bench.fail_orders(BREAKER_FAILURES_IN_A_ROW - 1), Phase::Closed);
+
+        // One answer begins the count anew.
+        bench.record(Call::Order, VenueCallResult::Answered);
+        assert_eq!(bench.fail_orders(BREAKER_FAILURES_IN_A_ROW - 1), Phase::Closed);
+        assert_eq!(bench.fail_orders(1), Phase::Open);
     }
 
     #[test]
     fn half_failed_of_ten_opens_breaker() {
         let mut bench = Bench::default();
         for _ in 0..4 {
-            assert_eq!(bench.see(Call::Order, VenueCallResult::Failed), Phase::Closed);
-            assert_eq!(bench.see(Call::Order, VenueCallResult::Answered), Phase::Closed);
+            assert_eq!(bench.record(Call::Order, VenueCallResult::Failed), Phase::Closed);
+            assert_eq!(bench.record(Call::Order, VenueCallResult::Answered), Phase::Closed);
         }
-        bench.see(Call::Order, VenueCallResult::Answered);
-        assert_eq!(bench.fail(1), Phase::Open, "5 of 10");
+        bench.record(Call::Order, VenueCallResult::Answered);
+        assert_eq!(bench.fail_orders(1), Phase::Open, "5 of 10");
     }
 
+    /// Each kind of call has its own count, so five orders fail in a row although queries are answered
+    /// between them.
     #[test]
     fn answered_queries_do_not_hide_failures() {
         let mut bench = Bench::default();
         for _ in 0..4 {
-            bench.fail(1);
+            bench.fail_orders(1);
             for _ in 0..100 {
-                bench.see(Call::Query, VenueCallResult::Answered);
+                bench.record(Call::Query, VenueCallResult::Answered);
             }
         }
-        assert_eq!(bench.fail(1), Phase::Open);
+        assert_eq!(bench.fail_orders(1), Phase::Open);
     }
 
     #[test]
     fn old_failures_expire() {
         let mut bench = Bench::default();
         for _ in 0..5 {
-            bench.fail(1);
-            bench.see(Call::Order, VenueCallResult::Answered);
+            bench.fail_orders(1);
+            bench.record(Call::Order, VenueCallResult::Answered);
             bench.now_ms += BREAKER_WINDOW_MS;
         }
-        assert_eq!(bench.see(Call::Order, VenueCallResult::Answered), Phase::Closed);
+        assert_eq!(bench.record(Call::Order, VenueCallResult::Answered), Phase::Closed);
     }
 
     #[test]
     fn pause_doubles_up_to_limit() {
         let mut bench = Bench::default();
         for expected_ms in [30_000, 60_000, 120_000, 240_000, 300_000, 300_000] {
-            bench.fail(5);
-            let pause_ms = bench.pause();
+            bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+            let pause_ms = bench.wait_out_pause();
+
+            // The jitter is up to a tenth.
             assert!(
                 pause_ms.abs_diff(expected_ms) <= expected_ms / 10,
                 "{pause_ms} instead of {expected_ms}"
@@ -406,52 +436,61 @@ mod tests {
     #[test]
     fn trial_orders_close_or_reopen_breaker() {
         let mut bench = Bench::default();
-        bench.fail(5);
-        bench.pause();
-        assert_eq!(bench.see(Call::Query, VenueCallResult::Answered), Phase::HalfOpen);
-        assert_eq!(bench.fail(1), Phase::Open);
-        assert!(bench.pause() > 50_000, "twice as long");
-        bench.see(Call::Order, VenueCallResult::Answered);
-        assert_eq!(bench.see(Call::Order, VenueCallResult::Answered), Phase::HalfOpen);
-        assert_eq!(bench.see(Call::Order, VenueCallResult::Answered), Phase::Closed);
+        bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+        bench.wait_out_pause();
+
+        // A query is no trial. One failed order opens the breaker again, for about 60 s instead of 30 s.
+        assert_eq!(bench.record(Call::Query, VenueCallResult::Answered), Phase::HalfOpen);
+        assert_eq!(bench.fail_orders(1), Phase::Open);
+        assert!(bench.wait_out_pause() > 50_000, "twice as long");
+
+        // The third answered order closes it.
+        bench.record(Call::Order, VenueCallResult::Answered);
+        assert_eq!(bench.record(Call::Order, VenueCallResult::Answered), Phase::HalfOpen);
+        assert_eq!(bench.record(Call::Order, VenueCallResult::Answered), Phase::Closed);
     }
 
     #[test]
     fn only_lasting_recovery_resets_the_pause() {
         for (healthy_ms, is_reset) in [(BREAKER_RECOVERY_MS - 1, false), (BREAKER_RECOVERY_MS, true)] {
             let mut bench = Bench::default();
-            bench.fail(5);
-            bench.pause();
+            bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+            bench.wait_out_pause();
             for _ in 0..TRIAL_ORDERS {
-                bench.see(Call::Order, VenueCallResult::Answered);
+                bench.record(Call::Order, VenueCallResult::Answered);
             }
 
+            // The next pause is about 30 s if the count of openings was reset, and about 60 s otherwise.
             bench.now_ms += healthy_ms;
-            bench.fail(5);
-            assert_eq!(bench.pause() < 50_000, is_reset, "after {healthy_ms} ms");
+            bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+            assert_eq!(bench.wait_out_pause() < 50_000, is_reset, "after {healthy_ms} ms");
         }
     }
 
     #[test]
     fn half_open_closes_without_trades() {
         let mut bench = Bench::default();
-        bench.fail(5);
-        bench.pause();
+        bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+        bench.wait_out_pause();
+
+        // No trial order comes. The breaker closes, but remembers its opening: the next pause is doubled.
         bench.now_ms += TRIAL_MS_MAX;
         assert_eq!(bench.decide(VenueFailures::due), Phase::Closed);
-        bench.fail(5);
-        assert!(bench.pause() > 50_000, "the venue was not well for long enough");
+        bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+        assert!(bench.wait_out_pause() > 50_000, "the venue was not well for long enough");
     }
 
+    /// All trial orders were authorised, and at least one never gets an answer. New ones must be allowed
+    /// after the wait time, and not before.
     #[test]
     fn unanswered_trials_are_repeated() {
         for answered in 0..TRIAL_ORDERS {
             let mut bench = Bench::default();
-            bench.fail(5);
-            bench.pause();
+            bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+            bench.wait_out_pause();
             bench.breaker.as_mut().unwrap().trials = 0;
             for _ in 0..answered {
-                bench.see(Call::Order, VenueCallResult::Answered);
+                bench.record(Call::Order, VenueCallResult::Answered);
             }
 
             for (waited_ms, trials) in [(0, 0), (TRIAL_ANSWER_MS_MAX - 1, 0), (1, TRIAL_ORDERS)] {
@@ -465,12 +504,16 @@ mod tests {
     #[test]
     fn only_time_ends_throttling() {
         let mut bench = Bench::default();
-        bench.fail(5);
-        assert_eq!(bench.demand(Phase::Throttled, 5_000), Phase::Throttled);
-        bench.demand(Phase::Throttled, 1);
-        bench.fail(5);
-        bench.see(Call::Cancel, VenueCallResult::Unauthorized);
+        bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+        assert_eq!(bench.demand_pause(Phase::Throttled, 5_000), Phase::Throttled);
+
+        // A shorter pause, failed orders, a rejected key and a failed probe must all leave the pause as it
+        // is.
+        bench.demand_pause(Phase::Throttled, 1);
+        bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+        bench.record(Call::Cancel, VenueCallResult::Unauthorized);
         bench.decide(VenueFailures::unreachable);
+
         bench.now_ms = 4_999;
         assert_eq!(bench.decide(VenueFailures::due), Phase::Throttled);
         bench.now_ms = 5_000;
@@ -480,17 +523,20 @@ mod tests {
     #[test]
     fn nothing_shortens_a_ban() {
         let mut bench = Bench::default();
-        bench.demand(Phase::Throttled, 300_000);
-        bench.demand(Phase::Banned, 120_000);
-        bench.demand(Phase::Banned, 1);
-        bench.demand(Phase::Throttled, 1);
+        bench.demand_pause(Phase::Throttled, 300_000);
+        bench.demand_pause(Phase::Banned, 120_000);
+
+        // A shorter ban, throttling, a failed probe and a new key must all leave the ban as it is.
+        bench.demand_pause(Phase::Banned, 1);
+        bench.demand_pause(Phase::Throttled, 1);
         bench.decide(VenueFailures::unreachable);
         assert_eq!(bench.decide(VenueFailures::authorized), Phase::Banned);
-        assert_eq!(bench.pause(), 120_000);
+        assert_eq!(bench.wait_out_pause(), 120_000);
     }
 
-    /// The rule: however the breaker came to be open, it closes 10 s after an outage of any length. A protected bot cannot move its
-    /// stop before that.
+    /// However the breaker was opened, it closes 10 s after the end of an outage of any length. A bot cannot
+    /// move its stop before that. Each case has the kind of call that fails, the earlier openings by failed
+    /// orders, and the length of the outage in seconds.
     #[test]
     fn outage_ends_soon_after_answers_return() {
         for (call, failed_openings, seconds) in
@@ -498,20 +544,20 @@ mod tests {
         {
             let mut bench = Bench::default();
             for _ in 0..failed_openings {
-                bench.fail(5);
-                bench.pause();
+                bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+                bench.wait_out_pause();
             }
 
             for _ in 0..seconds {
                 bench.now_ms += 1_000;
-                bench.see(call, VenueCallResult::Failed);
+                bench.record(call, VenueCallResult::Failed);
                 bench.decide(VenueFailures::answered);
                 bench.decide(VenueFailures::due);
             }
 
             // A new leader has only the log.
             bench.failures = VenueFailures::default();
-            assert_eq!(bench.see(Call::Query, VenueCallResult::Answered), Phase::Open);
+            assert_eq!(bench.record(Call::Query, VenueCallResult::Answered), Phase::Open);
 
             bench.now_ms += BREAKER_STABLE_MS - 1;
             assert_eq!(bench.decide(VenueFailures::due), Phase::Open);
@@ -520,25 +566,29 @@ mod tests {
         }
     }
 
+    /// Queries are answered, but a cancel fails every 5 s. The venue never works for 10 s, so the breaker
+    /// stays open.
     #[test]
     fn failing_cancels_prolong_an_outage() {
         let mut bench = Bench::default();
         for _ in 0..5 {
-            bench.see(Call::Cancel, VenueCallResult::Failed);
+            bench.record(Call::Cancel, VenueCallResult::Failed);
         }
 
         for _ in 0..10 {
-            bench.see(Call::Query, VenueCallResult::Answered);
+            bench.record(Call::Query, VenueCallResult::Answered);
             bench.now_ms += BREAKER_STABLE_MS / 2;
             assert_eq!(bench.decide(VenueFailures::due), Phase::Open);
-            bench.see(Call::Cancel, VenueCallResult::Failed);
+            bench.record(Call::Cancel, VenueCallResult::Failed);
         }
     }
 
+    /// Orders fail, and then probes show that the route was lost. That explains the failures, so the first
+    /// answered probe closes the breaker without a pause or trial orders.
     #[test]
     fn first_answer_ends_lost_connectivity() {
         let mut bench = Bench::default();
-        bench.fail(5);
+        bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
         assert_eq!(bench.decide(VenueFailures::unreachable), Phase::Open);
         assert_eq!(bench.decide(VenueFailures::answered), Phase::Closed);
     }

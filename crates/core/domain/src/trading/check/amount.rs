@@ -2,6 +2,8 @@
 //!
 //! Only the venue knows the quantity, once the order is filled. A bot's estimate can raise the one that counts, but must never
 //! lower it: the bot would choose its own limit.
+//!
+//! The *price collar* is a limit on the distance of an order's price from the market price, in basis points.
 
 use crate::Decimal;
 use crate::orders::intent::Intent;
@@ -15,7 +17,11 @@ impl DeskView<'_> {
         Intent { quantity, ..intent }
     }
 
+    /// Returns the quantity that an order by amount may buy: the greater of its amount at the market price
+    /// and the bot's estimate, raised by the collar. Returns `None` for any other order, and if there is
+    /// neither a price nor an estimate.
     fn estimated_quantity(&self, intent: &Intent, wall_ms: i64) -> Option<Decimal> {
+        // A negative estimate is left as it is, so that the check refuses the order for it.
         let amount = intent.options.quote_quantity.filter(|_| intent.quantity >= Decimal::ZERO)?;
         let instrument = self.trading.configuration.instrument_of(&intent.account, &intent.symbol)?;
 
@@ -27,8 +33,9 @@ impl DeskView<'_> {
         let market = self.trading.account_price(&intent.account, &intent.symbol, wall_ms);
         let unit_price = market.and_then(|market| market.price.times(instrument.contract_size));
         let at_market = unit_price.and_then(|price| with_collar(amount)?.divided_by(price));
-        let greatest =
-            at_market.max(with_collar(intent.quantity)).filter(|quantity| quantity.is_positive())?;
+
+        let by_bot = with_collar(intent.quantity);
+        let greatest = at_market.max(by_bot).filter(|quantity| quantity.is_positive())?;
 
         // The venue buys whole steps, and at least one.
         Some(greatest.rounded_down_to(instrument.step).max(instrument.step).shortest())

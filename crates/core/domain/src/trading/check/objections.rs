@@ -1,6 +1,7 @@
 //! Objections: the reasons against one order, filtered by the table of controls.
 //!
-//! An order's [`Class`] is entry, exit or protective stop. A [`Control`] that does not apply to the class must never refuse the order.
+//! An order's [`Class`] is *exit* if it makes its strategy's position smaller, *protective stop* if such an order waits for a
+//! stop price, and otherwise *entry*. A [`Control`] that does not apply to the class must never refuse the order.
 
 use super::request::Waivers;
 use crate::orders::reason::Reason;
@@ -10,12 +11,13 @@ use crate::trading::limits::Limits;
 /// Reasons against an order so far. Their order is a part of the replicated state, and must not change.
 pub(super) struct Objections {
     pub(super) class: Class,
-    /// An entry has none.
+    /// Controls that this exit passes as an exception, as by `protect_positions`. An entry has none.
     pub(super) waivers: Waivers,
     pub(super) reasons: Vec<Reason>,
 }
 
 impl Objections {
+    /// Begins an empty list for an order of this class. The waivers are dropped unless the order is an exit.
     pub(super) fn against(class: Class, waivers: Waivers) -> Self {
         let waivers = if class.is_exit() { waivers } else { Waivers::default() };
         Self { class, waivers, reasons: Vec::new() }

@@ -86,6 +86,7 @@ impl Overlap {
         match self {
             Self::None => 1,
             Self::Leg { .. } => 2,
+            // The order takes the place of an open one.
             Self::Both | Self::Greater { .. } | Self::Amendment { .. } => 0,
         }
     }

@@ -2,6 +2,10 @@
 //!
 //! [`Objections`] drops the reasons of the controls that an *exit* passes: an order that makes its strategy's position smaller.
 //! The order of the reasons is replicated state, and must never change.
+//!
+//! A *block* closes an account or one of its symbols for a cause that the leader has found. A *waiver* lets
+//! an exit of a strategy with `protect_positions` pass a control. A *restored* order is one that the log has
+//! lost in a restore, and that was found at the venue.
 
 use super::objections::Objections;
 use super::request::{CheckContext, Waivers};
@@ -47,13 +51,8 @@ impl DeskView<'_> {
         self.check_switches(key, trader, &mut objections);
 
         if let Some(account) = self.trading.configuration.account(&key.account) {
-            self.check_venue(
-                account,
-                &key.symbol,
-                request,
-                |breaker| breaker.phase != Phase::Closed,
-                &mut objections,
-            );
+            let is_not_closed = |breaker: &Breaker| breaker.phase != Phase::Closed;
+            self.check_venue(account, &key.symbol, request, is_not_closed, &mut objections);
         }
 
         objections.add_faults(self.trading.configuration.missing_name(key).map(Reason::NotPermitted));
@@ -70,14 +69,19 @@ impl DeskView<'_> {
         };
 
         let switches = &self.trading.switches;
-        let kills = switches.kills.keys().filter(|subject| may_cover(subject));
-        let modes = switches
-            .modes
-            .iter()
-            .filter(|(subject, (mode, _))| may_cover(subject) && *mode >= Mode::CancelOnly);
+        let mut reasons = Vec::new();
+        for subject in switches.kills.keys() {
+            if may_cover(subject) {
+                reasons.push(Reason::Killed(subject.scope()));
+            }
+        }
 
-        let mut reasons = Vec::from_iter(kills.map(|subject| Reason::Killed(subject.scope())));
-        reasons.extend(modes.map(|(subject, (mode, _))| Reason::Mode(subject.scope(), *mode)));
+        // Exits pass the mode `reduce-only`, so only the stricter ones count.
+        for (subject, (mode, _)) in &switches.modes {
+            if may_cover(subject) && *mode >= Mode::CancelOnly {
+                reasons.push(Reason::Mode(subject.scope(), *mode));
+            }
+        }
         reasons
     }
 
@@ -86,7 +90,8 @@ impl DeskView<'_> {
         let switches = &self.trading.switches;
         for subject in self.subjects_of(key, trader).filter(|subject| switches.kills.contains_key(subject)) {
             let market = self.trading.configuration.market_of(&key.account);
-            if !(objections.waivers.switches && switches.admits_stops(&subject, market)) {
+            let is_waived = objections.waivers.switches && switches.admits_stops(&subject, market);
+            if !is_waived {
                 objections.add(Control::KillSwitch, [Reason::Killed(subject.scope())]);
             }
         }
@@ -107,6 +112,8 @@ impl DeskView<'_> {
         breaker_stops: impl Fn(&Breaker) -> bool,
         objections: &mut Objections,
     ) {
+        // A waiver passes only a breaker that failed requests have opened, never one that an operator has
+        // forced open.
         let is_forced_open = self.trading.switches.breakers.contains_key(&account.venue);
         let is_waived = |breaker: &Breaker| objections.waivers.failed_breaker && breaker.admits_exits();
         let breaker = self.trading.breakers.get(&account.venue).filter(|breaker| !is_waived(breaker));
@@ -117,6 +124,7 @@ impl DeskView<'_> {
             objections.add(control, [reason]);
         }
 
+        // A finding or a differing setting limits a futures symbol to reducing orders.
         let restriction = self.trading.restriction(&account.id, symbol);
         objections.add(Control::ReduceOnly, restriction.map(Reason::Closed));
     }
@@ -147,6 +155,7 @@ impl DeskView<'_> {
             return Some((control_of(mode), Reason::Closed(block)));
         }
 
+        // Exits pass the block of a symbol if its cause allows reducing orders.
         let block = reconciled.blocks.get(&account.id)?.symbols.get(symbol)?;
         let control =
             if block.cause.allows_reducing() { Control::UnknownOrder } else { Control::TradingBlock };
@@ -196,7 +205,9 @@ fn control_of(mode: Mode) -> Control {
 }
 
 impl Configuration {
-    /// Returns the name for which a strategy cannot trade its position.
+    /// Returns the first name of a position that the configuration no longer permits its strategy to trade:
+    /// the strategy itself, the account, the position side or the symbol. Returns `None` if all are
+    /// permitted, or if no strategy holds the position.
     pub(crate) fn missing_name(&self, key: &PositionKey) -> Option<Field> {
         let Some(strategy) = self.strategy(key.holder.strategy()?) else { return Some(Field::Strategy) };
         if !strategy.accounts.contains(&key.account) {

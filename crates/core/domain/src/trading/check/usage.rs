@@ -23,10 +23,13 @@ pub struct Usage {
 }
 
 impl DeskView<'_> {
-    /// Returns the use of each limit of an owner that covers a position.
+    /// Returns the use of each limit of an owner that covers a position. `name` is the symbol and the
+    /// position side of that position.
     pub fn usage(&self, owner: &Owner, name: (&Symbol, PositionSide), instrument: &Instrument) -> Vec<Usage> {
         let (symbol, _) = name;
         let mut usages = Vec::new();
+
+        // The owner has one set of limits for all symbols, and can have one for this symbol.
         for limited_symbol in [None, Some(symbol.clone())] {
             let key = LimitKey { owner: owner.clone(), symbol: limited_symbol };
             let Some(limits) = self.trading.configuration.limits(&key) else { continue };
@@ -70,7 +73,8 @@ impl DeskView<'_> {
         let signed = |position: Total| if side == Side::Buy { position } else { position.negated() };
 
         let traded = trading.counters.position_of(&trading.configuration, owner, name);
-        let own = signed(traded.minus(trading.fee_of(owner, name, &instrument.base)));
+        let base_fees = trading.fee_of(owner, name, &instrument.base);
+        let own = signed(traded.minus(base_fees));
 
         // A restored position may be the strategy's own. It counts only if it is on this side, where it tightens the limit.
         let mut restored = Total::ZERO;
@@ -92,17 +96,25 @@ impl DeskView<'_> {
         own.plus(restored).plus(open.on(side)).plus(covered)
     }
 
-    /// Returns the sales by hand that an account's holdings cover, which make nobody short. Open ones count on their side.
+    /// Returns the quantity of the sales by hand that an account's holdings cover: they do not make it short.
+    /// Open ones count only for the side `Sell`. It is zero for a strategy.
     fn covered_by_hand(&self, owner: &Owner, symbol: &Symbol, side: Side) -> Total {
         let Owner::Account(account) = owner else { return Total::ZERO };
         if self.level < level::RISK_RULES {
             return Total::ZERO;
         }
 
-        let (position_side, holder) = (PositionSide::Both, Holder::ByHand);
-        let key = PositionKey { account: account.clone(), symbol: symbol.clone(), position_side, holder };
-        let offered = if side == Side::Sell { self.exposures.own(&key).sell } else { Total::ZERO };
-        self.trading.covered_sale(&key, offered.minus(self.trading.quantity(&key)))
+        let key = PositionKey {
+            account: account.clone(),
+            symbol: symbol.clone(),
+            position_side: PositionSide::Both,
+            holder: Holder::ByHand,
+        };
+
+        // Sales make the position negative, so subtracting it adds what is sold already.
+        let open_sales = if side == Side::Sell { self.exposures.own(&key).sell } else { Total::ZERO };
+        let sold = open_sales.minus(self.trading.quantity(&key));
+        self.trading.covered_sale(&key, sold)
     }
 
     /// Returns the number of open orders that a limit counts.

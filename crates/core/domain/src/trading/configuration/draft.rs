@@ -1,5 +1,5 @@
-//! Validation of a configuration. It reports every problem at once, so that an operator does not fix one only to hear of the
-//! next. Each problem has a path, such as `accounts.main.venue`; the parameters named `at` are such paths.
+//! Validation of a configuration. It reports every problem at once, so that an operator can fix them all in one
+//! pass. Each problem has a path, such as `accounts.main.venue`; the parameters named `at` are such paths.
 //!
 //! A draft is validated before it is proposed, and again when it is applied. The problems that are found then are part of the
 //! replicated state, which is hashed: their words and their order must never change. A better message goes beside the old words,
@@ -35,6 +35,8 @@ impl Draft {
         self.problems(Problems { is_for_digest: true, ..Problems::default() })
     }
 
+    /// Runs every check, and returns the list of problems. `problems` is empty, and decides which words they
+    /// get.
     fn problems(&self, mut problems: Problems) -> Vec<Problem> {
         self.check_counts(&mut problems);
         problems.require(
@@ -103,6 +105,7 @@ struct DraftIndex<'a> {
 }
 
 impl DraftIndex<'_> {
+    /// Checks an account's receive window, its venue, the settings that depend on its mode, and its limits.
     fn check_account(&self, account: &Account, problems: &mut Problems) {
         let at = format!("accounts.{}", account.id);
         problems.require(
@@ -117,8 +120,12 @@ impl DraftIndex<'_> {
             &format!("{at}.venue"),
             format_args!("there is no venue {}", account.venue),
         );
+
+        let is_futures_watched_as_spot = account.watch
+            && account.futures.is_none()
+            && venue.is_some_and(|venue| venue.kind.names_futures());
         problems.require_reworded(
-            !(account.watch && account.futures.is_none() && venue.is_some_and(|venue| venue.kind.names_futures())),
+            !is_futures_watched_as_spot,
             &format!("{at}.watch"),
             "needs position_mode at a venue for futures: without it the account would be read as a spot account",
             "must not be true at a venue for futures: the only adapter reads Spot",
@@ -140,6 +147,7 @@ impl DraftIndex<'_> {
         for (symbol, limits) in &account.symbol_limits {
             let at = format!("{at}.symbol_limits.{symbol}");
             problems.require(
+                // A missing venue is reported above, and not again for each symbol.
                 venue.is_none_or(|venue| venue.symbols.contains_key(symbol)),
                 &at,
                 format_args!("{} has no such symbol", account.venue),
@@ -148,6 +156,7 @@ impl DraftIndex<'_> {
         }
     }
 
+    /// Checks that the accounts and symbols of a strategy exist, and that its settings and limits are valid.
     fn check_strategy(&self, strategy: &Strategy, problems: &mut Problems) {
         let at = format!("strategies.{}", strategy.id);
         self.check_strategy_accounts(strategy, &at, problems);
@@ -221,6 +230,7 @@ impl DraftIndex<'_> {
         );
     }
 
+    /// Checks the limits of a strategy, and that it trades each symbol that has limits of its own.
     fn check_strategy_limits(&self, strategy: &Strategy, at: &str, problems: &mut Problems) {
         strategy.limits.check(&format!("{at}.limits"), problems);
 
@@ -269,6 +279,8 @@ impl DraftIndex<'_> {
         }
     }
 
+    /// Returns the venue of each account of a strategy, so one can repeat. Unknown accounts and venues are
+    /// left out.
     fn venues_of(&self, strategy: &Strategy) -> impl Iterator<Item = &Venue> {
         let accounts = strategy.accounts.iter().filter_map(|id| self.accounts.get(id));
         accounts.filter_map(|account| self.venues.get(&account.venue).copied())
@@ -281,6 +293,7 @@ impl DraftIndex<'_> {
 }
 
 impl Instrument {
+    /// Checks that orders can be valid under these trading rules.
     fn check(&self, at: &str, problems: &mut Problems) {
         let Self { tick, step, quantity_min, quantity_max, notional_min, contract_size, .. } = self;
         for (name, number) in [
@@ -313,6 +326,7 @@ impl Instrument {
 }
 
 impl Limits {
+    /// Checks that each limit that is set is within its range.
     fn check(&self, at: &str, problems: &mut Problems) {
         for (name, number) in [
             ("quantity_max", self.quantity_max),
@@ -339,6 +353,7 @@ impl Limits {
     }
 }
 
+/// Records a problem for each repeated name. `what` is the kind of the records, which begins the path.
 fn check_unique<'a, T: Ord + Display + 'a>(
     what: &str,
     names: impl Iterator<Item = &'a T>,
@@ -380,17 +395,20 @@ impl Problems {
         }
     }
 
-    /// Like [`Self::require`], for a problem whose message differs from its words in the digest.
+    /// Records a problem unless a condition holds. People get `message`. The replicated state gets
+    /// `in_digest`, the words that all builds must hash.
     fn require_reworded(&mut self, holds: bool, at: &str, message: impl Display, in_digest: impl Display) {
         let what: &dyn Display = if self.is_for_digest { &in_digest } else { &message };
         self.require(holds, at, what);
     }
 
+    /// Records a problem at `at.name` if the number is set and not above zero.
     fn require_positive(&mut self, at: &str, name: &str, number: Option<Decimal>) {
         let is_positive = number.is_none_or(Decimal::is_positive);
         self.require(is_positive, &format!("{at}.{name}"), "must be above zero");
     }
 
+    /// Records a problem at `at.name` if the number is outside the range.
     fn require_within(&mut self, at: &str, name: &str, number: u64, range: RangeInclusive<u64>) {
         let least = range.start();
         let most = range.end();
@@ -401,6 +419,7 @@ impl Problems {
         );
     }
 
+    /// Returns the recorded problems, and a last one with the number of those that were left out.
     fn into_list(mut self) -> Vec<Problem> {
         if self.more > 0 {
             self.first.push(Problem { at: String::new(), what: format!("and {} more", self.more) });

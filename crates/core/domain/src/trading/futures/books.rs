@@ -5,6 +5,9 @@
 //!
 //! The venue's positions decide whether the log is right, but must never book a fill. They change the log only at its opening,
 //! and when an operator accepts a finding.
+//!
+//! The *elected node* is the Raft leader. The *owner* of a symbol is the one strategy that may trade it on
+//! the account. A *reducing* order is one that the venue keeps from opening or enlarging a position.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -131,13 +134,16 @@ impl Trading {
                 continue;
             }
 
-            let (present, price) = (former.held_by(Holder::Strategy(owner.clone())), self.valued_at(&former));
+            // The quantity moves at the price at which it was last valued, so the move itself is no profit or loss.
+            let of_owner = former.held_by(Holder::Strategy(owner.clone()));
+            let price = self.valued_at(&former);
             self.change_position(former, quantity.negated(), price, price);
-            self.change_position(present, quantity, price, price);
+            self.change_position(of_owner, quantity, price, price);
         }
     }
 
-    /// Applies an entry other than the opening. `serial` becomes the id of a new finding. Returns false if the entry was known.
+    /// Applies an entry other than the opening. `serial` becomes the id of a new finding. Returns false for
+    /// the opening and for income that does not count, such as a known row, and true for every other entry.
     pub(crate) fn record_futures(
         &mut self,
         account: &AccountId,
@@ -159,10 +165,11 @@ impl Trading {
                 self.add_finding(account, SymbolFinding { symbol, kind }, serial);
             }
             FuturesEntry::SettingDifference(symbol, Some(difference)) => {
-                if symbol
+                // A symbol outside the desk takes no orders, so there is nothing to restrict.
+                let is_in_desk = symbol
                     .as_ref()
-                    .is_none_or(|symbol| self.configuration.instrument_of(account, symbol).is_some())
-                {
+                    .is_none_or(|symbol| self.configuration.instrument_of(account, symbol).is_some());
+                if is_in_desk {
                     self.books_of(account).setting_differences.insert(symbol, difference);
                 }
             }
@@ -195,12 +202,15 @@ impl Trading {
             .find_map(|(account, books)| Some((account.clone(), books.findings.remove(&id)?)))
     }
 
+    /// Returns the books of an account, and creates empty ones if it has none.
     fn books_of(&mut self, account: &AccountId) -> &mut FuturesBooks {
         self.futures.entry(account.clone()).or_default()
     }
 }
 
 impl FuturesBooks {
+    /// Returns a block for each finding and each differing setting, with the symbol that it limits to
+    /// reducing orders; `None` is the whole account.
     fn restrictions(&self) -> impl Iterator<Item = (Option<&Symbol>, TradingBlock)> {
         let findings = self.findings.iter().map(|(id, finding)| {
             let cause = match finding.kind {
@@ -217,12 +227,13 @@ impl FuturesBooks {
         findings.chain(settings)
     }
 
-    /// Drops what it has about the symbols that are not `kept`.
+    /// Drops the findings and the differing settings of the symbols that are not `kept`.
     pub(crate) fn retain_symbols(&mut self, kept: impl Fn(&Symbol) -> bool) {
         self.findings.retain(|_, finding| kept(&finding.symbol));
         self.setting_differences.retain(|symbol, _| symbol.as_ref().is_none_or(&kept));
     }
 
+    /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { findings, setting_differences, income, margins } = self;
         hasher.u64(findings.len() as u64).u64(setting_differences.len() as u64);
@@ -247,6 +258,8 @@ impl SymbolFinding {
         if let FindingKind::Position(side, _) = self.kind { Some((&self.symbol, side)) } else { None }
     }
 
+    /// Returns whether two findings are of the same kind and about the same symbol, and if they concern a
+    /// position, the same one.
     fn has_same_matter(&self, other: &Self) -> bool {
         let is_same_kind = std::mem::discriminant(&self.kind) == std::mem::discriminant(&other.kind);
         is_same_kind && self.symbol == other.symbol && self.position_name() == other.position_name()
@@ -272,6 +285,7 @@ impl fmt::Display for SymbolFinding {
 }
 
 impl FindingKind {
+    /// Adds the finding to a digest. The first number identifies the variant, and must never change.
     fn feed(self, hasher: &mut Hasher) {
         match self {
             Self::Position(side, PositionDifference { difference, entry_price }) => {

@@ -2,6 +2,9 @@
 //!
 //! The venue lists income by time, and the leader reads overlapping spans, so the same row is reported again and again. It must
 //! count once: the log remembers the id of each row until it has all income up to a later time.
+//!
+//! The code under `planted::is_active` is a deliberate bug that the checkers must find. It is absent from the
+//! product.
 
 use std::collections::BTreeMap;
 
@@ -67,10 +70,12 @@ impl IncomeLog {
         self.recent.retain(|_, income| income.venue_ms >= self.read_to_ms);
     }
 
+    /// Remembers a counted row. Beyond the limit, the time of the oldest rows is declared read, which drops
+    /// them.
     fn insert(&mut self, income: Income) {
         self.recent.insert(income.id.clone(), income);
 
-        // A row that is lost in this way shows up as a difference of the wallet. One that counted twice would move limits.
+        // A row of that time that arrives later is ignored, and shows up as a difference of the wallet. One that counted twice would move limits.
         if self.recent.len() > INCOME_KEPT
             && let Some(oldest_ms) = self.recent.values().map(|income| income.venue_ms).min()
         {
@@ -78,6 +83,7 @@ impl IncomeLog {
         }
     }
 
+    /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
         hasher.i64(self.read_to_ms).u64(self.recent.len() as u64);
         for Income { venue_ms, id, kind, asset, amount, symbol } in self.recent.values() {
@@ -135,14 +141,12 @@ impl Trading {
         let sides = futures.map_or(&[][..], |futures| futures.position_mode.sides());
         let key_of = |side: PositionSide| self.configuration.position_of_owner(account, symbol, side);
 
-        // After a liquidation both sides can be zero. Its fee then goes to one that was traded.
-        let weight = |key: &PositionKey| (self.quantity(key).absolute(), self.profits.sums.contains_key(key));
-        sides
-            .iter()
-            .rev()
-            .copied()
-            .map(key_of)
-            .max_by_key(weight)
-            .unwrap_or_else(|| key_of(PositionSide::Both))
+        // After a liquidation both sides can be zero. Its fee then goes to one that was traded, and so has sums.
+        let size_then_traded =
+            |key: &PositionKey| (self.quantity(key).absolute(), self.profits.sums.contains_key(key));
+
+        // `max_by_key` takes the last of equal ones, so the reversal lets the long side win a tie.
+        let greatest = sides.iter().rev().copied().map(key_of).max_by_key(size_then_traded);
+        greatest.unwrap_or_else(|| key_of(PositionSide::Both))
     }
 }

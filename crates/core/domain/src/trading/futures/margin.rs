@@ -2,6 +2,8 @@
 //!
 //! The figures are the venue's own, from its last comparison with the log. They are shown, and never compared or computed: they
 //! depend on rules of the venue that change without notice. No order is checked against them.
+//!
+//! The *mark price* is the price at which the venue values and liquidates positions.
 
 use std::collections::BTreeMap;
 
@@ -82,7 +84,9 @@ impl Trading {
 }
 
 impl PositionMargin {
-    /// Returns the distance from a mark price to the liquidation price; zero if the mark price has passed that.
+    /// Returns the distance from a mark price to the liquidation price, in basis points of the mark price and
+    /// rounded down. It is zero if the mark price has crossed the liquidation price since these figures.
+    /// Returns `None` if there is no liquidation price.
     fn distance_bps(self, mark_price: Decimal) -> Option<u32> {
         let liquidation_price = self.liquidation_price?;
 
@@ -93,12 +97,14 @@ impl PositionMargin {
         }
 
         let distance = mark_price.minus(liquidation_price)?.absolute();
-        let (bps, _) = distance.times(Decimal::from(10_000_u64))?.divided_by(mark_price)?.split();
-        Some(u32::try_from(bps).unwrap_or(u32::MAX))
+        let exact_bps = distance.times(Decimal::from(10_000_u64))?.divided_by(mark_price)?;
+        let (whole_bps, _) = exact_bps.split();
+        Some(u32::try_from(whole_bps).unwrap_or(u32::MAX))
     }
 }
 
 impl Margins {
+    /// Adds every figure to the digest, the hash by which nodes compare their states.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
         let Self { venue_ms, assets, positions } = self;
         hasher.i64(*venue_ms).u64(assets.len() as u64).u64(positions.len() as u64);

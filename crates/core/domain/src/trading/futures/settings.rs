@@ -59,10 +59,12 @@ words! {
 }
 
 impl FuturesSettings {
+    /// Returns the leverage and margin type of a symbol: its own, or else the account's.
     pub fn margin_of(&self, symbol: &Symbol) -> MarginSettings {
         self.symbols.get(symbol).copied().unwrap_or(self.margin)
     }
 
+    /// Adds every field to the hash of the configuration, which must be the same in all builds.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { position_mode, margin, symbols, countdown_ms, liquidation_distance_min_bps } = self;
         hasher.bytes(b"futures").u64(*position_mode as u64).option(*countdown_ms);
@@ -103,6 +105,8 @@ impl Account {
         let options = &intent.options;
         let has_label = options.venue_strategy_id.is_some() || options.venue_strategy_type.is_some();
 
+        // Columns: whether the order has the fault, the field, and the fault. A spot account lacks the
+        // options of futures, and the reverse.
         let checks: &[_] = match &self.futures {
             None => &[
                 (options.position_side != PositionSide::Both, Field::PositionSide, Fault::NotOfThisVenue),

@@ -1,4 +1,8 @@
 //! Validation of futures accounts. A draft without one has none of these problems.
+//!
+//! The exchange has one position in each symbol, so only one strategy may trade it: its *owner*. A
+//! *countdown* makes the exchange cancel the orders in a symbol unless the leader renews it in time. The
+//! parameters and variables named `at` are the paths of problems, such as `accounts.main`.
 
 use std::collections::BTreeMap;
 
@@ -16,6 +20,8 @@ use crate::{StrategyId, Symbol, VenueId, VenueKind};
 const MINUTE_MS: u64 = 60_000;
 
 impl Draft {
+    /// Checks the settings and the owners of each futures account, and then the two limits that hold across
+    /// accounts.
     pub(super) fn check_futures(&self, index: &DraftIndex<'_>, problems: &mut Problems) {
         let mut renewals_per_minute: BTreeMap<&VenueId, u64> = BTreeMap::new();
         let mut symbol_settings = 0;
@@ -29,9 +35,14 @@ impl Draft {
             futures.check(account, venue, problems);
             symbol_settings += futures.symbols.len();
 
-            let owned = self.check_owners(account, venue, problems);
-            if let Some(countdown_ms) = futures.countdown_ms.filter(|ms| *ms >= COUNTDOWN_MS_MIN) {
-                let renewals = (owned as u64 * COUNTDOWN_RENEWALS * MINUTE_MS).div_ceil(countdown_ms);
+            let owned_symbols = self.check_owners(account, venue, problems);
+
+            // Each owned symbol has its own countdown. One that is too short is reported above, and could
+            // divide by zero.
+            if let Some(countdown_ms) =
+                futures.countdown_ms.filter(|countdown_ms| *countdown_ms >= COUNTDOWN_MS_MIN)
+            {
+                let renewals = (owned_symbols as u64 * COUNTDOWN_RENEWALS * MINUTE_MS).div_ceil(countdown_ms);
                 *renewals_per_minute.entry(&venue.id).or_default() += renewals;
             }
         }
@@ -58,16 +69,17 @@ impl Draft {
         let mut owners: BTreeMap<&Symbol, &StrategyId> = BTreeMap::new();
 
         for strategy in self.strategies.iter().filter(|strategy| strategy.accounts.contains(&account.id)) {
-            let mut shared = None;
+            // The first strategy that trades a symbol owns it.
+            let mut first_shared = None;
             for symbol in venue.symbols.keys().filter(|symbol| strategy.may_trade(symbol)) {
                 let owner = *owners.entry(symbol).or_insert(&strategy.id);
                 if *owner != strategy.id {
-                    shared.get_or_insert((symbol, owner));
+                    first_shared.get_or_insert((symbol, owner));
                 }
             }
 
             // One problem is enough for a strategy that shares every symbol.
-            if let Some((symbol, owner)) = shared {
+            if let Some((symbol, owner)) = first_shared {
                 problems.require(
                     false,
                     &format!("strategies.{}.symbols", strategy.id),
@@ -83,6 +95,8 @@ impl Draft {
 }
 
 impl FuturesSettings {
+    /// Checks that the venue trades futures, that the symbols exist there, and that each number is within its
+    /// range.
     fn check(&self, account: &Account, venue: &Venue, problems: &mut Problems) {
         let at = format!("accounts.{}", account.id);
         problems.require(
