@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, DuplexStream, duplex};
 use venue::{Adapter, ApiKey, Connect, Endpoint, Endpoints, Exchange, Socket};
 
-use crate::fixture::name;
+use crate::fixture::parsed;
 
 /// The exchange's time, which stands still.
 pub(crate) const NOW_MS: i64 = 1_700_000_000_000;
@@ -30,20 +30,23 @@ impl Canned {
         Self::start_at("http://primary").await
     }
 
+    /// Does the same as [`Self::start`] with this primary URL. Every connection leads to the canned exchange,
+    /// whatever its host.
     pub(crate) async fn start_at(url: &str) -> (Self, Arc<dyn Exchange>) {
         Self::start_with(Adapter::BinanceSpot, url).await
     }
 
+    /// Does the same as [`Self::start_at`] with this adapter.
     pub(crate) async fn start_with(adapter: Adapter, url: &str) -> (Self, Arc<dyn Exchange>) {
         let exchange = Self::default();
         exchange.answer("", 404, &json!("<html>"));
         exchange.answer("/time ", 200, &json!({"serverTime": NOW_MS}));
 
         let endpoints =
-            Endpoints { primary: name(url), fallbacks: vec![name("http://fallback")], events: None };
+            Endpoints { primary: parsed(url), fallbacks: vec![parsed("http://fallback")], events: None };
         let venue = adapter.open(endpoints, Arc::new(exchange.clone()), Arc::new(|| 0));
         let key = ApiKey::new("key", "secret").expect("a key");
-        let account = venue.account(name("main"), key.into());
+        let account = venue.account(parsed("main"), key.into());
         account.measure_clock().await.expect("the exchange answers");
         (exchange, account)
     }
@@ -58,15 +61,18 @@ impl Canned {
         self.0.lock().requests.iter().filter(|line| line.contains(part)).cloned().collect()
     }
 
+    /// Answers the HTTP requests on one connection.
     async fn serve(self, socket: DuplexStream) -> io::Result<()> {
         let mut lines = BufReader::new(socket).lines();
         while let Some(request) = lines.next_line().await? {
+            // Skips the headers. No request of an adapter has a body.
             while lines.next_line().await?.is_some_and(|header| !header.is_empty()) {}
             lines.get_mut().write_all(self.reply_to(request).as_bytes()).await?;
         }
         Ok(())
     }
 
+    /// Records the first line of a request, and returns the whole HTTP answer to it.
     fn reply_to(&self, request: String) -> String {
         let mut script = self.0.lock();
         let (_, status, body) =

@@ -1,4 +1,8 @@
 //! Tests the event stream of an account.
+//!
+//! `fixture.account` is the Spot adapter, and `fixture.operate` calls the control API of the simulated
+//! exchange behind it. A *standby* is a node that does not lead. It keeps a connection open, so that it can
+//! subscribe at once when it becomes the leader.
 
 use std::time::Duration;
 
@@ -10,14 +14,16 @@ use venue::limits::{EVENTS_SILENCE_MAX, STANDBY_CONNECT_INTERVAL};
 use venue::{Event, Events, Signal};
 use venue_testing::Line;
 
-use crate::fixture::{FOREIGN_SYMBOL, Fixture, OPEN, client, named};
+use crate::fixture::{FOREIGN_SYMBOL, Fixture, OPEN_GATE, client_id, order_ref};
 
-async fn next(events: &mut Events) -> Vec<Report> {
+/// Returns the reports of the next event, which must be that of an order.
+async fn next_order_event(events: &mut Events) -> Vec<Report> {
     let event = events.next().await.expect("the stream goes on").expect("it can be read");
     let Event::Order(reports) = event else { panic!("{event:?}") };
     reports
 }
 
+/// Returns the status in the first report of an event.
 fn status(reports: &[Report]) -> &VenueStatus {
     let Fact::Status { status, .. } = &reports[0].fact else { panic!("{reports:?}") };
     status
@@ -27,36 +33,43 @@ fn status(reports: &[Report]) -> &VenueStatus {
 async fn stream_reports_order_until_cancel() {
     let fixture = Fixture::new().await;
     let mut events = fixture.account.events().await.expect("the exchange takes a subscription");
+
     let order = fixture.limit_buy(1);
-    fixture.account.place(&order, OPEN).await;
-    assert_eq!(status(&next(&mut events).await), &VenueStatus::Open);
-    let fill = json!({"symbol": "BTCUSDT", "client_order_id": client(1).to_string(), "quantity": "0.004"});
+    fixture.account.place(&order, OPEN_GATE).await;
+    assert_eq!(status(&next_order_event(&mut events).await), &VenueStatus::Open);
+
+    let fill = json!({"symbol": "BTCUSDT", "client_order_id": client_id(1).to_string(), "quantity": "0.004"});
     fixture.operate("POST", "/fill", fill).await;
-    let filled = next(&mut events).await;
+    let filled = next_order_event(&mut events).await;
     let Fact::Trades(trades) = &filled[1].fact else { panic!("{filled:?}") };
     assert_eq!((trades[0].1.quantity.to_string().as_str(), trades[0].1.maker), ("0.00400000", Some(true)));
-    fixture.account.cancel(&named(&order), domain::Serial(1), OPEN).await;
-    let canceled = next(&mut events).await;
+
+    fixture.account.cancel(&order_ref(&order), domain::Serial(1), OPEN_GATE).await;
+    let canceled = next_order_event(&mut events).await;
     assert_eq!(status(&canceled), &VenueStatus::Canceled);
     assert_eq!(canceled[0].order, filled[0].order, "the event names the cancel too");
 }
 
+/// A person places an order in a symbol whose name Tenure cannot parse. The stream must skip its event, and
+/// deliver the next.
 #[tokio::test(start_paused = true)]
 async fn unreadable_event_is_skipped() {
     let fixture = Fixture::new().await;
     let mut events = fixture.account.events().await.expect("the exchange takes a subscription");
     let by_hand = json!({"symbol": FOREIGN_SYMBOL, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.5", "price": "58000"});
     fixture.operate("POST", "/orders", by_hand).await;
-    fixture.account.place(&fixture.limit_buy(1), OPEN).await;
-    assert_eq!(next(&mut events).await[0].symbol.as_str(), "BTCUSDT");
+    fixture.account.place(&fixture.limit_buy(1), OPEN_GATE).await;
+    assert_eq!(next_order_event(&mut events).await[0].symbol.as_str(), "BTCUSDT");
 }
 
+/// Pings keep a stream without events alive for ten minutes. Maintenance ends it with one error.
 #[tokio::test(start_paused = true)]
 async fn idle_stream_survives_until_exchange_shutdown() {
     let fixture = Fixture::new().await;
     let mut events = fixture.account.events().await.expect("the exchange takes a subscription");
     let idle = tokio::time::timeout(Duration::from_secs(600), events.next()).await;
     assert!(idle.is_err(), "{idle:?}");
+
     fixture.operate("POST", "/maintenance", json!({"on": true})).await;
     assert!(events.next().await.expect("the reason is told").is_err());
     assert!(events.next().await.is_none());
@@ -72,6 +85,7 @@ async fn banned_subscription_reports_the_ban() {
     assert_eq!(error.signal, Signal::Banned(Duration::from_secs(120)));
 }
 
+/// The adapter assumes Binance's default rate limit until the answer to a subscription names the real one.
 #[tokio::test(start_paused = true)]
 async fn subscription_reports_weight_limit() {
     let fixture = Fixture::new().await;
@@ -81,6 +95,7 @@ async fn subscription_reports_weight_limit() {
         6_000,
         "unless the exchange says otherwise"
     );
+
     drop(fixture.account.events().await.expect("the exchange takes a subscription"));
     assert_eq!(fixture.account.weight_budget().weight_per_minute, 1_200);
 }
@@ -98,16 +113,22 @@ async fn stand_by(fixture: &Fixture, seconds: u64) -> usize {
 #[tokio::test(start_paused = true)]
 async fn subscription_takes_the_standby_connection() {
     let fixture = Fixture::new().await;
+
+    // One connection lasts for the whole time, and the only request is the fixture's query of the time.
     assert_eq!(stand_by(&fixture, 250).await, 1, "the pings are answered");
     let usage = fixture.operate("GET", "/usage", Value::Null).await;
     assert_eq!(usage["requests"], json!({"GET /api/v3/time": 1}));
+
+    // The subscription opens no further connection, and delivers events.
     fixture.lines.dialed.lock().clear();
     let mut events = fixture.account.events().await.expect("the exchange takes a subscription");
     assert_eq!(fixture.lines.dialed.lock().len(), 0);
-    fixture.account.place(&fixture.limit_buy(1), OPEN).await;
-    assert_eq!(status(&next(&mut events).await), &VenueStatus::Open);
+    fixture.account.place(&fixture.limit_buy(1), OPEN_GATE).await;
+    assert_eq!(status(&next_order_event(&mut events).await), &VenueStatus::Open);
 }
 
+/// The standby's connection dies: it is closed (any change of a line does that), or silently drops all
+/// packets. The subscription must open a new one.
 #[tokio::test(start_paused = true)]
 async fn dead_standby_connection_is_not_used() {
     for (line, seconds) in [(Line::Works, 0), (Line::Forgets, EVENTS_SILENCE_MAX.as_secs() + 5)] {
@@ -119,6 +140,8 @@ async fn dead_standby_connection_is_not_used() {
     }
 }
 
+/// A firewall refuses every WebSocket. The standby must try only once in each interval, because Binance
+/// limits new connections.
 #[tokio::test(start_paused = true)]
 async fn refused_standby_waits_before_connecting_again() {
     let fixture = Fixture::new().await;

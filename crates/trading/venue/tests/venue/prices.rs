@@ -6,30 +6,37 @@ use domain::{Decimal, Symbol};
 use serde_json::json;
 use venue::{ReadKind, Signal};
 
-use crate::fixture::{Fixture, name};
+use crate::fixture::{Fixture, parsed};
 
 fn symbols(names: &[&str]) -> BTreeSet<Symbol> {
-    names.iter().map(|it| name(it)).collect()
+    names.iter().map(|name| parsed(name)).collect()
 }
 
+/// Returns the last prices that the Spot adapter reads for these symbols from the simulated exchange.
 async fn prices(fixture: &Fixture, names: &[&str]) -> BTreeMap<Symbol, Decimal> {
     fixture.account.prices(&symbols(names)).await.expect("the exchange answers").by_symbol
 }
 
+/// The used request weight rises by that of a single query.
 #[tokio::test(start_paused = true)]
 async fn one_request_returns_all_prices() {
     let fixture = Fixture::new().await;
     let used = fixture.account.weight_budget().used;
-    let both = [(name("BTCUSDT"), name("60000")), (name("ETHUSDT"), name("3000"))];
+    let both = [(parsed("BTCUSDT"), parsed("60000")), (parsed("ETHUSDT"), parsed("3000"))];
     assert_eq!(prices(&fixture, &["BTCUSDT", "ETHUSDT"]).await, both.into());
     assert_eq!(fixture.account.weight_budget().used - used, fixture.account.cost(ReadKind::Prices));
 }
 
+/// Binance refuses the whole query if one symbol is unknown or malformed. The other symbol must still get its
+/// price.
 #[tokio::test(start_paused = true)]
 async fn unknown_symbol_keeps_other_prices() {
     let fixture = Fixture::new().await;
     for unknown in ["GONEUSDT", "BTC/USDT"] {
-        assert_eq!(prices(&fixture, &["BTCUSDT", unknown]).await, [(name("BTCUSDT"), name("60000"))].into());
+        assert_eq!(
+            prices(&fixture, &["BTCUSDT", unknown]).await,
+            [(parsed("BTCUSDT"), parsed("60000"))].into()
+        );
     }
 }
 

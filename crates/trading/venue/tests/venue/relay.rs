@@ -1,4 +1,6 @@
 //! Tests the reads that a leader signs for bots.
+//!
+//! The Spot adapter signs only the paths and parameters in its table.
 
 use serde_json::json;
 use venue::{RawRead, UnlistedRead};
@@ -19,6 +21,8 @@ async fn listed_read_returns_any_answer() {
     assert_eq!(status(read("/api/v3/account/commission", &[("symbol", "BTCUSDT&recvWindow=1")])).await, 400);
 }
 
+/// Neither an unlisted path, nor one that only begins like a listed one, nor an unlisted parameter may reach
+/// the simulated exchange: its count of requests stays the same.
 #[tokio::test(start_paused = true)]
 async fn unlisted_read_is_never_sent() {
     let fixture = Fixture::new().await;

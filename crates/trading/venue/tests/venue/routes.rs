@@ -1,4 +1,7 @@
 //! Tests the routes to the exchange: failed connections, fallback URLs, the events URL, and connections that stay open.
+//!
+//! `fixture.account` is the Spot adapter. `fixture.lines` is the network to the simulated exchange, with one
+//! line for each host that a test can break.
 
 use std::time::Duration;
 
@@ -9,11 +12,13 @@ use venue::limits::{CONNECT_TIMEOUT, DOWNLOAD_BYTES_MAX, NEXT_URL_DELAY};
 use venue::{Endpoints, Outcome, Signal};
 use venue_testing::Line;
 
-use crate::fixture::{Fixture, OPEN, client, name, named};
+use crate::fixture::{Fixture, OPEN_GATE, client_id, order_ref, parsed};
 
+/// Returns a fixture with the primary host `first`, the fallback `second` and the host `events`, and without
+/// an open connection.
 async fn with_fallback() -> Fixture {
-    let (fallbacks, events) = (vec![name("http://second")], Some(name("http://events")));
-    let fixture = Fixture::at(Endpoints { primary: name("http://first"), fallbacks, events }).await;
+    let (fallbacks, events) = (vec![parsed("http://second")], Some(parsed("http://events")));
+    let fixture = Fixture::at(Endpoints { primary: parsed("http://first"), fallbacks, events }).await;
     // Closes the connection on which the clock was measured.
     fixture.lines.set("first", Line::Works).await;
     fixture
@@ -24,8 +29,9 @@ async fn failed_connections_name_each_cause() {
     let fixture = with_fallback().await;
     fixture.lines.set("first", Line::Refuses).await;
     fixture.lines.set("second", Line::Silent).await;
+
     let begun = Instant::now();
-    let answer = fixture.account.place(&fixture.limit_buy(1), OPEN).await;
+    let answer = fixture.account.place(&fixture.limit_buy(1), OPEN_GATE).await;
     assert_eq!((answer.signal, begun.elapsed()), (Signal::Failing, CONNECT_TIMEOUT));
     let Outcome::NotSent(why) = answer.outcome else { panic!("{answer:?}") };
     assert_eq!(
@@ -34,6 +40,8 @@ async fn failed_connections_name_each_cause() {
     );
 }
 
+/// The primary host refuses connections, or is silent. No byte has left, so the order may go to the fallback,
+/// which stays in use.
 #[tokio::test(start_paused = true)]
 async fn order_without_connection_takes_fallback() {
     for (line, delay) in [(Line::Refuses, Duration::ZERO), (Line::Silent, NEXT_URL_DELAY)] {
@@ -41,13 +49,15 @@ async fn order_without_connection_takes_fallback() {
         fixture.lines.set("first", line).await;
         let begun = Instant::now();
         for serial in 1..=2 {
-            fixture.account.place(&fixture.limit_buy(serial), OPEN).await;
-            assert_eq!(fixture.truth(client(serial)).await, (1, true), "{line:?}");
+            fixture.account.place(&fixture.limit_buy(serial), OPEN_GATE).await;
+            assert_eq!(fixture.requests_and_is_placed(client_id(serial)).await, (1, true), "{line:?}");
         }
         assert_eq!(begun.elapsed(), delay, "only the first order waits");
     }
 }
 
+/// The exchange has executed the order, and its answer is lost or unclear. A second request at the fallback
+/// would place it twice.
 #[tokio::test(start_paused = true)]
 async fn sent_order_never_takes_fallback() {
     for fault in [
@@ -56,14 +66,16 @@ async fn sent_order_never_takes_fallback() {
         json!({"answer": {"status": 503, "executed": true}}),
     ] {
         let fixture = with_fallback().await;
-        fixture.fault("POST", fault.clone()).await;
-        let answer = fixture.account.place(&fixture.limit_buy(1), OPEN).await;
+        fixture.inject_fault("POST", fault.clone()).await;
+        let answer = fixture.account.place(&fixture.limit_buy(1), OPEN_GATE).await;
         assert!(matches!(answer.outcome, Outcome::Unknown(_)), "{fault}: {answer:?}");
-        assert_eq!(fixture.truth(client(1)).await, (1, true), "{fault}");
+        assert_eq!(fixture.requests_and_is_placed(client_id(1)).await, (1, true), "{fault}");
         assert_eq!(fixture.account.endpoint().host, "second", "the next order takes it");
     }
 }
 
+/// A firewall (403), a ban (418) and a rate limit (429) demand a pause, so the host stays. Other errors move
+/// on to the fallback.
 #[tokio::test(start_paused = true)]
 async fn pause_is_not_evaded_at_fallback() {
     for (status, host) in [(403, "first"), (418, "first"), (429, "first"), (451, "second"), (502, "second")] {
@@ -74,6 +86,7 @@ async fn pause_is_not_evaded_at_fallback() {
     }
 }
 
+/// Trading goes on without events, so a failure of their host must give the circuit breaker no signal.
 #[tokio::test(start_paused = true)]
 async fn refused_events_url_pauses_nothing() {
     let fixture = with_fallback().await;
@@ -86,6 +99,7 @@ async fn refused_events_url_pauses_nothing() {
     }
 }
 
+/// After five minutes with only queries of the time, an order and its cancel must need no new connection.
 #[tokio::test(start_paused = true)]
 async fn clock_queries_keep_connections_open() {
     let fixture = Fixture::new().await;
@@ -93,27 +107,34 @@ async fn clock_queries_keep_connections_open() {
         sleep(Duration::from_secs(5)).await;
         fixture.account.measure_clock().await.expect("the exchange answers");
     }
+
     fixture.lines.dialed.lock().clear();
     let order = fixture.limit_buy(1);
-    fixture.account.place(&order, OPEN).await;
-    let answer = fixture.account.cancel(&named(&order), Serial(1), OPEN).await;
+    fixture.account.place(&order, OPEN_GATE).await;
+    let answer = fixture.account.cancel(&order_ref(&order), Serial(1), OPEN_GATE).await;
     assert!(matches!(answer.outcome, Outcome::Accepted(_)), "{answer:?}");
     assert!(fixture.lines.dialed.lock().is_empty());
 }
 
+/// Some load balancers refuse a POST without this header, even if it has no body.
 #[tokio::test(start_paused = true)]
 async fn order_has_content_length() {
     let fixture = Fixture::new().await;
     fixture.operate("POST", "/settings", json!({"require_content_length": true})).await;
-    fixture.account.place(&fixture.limit_buy(1), OPEN).await;
-    assert_eq!(fixture.truth(client(1)).await, (1, true));
+    fixture.account.place(&fixture.limit_buy(1), OPEN_GATE).await;
+    assert_eq!(fixture.requests_and_is_placed(client_id(1)).await, (1, true));
 }
 
+/// An answer of exactly the limit is read. One more byte is an error, but the exchange has answered, and
+/// counts as healthy.
 #[tokio::test(start_paused = true)]
 async fn oversized_answer_names_the_limit() {
-    let (fixture, symbol) = (Fixture::new().await, name("BTCUSDT"));
+    let fixture = Fixture::new().await;
+    let symbol = parsed("BTCUSDT");
+
     fixture.lines.set("sim", Line::Answers { status: 200, bytes: DOWNLOAD_BYTES_MAX }).await;
     assert_eq!(fixture.account.check_key(&symbol).await, Ok(()));
+
     fixture.lines.set("sim", Line::Answers { status: 200, bytes: DOWNLOAD_BYTES_MAX + 1 }).await;
     let error = fixture.account.check_key(&symbol).await.expect_err("it is too large");
     assert!(error.message.contains("limit of 192 MiB") && error.signal == Signal::Healthy, "{error:?}");

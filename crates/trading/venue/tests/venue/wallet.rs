@@ -1,24 +1,34 @@
 //! Tests the reads of the wallet: its histories, and hosts and keys that do not allow them.
+//!
+//! [`Canned`] is an exchange that gives prepared answers to the Spot adapter, and records its requests.
 
 use serde_json::json;
 use venue::{RawRead, WalletHistory};
 
 use crate::canned::{Canned, NOW_MS};
 
+/// Each expected line has the time, the asset, the amount and the fee of one entry. An amount that leaves the
+/// account is negative.
 #[tokio::test(start_paused = true)]
 async fn histories_become_signed_entries() {
     let (exchange, account) = Canned::start().await;
+
+    // Only the first deposit is credited (status 1). The second is pending, and the third cannot be parsed.
     let deposits = json!([
         {"coin": "BTC", "amount": "1", "status": 1, "insertTime": 10, "completeTime": 1_500},
         {"coin": "BTC", "amount": "2", "status": 0, "insertTime": 20},
         {"coin": null},
     ]);
     exchange.answer("deposit", 200, &deposits);
+
+    // The second withdrawal has failed (status 5), so it is refunded.
     let withdrawals = json!([
         {"coin": "ETH", "amount": "3", "transactionFee": "0.1", "status": 4, "applyTime": "1970-01-01 00:00:02"},
         {"coin": "ETH", "amount": "4", "transactionFee": "0.2", "status": 5, "applyTime": "1970-01-01 00:00:03"},
     ]);
     exchange.answer("withdraw", 200, &withdrawals);
+
+    // A balance of XRP that is too small to trade is converted to BNB.
     let parts = json!([{"fromAsset": "XRP", "amount": "0.5", "operateTime": "4000"}]);
     let conversion = json!({"totalTransferedAmount": "0.07", "totalServiceChargeAmount": "0.01", "userAssetDribbletDetails": parts});
     exchange.answer("dribblet", 200, &json!({"userAssetDribblets": [conversion]}));
@@ -44,8 +54,10 @@ async fn histories_become_signed_entries() {
     assert_eq!(history.failure, None);
 }
 
+/// A history that the host or the key does not allow counts as empty. No refusal of the wallet makes trading
+/// change its host.
 #[tokio::test(start_paused = true)]
-async fn only_passing_refusals_are_failures() {
+async fn only_temporary_refusals_are_failures() {
     let (exchange, account) = Canned::start().await;
     for (status, code, is_failure) in [
         (404, 0, false),
@@ -61,6 +73,7 @@ async fn only_passing_refusals_are_failures() {
     }
 }
 
+/// The adapter knows by the name of the host that it has no wallet.
 #[tokio::test(start_paused = true)]
 async fn test_network_gets_no_wallet_request() {
     let (exchange, account) = Canned::start_at("http://testnet.binance.vision").await;
@@ -70,8 +83,9 @@ async fn test_network_gets_no_wallet_request() {
     assert_eq!(exchange.requests("/sapi").len(), 0);
 }
 
+/// Binance serves this read only by POST, and the adapter's table of relayed reads has it so.
 #[tokio::test(start_paused = true)]
-async fn table_chooses_the_method() {
+async fn relayed_read_uses_listed_method() {
     let (exchange, account) = Canned::start().await;
     account
         .relay(&RawRead { path: "/sapi/v3/asset/getUserAsset".into(), parameters: [].into() })

@@ -1,4 +1,8 @@
 //! Tests the event stream with its listen key.
+//!
+//! The *listen key* is the secret in the URL of the stream. It expires an hour after it was last posted.
+//! `fixture.account` is the adapter, and `fixture.operate` and `fixture.set` control the simulated exchange
+//! behind it. `summary` gives each report as a word or two.
 
 use std::time::Duration;
 
@@ -14,7 +18,7 @@ use venue::{BalanceEvent, Event, Events, TradesFrom};
 use venue_testing::Line;
 
 use super::fixture::{Fixture, fills, summary};
-use crate::fixture::{NOON_MS, name};
+use crate::fixture::{START_MS, parsed};
 
 const LISTEN_KEY: &str = "/fapi/v1/listenKey";
 
@@ -27,11 +31,14 @@ async fn drain(events: &mut Events) -> Vec<Event> {
     arrived
 }
 
+/// Returns the reports of the order events that have arrived, and drops all other events.
 async fn reports(events: &mut Events) -> Vec<Report> {
     let of_orders = |event| if let Event::Order(reports) = event { reports } else { Vec::new() };
     drain(events).await.into_iter().flat_map(of_orders).collect()
 }
 
+/// The list of trades may write a paid fee with either sign. The adapter must give the same fills as the
+/// events do. It queries the account's rate only if no taker's fee shows the sign.
 #[tokio::test(start_paused = true)]
 async fn event_and_list_agree_on_fills() {
     for (negative_fees, has_taker) in [(false, false), (true, false), (true, true)] {
@@ -39,6 +46,8 @@ async fn event_and_list_agree_on_fills() {
         fixture.set("negative_fees", negative_fees).await;
         let mut events = fixture.account.events().await.unwrap();
         fixture.buy(1).await;
+
+        // A sale rests in the book, so that the next buy trades as a taker.
         if has_taker {
             let sale = json!({"product": "futures", "account": "main", "symbol": "BTCUSDT", "side": "SELL", "type": "LIMIT",
                 "timeInForce": "GTC", "quantity": "0.01", "price": "59000"});
@@ -48,14 +57,16 @@ async fn event_and_list_agree_on_fills() {
 
         let of_events = fills(&reports(&mut events).await);
         let page =
-            fixture.account.trades(&name("BTCUSDT"), &TradesFrom::Time(NOON_MS)).await.unwrap().unwrap();
+            fixture.account.trades(&parsed("BTCUSDT"), &TradesFrom::Time(START_MS)).await.unwrap().unwrap();
         assert_eq!(of_events, Vec::from_iter(page.trades.into_iter().map(|trade| trade.fill)));
         assert_eq!(of_events.len(), 1 + usize::from(has_taker));
-        assert_eq!(of_events[0].commission.as_ref().unwrap().amount, name("0.118"));
+        assert_eq!(of_events[0].commission.as_ref().unwrap().amount, parsed("0.118"));
         assert_eq!(fixture.requests("GET", "/fapi/v1/commissionRate").await, u64::from(!has_taker));
     }
 }
 
+/// The events of a triggered order can come before or after that of its stop's trigger. In both cases all
+/// must name the stop's client order id.
 #[tokio::test(start_paused = true)]
 async fn trigger_events_link_by_client_id() {
     for is_fill_first in [false, true] {
@@ -76,6 +87,8 @@ async fn trigger_events_link_by_client_id() {
     }
 }
 
+/// The exchange closes a position by itself. Its order must show the cause, both in the events and in a later
+/// lookup.
 #[tokio::test(start_paused = true)]
 async fn forced_orders_have_their_cause() {
     for (kind, cause) in
@@ -95,11 +108,13 @@ async fn forced_orders_have_their_cause() {
         let OrderName::Venue(id) = reports[0].order.clone() else { panic!("{reports:?}") };
         assert_eq!(reports[0].terms.as_ref().unwrap().position_side, PositionSide::Both);
 
-        let lookup = fixture.account.orders(&name("BTCUSDT"), &[id.clone()].into()).await.unwrap();
+        let lookup = fixture.account.orders(&parsed("BTCUSDT"), &[id.clone()].into()).await.unwrap();
         assert_eq!(summary(&lookup[&id]), ["Filled", cause]);
     }
 }
 
+/// Funding and a new leverage become events without values, which make the caller query them. Bots get the
+/// exchange's own events, after a gap that marks the subscription.
 #[tokio::test(start_paused = true)]
 async fn income_and_settings_prompt_a_read() {
     let fixture = Fixture::new().await;
@@ -126,20 +141,23 @@ async fn income_and_settings_prompt_a_read() {
 async fn idle_stream_outlasts_its_listen_key() {
     let fixture = Fixture::new().await;
     let mut events = fixture.account.events().await.unwrap();
-    fixture.fault("POST", LISTEN_KEY, json!("drop_request")).await;
+    fixture.inject_fault("POST", LISTEN_KEY, json!("drop_request")).await;
 
     // The first renewal fails. Without the second, the key would expire during the jump.
     let idle = timeout(LISTEN_KEY_INTERVAL + LISTEN_KEY_RETRY_PAUSE * 2, events.next()).await;
     assert!(idle.is_err(), "{idle:?}");
-    fixture.jump(45 * 60_000).await;
+    fixture.jump_clocks(45 * 60_000).await;
     fixture.place(&fixture.limit_buy(1)).await;
     assert_eq!(summary(&reports(&mut events).await), ["Open"]);
 
+    // The key is never deleted, because the next leader and other programs share it.
     drop(events);
     assert!((2..=3).contains(&fixture.requests("POST", LISTEN_KEY).await));
     assert_eq!(fixture.requests("DELETE", LISTEN_KEY).await, 0);
 }
 
+/// With an event of the expiry the stream ends at once, and without one at the next renewal. A new
+/// subscription then works.
 #[tokio::test(start_paused = true)]
 async fn expired_listen_key_ends_the_stream() {
     for (has_event, within) in [(true, Duration::ZERO), (false, LISTEN_KEY_INTERVAL)] {
@@ -164,6 +182,8 @@ async fn silent_connection_ends_the_stream() {
     assert_eq!(begun.elapsed(), FUTURES_EVENTS_SILENCE_MAX);
 }
 
+/// A node that does not lead keeps a listen key. If that is young and still valid, a subscription connects
+/// while it posts the key. Otherwise it needs the answer first.
 #[tokio::test(start_paused = true)]
 async fn kept_key_saves_a_round_trip() {
     let age_max_ms = LISTEN_KEY_AGE_MAX.as_millis() as i64;
@@ -175,12 +195,14 @@ async fn kept_key_saves_a_round_trip() {
         fixture.account.stand_by().await;
         assert_eq!(fixture.requests("POST", LISTEN_KEY).await, 1);
 
-        fixture.jump(age_ms).await;
+        fixture.jump_clocks(age_ms).await;
         if is_deleted {
             fixture.operate("/futures/expire-listen-key", json!({})).await;
         }
+
+        // The connection and the POST take 100 ms each, so the elapsed time counts the round trips.
         *fixture.lines.handshake.lock() = Duration::from_millis(100);
-        fixture.fault("POST", LISTEN_KEY, json!({"delay": {"after_ms": 100}})).await;
+        fixture.inject_fault("POST", LISTEN_KEY, json!({"delay": {"after_ms": 100}})).await;
 
         let begun = Instant::now();
         let mut events = fixture.account.events().await.unwrap();

@@ -15,7 +15,7 @@ use venue_sim::identity::{API_KEY, SECRET};
 use venue_sim::memory::Memory;
 use venue_testing::Lines;
 
-use crate::fixture::{NOON_MS, OPEN, name, placement_at};
+use crate::fixture::{OPEN_GATE, START_MS, parsed, placement_at};
 
 pub(super) const HOUR_MS: i64 = 3_600_000;
 pub(super) const DAY_MS: i64 = 24 * HOUR_MS;
@@ -25,6 +25,7 @@ pub(super) const STOP: &str = "/fapi/v1/algoOrder";
 
 pub(super) struct Fixture {
     exchange: Memory,
+    /// The sum of all jumps, which both clocks add to the time of the test.
     jumped_ms: Arc<AtomicI64>,
     pub(super) lines: Arc<Lines>,
     pub(super) venue: Arc<dyn Venue>,
@@ -42,19 +43,19 @@ impl Fixture {
 
         let mut options = Options { quoting: None, ..Options::default() };
         options.futures.symbols = [Symbol::many_futures(6), vec![Symbol::dated()]].concat();
-        let (exchange, run) = Memory::new(options, Arc::new(move || NOON_MS + elapsed_ms()));
+        let (exchange, run) = Memory::new(options, Arc::new(move || START_MS + elapsed_ms()));
         tokio::spawn(run);
 
         let lines = Lines::new(exchange.clone());
         let steady_ms = Arc::new(move || steady_ms().cast_unsigned());
-        let venue = Adapter::BinanceUsdm.open(name::<Endpoint>("http://sim"), lines.clone(), steady_ms);
-        let account = venue.account(name("sim"), ApiKey::new(API_KEY, SECRET).expect("a key").into());
+        let venue = Adapter::BinanceUsdm.open(parsed::<Endpoint>("http://sim"), lines.clone(), steady_ms);
+        let account = venue.account(parsed("sim"), ApiKey::new(API_KEY, SECRET).expect("a key").into());
         account.measure_clock().await.expect("the exchange answers");
         Self { exchange, jumped_ms, lines, venue, account }
     }
 
     /// Moves both clocks forward at once, as a long outage does.
-    pub(super) async fn jump(&self, span_ms: i64) {
+    pub(super) async fn jump_clocks(&self, span_ms: i64) {
         self.jumped_ms.fetch_add(span_ms, Ordering::Relaxed);
         self.account.measure_clock().await.expect("the exchange answers");
     }
@@ -63,20 +64,23 @@ impl Fixture {
         self.account.now_ms().expect("it was measured")
     }
 
+    /// Posts to the control API of the simulated exchange.
     pub(super) async fn operate(&self, path: &str, body: Value) -> Value {
         self.exchange.operate("POST", path, &body).await.expect("the operator is answered")
     }
 
+    /// Switches a behaviour of the simulated futures exchange on or off.
     pub(super) async fn set(&self, setting: &str, value: bool) {
         self.operate("/settings", json!({"futures": {setting: value}})).await;
     }
 
     /// Sets a fault for the next request with this method and path.
-    pub(super) async fn fault(&self, method: &str, path: &str, act: Value) {
+    pub(super) async fn inject_fault(&self, method: &str, path: &str, act: Value) {
         let fault = json!({"on": "request", "match": {"method": method, "path": path}, "do": act});
         self.operate("/faults", json!({"faults": [fault]})).await;
     }
 
+    /// Returns the exchange's own record of its requests and orders.
     pub(super) async fn ledger(&self) -> Value {
         self.exchange.operate("GET", "/ledger", &Value::Null).await.expect("the operator is answered")
     }
@@ -109,16 +113,17 @@ impl Fixture {
         self.order(serial, |intent| {
             intent.side = Side::Sell;
             intent.order_type = OrderType::StopLossLimit;
-            intent.stop_price = Some(name("55000"));
-            intent.price = Some(name("61000"));
+            intent.stop_price = Some(parsed("55000"));
+            intent.price = Some(parsed("61000"));
         })
     }
 
     /// Places an order that the exchange must accept.
     pub(super) async fn place(&self, placement: &Placement) -> Vec<Report> {
-        accepted(self.account.place(placement, OPEN).await)
+        accepted(self.account.place(placement, OPEN_GATE).await)
     }
 
+    /// Has the exchange fill this quantity of an open order.
     pub(super) async fn fill(&self, placement: &Placement, quantity: &str) {
         let id = placement.client_order_id.to_string();
         self.operate(
@@ -135,6 +140,7 @@ impl Fixture {
         self.fill(&order, "0.01").await;
     }
 
+    /// Has the exchange trigger a stop. If `fails`, the stop creates no order.
     pub(super) async fn trigger(&self, stop: &Placement, fails: bool) {
         let id = stop.client_order_id.to_string();
         self.operate("/futures/trigger", json!({"symbol": "BTCUSDT", "client_algo_id": id, "fail": fails}))
@@ -155,6 +161,7 @@ impl Fixture {
         panic!("no result for {query:?}");
     }
 
+    /// Resolves an order that the exchange must have, and returns its reports.
     pub(super) async fn find(&self, query: OrderQuery) -> Vec<Report> {
         match self.resolve(query).await {
             Resolution::Found(reports) => reports,
@@ -163,6 +170,7 @@ impl Fixture {
     }
 }
 
+/// Returns the reports of a request that the exchange must have accepted.
 pub(super) fn accepted(answer: Answer) -> Vec<Report> {
     let Outcome::Accepted(reports) = answer.outcome else { panic!("{answer:?}") };
     reports
@@ -187,6 +195,7 @@ pub(super) fn summary(reports: &[Report]) -> Vec<String> {
     reports.iter().map(line).collect()
 }
 
+/// Returns the fills in all these reports.
 pub(super) fn fills(reports: &[Report]) -> Vec<Fill> {
     reports.iter().flat_map(Report::trades).map(|(_, fill)| fill.clone()).collect()
 }

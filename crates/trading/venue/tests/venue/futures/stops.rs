@@ -1,4 +1,9 @@
 //! Tests stops: one order with two ids.
+//!
+//! Binance keeps stops apart from orders. At its trigger a stop creates an ordinary order, the *triggered
+//! order*, with a second id. `fixture.find` queries an order until the adapter has found it. `summary` gives
+//! each report as a word or two, with "stop" before those under the stop's id; "Done" is the success of a
+//! cancel. [`Resolution::BeyondMemory`] means that an operator must decide.
 
 use domain::Serial;
 use domain::orders::intent::OrderType;
@@ -10,7 +15,7 @@ use venue::{OrderQuery, OrderRef, Outcome, Resolution};
 
 use super::fixture::{Fixture, ORDER, STOP, accepted, summary};
 use crate::canned::{Canned, NOW_MS};
-use crate::fixture::{OPEN, name, named, placement_at, question};
+use crate::fixture::{OPEN_GATE, order_query, order_ref, parsed, placement_at};
 
 #[tokio::test(start_paused = true)]
 async fn stop_is_listed_and_canceled() {
@@ -20,20 +25,25 @@ async fn stop_is_listed_and_canceled() {
     fixture.place(&fixture.limit_buy(2)).await;
     assert_eq!(summary(&fixture.account.open_orders().await.unwrap()), ["stop Open", "Open"]);
 
-    let reports = accepted(fixture.account.cancel(&named(&stop), Serial(3), OPEN).await);
+    let reports = accepted(fixture.account.cancel(&order_ref(&stop), Serial(3), OPEN_GATE).await);
     assert_eq!(summary(&reports), ["stop Canceled", "stop Done"]);
-    assert_eq!(summary(&fixture.find(question(&stop)).await), ["stop Canceled"]);
+    assert_eq!(summary(&fixture.find(order_query(&stop)).await), ["stop Canceled"]);
 }
 
+/// A stop that closes the whole position is sent without a quantity. Only its triggered order has one: that
+/// of the position.
 #[tokio::test(start_paused = true)]
 async fn closing_stop_has_no_quantity() {
     let fixture = Fixture::new().await;
     fixture.buy(1).await;
     let mut stop = fixture.stop(2);
     let intent = &mut stop.intent;
-    (intent.order_type, intent.price, intent.time_in_force, intent.quantity) =
-        (OrderType::StopLoss, None, None, name("0"));
-    (intent.options.close_position, intent.options.working_type) = (true, Some(WorkingType::MarkPrice));
+    intent.order_type = OrderType::StopLoss;
+    intent.price = None;
+    intent.time_in_force = None;
+    intent.quantity = parsed("0");
+    intent.options.close_position = true;
+    intent.options.working_type = Some(WorkingType::MarkPrice);
 
     let terms = fixture.place(&stop).await.remove(0).terms.unwrap();
     assert_eq!((terms.order_type, terms.quantity), (Some(OrderType::StopLoss), None));
@@ -41,11 +51,13 @@ async fn closing_stop_has_no_quantity() {
     assert_eq!((&listed["closePosition"], &listed["workingType"]), (&json!(true), &json!("MARK_PRICE")));
 
     fixture.trigger(&stop, false).await;
-    let reports = fixture.find(question(&stop)).await;
-    assert_eq!(reports[1].terms.as_ref().unwrap().quantity, Some(name("0.01")));
+    let reports = fixture.find(order_query(&stop)).await;
+    assert_eq!(reports[1].terms.as_ref().unwrap().quantity, Some(parsed("0.01")));
     assert!(reports[1].venue_ms > reports[0].venue_ms, "the terms of the triggered order must win");
 }
 
+/// After its trigger the stop itself reports only that. The status comes from the triggered order, by
+/// whichever id it is queried.
 #[tokio::test(start_paused = true)]
 async fn only_triggered_order_closes_a_stop() {
     let fixture = Fixture::new().await;
@@ -68,10 +80,11 @@ async fn only_triggered_order_closes_a_stop() {
     );
 
     let stop_id = placed.venue_order_id.unwrap();
-    let lookup = fixture.account.orders(&name("BTCUSDT"), &[stop_id.clone()].into()).await.unwrap();
+    let lookup = fixture.account.orders(&parsed("BTCUSDT"), &[stop_id.clone()].into()).await.unwrap();
     assert_eq!(summary(&lookup[&stop_id]), ["stop Triggered", "Filled"]);
 }
 
+/// The stop has triggered before its cancel arrives. The adapter must then cancel the triggered order.
 #[tokio::test(start_paused = true)]
 async fn missed_cancel_goes_to_triggered_order() {
     let fixture = Fixture::new().await;
@@ -79,32 +92,37 @@ async fn missed_cancel_goes_to_triggered_order() {
     fixture.place(&stop).await;
     fixture.trigger(&stop, false).await;
 
-    let reports = accepted(fixture.account.cancel(&named(&stop), Serial(2), OPEN).await);
+    let reports = accepted(fixture.account.cancel(&order_ref(&stop), Serial(2), OPEN_GATE).await);
     assert_eq!(summary(&reports), ["Canceled", "Done"]);
-    assert_eq!(summary(&fixture.find(question(&stop)).await), ["stop Triggered", "Canceled"]);
+    assert_eq!(summary(&fixture.find(order_query(&stop)).await), ["stop Triggered", "Canceled"]);
 }
 
+/// The answer to the cancel of a stop is lost. Only a certain "no such stop" allows a second cancel among the
+/// orders.
 #[tokio::test(start_paused = true)]
 async fn unknown_cancel_goes_no_further() {
     let fixture = Fixture::new().await;
     let stop = fixture.stop(1);
     fixture.place(&stop).await;
-    fixture.fault("DELETE", STOP, json!("drop_response")).await;
+    fixture.inject_fault("DELETE", STOP, json!("drop_response")).await;
 
-    let answer = fixture.account.cancel(&named(&stop), Serial(2), OPEN).await;
+    let answer = fixture.account.cancel(&order_ref(&stop), Serial(2), OPEN_GATE).await;
     assert!(matches!(answer.outcome, Outcome::Unknown(_)), "{answer:?}");
     assert_eq!(fixture.requests("DELETE", ORDER).await, 0);
 }
 
+/// The exchange has accepted the stop, so a rejection would contradict the log.
 #[tokio::test(start_paused = true)]
 async fn failed_trigger_is_no_rejection() {
     let fixture = Fixture::new().await;
     let stop = fixture.stop(1);
     fixture.place(&stop).await;
     fixture.trigger(&stop, true).await;
-    assert_eq!(summary(&fixture.find(question(&stop)).await), ["stop TriggerFailed"]);
+    assert_eq!(summary(&fixture.find(order_query(&stop)).await), ["stop TriggerFailed"]);
 }
 
+/// A person has placed the stop, so it has no client order id of Tenure. Its report in the open orders must
+/// suffice to cancel it.
 #[tokio::test(start_paused = true)]
 async fn external_stop_is_canceled_by_report() {
     let fixture = Fixture::new().await;
@@ -113,24 +131,28 @@ async fn external_stop_is_canceled_by_report() {
     fixture.operate("/orders", by_hand).await;
 
     let listed = fixture.account.open_orders().await.unwrap().remove(0);
-    let reports = accepted(fixture.account.cancel(&OrderRef::of_report(&listed), Serial(1), OPEN).await);
+    let reports = accepted(fixture.account.cancel(&OrderRef::of_report(&listed), Serial(1), OPEN_GATE).await);
     assert!(matches!(listed.order, OrderName::Venue(_)) && reports[0].order == listed.order, "{reports:?}");
     assert_eq!(fixture.account.open_orders().await.unwrap(), []);
 }
 
+/// The stop takes 15 s to reach an engine that does not check its window. The proof of absence must wait long
+/// enough to find it.
 #[tokio::test(start_paused = true)]
 async fn late_stop_is_found_before_proof() {
     let fixture = Fixture::new().await;
     fixture.set("window_checked_for_stops", false).await;
-    fixture.fault("POST", STOP, json!({"delay": {"before_ms": 15_000}})).await;
+    fixture.inject_fault("POST", STOP, json!({"delay": {"before_ms": 15_000}})).await;
     let stop = fixture.stop(1);
 
-    let answer = fixture.account.place(&stop, OPEN).await;
+    let answer = fixture.account.place(&stop, OPEN_GATE).await;
     assert!(matches!(answer.outcome, Outcome::Unknown(_)), "{answer:?}");
-    let is_found = matches!(fixture.resolve(question(&stop)).await, Resolution::Found(_));
+    let is_found = matches!(fixture.resolve(order_query(&stop)).await, Resolution::Found(_));
     assert_eq!((is_found, fixture.listed("algo_orders").await.len()), (true, 1));
 }
 
+/// The triggered order has another client order id than its stop. To report it under both would count its
+/// fills twice.
 #[tokio::test(start_paused = true)]
 async fn renamed_triggered_order_needs_an_operator() {
     let (exchange, account) = Canned::start_with(venue::Adapter::BinanceUsdm, "http://primary").await;
@@ -143,9 +165,10 @@ async fn renamed_triggered_order_needs_an_operator() {
         "type": "MARKET", "origQty": "1", "executedQty": "1", "status": "FILLED"});
     exchange.answer(ORDER, 200, &order);
 
-    assert_eq!(account.resolve(&question(&stop)).await, Ok(Resolution::BeyondMemory));
+    assert_eq!(account.resolve(&order_query(&stop)).await, Ok(Resolution::BeyondMemory));
 }
 
+/// The stop has triggered, and its order is not found. That is harmless only for as long as queries can lag.
 #[tokio::test(start_paused = true)]
 async fn triggered_order_that_stays_missing_needs_an_operator() {
     let (exchange, account) = Canned::start_with(venue::Adapter::BinanceUsdm, "http://primary").await;
@@ -159,11 +182,13 @@ async fn triggered_order_that_stays_missing_needs_an_operator() {
             "positionSide": "BOTH", "orderType": "STOP_MARKET", "quantity": "1", "algoStatus": "FINISHED", "updateTime": NOW_MS - age_ms});
         exchange.answer(STOP, 200, &listed);
 
-        let resolution = account.resolve(&question(&stop)).await.unwrap();
+        let resolution = account.resolve(&order_query(&stop)).await.unwrap();
         assert_eq!(resolution == Resolution::BeyondMemory, needs_operator, "{age_ms} ms after the trigger");
     }
 }
 
+/// The exchange's countdown may or may not cancel stops. The adapter must assume neither, and report what it
+/// finds.
 #[tokio::test(start_paused = true)]
 async fn query_shows_what_countdown_canceled() {
     for (cancels_stops, status) in [(false, "stop Open"), (true, "stop Canceled")] {
@@ -172,8 +197,8 @@ async fn query_shows_what_countdown_canceled() {
         let stop = fixture.stop(1);
         fixture.place(&stop).await;
 
-        accepted(fixture.account.set_countdown(&name("BTCUSDT"), Duration::from_secs(60), OPEN).await);
+        accepted(fixture.account.set_countdown(&parsed("BTCUSDT"), Duration::from_secs(60), OPEN_GATE).await);
         sleep(Duration::from_secs(61)).await;
-        assert_eq!(summary(&fixture.find(question(&stop)).await), [status]);
+        assert_eq!(summary(&fixture.find(order_query(&stop)).await), [status]);
     }
 }
