@@ -1,4 +1,4 @@
-//! An SQLite database that another process writes. Only SQLite knows which of its bytes are committed, so every look goes through it.
+//! An SQLite database that another process writes. Only SQLite knows which of its bytes are committed, so every read goes through it.
 //!
 //! POSIX locks belong to a process, and the close of any descriptor drops them. So nothing else in this process may open the file
 //! while a [`Database`] exists.
@@ -16,6 +16,7 @@ use crate::limits::{BUSY_TIMEOUT, FILES_BYTES_MAX};
 /// The first bytes of every database.
 const MAGIC: &[u8; 16] = b"SQLite format 3\0";
 
+/// A second connection to a bot's database.
 pub(crate) struct Database {
     path: PathBuf,
     connection: Connection,
@@ -24,7 +25,7 @@ pub(crate) struct Database {
 }
 
 impl Database {
-    /// Opens a file if it is a database.
+    /// Opens a database; `None` if the file is missing, or does not begin like one.
     pub(crate) fn open(path: &Path) -> Result<Option<Self>, Error> {
         let mut start = [0; MAGIC.len()];
         match File::open(path).and_then(|mut file| file.read_exact(&mut start)) {
@@ -42,8 +43,8 @@ impl Database {
         Ok(Some(Self { path: path.to_owned(), connection, data_version: None }))
     }
 
-    /// Returns whether anything was committed since the last call. The first call finds a change. It waits for no lock, because
-    /// the bot's requests wait for it.
+    /// Returns whether anything was committed since the last call. The first call finds a change. Fails
+    /// rather than wait for a lock, because the bot's requests wait for this call.
     pub(crate) fn has_changed(&mut self) -> Result<bool, Error> {
         self.connection.busy_timeout(Duration::ZERO).map_err(failure(&self.path))?;
         let version = self.connection.pragma_query_value(None, "data_version", |row| row.get(0));
@@ -64,6 +65,8 @@ impl Database {
         bytes
     }
 
+    /// Checks the size and the structure, and copies the database. The caller's transaction makes all three
+    /// see one commit.
     fn read_in_transaction(&mut self) -> Result<Vec<u8>, Error> {
         let failure = failure(&self.path);
 
@@ -75,16 +78,18 @@ impl Database {
         }
 
         // Damage must not replace the last sound version.
-        let verdict: String =
+        let check_result: String =
             self.connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(&failure)?;
-        if verdict != "ok" {
-            return Err(Error::Damaged { path: self.path.clone(), why: verdict.replace('\n', " ") });
+        if check_result != "ok" {
+            return Err(Error::Damaged { path: self.path.clone(), why: check_result.replace('\n', " ") });
         }
 
         Ok(self.connection.serialize(MAIN_DB).map_err(&failure)?.to_vec())
     }
 }
 
+/// Returns a function that converts an error of SQLite. It separates a damaged database from any other
+/// failure.
 fn failure(path: &Path) -> impl Fn(rusqlite::Error) -> Error {
     move |error| match error.sqlite_error_code() {
         Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => {

@@ -1,4 +1,8 @@
 //! All state files of a lease before its bot starts: whether this machine could start it, and the start itself.
+//!
+//! The cluster has one *version* of each file, which a *head* describes. The *marker* beside a local file
+//! records under which grant of the lease this machine has used it. Both name a *lineage*, which all versions
+//! of one file share. A file is *set aside* by a rename: none is ever overwritten.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -22,6 +26,8 @@ pub struct StateFiles {
 }
 
 impl StateFiles {
+    /// Returns the files at these paths. Fails if two have the same name, because the cluster knows a file by
+    /// its name alone.
     pub fn new(lease: &str, paths: &[PathBuf]) -> Result<Self, Error> {
         let files = paths.iter().map(|path| LocalFile::new(path)).collect::<Result<Vec<_>, _>>()?;
 
@@ -35,7 +41,8 @@ impl StateFiles {
         Ok(Self { lease: lease.to_owned(), files })
     }
 
-    /// Checks that this machine could put the right files in place. It changes no file, and reads no blocks.
+    /// Checks that this machine could put the right files in place. It changes no state file, and downloads
+    /// no contents. It records the cluster's versions in the markers.
     pub async fn check(&self, client: &Client) -> Result<(), Error> {
         let heads = self.read_heads(client).await?;
         let mut bytes = 0;
@@ -47,6 +54,7 @@ impl StateFiles {
                 self.note_version(file, head)?;
             }
 
+            // The cluster's version needs room on the disk. Any other choice needs only room for the marker.
             match head.filter(|_| choice == Choice::Cluster) {
                 Some(head) => {
                     file.check_room(head.length)?;
@@ -70,10 +78,13 @@ impl StateFiles {
         for file in &self.files {
             let stored = Stored::download(client, &self.lease, &file.name).await?;
             let has_file = file.length()?.is_some();
-            let (lineage, token) = stored
-                .head
-                .as_ref()
-                .map_or_else(|| (new_lineage(), 0), |head| (head.lineage.clone(), head.token));
+
+            // With the lineage and the token of the cluster's version, the next start takes the local file if there is one,
+            // and else that version.
+            let (lineage, token) = match &stored.head {
+                Some(head) => (head.lineage.clone(), head.token),
+                None => (new_lineage(), 0),
+            };
 
             let refusal = match (choice, has_file, &stored.head) {
                 (Choice::Local, false, _) => Some("it does not exist"),
@@ -87,6 +98,7 @@ impl StateFiles {
                 return Err(Error::Usage(format!("{}: {why}", file.path.display())));
             }
 
+            // The contents that were not chosen stay on this machine under another name.
             match (choice, stored.contents()) {
                 (Choice::Local, Ok(contents)) => {
                     let aside = file.keep_aside(contents)?;
@@ -95,6 +107,7 @@ impl StateFiles {
                 (Choice::Local, Err(_)) => {}
                 (Choice::Cluster | Choice::Empty, _) => file.set_aside()?,
             }
+
             file.mark(&Marker {
                 lease: self.lease.clone(),
                 lineage,
@@ -123,7 +136,7 @@ impl StateFiles {
             match choice {
                 Choice::Local => {}
                 Choice::Cluster => file.replace(stored.contents()?)?,
-                // SQLite would apply an old log to the new database.
+                // A `-wal` file can outlast its database, and SQLite would apply it to the new one.
                 Choice::Empty => file.set_aside()?,
             }
 
@@ -155,17 +168,20 @@ impl StateFiles {
         file.mark(&Marker { newest_seen: head.token, ..marker })
     }
 
+    /// Returns the marker for a file that is put in place under the grant with this token.
     fn next_marker(&self, file: &LocalFile, head: Option<&Head>, choice: Choice, token: u64) -> Marker {
         let old = file.marker(&self.lease);
         let may_be_absent = choice == Choice::Empty && old.as_ref().is_some_and(|old| old.may_be_absent);
 
-        // The other machines know the lineage of a file that a restore has taken from the cluster.
+        // If a restore has taken the file from the cluster, it keeps its own lineage, because the other machines know that one.
         let own_lineage =
             old.filter(|old| choice == Choice::Local && !old.lineage.is_empty()).map(|old| old.lineage);
         let lineage = head.map(|head| head.lineage.clone()).or(own_lineage).unwrap_or_else(new_lineage);
         Marker { lease: self.lease.clone(), lineage, token, may_be_absent, newest_seen: 0 }
     }
 
+    /// Decides with which contents of a file the bot starts. Fails with advice if only an operator can
+    /// decide.
     fn choice(
         &self,
         file: &LocalFile,
@@ -183,11 +199,13 @@ impl StateFiles {
 
         match (choose(facts), head) {
             (Ok(choice), _) => Ok(choice),
+            // An exact copy of the cluster's version needs no decision.
             (Err(Doubt::UnknownFile), Some(head)) if file.equals(head)? => Ok(Choice::Local),
             (Err(doubt), _) => Err(Error::Undecided(self.explain(doubt, &file.path))),
         }
     }
 
+    /// Returns the message for an operator: the cause, and the command with the choices that fit it.
     fn explain(&self, doubt: Doubt, path: &Path) -> String {
         let (cause, choices) = match doubt {
             Doubt::UnknownFile => ("the cluster has never seen this file, and has another", "cluster|local"),
@@ -207,6 +225,7 @@ impl StateFiles {
         )
     }
 
+    /// Reads the heads of all files of the lease, without their contents.
     async fn read_heads(&self, client: &Client) -> Result<v1::ReadStateResponse, Error> {
         let name = self.lease.clone();
         let request =
@@ -226,16 +245,19 @@ fn unless_damaged(file: &LocalFile, stored: &Stored) -> Result<Choice, Error> {
     }
 }
 
+/// Returns whether the cluster's version is an SQLite database.
 fn is_database(stored: &Stored) -> bool {
     stored.head.as_ref().is_some_and(|head| head.is_database)
 }
 
+/// Returns the head of one file; `None` if the cluster has no version of it.
 fn head_in(heads: &v1::ReadStateResponse, file: &LocalFile) -> Result<Option<Head>, Error> {
     let key = head_key(&file.name);
     let Some(value) = heads.values.iter().find(|value| value.key == key) else { return Ok(None) };
     Head::parse(&value.value).map_err(|why| Error::DamagedVersion { name: file.name.clone(), why })
 }
 
+/// Returns a random name for the versions of a file that the cluster does not have yet.
 fn new_lineage() -> String {
     format!("{:016x}", rand::random::<u64>())
 }

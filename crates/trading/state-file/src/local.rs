@@ -1,6 +1,9 @@
 //! A state file on this machine: its marker, and the ways to replace it that destroy nothing.
 //!
 //! The *marker* is a small file beside it, `NAME.tenure`. It records under which grant this machine's bot has last run on the file.
+//!
+//! A *head* describes the cluster's version of the file. To *set a file aside* is to rename it to
+//! `NAME.aside-TIME`.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
@@ -30,11 +33,13 @@ pub(crate) struct LocalFile {
     pub(crate) name: String,
 }
 
+/// The contents of a marker, stored as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Marker {
     pub(crate) lease: String,
     /// As in the head of the version that the file continues.
     pub(crate) lineage: String,
+    /// The fencing token of the last grant on this machine.
     pub(crate) token: u64,
     /// An operator has decided that the bot may start without the file.
     pub(crate) may_be_absent: bool,
@@ -44,12 +49,14 @@ pub(crate) struct Marker {
 }
 
 impl LocalFile {
+    /// Returns the state file at this path, which need not exist yet.
     pub(crate) fn new(path: &Path) -> Result<Self, Error> {
         let name = path.file_name().and_then(|name| name.to_str()).filter(|_| !path.is_dir());
         let Some(name) = name else {
             return Err(Error::Usage(format!("{} must be a file, with a name in UTF-8", path.display())));
         };
 
+        // Only the path of an existing file can be freed of symbolic links.
         let resolved =
             fs::canonicalize(path).or_else(|_| std::path::absolute(path)).map_err(Error::at(path))?;
         Ok(Self { path: resolved, name: name.to_owned() })
@@ -70,6 +77,7 @@ impl LocalFile {
 
     /// Returns whether the file is a copy of this version, byte for byte.
     pub(crate) fn equals(&self, head: &Head) -> Result<bool, Error> {
+        // With a log beside it, a database can have other contents than its bytes show.
         let has_side_files = SIDE_FILES.iter().any(|ending| self.beside(ending).exists());
         if has_side_files || self.length()? != Some(head.length) {
             return Ok(false);
@@ -96,6 +104,7 @@ impl LocalFile {
         (marker.lease == lease).then_some(marker)
     }
 
+    /// Replaces the marker, atomically and durably.
     pub(crate) fn mark(&self, marker: &Marker) -> Result<(), Error> {
         let bytes = serde_json::to_vec(marker).expect("a marker has only numbers and texts");
         let new = self.write_new(&bytes, MARKER_MODE)?;
@@ -109,7 +118,7 @@ impl LocalFile {
         self.rename(&new, &self.path)
     }
 
-    /// Keeps contents beside the file, as if they had been set aside.
+    /// Writes contents to a new file with the name of one that was set aside, and returns its path.
     pub(crate) fn keep_aside(&self, contents: &Contents) -> Result<PathBuf, Error> {
         let new = self.write_new(&contents.bytes, contents.mode)?;
         let aside = self.beside(&aside_ending());
@@ -135,16 +144,19 @@ impl LocalFile {
         let new = self.beside(".tenure-new");
         let _ = fs::remove_file(&new);
 
-        let written = OpenOptions::new().write(true).create_new(true).mode(mode & 0o777).open(&new);
-        if let Err(error) = written.and_then(|mut file| file.write_all(bytes).and_then(|()| file.sync_all()))
-        {
+        let created = OpenOptions::new().write(true).create_new(true).mode(mode & 0o777).open(&new);
+        let written = created.and_then(|mut file| {
+            file.write_all(bytes)?;
+            file.sync_all()
+        });
+        if let Err(error) = written {
             let _ = fs::remove_file(&new);
             return Err(Error::at(&new)(error));
         }
         Ok(new)
     }
 
-    /// Renames durably.
+    /// Renames a file, and syncs the directory, so that the new name survives a power cut.
     fn rename(&self, from: &Path, to: &Path) -> Result<(), Error> {
         fs::rename(from, to).map_err(Error::at(from))?;
         File::open(self.directory())
@@ -152,6 +164,7 @@ impl LocalFile {
             .map_err(Error::at(self.directory()))
     }
 
+    /// Returns the path of the file with an ending appended.
     fn beside(&self, ending: &str) -> PathBuf {
         let mut path = OsString::from(&self.path);
         path.push(ending);
@@ -159,6 +172,7 @@ impl LocalFile {
     }
 }
 
+/// Returns the ending for a file that is set aside now.
 fn aside_ending() -> String {
     format!(".aside-{}", humantime::format_rfc3339_micros(SystemTime::now())).replace(':', "")
 }
@@ -167,6 +181,8 @@ fn aside_ending() -> String {
 mod tests {
     use super::*;
 
+    /// The old database and its write-ahead log must move together, to names under which SQLite still opens
+    /// them as one.
     #[test]
     fn replaced_database_keeps_its_log() {
         let directory = tempfile::tempdir().unwrap();

@@ -1,4 +1,8 @@
 //! The thread that saves state files. Each *round* reads the changed files, uploads them, and claims the orders that they follow.
+//!
+//! To *claim* an order is to record in the cluster that the saved files can contain it. An order that stays
+//! unclaimed blocks the entries of the next bot, which may not know of it. A file is *dirty* if it may have a
+//! change that no round has read.
 
 use std::sync::Arc;
 
@@ -11,6 +15,7 @@ use crate::saver::{BotEnd, RoundResult, Shared, Watched};
 use crate::stored::{Grant, Stored};
 use crate::version::Contents;
 
+/// The state of the saving thread.
 pub(crate) struct Rounds {
     pub(crate) grant: Grant,
     pub(crate) shared: Arc<Shared>,
@@ -30,9 +35,11 @@ pub(crate) struct Tracked {
 /// The work of one round.
 struct Round {
     changes: Vec<Change>,
+    /// The ids of the orders that these changes follow.
     claimed: Vec<u64>,
 }
 
+/// The new contents of one file.
 struct Change {
     /// The place of the file among the watched ones.
     file: usize,
@@ -47,6 +54,8 @@ impl Tracked {
         Self { name, lineage, length, stored: Some(stored) }
     }
 
+    /// Makes the contents the cluster's version, and claims the orders with it. After a failure the next call
+    /// first downloads what the cluster has.
     async fn upload(&mut self, grant: &Grant, contents: Contents, claimed: Vec<u64>) -> Result<(), Error> {
         let mut stored = match self.stored.take() {
             Some(stored) => stored,
@@ -68,12 +77,17 @@ impl Rounds {
                 continue;
             };
 
+            // After a failure the next round reads the same files again.
             let fault = self.save(&dirty).await.err().map(|error| error.to_string());
             if fault.is_some() {
                 let mut watched = self.shared.watched.lock();
-                dirty.iter().for_each(|file| watched.files[*file].is_dirty = true);
+                for &file in &dirty {
+                    watched.files[file].is_dirty = true;
+                }
             }
 
+            // The result wakes the requests that wait for this round. Only the first failure and the recovery
+            // are logged.
             let last = self.shared.last_round.send_replace(RoundResult { number, fault: fault.clone() });
             match (&fault, last.fault) {
                 (Some(fault), None) => {
@@ -92,10 +106,11 @@ impl Rounds {
         }
     }
 
-    /// Returns the number of a new round and the files that it must read; `None` if no file has changed.
+    /// Returns the number of a new round, and the indices of the files that it must read, which are no longer
+    /// dirty then. `None` if no file has changed.
     fn begin_round(&self) -> Option<(u64, Vec<usize>)> {
         let mut watched = self.shared.watched.lock();
-        watched.look();
+        watched.poll_files();
         if !watched.is_dirty() {
             return None;
         }
@@ -107,8 +122,12 @@ impl Rounds {
         Some((watched.round, dirty))
     }
 
+    /// Runs one round: reads these files, uploads them, and claims the orders that they follow.
     async fn save(&mut self, dirty: &[usize]) -> Result<(), Error> {
         let mut round = self.read(dirty)?;
+
+        // The death of the bot closes a half-written file too. So a file that was written in place counts
+        // only if the bot lives on.
         if round.changes.iter().any(|change| change.depends_on_bot) {
             if self.has_bot_survived().await {
                 self.note_survival(&round)?;
@@ -120,7 +139,7 @@ impl Rounds {
         let Round { changes, claimed } = round;
         self.check_size(&changes)?;
 
-        // The claims go with the last file, so that they never precede one.
+        // An order must not be claimed before every file is saved. So the claims go with the last file, or alone if there is none.
         let mut changes = changes.into_iter().peekable();
         if changes.peek().is_none() && !claimed.is_empty() {
             self.grant
@@ -140,7 +159,7 @@ impl Rounds {
     fn read(&self, dirty: &[usize]) -> Result<Round, Error> {
         let mut watched = self.shared.watched.lock();
 
-        // A look since the beginning of the round can have found the change of another file, which this round does not save.
+        // A poll since the beginning of the round can have found the change of another file, which this round does not save.
         let claimed = if watched.is_dirty() { Vec::new() } else { watched.claimable() };
 
         let mut changes = Vec::new();
@@ -155,6 +174,8 @@ impl Rounds {
 
     /// Returns whether the bot has outlived the writes that were just read, or has ended in order.
     async fn has_bot_survived(&self) -> bool {
+        // The end of the bot, or a request of it since its last write, decides at once. Otherwise its failure
+        // needs time to show.
         let is_known = |watched: &Watched| watched.end.is_some() || watched.is_awaited;
         if !is_known(&self.shared.watched.lock()) {
             sleep(CLOSE_WAIT).await;
@@ -174,7 +195,8 @@ impl Rounds {
         Ok(())
     }
 
-    /// Waits for the next look at the files. Until a change follows an order, the end of the bot would leave that unclaimed.
+    /// Waits until the files are to be polled again, or until the thread is woken. The pause is shorter while
+    /// an order is unsaved, because the end of the bot would leave that unclaimed.
     async fn pause(&self) {
         let has_unsaved_orders = !self.shared.watched.lock().answered.is_empty();
         let interval = if has_unsaved_orders { ORDER_POLL_INTERVAL } else { POLL_INTERVAL };
@@ -195,6 +217,7 @@ impl Rounds {
         Ok(())
     }
 
+    /// Records the new lengths, and fails if all files of the lease together then exceed their limit.
     fn check_size(&mut self, changes: &[Change]) -> Result<(), Error> {
         for change in changes {
             self.tracked[change.file].length = change.contents.bytes.len();

@@ -1,7 +1,8 @@
 //! The state files while their bot runs: which changes are saved, and which orders those changes follow.
 //!
-//! The *generation* counts the looks at the files that have found a change. An order whose answer came in an earlier generation is
-//! followed by a change, so the bot has had its chance to write the order down.
+//! The *generation* counts the changes that polls of the files have found. An order whose answer came in an earlier generation is
+//! followed by a change, so the bot may have written the order down. The save of that change *claims* the order: it records in
+//! the cluster that the next bot can know of it. A *round* is one save of all changed files, by a thread of its own.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,6 +22,7 @@ use crate::{Error, StateFiles};
 #[derive(Clone)]
 pub struct Saver(Arc<Shared>);
 
+/// The state that the handles share with the thread.
 pub(crate) struct Shared {
     pub(crate) watched: Mutex<Watched>,
     is_stopping: Arc<AtomicBool>,
@@ -29,20 +31,24 @@ pub(crate) struct Shared {
     pub(crate) last_round: watch::Sender<RoundResult>,
 }
 
+/// The result of a finished round.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RoundResult {
     pub(crate) number: u64,
+    /// The reason, for people, why it has failed.
     pub(crate) fault: Option<String>,
 }
 
+/// The files with their changes, and the orders that wait for a change.
 pub(crate) struct Watched {
     pub(crate) files: Vec<WatchedFile>,
     generation: u64,
-    /// The orders that no saved version follows yet, each with the generation of its answer.
+    /// The ids of the orders that no saved version follows yet, each with the generation of its answer.
     pub(crate) answered: Vec<(u64, u64)>,
     /// The last generation before the first stop signal. A bot that is ending can commit without its last order.
     last_trusted: u64,
     is_stopping: Arc<AtomicBool>,
+    /// `None` while the bot runs.
     pub(crate) end: Option<BotEnd>,
     /// The number of the last round that has begun.
     pub(crate) round: u64,
@@ -92,6 +98,7 @@ impl Saver {
             }
         };
 
+        // The new thread runs all of that, and reports here whether the files are in place.
         let no_thread = Error::at("the thread that saves state files".as_ref());
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(&no_thread)?;
@@ -104,18 +111,22 @@ impl Saver {
     /// at once. Cancel safe.
     pub async fn save(&self) -> Result<(), String> {
         let mut results = self.0.last_round.subscribe();
-        let awaited = {
+
+        // A change that no round has read needs the next round. Otherwise the last one that has begun has everything.
+        let awaited_round = {
             let mut watched = self.lock_between_reads().await;
-            watched.look();
+            watched.poll_files();
             watched.is_awaited = true;
             watched.round + u64::from(watched.is_dirty())
         };
 
-        if results.borrow().number < awaited {
+        if results.borrow().number < awaited_round {
             self.0.wake.notify_one();
         }
-        let result =
-            results.wait_for(|result| result.number >= awaited).await.expect("this handle has the sender");
+        let result = results
+            .wait_for(|result| result.number >= awaited_round)
+            .await
+            .expect("this handle has the sender");
         result.fault.clone().map_or(Ok(()), Err)
     }
 
@@ -123,13 +134,14 @@ impl Saver {
     pub async fn note_answer(&self, orders: Vec<u64>) {
         let mut watched = self.lock_between_reads().await;
 
-        // A file that cannot be looked at may hide a change from before the answer.
-        let is_certain = watched.look();
+        // A change from before the answer cannot contain the order, so it is counted first. A file that cannot be polled may hide
+        // such a change, so one more generation must pass then.
+        let is_certain = watched.poll_files();
         let generation = watched.generation + u64::from(!is_certain);
         let is_polled_often = !watched.answered.is_empty();
         watched.answered.extend(orders.into_iter().map(|order| (order, generation)));
 
-        // The cluster has forgotten the oldest, too.
+        // One write must be able to claim them all. The cluster has forgotten the oldest, too.
         let surplus = watched.answered.len().saturating_sub(CLAIMS_PER_WRITE);
         watched.answered.drain(..surplus);
 
@@ -142,15 +154,15 @@ impl Saver {
     /// Returns whether a change has followed the answer to each order. That is unknown while a file is being read.
     pub fn follows_all_orders(&self) -> bool {
         let Some(mut watched) = self.0.watched.try_lock() else { return false };
-        watched.look();
+        watched.poll_files();
         watched.claimable().len() == watched.answered.len()
     }
 
     /// Notes that the bot is about to get a signal to stop. Later changes are saved, but claim no order.
     pub fn note_stop(&self) {
-        // The signal must not wait for the read of a file. Then the changes since the last look count as later ones.
+        // The signal must not wait for the read of a file. Then the changes since the last poll count as later ones.
         if let Some(mut watched) = self.0.watched.try_lock() {
-            watched.look();
+            watched.poll_files();
         }
         self.0.is_stopping.store(true, Ordering::SeqCst);
     }
@@ -166,7 +178,8 @@ impl Saver {
         self.0.last_round.borrow().fault.clone()
     }
 
-    /// A round holds the lock while it reads a file. That must not block the caller's thread, whose timeout could then not end the wait.
+    /// Takes the lock without blocking the caller's thread. A round holds it while it reads a file, and a
+    /// blocked thread could not run the timeout that ends the wait.
     async fn lock_between_reads(&self) -> MutexGuard<'_, Watched> {
         loop {
             if let Some(watched) = self.0.watched.try_lock() {
@@ -201,8 +214,9 @@ impl Shared {
 }
 
 impl Watched {
-    /// Looks for changes. Returns false if a file could not be looked at; the next round then reports why.
-    pub(crate) fn look(&mut self) -> bool {
+    /// Marks the files that have changed as dirty, and counts a generation for each. Returns false if a file
+    /// could not be polled. That one is dirty too, so that the next round reports why.
+    pub(crate) fn poll_files(&mut self) -> bool {
         let mut is_certain = true;
         for file in &mut self.files {
             let has_changed = file.source.has_changed();
@@ -215,6 +229,7 @@ impl Watched {
             }
         }
 
+        // Changes after the stop signal are still saved, but claim no order.
         if !self.is_stopping.load(Ordering::SeqCst) {
             self.last_trusted = self.generation;
         }
@@ -225,7 +240,7 @@ impl Watched {
         self.files.iter().any(|file| file.is_dirty)
     }
 
-    /// Returns the orders that the changes so far follow.
+    /// Returns the ids of the orders that a change has followed, before any stop signal.
     pub(crate) fn claimable(&self) -> Vec<u64> {
         let followed = self.answered.iter().filter(|(_, answered_in)| *answered_in < self.last_trusted);
         followed.map(|(order, _)| *order).collect()

@@ -24,6 +24,7 @@ use crate::version::Contents;
 /// Room for the events of one read. One with the longest name takes less than 300 bytes.
 const EVENTS_BYTES: usize = 4096;
 
+/// A watch of one state file.
 pub(crate) struct Source {
     pub(crate) file: LocalFile,
     /// The events of the file's directory. A watch of the file itself would end when that is replaced.
@@ -31,7 +32,7 @@ pub(crate) struct Source {
     database: Option<Database>,
     /// Once a version is a database, any other contents are damage.
     must_be_database: bool,
-    /// Whether the file may have become a database since it was looked at.
+    /// Whether the file may have become a database since its first bytes were read.
     is_kind_unknown: bool,
     writing: Writing,
     /// Whether the file has a completed change that [`Source::has_changed`] has not reported.
@@ -43,13 +44,15 @@ pub(crate) struct Source {
 enum Writing {
     /// There was none, the file was renamed into place, or the bot has outlived the write.
     Whole,
+    /// The bot has written to the file, and has not closed it yet.
     Open,
     /// It was written in place, and closed. The death of the bot closes it too.
     Closed,
 }
 
 impl Source {
-    /// Begins to watch a file. Its present contents count as a change.
+    /// Begins to watch a file. Its present contents count as a change. `must_be_database`: the cluster's
+    /// version is a database.
     pub(crate) fn watch(file: LocalFile, must_be_database: bool) -> Result<Self, Error> {
         let failure = Error::at(file.directory());
         let events = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).map_err(&failure)?;
@@ -73,7 +76,12 @@ impl Source {
     pub(crate) fn has_changed(&mut self) -> Result<bool, Error> {
         self.follow_events()?;
         let is_completed = std::mem::take(&mut self.is_completed);
-        self.database.as_mut().map_or(Ok(is_completed), Database::has_changed)
+
+        // A write to a database is complete only with its commit, which no event shows.
+        match &mut self.database {
+            Some(database) => database.has_changed(),
+            None => Ok(is_completed),
+        }
     }
 
     /// Returns whether the file is whole only if the bot was still alive after it had written it.
@@ -84,6 +92,8 @@ impl Source {
     /// Notes that the bot has outlived the write that was read last.
     pub(crate) fn note_survival(&mut self) -> Result<(), Error> {
         self.follow_events()?;
+
+        // A write that was completed since then is another one, which the bot may not outlive.
         if self.writing == Writing::Closed && !self.is_completed {
             self.writing = Writing::Whole;
         }
@@ -110,6 +120,7 @@ impl Source {
                 return self.contents(bytes, false).map(Some);
             }
 
+            // The bot is writing the file, so the read is repeated for a limited time.
             if began.elapsed() >= BUSY_TIMEOUT {
                 let cause = io::Error::other(
                     "the bot keeps writing it; it must close the file, or rename one into place",
@@ -126,7 +137,8 @@ impl Source {
         self.follow_events()
     }
 
-    /// Reads a file that is no database. Returns `None` if the bot has written to it meanwhile.
+    /// Reads a file that is no database. Returns `None` if the bot is writing it, or has written to it during
+    /// the read.
     fn read_unless_written(&mut self, length: usize) -> Result<Option<Vec<u8>>, Error> {
         let path = &self.file.path;
         if self.writing == Writing::Open {
@@ -147,6 +159,7 @@ impl Source {
         Ok(Some(bytes).filter(|_| !was_written))
     }
 
+    /// Adds the file's permission bits to its bytes.
     fn contents(&self, bytes: Vec<u8>, is_database: bool) -> Result<Contents, Error> {
         let metadata = fs::metadata(&self.file.path).map_err(Error::at(&self.file.path))?;
         Ok(Contents { bytes, is_database, mode: metadata.permissions().mode() & 0o777 })
@@ -162,7 +175,7 @@ impl Source {
         Ok(())
     }
 
-    /// Takes the pending events. Returns whether any concerned the file.
+    /// Updates the state of the file from the pending events. Returns whether any concerned the file.
     fn take_events(&mut self) -> Result<bool, Error> {
         let kinds = self.pending_events().map_err(Error::at(self.file.directory()))?;
 
@@ -179,6 +192,8 @@ impl Source {
                 // Another file has its name now, or none. After lost events that is assumed.
                 self.database = None;
                 self.writing = Writing::Whole;
+
+                // A database that is gone counts as a change, so that the next read reports the error.
                 let is_gone = kind.intersects(ReadFlags::DELETE | ReadFlags::MOVED_FROM);
                 self.is_completed = !is_gone || self.must_be_database;
             }
@@ -188,6 +203,8 @@ impl Source {
         Ok(!kinds.is_empty())
     }
 
+    /// Returns the kinds of the queued inotify events that concern the file, without waiting. An overflow of
+    /// the queue may have hidden some, so it is returned too.
     fn pending_events(&self) -> Result<Vec<ReadFlags>, Errno> {
         let mut buffer = [MaybeUninit::uninit(); EVENTS_BYTES];
         let mut reader = inotify::Reader::new(&self.events, &mut buffer);
@@ -220,6 +237,7 @@ mod tests {
 
     use super::*;
 
+    /// Returns a watch of a file that does not exist yet, with the directory that must outlive it.
     fn watched() -> (TempDir, Source) {
         let directory = tempfile::tempdir().unwrap();
         let file = LocalFile::new(&directory.path().join("state")).unwrap();
@@ -237,6 +255,8 @@ mod tests {
             .unwrap()
     }
 
+    /// In both journal modes of SQLite, a row of an open transaction is no change, and is not in the
+    /// contents.
     #[test]
     fn only_commits_change_a_database() {
         for mode in ["delete", "wal"] {
@@ -264,9 +284,11 @@ mod tests {
         assert!(!source.has_changed().unwrap());
         assert!(source.read().unwrap_err().to_string().contains("keeps writing"));
 
+        // The death of the bot would close the file too, so it is whole only if the bot lives on.
         drop(open);
         assert!(source.has_changed().unwrap() && source.depends_on_bot());
 
+        // A file that is renamed into place is whole in any case.
         fs::write(directory.path().join("next"), "whole").unwrap();
         assert!(!source.has_changed().unwrap());
         fs::rename(directory.path().join("next"), &source.file.path).unwrap();
@@ -274,6 +296,8 @@ mod tests {
         assert_eq!(source.read().unwrap().unwrap().bytes, b"whole");
     }
 
+    /// Overwrites a database from its header on, or from its second page on, where the header still looks
+    /// sound.
     #[test]
     fn damaged_database_is_not_read() {
         for damaged_from in [0, 4096] {

@@ -1,5 +1,8 @@
 //! One file in the cluster: downloads its version, and uploads the next.
 //!
+//! A version is stored in the state of the lease: one value for each *block* of the file, and a *head*, which names the blocks that
+//! belong to it.
+//!
 //! Every write also sets the head, on the condition that its revision is the known one. So the writes form a chain, and one whose
 //! outcome was unknown cannot land after a later one.
 
@@ -49,6 +52,8 @@ impl Grant {
 }
 
 impl Stored {
+    /// Reads the head and all blocks of a file. A missing version or damaged blocks are no error here, but in
+    /// [`Self::contents`].
     pub(crate) async fn download(client: &Client, lease: &str, name: &str) -> Result<Self, Error> {
         let read = |prefix| {
             client.read_all_state(v1::ReadStateRequest {
@@ -62,14 +67,19 @@ impl Stored {
         let key = head_key(name);
         let value = read(key.clone()).await?.values.into_iter().find(|value| value.key == key);
         let revision = value.as_ref().map_or(0, |value| value.revision);
-        let head = value.map(|value| Head::parse(&value.value)).transpose();
-        let head = head.map_err(|why| Error::DamagedVersion { name: name.into(), why })?.flatten();
+        let head = match value {
+            Some(value) => {
+                Head::parse(&value.value).map_err(|why| Error::DamagedVersion { name: name.into(), why })?
+            }
+            None => None,
+        };
 
         let values = read(blocks_prefix(name)).await?.values;
         let blocks: BTreeMap<&str, &[u8]> =
             values.iter().map(|block| (block.key.as_str(), &*block.value)).collect();
         let contents = head.as_ref().map_or(Err("it is missing".into()), |head| head.join(name, &blocks));
 
+        // Blocks that the head does not name are left over from an interrupted upload.
         let mut strays: BTreeSet<String> = blocks.into_keys().map(str::to_owned).collect();
         for key in head.iter().flat_map(|head| head.block_keys(name)) {
             strays.remove(&key);
@@ -77,20 +87,22 @@ impl Stored {
         Ok(Self { name: name.into(), revision, head, contents, strays })
     }
 
+    /// Returns the verified contents. Fails if the cluster has no version, or a damaged one.
     pub(crate) fn contents(&self) -> Result<&Contents, Error> {
         self.contents
             .as_ref()
             .map_err(|why| Error::DamagedVersion { name: self.name.clone(), why: why.clone() })
     }
 
-    /// Makes these contents the file's version. The same write claims the orders.
+    /// Makes these contents the file's version. The write that makes it appear also *claims* the orders: it
+    /// records that the file can contain them. `lineage` is the name that all versions of the file share.
     pub(crate) async fn upload(
         &mut self,
         grant: &Grant,
         (contents, lineage): (Contents, &str),
         claimed_order_ids: Vec<u64>,
     ) -> Result<(), Error> {
-        // An interrupted upload has left them, and they may take the room that this one needs.
+        // An interrupted upload can have left blocks, which may take the room that this one needs.
         self.delete_strays(grant).await?;
 
         let old_bytes = self.contents.as_ref().map_or(&[][..], |old| &old.bytes);
@@ -101,13 +113,15 @@ impl Stored {
             return Ok(());
         }
 
+        // All batches but the last go with the old head, which does not name their blocks. So the old version
+        // stays whole.
         let mut batches = blocks.chunks(BLOCKS_PER_WRITE).map(entries_of);
         let mut last_batch = batches.next_back().unwrap_or_default();
         for batch in batches {
             self.write(grant, batch, Vec::new()).await?;
         }
 
-        // Most changes are small, and take this one write.
+        // The last batch goes with the new head, and makes the version appear. Most changes are small, and take only this write.
         self.head = Some(head);
         self.strays = obsolete;
         last_batch.extend(self.next_deletes());
@@ -117,6 +131,7 @@ impl Stored {
         self.delete_strays(grant).await
     }
 
+    /// Deletes the blocks that the version does not need.
     async fn delete_strays(&mut self, grant: &Grant) -> Result<(), Error> {
         while !self.strays.is_empty() {
             let deletes = self.next_deletes();
@@ -125,12 +140,13 @@ impl Stored {
         Ok(())
     }
 
+    /// Takes as many of those blocks as one write can delete, and returns the entries that delete them.
     fn next_deletes(&mut self) -> Vec<v1::StateEntry> {
         let keys = std::iter::from_fn(|| self.strays.pop_first()).take(DELETES_PER_WRITE);
         keys.map(|key| v1::StateEntry { key, value: None }).collect()
     }
 
-    /// Writes entries together with the head.
+    /// Writes entries together with the head. Fails if another write has changed the head since this one was read or written.
     async fn write(
         &mut self,
         grant: &Grant,
@@ -149,6 +165,7 @@ impl Stored {
     }
 }
 
+/// Returns the entries that store these blocks under their keys.
 fn entries_of(blocks: &[(String, &[u8])]) -> Vec<v1::StateEntry> {
     blocks
         .iter()

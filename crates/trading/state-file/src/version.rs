@@ -38,7 +38,7 @@ pub(crate) struct Head {
     slots: String,
 }
 
-/// The way from one version to the next.
+/// The writes and deletes that lead from one version to the next.
 #[derive(Debug)]
 pub(crate) struct Upload<'a> {
     pub(crate) head: Head,
@@ -48,6 +48,7 @@ pub(crate) struct Upload<'a> {
     pub(crate) obsolete: BTreeSet<String>,
 }
 
+/// Returns the key of a file's head.
 pub(crate) fn head_key(name: &str) -> String {
     format!("{HEADS}{name}")
 }
@@ -57,11 +58,13 @@ pub(crate) fn blocks_prefix(name: &str) -> String {
     format!("tenure:block:{name}/")
 }
 
+/// Returns the key of one of the two slots of a block, such as `tenure:block:NAME/3.1`.
 fn block_key(name: &str, index: usize, slot: bool) -> String {
     format!("{}{index}.{}", blocks_prefix(name), u8::from(slot))
 }
 
-/// Makes an imported version one that this grant has saved, so that it overtakes the files on all machines. Other values stay.
+/// Gives an imported head the token of this grant, so that its version counts as newer than the files on all
+/// machines. Leaves any other entry as it is.
 pub fn adopt(entry: &mut v1::StateEntry, token: u64) {
     if entry.key.starts_with(HEADS)
         && let Ok(Some(head)) = Head::parse(entry.value())
@@ -76,7 +79,8 @@ pub(crate) fn checksum(bytes: &[u8]) -> String {
 }
 
 impl Head {
-    /// Parses the value of a head. It holds none while the file's first upload is under way.
+    /// Parses the value of a head; `None` while the file's first upload is under way. Fails with the reason
+    /// if it is damaged.
     pub(crate) fn parse(value: &[u8]) -> Result<Option<Self>, String> {
         let head: Option<Self> =
             serde_json::from_slice(value).map_err(|error| format!("its head: {error}"))?;
@@ -110,6 +114,7 @@ impl Head {
         self.length.div_ceil(BLOCK_BYTES)
     }
 
+    /// Returns the slot that holds the block at `index`: false for slot 0, true for slot 1.
     fn slot(&self, index: usize) -> bool {
         let digit = self.slots.as_bytes().get(index / 4).and_then(|digit| char::from(*digit).to_digit(16));
         digit.is_some_and(|digit| digit >> (index % 4) & 1 == 1)
@@ -134,7 +139,13 @@ impl<'a> Upload<'a> {
         let mut obsolete = BTreeSet::new();
         for (index, block) in new.bytes.chunks(BLOCK_BYTES).enumerate() {
             let is_changed = old_blocks.next() != Some(block);
-            let slot = old_slot(index).is_some_and(|slot| slot != is_changed);
+
+            // A changed block takes the other slot, and an unchanged one keeps its own. A new block begins in slot 0.
+            let slot = match old_slot(index) {
+                Some(old) if is_changed => !old,
+                Some(old) => old,
+                None => false,
+            };
             slots.push(slot);
 
             if is_changed {
@@ -161,6 +172,7 @@ impl<'a> Upload<'a> {
     }
 }
 
+/// Packs the slots of up to four blocks into one hexadecimal digit, the first in its lowest bit.
 fn digit_of(slots: &[bool]) -> char {
     let number = slots.iter().rev().fold(0, |number, slot| number << 1 | u32::from(*slot));
     char::from_digit(number, 16).expect("four bits are one digit")
@@ -173,6 +185,7 @@ mod tests {
 
     use super::*;
 
+    /// Returns the bytes of a version, as a download would join them from the stored values.
     fn joined(head: &Head, values: &BTreeMap<String, Vec<u8>>) -> Result<Vec<u8>, String> {
         let blocks = values.iter().map(|(key, block)| (key.as_str(), block.as_slice())).collect();
         head.join("file", &blocks).map(|contents| contents.bytes)
@@ -187,6 +200,7 @@ mod tests {
         let mut contents = Contents { bytes: Vec::new(), is_database: false, mode: 0o600 };
 
         for _ in 0..300 {
+            // The bot changes the file's length and a few of its bytes.
             if random.random_ratio(1, 3) {
                 contents.bytes.resize(random.random_range(0..10 * BLOCK_BYTES), 7);
             }
@@ -195,6 +209,7 @@ mod tests {
                 contents.bytes[at] = random.random();
             }
 
+            // An interrupted upload stores only some of its blocks, and no head.
             let old = stored.as_ref().map(|(head, bytes)| (head, bytes.as_slice()));
             let Upload { head, mut blocks, obsolete } = Upload::plan("file", old, &contents, ("lineage", 1));
             let is_interrupted = random.random_ratio(1, 3);
@@ -203,6 +218,7 @@ mod tests {
             }
             values.extend(blocks.into_iter().map(|(key, block)| (key, block.to_vec())));
 
+            // The old version must be whole in either case, and the new one after a complete upload.
             if let Some((head, bytes)) = &stored {
                 assert_eq!(joined(head, &values).as_ref(), Ok(bytes));
             }
@@ -214,6 +230,8 @@ mod tests {
         }
     }
 
+    /// One byte changes in the fourth block of a file of the maximum size. The block moves to its other slot,
+    /// and the head stays small.
     #[test]
     fn changed_byte_uploads_one_block() {
         let mut contents = Contents { bytes: vec![0; FILES_BYTES_MAX], is_database: false, mode: 0o600 };
