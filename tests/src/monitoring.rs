@@ -2,6 +2,7 @@
 //!
 //! Invariant: every address of the shipped files is replaced before a program reads them.
 
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -157,6 +158,11 @@ impl Alertmanager {
         let directory = tempfile::Builder::new().prefix("tenure-alertmanager-").tempdir()?;
         let address = ("127.0.0.1:9095", listener.local_addr()?.to_string());
         install("alertmanager.yml", directory.path(), &[address])?;
+
+        // The copy of Debian's build that xtask unpacks reads its templates from this link. Other builds ignore it.
+        let templates = program(ALERTMANAGER)?.with_file_name("../share/prometheus/alertmanager");
+        symlink(templates, directory.path().join("templates"))?;
+
         let deliveries = Arc::<Mutex<Vec<Delivery>>>::default();
         let (mut webhook, recorded) = (JoinSet::new(), deliveries.clone());
         webhook.spawn(async move {

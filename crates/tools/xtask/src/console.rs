@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::run::{root, succeeds};
-use crate::tools;
+use crate::{test_tools, tools};
 
 pub(crate) fn screenshot(program: &Path) -> Result<bool> {
     succeeds(script("screenshot.js", program)?.arg(root().join("docs/console.png")))
@@ -17,7 +17,8 @@ pub(crate) fn bench(program: &Path) -> Result<bool> {
 }
 
 fn script(name: &str, program: &Path) -> Result<Command> {
+    let browser = test_tools::require(&[tools::CHROMIUM, tools::CONSOLE_MODULES])?;
     let mut node = Command::new("node");
-    node.arg(root().join("tests/console").join(name)).env("TENURE_BIN", program).envs(tools::browser()?);
+    node.arg(root().join("tests/console").join(name)).env("TENURE_BIN", program).envs(browser);
     Ok(node)
 }

@@ -6,10 +6,17 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 
 use crate::run::{cargo, output, quietly, root, target};
-use crate::tools::{apt_install, is_root};
+use crate::tools::{apt_install, on_path};
+
+/// Debian packages that the libraries of each language need.
+pub(crate) const PYTHON_PACKAGES: [&str; 1] = ["python3-venv"];
+pub(crate) const NODE_PACKAGES: [&str; 2] = ["nodejs", "npm"];
+pub(crate) const PHP_PACKAGES: [&str; 4] = ["php-cli", "php-redis", "php-nrk-predis", "php-symfony-lock"];
+pub(crate) const RUBY_PACKAGES: [&str; 2] = ["ruby", "ruby-redis"];
+pub(crate) const HIREDIS_PACKAGES: [&str; 1] = ["libhiredis-dev"];
 
 /// Returns a Python with the libraries of `python/requirements.txt`.
 pub(crate) fn python(tools: &Path) -> Result<PathBuf> {
@@ -33,14 +40,11 @@ pub(crate) fn environment_of(interpreter: &str, venv: &Path, wanted: &Path) -> R
         eprintln!("installing {} …", wanted.display());
         if quietly(Command::new(interpreter).args(["-m", "venv", "--clear"]).arg(venv)).is_err() {
             // Debian has venv in a separate package.
-            if !is_root() {
-                bail!("`{interpreter} -m venv` failed; install {interpreter}-venv");
-            }
             apt_install(&[&format!("{interpreter}-venv")])?;
             quietly(Command::new(interpreter).args(["-m", "venv", "--clear"]).arg(venv))?;
         }
         let install = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--requirement"];
-        quietly(Command::new(&python).args(install).arg(wanted))
+        quietly(Command::new(&python).args(install).arg(wanted).env("PIP_CACHE_DIR", cache("pip")))
     })?;
     Ok(python)
 }
@@ -60,8 +64,8 @@ pub(crate) fn node_packages(directory: &Path, source: &Path) -> Result<PathBuf> 
     let wanted = ["package.json", "package-lock.json"].map(|name| source.join(name));
     unless_done(directory, &[&wanted[0], &wanted[1]], || {
         eprintln!("installing {} …", wanted[0].display());
-        if quietly(Command::new("node").arg("--version")).is_err() && is_root() {
-            apt_install(&["nodejs", "npm"])?;
+        if on_path("npm").is_empty() {
+            apt_install(&NODE_PACKAGES)?;
         }
         std::fs::create_dir_all(directory)?;
         for file in &wanted {
@@ -69,22 +73,23 @@ pub(crate) fn node_packages(directory: &Path, source: &Path) -> Result<PathBuf> 
         }
         // Two libraries do not declare yet that they work with the present ioredis.
         let install = ["ci", "--silent", "--no-audit", "--no-fund", "--legacy-peer-deps"];
-        quietly(Command::new("npm").args(install).current_dir(directory))
+        quietly(
+            Command::new("npm").args(install).current_dir(directory).env("npm_config_cache", cache("npm")),
+        )
     })?;
     Ok(directory.join("node_modules"))
 }
 
 /// Returns a PHP with phpredis, Predis and Symfony's lock.
 pub(crate) fn php() -> Result<PathBuf> {
-    let packages = ["php-cli", "php-redis", "php-nrk-predis", "php-symfony-lock"];
     let works = "exit(class_exists('Redis') && (include 'Predis/autoload.php') \
                  && (include 'Symfony/Component/Lock/autoload.php') ? 0 : 1);";
-    debian("/usr/bin/php", &["-r", works], &packages)
+    debian("php", &["-r", works], &PHP_PACKAGES)
 }
 
 /// Returns a Ruby with redis-rb.
 pub(crate) fn ruby() -> Result<PathBuf> {
-    debian("/usr/bin/ruby", &["-r", "redis", "-e", ""], &["ruby", "ruby-redis"])
+    debian("ruby", &["-r", "redis", "-e", ""], &RUBY_PACKAGES)
 }
 
 /// Compiles the test client in C, which uses hiredis.
@@ -93,10 +98,7 @@ pub(crate) fn hiredis(tools: &Path) -> Result<PathBuf> {
     let compile =
         || quietly(Command::new("cc").args(["-O1", "-o"]).args([&program, &source]).arg("-lhiredis"));
     if compile().is_err() {
-        if !is_root() {
-            bail!("hiredis is missing; install libhiredis-dev");
-        }
-        apt_install(&["libhiredis-dev"])?;
+        apt_install(&HIREDIS_PACKAGES)?;
         compile()?;
     }
     Ok(program)
@@ -117,18 +119,24 @@ fn clients() -> PathBuf {
     root().join("tests/clients")
 }
 
-/// Returns a Debian program. The arguments `works` succeed only if all its packages are installed.
+/// Returns the cache directory of a package manager. Its default is in the user's home directory.
+fn cache(manager: &str) -> PathBuf {
+    target().join("tools/cache").join(manager)
+}
+
+/// Returns the first program with this name on `PATH` that succeeds with the arguments `works`. If there is none, the Debian
+/// packages are installed first.
+///
+/// A later program can work where the first does not: the Ruby of a version manager does not see Debian's libraries.
 pub(crate) fn debian(program: &str, works: &[&str], packages: &[&str]) -> Result<PathBuf> {
-    let check = || quietly(Command::new(program).args(works));
-    if check().is_err() {
-        if !is_root() {
-            bail!("install {}", packages.join(" "));
-        }
-        eprintln!("installing {} …", packages.join(", "));
-        apt_install(packages)?;
-        check()?;
+    let working =
+        || on_path(program).into_iter().find(|path| quietly(Command::new(path).args(works)).is_ok());
+    if let Some(path) = working() {
+        return Ok(path);
     }
-    Ok(program.into())
+
+    apt_install(packages)?;
+    working().with_context(|| format!("no {program} on PATH succeeds with the arguments {works:?}"))
 }
 
 /// Installs into a directory, unless that was done for the same list. A copy of the list in the directory, written

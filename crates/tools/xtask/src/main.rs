@@ -30,6 +30,7 @@ mod runner;
 mod sim;
 mod suites;
 mod test;
+mod test_tools;
 mod tidy;
 mod timing;
 mod tools;

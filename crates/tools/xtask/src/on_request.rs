@@ -11,7 +11,7 @@ use anyhow::{Result, bail, ensure};
 use crate::profile::{self, Profile, cargo_ci};
 use crate::run::{cargo, existing, output, quietly, root, succeeds, target};
 use crate::runner::{END_TO_END, Environment};
-use crate::{compatibility, libraries, released, test, tools};
+use crate::{compatibility, libraries, released, test, test_tools, tools};
 
 /// Tests of `cargo xtask upgrade`, the longest last.
 const UPGRADE_TESTS: [&str; 7] = [
@@ -29,7 +29,7 @@ pub(crate) const POWER_TEST: &str = "long::power::acknowledged_writes_survive_po
 
 /// Sends the same requests to a cluster and to redis-server, and compares the replies.
 pub(crate) fn differential(steps: u64, seed: Option<u64>) -> Result<bool> {
-    let mut environment = tools::install()?;
+    let mut environment = test_tools::require(&[tools::REDIS_CLI])?;
     environment.push(("TENURE_DIFFERENTIAL_STEPS", steps.to_string().into()));
     environment.extend(seed.map(|seed| ("TENURE_DIFFERENTIAL_SEED", seed.to_string().into())));
     run("differential::many_replies_equal_redis", environment)
@@ -117,7 +117,7 @@ pub(crate) fn faults(count: u64, seed: u64, quiet_minutes: u64) -> Result<bool> 
 
 /// Makes faults that must each deliver an alert, and then trades normally, which must deliver none.
 pub(crate) fn alerts(minutes: u64) -> Result<bool> {
-    let mut environment = tools::monitoring()?;
+    let mut environment = test_tools::require(&[tools::PROMETHEUS, tools::ALERTMANAGER])?;
     environment.push(("TENURE_ALERTS_MINUTES", minutes.to_string().into()));
     let program = Profile::Ci.program()?;
     Ok(run_on(&program, "alerts::faults::each_fault_delivers_its_alert", environment.clone())?
@@ -136,7 +136,7 @@ pub(crate) fn notifications(minutes: u64) -> Result<bool> {
 /// the release unless its binary is given.
 pub(crate) fn upgrade(released: Option<&Path>) -> Result<bool> {
     let released = released.map_or_else(released::program, existing)?;
-    let mut environment = tools::install()?;
+    let mut environment = test_tools::require(&[tools::PYTHON, tools::VENUE_PYTHON])?;
     environment.extend(released::clients()?);
     environment.push(("TENURE_RELEASED", released.into()));
 
@@ -164,7 +164,9 @@ pub(crate) fn installed() -> Result<bool> {
 
 /// Tests the locks of every Redis library and updates the page with the results.
 pub(crate) fn clients() -> Result<bool> {
-    let mut environment = tools::install()?;
+    let clients =
+        [tools::PYTHON, tools::NODE_MODULES, tools::PHP, tools::RUBY, tools::HIREDIS, tools::REDIS_CLI];
+    let mut environment = test_tools::require(&clients)?;
     environment.push(("TENURE_RUST_CLIENTS", libraries::rust()?.into()));
     environment.push(("TENURE_CLIENTS", root().join(compatibility::RESULTS).into()));
     Ok(run("clients::all_library_locks_survive_leader_kills", environment)? && compatibility::fix()?)

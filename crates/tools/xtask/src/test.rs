@@ -1,8 +1,9 @@
 //! `cargo xtask test`: runs every kind of test and ends with the line `N passed, N failed, N skipped`.
 //!
-//! One build comes first. The tests of the crates and the end-to-end tests then run in the foreground. The simulation,
-//! the checker of the risk rules and the lints run at the lowest priority, in the CPU time that is left. A failure does not stop the
-//! others; a failed build does.
+//! The run first announces its duration and the tools that it installs. One build follows, beside their
+//! installation. The tests of the crates and the end-to-end tests then run in the foreground. The simulation,
+//! the checker of the risk rules and the lints run at the lowest priority, in the CPU time that is left. A
+//! failure does not stop the others; a failed build does.
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
@@ -14,6 +15,7 @@ use anyhow::Result;
 use crate::profile::{self, Profile, cargo_ci};
 use crate::run::{root, succeeds, target};
 use crate::runner::{END_TO_END, Environment, Runner, Selection};
+use crate::test_tools::{self, Installed, Tool};
 use crate::timing::Timing;
 use crate::{check, on_request, planted, risk, sim, tools};
 
@@ -24,6 +26,12 @@ pub(crate) enum Extent {
     Standard,
     Whole,
 }
+
+/// Approximate duration of a first build on two cores, and of each extent of a run after it.
+const FIRST_BUILD_MINUTES: u32 = 15;
+const QUICK_MINUTES: u32 = 3;
+const STANDARD_MINUTES: u32 = 15;
+const WHOLE_MINUTES: u32 = 45;
 
 /// Number of power cuts under a cluster. The log alone gets five times as many.
 const POWER_CUTS: u64 = 10;
@@ -55,8 +63,12 @@ type Background<'scope> = (&'static str, ScopedJoinHandle<'scope, Result<Vec<boo
 
 /// Runs the tests whose name contains `filter`, and with `checks` also `cargo xtask check`. Returns whether all passed.
 pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result<bool> {
+    let needed = test_tools::needed_by(|name| is_selected(name, extent, filter))?;
+    println!("{}", expected_duration(extent, filter));
+    println!("{}\n", test_tools::announcement(&needed, checks, tools::is_root()));
+
     let mut parts = Timing::begin();
-    let mut runner = prepare(extent)?;
+    let (mut runner, warnings) = prepare(extent, &needed)?;
     parts.end("build of the program and its tests, and installation of foreign clients");
 
     // A quick run has such a part only if the filter names it.
@@ -99,14 +111,47 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result
     })?;
 
     let totals = runner.totals();
-    println!("{parts}\n{totals}");
+    println!("{parts}");
+    for warning in warnings {
+        println!("{warning}");
+    }
+    println!("{totals}");
     Ok(if tools::is_ci() { totals.all_passed() } else { totals.none_failed() })
 }
 
-/// Builds everything while the foreign clients are installed. Returns a runner that passes the programs to the tests.
-fn prepare(extent: Extent) -> Result<Runner> {
-    let (program, mut environment) = std::thread::scope(|scope| {
-        let installed = scope.spawn(tools::install);
+/// Returns whether [`run_tests`] runs the test with this full name, unless it is a long test.
+fn is_selected(name: &str, extent: Extent, filter: Option<&str>) -> bool {
+    if let Some(filter) = filter {
+        return name.contains(filter);
+    }
+
+    let is_end_to_end = name.starts_with(PARALLEL) || name.starts_with(EXCLUSIVE);
+    if extent == Extent::Quick && is_end_to_end {
+        return QUICK_END_TO_END.iter().any(|part| name.contains(part));
+    }
+    true
+}
+
+fn expected_duration(extent: Extent, filter: Option<&str>) -> String {
+    let minutes = match extent {
+        Extent::Quick => QUICK_MINUTES,
+        Extent::Standard => STANDARD_MINUTES,
+        Extent::Whole => WHOLE_MINUTES,
+    };
+    let tests = match filter {
+        Some(filter) => format!("the time of the tests that match `{filter}`"),
+        None => format!("about {minutes} minutes"),
+    };
+    format!(
+        "On two cores this run takes {tests}, and about {FIRST_BUILD_MINUTES} minutes more for a first build."
+    )
+}
+
+/// Builds everything while the tools are installed. Returns a runner that passes the programs to the tests, and a warning for each
+/// tool that is missing.
+fn prepare(extent: Extent, needed: &[&Tool]) -> Result<(Runner, Vec<String>)> {
+    let (program, Installed { mut environment, warnings }) = std::thread::scope(|scope| {
+        let installed = scope.spawn(move || test_tools::install(needed));
         profile::build(&["--bin", "tenure", "--bin", sim::PROGRAM, "--bin", risk::PROGRAM, "--tests"])?;
 
         let profile = if extent == Extent::Whole { Profile::Release } else { Profile::Ci };
@@ -120,7 +165,7 @@ fn prepare(extent: Extent) -> Result<Runner> {
         Extent::Standard => {}
         Extent::Whole => environment.extend([("TENURE_WHOLE", "1".into()), new_seed()]),
     }
-    Runner::new(environment)
+    Ok((Runner::new(environment)?, warnings))
 }
 
 /// Runs the tests of the crates, the end-to-end tests that may share the machine, and those that run one at a time.
@@ -198,16 +243,76 @@ fn cut_power(runner: &mut Runner) -> Result<()> {
 }
 
 /// Returns the variables that name the program under test, and keep it from reading the developer's contexts.
+/// The last one keeps Python from writing `__pycache__` into the checkout.
 fn program_variables(program: impl Into<std::ffi::OsString>) -> Environment {
-    vec![("TENURE_BIN", program.into()), ("TENURE_CONTEXT", "none".into())]
+    vec![
+        ("TENURE_BIN", program.into()),
+        ("TENURE_CONTEXT", "none".into()),
+        ("PYTHONDONTWRITEBYTECODE", "1".into()),
+    ]
 }
 
 /// Runs the end-to-end tests whose name contains one of `filters`, one at a time, on a program that was built elsewhere.
 pub(crate) fn with_program(program: &Path, filters: &[&str], mut environment: Environment) -> Result<bool> {
+    let needed = test_tools::needed_by(|name| filters.iter().any(|filter| name.contains(filter)))?;
+    let installed = test_tools::install(&needed)?;
+    for warning in installed.warnings {
+        println!("{warning}");
+    }
+
+    environment.extend(installed.environment);
     environment.extend(program_variables(program));
     let mut runner = Runner::new(environment)?;
     runner.run(&Selection { program: Some(END_TO_END), filters, except: &[], threads: Some(1) })?;
     let totals = runner.totals();
     println!("{totals}");
     Ok(totals.all_passed())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the variables of the tools that a run installs.
+    fn installed_tools(extent: Extent, filter: Option<&str>) -> Vec<&'static str> {
+        let needed = test_tools::needed_by(|name| is_selected(name, extent, filter)).unwrap();
+        needed.iter().map(|tool| tool.variable).collect()
+    }
+
+    #[test]
+    fn full_run_installs_every_tool() {
+        let all = test_tools::needed_by(|_| true).unwrap();
+        assert_eq!(installed_tools(Extent::Standard, None).len(), all.len());
+        assert_eq!(installed_tools(Extent::Whole, None).len(), all.len());
+    }
+
+    #[test]
+    fn quick_run_installs_three_tools() {
+        let expected = [tools::PYTHON, tools::VENUE_PYTHON, tools::SYSTEMD_ANALYZE];
+        assert_eq!(installed_tools(Extent::Quick, None), expected);
+    }
+
+    #[test]
+    fn filter_matches_inside_a_test_name() {
+        assert_eq!(installed_tools(Extent::Standard, Some("futures_through_faults")), [tools::VENUE_PYTHON]);
+    }
+
+    #[test]
+    fn filter_selects_a_test_of_a_crate() {
+        assert_eq!(installed_tools(Extent::Standard, Some("ccxt_agrees")), [tools::VENUE_PYTHON]);
+    }
+
+    #[test]
+    fn filter_replaces_the_quick_selection() {
+        assert_eq!(
+            installed_tools(Extent::Quick, Some("console")),
+            [tools::CHROMIUM, tools::CONSOLE_MODULES]
+        );
+    }
+
+    /// Other tests of the same module need Python and Node.js.
+    #[test]
+    fn test_without_tools_installs_nothing() {
+        assert!(installed_tools(Extent::Standard, Some("sentinel::isolated_sentinel")).is_empty());
+    }
 }

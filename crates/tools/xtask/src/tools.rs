@@ -1,8 +1,8 @@
-//! Installs foreign programs for the end-to-end tests and for `cargo xtask dist`, once.
+//! Finds foreign programs for the tests, the benchmarks and `cargo xtask dist`, and installs the missing ones.
 //!
-//! Debian packages are installed by apt as root, or otherwise unpacked below `target/tools`. Python and Node libraries
-//! are always below `target/tools` ([`crate::libraries`]). A missing program skips its tests with a warning, except in
-//! CI, where it is an error.
+//! A program on `PATH` is used as it is. Root installs Debian packages with apt; another user can only unpack some of them below
+//! `target/tools`. Libraries for Python and Node.js are always there ([`crate::libraries`]). Only apt may write outside `target`.
+//! [`crate::test_tools`] knows which test needs which program.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -15,59 +15,41 @@ use crate::run::{cargo, output, quietly, target};
 use crate::runner::Environment;
 
 /// Environment variables with the path of each tool.
-const PYTHON: &str = "TENURE_PYTHON";
-const VENUE_PYTHON: &str = "TENURE_VENUE_PYTHON";
-const NODE_MODULES: &str = "TENURE_NODE_MODULES";
-const CHROMIUM: &str = "TENURE_CHROMIUM";
-const CONSOLE_MODULES: &str = "TENURE_CONSOLE_MODULES";
-const REDIS_CLI: &str = "TENURE_REDIS_CLI";
-const FAKETIME: &str = "TENURE_FAKETIME";
-const PHP: &str = "TENURE_PHP";
-const RUBY: &str = "TENURE_RUBY";
-const HIREDIS: &str = "TENURE_HIREDIS";
-const PROMETHEUS: &str = "TENURE_PROMETHEUS";
-const ALERTMANAGER: &str = "TENURE_ALERTMANAGER";
+pub(crate) const PYTHON: &str = "TENURE_PYTHON";
+pub(crate) const VENUE_PYTHON: &str = "TENURE_VENUE_PYTHON";
+pub(crate) const NODE_MODULES: &str = "TENURE_NODE_MODULES";
+pub(crate) const CHROMIUM: &str = "TENURE_CHROMIUM";
+pub(crate) const CONSOLE_MODULES: &str = "TENURE_CONSOLE_MODULES";
+pub(crate) const REDIS_CLI: &str = "TENURE_REDIS_CLI";
+pub(crate) const FAKETIME: &str = "TENURE_FAKETIME";
+pub(crate) const PHP: &str = "TENURE_PHP";
+pub(crate) const RUBY: &str = "TENURE_RUBY";
+pub(crate) const HIREDIS: &str = "TENURE_HIREDIS";
+pub(crate) const PROMETHEUS: &str = "TENURE_PROMETHEUS";
+pub(crate) const ALERTMANAGER: &str = "TENURE_ALERTMANAGER";
 pub(crate) const STRACE: &str = "TENURE_STRACE";
 pub(crate) const SYSTEMD_ANALYZE: &str = "TENURE_SYSTEMD_ANALYZE";
 const ETCD: &str = "TENURE_ETCD";
 const ETCD_CURRENT: &str = "TENURE_ETCD_CURRENT";
 
-/// Libraries of redis-tools that a minimal system lacks.
-const REDIS_LIBRARIES: [&str; 3] = ["libatomic1", "libjemalloc2", "liblzf1"];
+/// Debian packages of each tool.
+pub(crate) const FAKETIME_PACKAGES: [&str; 1] = ["libfaketime"];
+pub(crate) const CHROMIUM_PACKAGES: [&str; 2] = ["chromium", "fonts-dejavu-core"];
+pub(crate) const STRACE_PACKAGES: [&str; 1] = ["strace"];
+pub(crate) const SYSTEMD_PACKAGES: [&str; 1] = ["systemd"];
+pub(crate) const SHELLCHECK_PACKAGES: [&str; 1] = ["shellcheck"];
 
-/// Installs missing tools and returns the environment that names their paths.
-pub(crate) fn install() -> Result<Environment> {
-    let tools = target().join("tools");
-    std::fs::create_dir_all(&tools)?;
-    let installed = [
-        (FAKETIME, faketime(&tools)),
-        (REDIS_CLI, redis_cli(&tools)),
-        (PYTHON, libraries::python(&tools)),
-        (VENUE_PYTHON, libraries::venue_python(&tools)),
-        (NODE_MODULES, libraries::node_modules(&tools)),
-        (CHROMIUM, chromium()),
-        (CONSOLE_MODULES, libraries::console_modules(&tools)),
-        (PHP, libraries::php()),
-        (RUBY, libraries::ruby()),
-        (HIREDIS, libraries::hiredis(&tools)),
-        (PROMETHEUS, prometheus(&tools)),
-        (ALERTMANAGER, alertmanager(&tools)),
-        (STRACE, strace()),
-        (SYSTEMD_ANALYZE, libraries::debian("systemd-analyze", &["--version"], &["systemd"])),
-    ];
-    let mut environment = unpacked_libraries(&tools)?;
-    for (variable, path) in installed {
-        match path {
-            Ok(path) => environment.push((variable, path.into())),
-            Err(error) if is_ci() => return Err(error.context(format!("CI requires {variable}"))),
-            Err(error) => eprintln!("WARNING: skipping the tests that need {variable}: {error:#}"),
-        }
-    }
-    Ok(environment)
-}
+/// Package of redis-cli, and those of its libraries that a minimal system lacks.
+pub(crate) const REDIS_PACKAGES: [&str; 4] = ["redis-tools", "libatomic1", "libjemalloc2", "liblzf1"];
+
+/// Directory from which Debian's Alertmanager reads its templates. No flag changes it.
+const DEBIAN_TEMPLATES: &str = "/usr/share/prometheus/alertmanager";
+
+/// Directory that replaces [`DEBIAN_TEMPLATES`], relative to the working directory. `tests/src/monitoring.rs` provides it.
+const LOCAL_TEMPLATES: &str = "templates";
 
 /// Returns the environment in which unpacked programs find unpacked libraries.
-fn unpacked_libraries(tools: &Path) -> Result<Environment> {
+pub(crate) fn unpacked_libraries(tools: &Path) -> Result<Environment> {
     let libraries = tools.join(format!("debian/usr/lib/{}-linux-gnu", std::env::consts::ARCH));
     Ok(if libraries.exists() { vec![search_path("LD_LIBRARY_PATH", &[libraries])?] } else { Vec::new() })
 }
@@ -76,26 +58,23 @@ pub(crate) fn is_ci() -> bool {
     std::env::var_os("CI").is_some_and(|ci| ci == "true")
 }
 
-fn faketime(tools: &Path) -> Result<PathBuf> {
-    debian(tools, &["libfaketime"], "libfaketime.so.1")
+pub(crate) fn faketime(tools: &Path) -> Result<PathBuf> {
+    debian(tools, &FAKETIME_PACKAGES, "libfaketime.so.1")
 }
 
 pub(crate) fn redis_cli(tools: &Path) -> Result<PathBuf> {
-    let cli = debian(tools, &[&["redis-tools"], &REDIS_LIBRARIES[..]].concat(), "redis-cli")?;
-    quietly(Command::new(&cli).arg("--version").envs(unpacked_libraries(tools)?))?;
+    let cli = debian(tools, &REDIS_PACKAGES, "redis-cli")?;
+    quietly(Command::new(&cli).arg("--version").envs(unpacked_libraries(tools)?))
+        .with_context(|| how_to_install(&REDIS_PACKAGES))?;
     Ok(cli)
 }
 
-/// Returns the environment that names the browser and its driver.
-pub(crate) fn browser() -> Result<Environment> {
-    let modules = libraries::console_modules(&target().join("tools"))?;
-    Ok(vec![(CHROMIUM, chromium()?.into()), (CONSOLE_MODULES, modules.into())])
-}
-
-fn chromium() -> Result<PathBuf> {
-    let installed =
-        || libraries::debian("/usr/bin/chromium", &["--version"], &["chromium", "fonts-dejavu-core"]);
-    std::env::var_os(CHROMIUM).map_or_else(installed, |path| Ok(path.into()))
+/// Returns the browser that the variable names, or else Chromium.
+pub(crate) fn chromium() -> Result<PathBuf> {
+    match std::env::var_os(CHROMIUM) {
+        Some(path) => Ok(path.into()),
+        None => libraries::debian("chromium", &["--version"], &CHROMIUM_PACKAGES),
+    }
 }
 
 /// Returns strace, which stalls disks, if it may attach to a process.
@@ -105,11 +84,15 @@ pub(crate) fn strace() -> Result<PathBuf> {
         matches!(scope.trim(), "" | "0") || is_root(),
         "strace is not allowed to attach to processes; run this as root, or `sysctl kernel.yama.ptrace_scope=0`"
     );
-    libraries::debian("strace", &["--version"], &["strace"])
+    libraries::debian("strace", &["--version"], &STRACE_PACKAGES)
+}
+
+pub(crate) fn systemd_analyze() -> Result<PathBuf> {
+    libraries::debian("systemd-analyze", &["--version"], &SYSTEMD_PACKAGES)
 }
 
 pub(crate) fn shellcheck(tools: &Path) -> Result<PathBuf> {
-    debian(tools, &["shellcheck"], "shellcheck")
+    debian(tools, &SHELLCHECK_PACKAGES, "shellcheck")
 }
 
 /// Returns the environment that names the servers of `cargo xtask bench compare`. A variable that is set already stays.
@@ -143,27 +126,45 @@ fn current_etcd(tools: &Path) -> Result<PathBuf> {
     Ok(program)
 }
 
-/// Returns the environment that names Prometheus and Alertmanager.
-pub(crate) fn monitoring() -> Result<Environment> {
-    let tools = target().join("tools");
-    Ok(vec![(PROMETHEUS, prometheus(&tools)?.into()), (ALERTMANAGER, alertmanager(&tools)?.into())])
-}
-
-fn prometheus(tools: &Path) -> Result<PathBuf> {
+pub(crate) fn prometheus(tools: &Path) -> Result<PathBuf> {
     server(tools, "prometheus", "prometheus")
 }
 
-/// Returns the path of Alertmanager. Debian's build reads its templates from a fixed directory, so they are copied there.
-fn alertmanager(tools: &Path) -> Result<PathBuf> {
-    let program = server(tools, "prometheus-alertmanager", "prometheus-alertmanager")?;
-    let directory = "usr/share/prometheus/alertmanager";
-    let (unpacked, installed) = (tools.join("debian").join(directory), Path::new("/").join(directory));
-    for name in ["default.tmpl", "email.tmpl"].into_iter().filter(|name| !installed.join(name).exists()) {
-        std::fs::create_dir_all(&installed)
-            .and_then(|()| std::fs::copy(unpacked.join(name), installed.join(name)))
-            .with_context(|| format!("Alertmanager needs /{directory}/{name}; run this once as root"))?;
+/// Returns the path of Alertmanager, which Debian calls `prometheus-alertmanager`.
+pub(crate) fn alertmanager(tools: &Path) -> Result<PathBuf> {
+    if let Some(program) = on_path("alertmanager").into_iter().next() {
+        return Ok(program);
     }
-    Ok(program)
+
+    let program = server(tools, "prometheus-alertmanager", "prometheus-alertmanager")?;
+    let is_unpacked = program.starts_with(tools);
+    if is_unpacked { with_local_templates(&program) } else { Ok(program) }
+}
+
+/// Returns a copy of an unpacked Alertmanager that reads its templates from [`LOCAL_TEMPLATES`]. The original does not start
+/// without files in [`DEBIAN_TEMPLATES`], outside `target`.
+fn with_local_templates(original: &Path) -> Result<PathBuf> {
+    let copy = original.with_extension("local");
+    if copy.is_file() {
+        return Ok(copy);
+    }
+
+    // Slashes pad the new path to the length of the old one, so that nothing moves in the program.
+    let length = DEBIAN_TEMPLATES.len();
+    let padded = format!("{LOCAL_TEMPLATES:/<length$}");
+    let mut bytes = std::fs::read(original)?;
+    for start in 0..bytes.len() {
+        if bytes[start..].starts_with(DEBIAN_TEMPLATES.as_bytes()) {
+            bytes[start..start + length].copy_from_slice(padded.as_bytes());
+        }
+    }
+
+    // An interrupted run must not leave half a program under the final name.
+    let partial = original.with_extension("partial");
+    std::fs::write(&partial, bytes)?;
+    std::fs::set_permissions(&partial, original.metadata()?.permissions())?;
+    std::fs::rename(&partial, &copy)?;
+    Ok(copy)
 }
 
 /// Returns the path of a server. Its package is only unpacked, even as root: an installed one would start a service.
@@ -202,14 +203,11 @@ pub(crate) const DENY: Plugin = ("deny", "0.19.0");
 
 /// Installs what builds and checks a Debian package.
 pub(crate) fn packaging() -> Result<()> {
-    let is_missing = |(program, _): &&(&str, &str)| !Path::new("/usr/bin").join(program).is_file();
+    let is_missing = |(program, _): &&(&str, &str)| on_path(program).is_empty();
     let missing: Vec<&str> = PACKAGING.iter().filter(is_missing).map(|(_, package)| *package).collect();
     if missing.is_empty() {
         return Ok(());
     }
-    let missing_names = missing.join(" ");
-    ensure!(is_root(), "{missing_names} are missing; install them (Debian: apt-get install {missing_names})");
-    eprintln!("installing {missing_names} …");
     apt_install(&missing)
 }
 
@@ -245,11 +243,11 @@ fn debian(tools: &Path, packages: &[&str], file: &str) -> Result<PathBuf> {
     if let Some(path) = find(tools, file) {
         return Ok(path);
     }
-    eprintln!("installing {} …", packages.join(", "));
     if is_root() {
         apt_install(packages)?;
     } else {
-        unpack(tools, packages)?;
+        eprintln!("unpacking {} …", packages.join(" "));
+        unpack(tools, packages).with_context(|| how_to_install(packages))?;
     }
     find(tools, file).with_context(|| format!("the package {} does not contain {file}", packages[0]))
 }
@@ -264,11 +262,18 @@ fn apt(arguments: &[&str]) -> Result<()> {
     quietly(Command::new("apt-get").args(arguments).env("DEBIAN_FRONTEND", "noninteractive"))
 }
 
-/// Installs Debian packages; needs root.
+/// Installs Debian packages. For another user than root, it fails with the command that installs them.
 pub(crate) fn apt_install(packages: &[&str]) -> Result<()> {
+    ensure!(is_root(), "{}", how_to_install(packages));
+    eprintln!("installing {} with apt …", packages.join(" "));
+
     let install = || apt(&[&["install", "--yes", "--no-install-recommends"], packages].concat());
     // The package list may be old or missing.
     install().or_else(|_| apt(&["update"]).and_then(|()| install()))
+}
+
+fn how_to_install(packages: &[&str]) -> String {
+    format!("packages are missing; as root, run `apt-get install {}`", packages.join(" "))
 }
 
 /// Unpacks packages without root below `target/tools/debian`. Their other dependencies must be installed.
@@ -286,14 +291,41 @@ fn unpack(tools: &Path, packages: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Returns a file with this name from the system's directories or from `target/tools/debian`.
+/// Returns a program from `PATH`, a library of libfaketime from the system, or either from `target/tools/debian`.
 fn find(tools: &Path, name: &str) -> Option<PathBuf> {
     let unpacked = tools.join("debian");
-    let mut places = vec![PathBuf::from("/usr/bin"), unpacked.join("usr/bin")];
-    for root in [PathBuf::from("/usr/lib"), unpacked.join("usr/lib")] {
+    let mut places = vec![unpacked.join("usr/bin")];
+    for root in [PathBuf::from("/usr/local/lib"), PathBuf::from("/usr/lib"), unpacked.join("usr/lib")] {
         let Ok(entries) = std::fs::read_dir(&root) else { continue };
         places.extend(entries.flatten().map(|entry| entry.path().join("faketime")));
         places.push(root.join("faketime"));
     }
-    places.into_iter().map(|place| place.join(name)).find(|path| path.is_file())
+
+    let elsewhere = places.into_iter().map(|place| place.join(name));
+    on_path(name).into_iter().chain(elsewhere).find(|path| path.is_file())
+}
+
+/// Returns each program with this name on `PATH`, in its order.
+pub(crate) fn on_path(name: &str) -> Vec<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    // The tests run in other directories, where a relative path would lead elsewhere.
+    let directories = std::env::split_paths(&path).filter(|directory| directory.is_absolute());
+    directories.map(|directory| directory.join(name)).filter(|program| program.is_file()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn copy_of_alertmanager_differs_only_in_the_path() {
+        let directory = tempfile::tempdir().unwrap();
+        let original = directory.path().join("alertmanager");
+        std::fs::write(&original, format!("before {DEBIAN_TEMPLATES} after")).unwrap();
+
+        let copy = with_local_templates(&original).unwrap();
+
+        let padding = "/".repeat(DEBIAN_TEMPLATES.len() - LOCAL_TEMPLATES.len());
+        assert_eq!(std::fs::read_to_string(copy).unwrap(), format!("before templates{padding} after"));
+    }
 }

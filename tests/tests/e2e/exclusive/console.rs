@@ -28,6 +28,10 @@ async fn run(file: &str) -> Result<()> {
     node.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("console/{file}.test.js")));
     node.env("TENURE_BASE_PORT", ports.base.to_string()).kill_on_drop(true);
 
+    // Chromium would write into the user's home directory, although it has a temporary profile.
+    let home = tempfile::tempdir()?;
+    node.env("XDG_CONFIG_HOME", home.path()).env("XDG_CACHE_HOME", home.path());
+
     let output = node.output().await.context("node cannot be run")?;
     println!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     ensure!(output.status.success(), "{file}.test.js failed; see its output above");

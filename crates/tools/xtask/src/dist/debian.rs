@@ -87,6 +87,7 @@ mod tests {
     fn skip_or_fail(why: &str) {
         let Some(directory) = std::env::var_os(SKIPPED) else { panic!("{why}") };
         let thread = std::thread::current();
-        std::fs::write(Path::new(&directory).join(thread.name().unwrap()), why).unwrap();
+        let test = thread.name().expect("a test's thread has its name");
+        std::fs::write(Path::new(&directory).join(test), why).expect("xtask has created the directory");
     }
 }

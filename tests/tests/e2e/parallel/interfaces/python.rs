@@ -69,7 +69,7 @@ fn installed_package_places_order() {
 async fn install(python: &OsStr, directory: &Path) -> Result<()> {
     let mut pip = Command::new(python);
     pip.args(["-m", "pip", "install", "--no-index", "--no-deps", "--no-build-isolation", "--no-compile"]);
-    output(pip.arg("--target").arg(directory).arg(PACKAGE)).await.map(drop)
+    output(pip.args(["--no-cache-dir", "--target"]).arg(directory).arg(PACKAGE)).await.map(drop)
 }
 
 /// Returns the output of a program that must succeed.
