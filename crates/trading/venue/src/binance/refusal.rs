@@ -45,7 +45,7 @@ pub(crate) struct Refusal {
 
 impl Refusal {
     /// Returns the refusal; `None` if the answer is a result.
-    pub(super) fn of(reply: &Reply) -> Option<Self> {
+    pub(super) fn from_reply(reply: &Reply) -> Option<Self> {
         if reply.status == 200 {
             return None;
         }
@@ -88,5 +88,5 @@ impl Refusal {
 
 /// Returns whether the answer is an error with one of these codes.
 pub(super) fn is_refused_with(reply: &Reply, codes: &[i64]) -> bool {
-    Refusal::of(reply).is_some_and(|refusal| codes.contains(&refusal.code()))
+    Refusal::from_reply(reply).is_some_and(|refusal| codes.contains(&refusal.code()))
 }

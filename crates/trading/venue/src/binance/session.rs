@@ -134,7 +134,7 @@ impl Session {
         };
 
         // An error answer does not always prove that the request was not executed.
-        if let Some(refusal) = Refusal::of(&reply) {
+        if let Some(refusal) = Refusal::from_reply(&reply) {
             let outcome = match self.transport.api.unknown_cause(&refusal) {
                 Some(cause) => Outcome::Unknown(cause),
                 None => Outcome::Refused(refusal.rejection()),
@@ -162,7 +162,7 @@ impl Session {
         let reply = self.transport.read_once(Purpose::Query, build).await?;
 
         // Binance checks the key first, so a refusal for the order's terms or for the order count shows that the key may trade.
-        match Refusal::of(&reply).map(|refusal| self.transport.error(&refusal)) {
+        match Refusal::from_reply(&reply).map(|refusal| self.transport.error(&refusal)) {
             None | Some(ReadError { signal: Signal::Healthy | Signal::OrderCount(_), .. }) => Ok(()),
             Some(error) => Err(error),
         }

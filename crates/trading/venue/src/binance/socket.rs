@@ -65,7 +65,7 @@ async fn upgrade(
             let body = body.unwrap_or_default().into();
             let reply =
                 Reply { status: head.status.as_u16(), headers: head.headers, body, took: Duration::ZERO };
-            match Refusal::of(&reply) {
+            match Refusal::from_reply(&reply) {
                 Some(refusal) => Err(report_refusal(transport, &refusal)),
                 None => Err(stream_error(&"the endpoint did not switch to WebSocket")),
             }

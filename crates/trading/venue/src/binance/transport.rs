@@ -152,7 +152,7 @@ impl Transport {
         build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
     ) -> Result<Reply, ReadError> {
         let reply = self.send(purpose, build).await.map_err(|failure| describe(purpose, &failure))?;
-        match Refusal::of(&reply).map(|refusal| self.error(&refusal)) {
+        match Refusal::from_reply(&reply).map(|refusal| self.error(&refusal)) {
             Some(error) if error.signal == Signal::Failing && !lacks_path(purpose, &reply) => Err(error),
             _ => Ok(reply),
         }
@@ -178,7 +178,7 @@ impl Transport {
 
     /// Parses the JSON result in an answer. Fails if the answer is a refusal.
     pub(super) fn parse<T: DeserializeOwned>(&self, reply: &Reply) -> Result<T, ReadError> {
-        if let Some(refusal) = Refusal::of(reply) {
+        if let Some(refusal) = Refusal::from_reply(reply) {
             return Err(self.error(&refusal));
         }
         serde_json::from_slice(&reply.body).map_err(|error| invalid_answer(&error.to_string()))
@@ -246,7 +246,7 @@ impl Transport {
         let error = match sent {
             Ok(reply) => {
                 self.record_weight(reply);
-                Refusal::of(reply).map(|refusal| self.error(&refusal))
+                Refusal::from_reply(reply).map(|refusal| self.error(&refusal))
             }
             Err(failure) => Some(describe(purpose, failure)),
         };

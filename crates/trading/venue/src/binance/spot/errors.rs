@@ -99,7 +99,7 @@ mod tests {
 
     fn refusal(status: u16, body: &str) -> Refusal {
         let body = body.as_bytes().to_vec().into();
-        Refusal::of(&Reply { status, headers: HeaderMap::new(), body, took: Duration::ZERO }).unwrap()
+        Refusal::from_reply(&Reply { status, headers: HeaderMap::new(), body, took: Duration::ZERO }).unwrap()
     }
 
     #[test]

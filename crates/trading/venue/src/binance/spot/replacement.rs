@@ -47,7 +47,7 @@ struct CancelReplaceRefusal {
 
 impl CancelReplaceResult {
     /// Parses the results of both halves; `None` if the request was refused as a whole, or cannot be read.
-    fn of(reply: &Reply) -> Option<Self> {
+    fn from_reply(reply: &Reply) -> Option<Self> {
         match reply.status {
             200 => serde_json::from_slice(&reply.body).ok(),
             _ => serde_json::from_slice(&reply.body).ok().map(|CancelReplaceRefusal { data }| data),
@@ -95,7 +95,7 @@ impl Account {
             };
 
         // Without results for the halves, the request was refused as a whole, or its outcome is unknown. It is never accepted.
-        let Some(halves) = CancelReplaceResult::of(&reply) else {
+        let Some(halves) = CancelReplaceResult::from_reply(&reply) else {
             let answer = self.session.classify(Ok(reply), |_| Err(InvalidMessage));
             return for_both_halves(answer.outcome, answer.signal);
         };

@@ -140,7 +140,7 @@ impl Account {
             Err(_) => return Err(format!("the exchange did not answer {path} in time")),
         };
 
-        if Refusal::of(&reply).is_some_and(|refusal| is_not_allowed(&refusal)) {
+        if Refusal::from_reply(&reply).is_some_and(|refusal| is_not_allowed(&refusal)) {
             return Ok(T::default());
         }
         self.session.transport.parse(&reply).map_err(|error| error.message)
