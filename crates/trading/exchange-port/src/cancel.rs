@@ -1,5 +1,8 @@
 //! Cancels orders and lists. The cluster repeats an authorised cancel by itself, so the port only waits for the exchange's evidence.
 //! Without that evidence a cancel never succeeds, and never reports its order as gone. The cancel of a leg cancels its whole list.
+//!
+//! A *group* is a single order, or both legs of an OCO list. The *view* is the port's copy of the strategy's
+//! orders, which can lag behind the log.
 
 use std::sync::Arc;
 
@@ -14,6 +17,7 @@ use crate::refusal::{CANCEL_REJECTED, Refusal};
 
 /// The effect of a cancel that the cluster has not refused.
 pub(crate) enum Canceling {
+    /// The log has the cancel, and the leader will send it.
     Authorized,
     /// The order is closed, unknown, or being canceled already.
     Nothing,
@@ -90,7 +94,9 @@ impl Port {
     }
 }
 
-/// Returns the result of the cancel of some orders of a group. `None` while the exchange's evidence is incomplete.
+/// Returns the answer to the cancel of the orders `ids` of a group: the group if one of them is canceled, or
+/// "unknown order" if all have closed otherwise, as by a fill. `None` while the bot must wait for more
+/// evidence of the exchange.
 pub(crate) fn cancel_result(group: &Group, ids: &[u64]) -> Option<Result<Group, Refusal>> {
     let stages = || group.orders().iter().filter(|order| ids.contains(&order.id)).map(|order| order.stage);
 

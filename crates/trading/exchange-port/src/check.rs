@@ -1,6 +1,8 @@
 //! Test orders: the desk's own check of an order. It places nothing, and the log does not record it.
 //!
 //! The exchange is not asked. So an order that passes can still be refused there, for example for its balance.
+//!
+//! The *desk* is the cluster's configuration of accounts, strategies and their limits.
 
 use tenure_client::{Client, v1};
 use tokio::time::sleep;
@@ -21,6 +23,9 @@ impl Port {
         // The key is not recorded. Its own id keeps it apart from that of an order which the bot places at the same time.
         let key = name::key(now_ms(), &random_order_id());
         let order = self.new_order(placement, key).await?;
+
+        // A refused buy that names an amount to spend may pass with a quantity instead, as a real order
+        // would.
         if let Err(refusal) = self.check(&order, placement.deadline).await {
             self.converted_if_passing(order, placement, refusal).await?;
         }

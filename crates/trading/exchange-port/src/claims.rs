@@ -2,6 +2,9 @@
 //!
 //! An order is *unclaimed* if an earlier bot has ended before its files held the order. Only an order's own grant can add it to
 //! those, so the port reads them once.
+//!
+//! To *claim* an order is to record in the cluster that the bot knows of it. An *entry* adds to a position,
+//! and an *exit* reduces it.
 
 use std::sync::Arc;
 
@@ -22,7 +25,8 @@ use crate::refusal::Refusal;
 const ID_FIELDS: [&str; 2] = ["orderId", "algoId"];
 
 impl Port {
-    /// Runs a placement. No entry leaves before the state files that preceded it, and no exit waits behind such an entry.
+    /// Saves the bot's state files, and runs a placement. An entry must not leave before the files that
+    /// preceded it are saved, but an exit must not wait for a slow save.
     pub(crate) async fn place_after_save(
         self: &Arc<Self>,
         placement: &Placement,
@@ -32,12 +36,15 @@ impl Port {
             return self.run_placement(placement, StateFiles::Unspecified, answer).await;
         }
 
-        // Only the cluster knows whether the order is an exit.
+        // Only the cluster knows whether the order is an exit. So after a short wait the order is submitted
+        // as unsaved: an exit then passes, and an entry is refused.
         if self.save_files(Instant::now() + EXIT_SAVE_WAIT).await.is_err() {
             let as_exit = self.run_placement(placement, StateFiles::Unsaved, answer).await;
             if !matches!(&as_exit, Outcome::Refused(refusal) if refusal.is_for_unsaved_state()) {
                 return as_exit;
             }
+
+            // It is an entry, so it waits for the save as long as its request allows.
             if let Err(refusal) = self.save_files(placement.deadline.retry_deadline).await {
                 return Outcome::Refused(refusal);
             }
@@ -59,12 +66,14 @@ impl Port {
         ))
     }
 
+    /// Reads the ids of the orders that earlier bots have left unclaimed. Only a bot with state files has
+    /// any.
     pub(crate) async fn load_unclaimed(&self) -> Result<(), Error> {
         if self.files.is_some() {
             let request =
                 v1::ReadStateRequest { name: self.settings.lease.clone(), limit: 1, ..Default::default() };
-            *self.unclaimed.lock() =
-                self.client.read_state(request).await?.unclaimed_order_ids.into_iter().collect();
+            let state = self.client.read_state(request).await?;
+            *self.unclaimed.lock() = state.unclaimed_order_ids.into_iter().collect();
         }
         Ok(())
     }
@@ -85,6 +94,7 @@ impl Port {
             self.answered_by_query.lock().extend(answered);
         }
 
+        // An order of an earlier bot is claimed at once, because this bot now sees it.
         let claimed_order_ids =
             Vec::from_iter(shown.into_iter().filter(|id| self.unclaimed.lock().contains(id)));
         if claimed_order_ids.is_empty() {
@@ -109,7 +119,10 @@ impl Port {
 /// Adds each id that an answer has, in a row or in the legs of a list.
 fn collect_ids(answer: &Value, found: &mut Vec<u64>) {
     if let Value::Array(rows) = answer {
-        return rows.iter().for_each(|row| collect_ids(row, found));
+        for row in rows {
+            collect_ids(row, found);
+        }
+        return;
     }
 
     found.extend(ID_FIELDS.iter().filter_map(|field| answer[field].as_u64()));

@@ -94,6 +94,7 @@ impl Port {
         Ok((watch, serial))
     }
 
+    /// Reads every order that a request lists into the view.
     async fn load_all_pages(self: &Arc<Self>, mut request: v1::ListOrdersRequest) -> Result<(), Error> {
         loop {
             let page = self.list_page(&request, Deadline::from_now()).await?;
@@ -136,6 +137,7 @@ impl Port {
         }
     }
 
+    /// Makes one attempt to begin a new watch, and to bring the view up to date.
     async fn try_reload(self: &Arc<Self>) -> Result<OrderWatch, Error> {
         let (watch, _) = self.load().await?;
 
@@ -150,9 +152,13 @@ impl Port {
     /// the cluster has it although the bot got a refusal, or no answer.
     pub(crate) fn update_view(self: &Arc<Self>, order: v1::Order) {
         let Settings { account, strategy, .. } = &self.settings;
-        let is_owned = self.dialect.shows_external_orders && order.owner.as_ref() == Some(strategy);
-        let is_own = order.account == *account && (order.strategy == *strategy || is_owned);
-        if let Some(order) = Order::of(order)
+
+        // An external order, such as a liquidation, has no strategy. On futures it counts for the owner of its symbol.
+        let is_external_in_own_symbol =
+            self.dialect.shows_external_orders && order.owner.as_ref() == Some(strategy);
+        let is_own = order.account == *account && (order.strategy == *strategy || is_external_in_own_symbol);
+
+        if let Some(order) = Order::from_api(order)
             && is_own
         {
             self.cancel_if_disowned(&order);
@@ -161,7 +167,9 @@ impl Port {
         }
     }
 
-    /// Notes a new fill of a flatten, a liquidation or a deleveraging. Freqtrade follows no events, so it would miss that.
+    /// Notes for the bot's watchdog that a position was closed without the bot: by a new fill of an
+    /// operator's flatten, a liquidation or a deleveraging. Only Freqtrade needs that: it follows no events,
+    /// so it would miss the fill.
     fn note_close(&self, order: &Order) {
         let is_by_others = order.is_closing || order.forced != v1::ForcedCause::Unspecified;
         if is_by_others
@@ -179,7 +187,9 @@ impl Port {
         matches!(order.status(), OrderStatus::Open | OrderStatus::PartiallyFilled)
     }
 
-    /// Whether the cluster takes lists and the options of orders. A node of 0.3.0 would skip them, and place another order.
+    /// Returns whether the cluster's feature level allows OCO lists and the options of orders. A node of
+    /// 0.3.0 would ignore them, and place another order than the bot has asked for. Retries until the retry
+    /// deadline.
     pub(crate) async fn takes_order_options(&self, deadline: Deadline) -> Result<bool, Refusal> {
         let ask = async {
             loop {
@@ -229,6 +239,7 @@ impl Port {
         Ok(self.view.get(id))
     }
 
+    /// Reads one order from the log, and leaves the view as it is.
     pub(crate) async fn get_order(
         &self,
         which: Which,
@@ -261,7 +272,8 @@ impl Port {
         self.client.call_until(deadline.retry_deadline, deadline.limit, list).await
     }
 
-    /// Waits until the group of an order meets a condition, or until `limit`. Returns its newest versions.
+    /// Waits until the group of an order, which is the order or both legs of its list, meets a condition, or
+    /// until `limit`. Returns the newest versions in either case; `None` if the view lacks the group.
     pub(crate) async fn wait_for(
         self: &Arc<Self>,
         id: u64,

@@ -21,7 +21,12 @@ pub(crate) struct Desk {
 }
 
 impl Desk {
-    pub(crate) fn of(configuration: v1::Configuration, settings: &Settings, venue: &str) -> Self {
+    /// Picks the parts that concern the port's venue, account and strategy.
+    pub(crate) fn from_configuration(
+        configuration: v1::Configuration,
+        settings: &Settings,
+        venue: &str,
+    ) -> Self {
         let v1::Configuration { venues, accounts, strategies, .. } = configuration;
 
         let instruments =
@@ -46,7 +51,8 @@ impl Port {
     pub(crate) async fn current_desk(&self) -> Arc<Desk> {
         let read = configuration(&self.client, Deadline::from_now());
         if let Ok(Ok(configuration)) = timeout(DESK_WAIT, read).await {
-            *self.desk.lock() = Arc::new(Desk::of(configuration, &self.settings, &self.exchange.venue));
+            *self.desk.lock() =
+                Arc::new(Desk::from_configuration(configuration, &self.settings, &self.exchange.venue));
         }
         self.last_desk()
     }
@@ -61,6 +67,7 @@ impl Port {
         }
     }
 
+    /// Returns the desk as it was read last, without a request to the cluster.
     pub(crate) fn last_desk(&self) -> Arc<Desk> {
         self.desk.lock().clone()
     }

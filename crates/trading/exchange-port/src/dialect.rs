@@ -72,7 +72,8 @@ pub(crate) struct Hosts {
 }
 
 impl Dialect {
-    pub(crate) fn of(account: &v1::Account) -> &'static Self {
+    /// Returns the dialect of the account's market. Only a futures account has futures settings.
+    pub(crate) fn of_account(account: &v1::Account) -> &'static Self {
         match account.futures {
             None => &spot::DIALECT,
             Some(_) => &usdm::DIALECT,

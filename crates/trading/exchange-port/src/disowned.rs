@@ -22,7 +22,8 @@ use crate::placement::Placement;
 pub(crate) struct Disowned(Mutex<BTreeSet<String>>);
 
 impl Disowned {
-    /// Adds the keys of a placement's orders. Beyond the limit the oldest ones are forgotten.
+    /// Adds the idempotency keys of a placement's orders, which begin with `key_ms`. Beyond the limit the
+    /// oldest keys are forgotten.
     pub(crate) fn insert(&self, placement: &Placement, key_ms: i64) {
         let mut keys = self.0.lock();
         keys.extend(placement.orders().map(|order| order.key(key_ms)));
@@ -81,7 +82,8 @@ impl Port {
     }
 }
 
-/// Sends a cancel until the cluster takes it. Fails with a refusal that waiting does not end.
+/// Sends a cancel until the cluster takes it. Fails once the lease is lost, or at any other permanent
+/// refusal.
 async fn repeat_cancel<T, F>(order: u64, send: impl Fn() -> F) -> Result<(), Error>
 where
     F: Future<Output = Result<T, Error>>,
@@ -110,7 +112,8 @@ mod tests {
 
     use super::*;
 
-    /// Returns the reason that ends a cancel which meets these refusals, and is taken after them.
+    /// Runs a cancel that the cluster refuses with each of these reasons in turn, and takes after them.
+    /// Returns the reason at which the retries stop; `None` if the cancel is taken.
     async fn final_reason(refusals: &[Reason]) -> Option<Reason> {
         let refusals = RefCell::new(refusals.iter());
         let send = || match refusals.borrow_mut().next() {

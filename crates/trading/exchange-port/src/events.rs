@@ -112,6 +112,7 @@ mod tests {
 
     use super::*;
 
+    /// Returns the next queued event as if it was sent to the bot; `None` if there is none.
     fn take(subscription: &mut Subscription<'_>) -> Option<String> {
         let event = subscription.peek().now_or_never()?.to_string();
         subscription.advance();
@@ -125,13 +126,18 @@ mod tests {
         let mut first = events.subscribe();
         ["sent", "taken"].iter().for_each(|event| events.publish(|| event));
         assert_eq!(take(&mut first).as_deref(), Some("sent"));
+
+        // The connection breaks after an event was taken from the queue, and before it was sent.
         first.peek().now_or_never().unwrap();
         drop(first);
         events.publish(|| "missed");
+
         let mut second = events.subscribe();
         assert_eq!(Vec::from_iter(std::iter::from_fn(|| take(&mut second))), ["taken", "missed"]);
     }
 
+    /// A bot opens its new connection before it closes the old one. The old queue must not be parked, because
+    /// a third subscription would get its events again.
     #[test]
     fn overlapping_subscriptions_repeat_nothing() {
         let events = Events::default();
@@ -143,6 +149,8 @@ mod tests {
         assert_eq!(take(&mut events.subscribe()), None);
     }
 
+    /// The events are the numbers from 0 on, and fill a parked queue. One more than its limit pushes out the
+    /// first.
     #[test]
     fn full_queue_loses_oldest_events() {
         for (count, first) in [(EVENTS_QUEUED_MAX, "0"), (EVENTS_QUEUED_MAX + 1, "1")] {

@@ -43,6 +43,7 @@ impl Filter {
         Self([("e".to_owned(), types)].into())
     }
 
+    /// Returns the symbols that the filter names; none if it allows all.
     pub(crate) fn symbols(&self) -> &[String] {
         self.values("s")
     }
@@ -62,6 +63,7 @@ impl Filter {
         self.allows(&event) && has_wanted_balance
     }
 
+    /// Returns whether each filtered field of a JSON object has an allowed value, or is missing.
     fn allows(&self, object: &Value) -> bool {
         self.0.iter().all(|(field, values)| match object[field].as_str() {
             Some(value) => values.iter().any(|allowed| allowed == value),
@@ -69,6 +71,7 @@ impl Filter {
         })
     }
 
+    /// Returns the allowed values of a field; none if the field is not filtered.
     fn values(&self, field: &str) -> &[String] {
         self.0.get(field).map(Vec::as_slice).unwrap_or_default()
     }

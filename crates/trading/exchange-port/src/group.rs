@@ -13,10 +13,12 @@ pub(crate) struct Group(Vec<Arc<Order>>);
 
 impl Group {
     /// Returns the group of an order. `None` if `find` lacks its other leg.
-    pub(crate) fn of(order: &Arc<Order>, find: impl FnOnce(u64) -> Option<Arc<Order>>) -> Option<Self> {
+    pub(crate) fn of_order(order: &Arc<Order>, find: impl FnOnce(u64) -> Option<Arc<Order>>) -> Option<Self> {
         let mut orders = vec![order.clone()];
         if let Some(leg) = &order.leg {
             orders.push(find(leg.other_id)?);
+
+            // The stop leg has the id of the list, and `false` sorts first.
             orders.sort_by_key(|order| order.id != leg.list_id);
         }
         Some(Self(orders))
@@ -40,6 +42,7 @@ impl Group {
         self.0.iter().all(|order| order.stage.is_closed())
     }
 
+    /// Returns the ids of its orders that are not closed.
     pub(crate) fn open_ids(&self) -> Vec<u64> {
         self.0.iter().filter(|order| !order.stage.is_closed()).map(|order| order.id).collect()
     }

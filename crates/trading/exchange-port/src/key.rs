@@ -97,6 +97,7 @@ fn window_left_ms(params: &Params, now_ms: i64) -> Result<u64, Refusal> {
         .map_err(|_| Refusal::new(-1021, "Timestamp for this request is outside of the recvWindow."))
 }
 
+/// Decodes pairs of hexadecimal digits; `None` for an odd length or a pair that is no number.
 fn decode_hex(text: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::with_capacity(text.len() / 2);
     for at in (0..text.len()).step_by(2) {
@@ -119,6 +120,8 @@ fn random_text(chars: usize) -> String {
 mod tests {
     use super::*;
 
+    /// The port's time is 100,000 ms. The default window is 5 s, the longest 60 s, and a timestamp must be
+    /// less than 1 s ahead. -1021 is Binance's code for a wrong timestamp, and -1102 for a wrong parameter.
     #[test]
     fn window_is_checked_at_its_limits() {
         let left = |query: &str| {

@@ -22,6 +22,7 @@ use crate::refusal::Refusal;
 const ID_DIGITS: usize = 9;
 const ID_BASE: u32 = 36;
 
+/// An order that the cluster has found at the exchange after a restore.
 pub(crate) struct Restored {
     /// The id that it has in the log now.
     new_id: u64,
@@ -46,9 +47,10 @@ impl Port {
         };
         let mut orders = self.list_page(&request, deadline).await?.orders.into_iter();
 
+        // The log may have a triggered stop as an ordinary order, so the selector is tried on both forms.
         let found = orders.find(|order| has_flag(order, "restored") && lost_id(order) == Some(id));
         let forms = found.into_iter().flat_map(|order| [order.clone(), as_triggered_stop(order)]);
-        Ok(forms.filter_map(Restored::of).find(|restored| selector.selects(&restored.order)))
+        Ok(forms.filter_map(Restored::from_api).find(|restored| selector.selects(&restored.order)))
     }
 
     /// Cancels the restored order that had the selector's id, and returns it once the exchange has confirmed that.
@@ -67,12 +69,17 @@ impl Port {
             Err(error) => return Err(error.into()),
         }
 
+        // The watch of the strategy's orders does not deliver this one, so it is polled.
         let poll = async {
             loop {
                 sleep(RESTORED_POLL_INTERVAL).await;
-                let read = self.get_order(Which::OrderId(new_id), deadline).await.ok().flatten();
-                let group = read.and_then(Restored::of).and_then(|read| Group::of(&read.order, |_| None));
-                if let Some(result) = group.and_then(|group| cancel_result(&group, &[order.id])) {
+                let Ok(Some(logged)) = self.get_order(Which::OrderId(new_id), deadline).await else {
+                    continue;
+                };
+                let Some(restored) = Restored::from_api(logged) else { continue };
+                let Some(group) = Group::of_order(&restored.order, |_| None) else { continue };
+
+                if let Some(result) = cancel_result(&group, &[order.id]) {
                     return result;
                 }
             }
@@ -82,21 +89,27 @@ impl Port {
 }
 
 impl Restored {
-    fn of(order: v1::Order) -> Option<Self> {
+    /// Converts an order of the log, and gives it its old id. `None` if it has none, or if a bot cannot be
+    /// shown the order.
+    fn from_api(order: v1::Order) -> Option<Self> {
         let new_id = order.order_id;
-        let order = Order::of(v1::Order { order_id: lost_id(&order)?, ..order })?;
+        let order = Order::from_api(v1::Order { order_id: lost_id(&order)?, ..order })?;
         Some(Self { new_id, order: Arc::new(order) })
     }
 }
 
-/// A stop on futures that has triggered before the restore is found only as its order. The bot still asks for the stop.
+/// Returns an ordinary order as the stop that may have triggered it. A stop on futures that has triggered
+/// before the restore is found only as its order, and the bot still asks for the stop. The log lacks the
+/// trigger price, so the order's price takes its place.
 fn as_triggered_stop(order: v1::Order) -> v1::Order {
     let kind = if order.price.is_some() { OrderType::StopLossLimit } else { OrderType::StopLoss };
     let stop_price = order.average_price.clone().or(order.price.clone());
     v1::Order { r#type: kind.into(), stop_price, ..order }
 }
 
+/// Returns the id that an order had before the restore, from the end of its client order id at the exchange.
 fn lost_id(order: &v1::Order) -> Option<u64> {
     let name = &order.client_order_id;
-    u64::from_str_radix(name.get(name.len().checked_sub(ID_DIGITS)?..)?, ID_BASE).ok()
+    let start = name.len().checked_sub(ID_DIGITS)?;
+    u64::from_str_radix(name.get(start..)?, ID_BASE).ok()
 }

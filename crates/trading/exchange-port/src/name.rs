@@ -38,8 +38,12 @@ impl KeyTimes {
     /// Returns the earliest timestamp from `now_ms` on that makes a new key of each of these ids.
     pub(crate) fn next(&self, client_ids: &[&str], now_ms: i64) -> i64 {
         let mut times = self.0.lock();
+
+        // An earlier timestamp cannot collide with a new key any more.
         times.retain(|_, time_ms| *time_ms >= now_ms);
 
+        // An id that is used twice within a millisecond would repeat its key, which the cluster would take
+        // for a retry.
         let newest_ms = client_ids.iter().filter_map(|client_id| times.get(*client_id)).max();
         let time_ms = newest_ms.map_or(now_ms, |newest_ms| newest_ms + 1);
         times.extend(client_ids.iter().map(|client_id| ((*client_id).to_owned(), time_ms)));
@@ -47,6 +51,7 @@ impl KeyTimes {
     }
 }
 
+/// Returns the idempotency key of an order, such as `1800000000000-mine`.
 pub(crate) fn key(time_ms: i64, client_id: &str) -> String {
     format!("{time_ms:0KEY_TIME_DIGITS$}-{client_id}")
 }
@@ -81,6 +86,8 @@ fn is_timestamp(text: &str) -> bool {
 mod tests {
     use super::*;
 
+    /// The id "a" is used twice at 5 ms, and once more at 6 ms, together with "c". Each use needs a later
+    /// timestamp. By 8 ms the old entries are removed.
     #[test]
     fn repeated_id_gets_later_time() {
         let times = KeyTimes::default();

@@ -2,6 +2,9 @@
 //!
 //! The executed quantity is always the sum of the fills. While fills are missing the order stays open, because a bot computes its
 //! price and its fees when the order closes, and never again.
+//!
+//! An *external* order was placed without the cluster. A *flatten* is an operator's command that closes
+//! positions. A *version* is an order as of one change.
 
 use std::collections::HashSet;
 
@@ -98,7 +101,7 @@ pub(crate) struct Executed {
 impl Order {
     /// Converts an order of the cluster's API. Returns `None` for the abridged orders in the replies to writes, and for an external
     /// stop before its trigger. A restored stop is the bot's own, and is shown if the log has its trigger price.
-    pub(crate) fn of(order: v1::Order) -> Option<Self> {
+    pub(crate) fn from_api(order: v1::Order) -> Option<Self> {
         if has_flag(&order, "fills_omitted") && order.fills.is_empty() {
             return None;
         }
@@ -111,7 +114,7 @@ impl Order {
             return None;
         }
 
-        let stage = Stage::of(&order)?;
+        let stage = Stage::from_api(&order)?;
         let terms = Terms {
             symbol: order.symbol.clone(),
             side: order.side(),
@@ -125,6 +128,7 @@ impl Order {
             self_trade_prevention: order.self_trade_prevention(),
             strategy_id: order.venue_strategy_id,
             strategy_type: order.venue_strategy_type,
+            // Only `Unspecified` sorts before `Both`.
             position_side: order.position_side().max(PositionSide::Both),
             reduce_only: order.reduce_only,
             working_type: order.working_type(),
@@ -198,8 +202,9 @@ impl Order {
         (self.stage == Stage::Expired && is_cause).then_some(&self.reason)
     }
 
+    /// Returns the sums of the fills that the bot is shown.
     pub(crate) fn executed(&self) -> Executed {
-        Executed::of(&self.fills)
+        Executed::sum_of(&self.fills)
     }
 
     /// Returns the fills that an earlier version lacks, each with Binance's word for the order's status after it.
@@ -213,6 +218,7 @@ impl Order {
         let new_fills = self.fills.iter().filter(|fill| !known_trades.contains(&fill.trade_id));
         let mut new_fills: Vec<(&Fill, &'static str)> = new_fills.map(|fill| (fill, status)).collect();
 
+        // Only the last fill of a filled order has the status `FILLED`.
         if let (Stage::Filled, Some((_, status))) = (self.stage, new_fills.last_mut()) {
             *status = self.status();
         }
@@ -232,11 +238,13 @@ impl Order {
 }
 
 impl Stage {
-    fn of(order: &v1::Order) -> Option<Self> {
+    /// Maps the log's status to a stage; `None` if the order has no status.
+    fn from_api(order: &v1::Order) -> Option<Self> {
         Some(match order.status() {
             OrderStatus::Unspecified => return None,
             OrderStatus::Intent => Self::Held,
             OrderStatus::Submitting | OrderStatus::SubmitUnknown => Self::Sent,
+            // The cancel was authorised before the exchange has shown the order.
             OrderStatus::PendingCancel if order.venue_order_id.is_none() && order.venue_stop_id.is_none() => {
                 Self::Sent
             }
@@ -265,7 +273,7 @@ impl Stage {
 
 impl Fill {
     /// Converts a fill of the cluster's API. One without a time gets that of its order's last change.
-    fn of(fill: &v1::Fill, order_updated_ms: i64) -> Self {
+    fn from_api(fill: &v1::Fill, order_updated_ms: i64) -> Self {
         Self {
             trade_id: fill.trade_id.parse().unwrap_or(NO_TRADE),
             quantity: decimal(&fill.quantity),
@@ -286,7 +294,7 @@ impl Fill {
 }
 
 impl Executed {
-    fn of(fills: &[Fill]) -> Self {
+    fn sum_of(fills: &[Fill]) -> Self {
         fills.iter().fold(Self::default(), Self::plus)
     }
 
@@ -301,17 +309,17 @@ impl Executed {
 /// Returns the fills of an order by ascending trade id, without the trades that the exchange has busted.
 fn fills(order: &v1::Order, stage: Stage) -> Vec<Fill> {
     let valid = order.fills.iter().filter(|fill| !fill.bust);
-    let mut fills: Vec<Fill> = valid.map(|fill| Fill::of(fill, order.updated_at_ms)).collect();
+    let mut fills: Vec<Fill> = valid.map(|fill| Fill::from_api(fill, order.updated_at_ms)).collect();
     fills.sort_by_key(|fill| fill.trade_id);
 
     // The last fill tells the bot that the order is filled. While an amendment is pending, the log cannot know that yet.
     let is_amending = order.amendment.as_ref().is_some_and(|last| !has_outcome(last));
-    if is_amending && !stage.is_closed() && Executed::of(&fills).quantity >= decimal(&order.quantity) {
+    if is_amending && !stage.is_closed() && Executed::sum_of(&fills).quantity >= decimal(&order.quantity) {
         fills.pop();
     }
 
     // The bot's executed quantity is the sum of the fills. If a closed order has executed more, one made-up fill carries the rest.
-    let unlisted = decimal(&order.filled_quantity) - Executed::of(&fills).quantity;
+    let unlisted = decimal(&order.filled_quantity) - Executed::sum_of(&fills).quantity;
     if stage.is_closed() && unlisted > Decimal::ZERO {
         let price = order.average_price.as_deref().or(order.price.as_deref());
         fills.push(Fill {
@@ -325,12 +333,13 @@ fn fills(order: &v1::Order, stage: Stage) -> Vec<Fill> {
     fills
 }
 
-/// Whether fills are missing that a later version can bring. None comes once an operator has resolved the order, or once it has more
-/// fills than a reply lists.
+/// Returns whether fills are missing that a later version can bring. No more come once an operator has
+/// resolved the order, or once it has more fills than a reply lists.
 fn awaits_fills(order: &v1::Order) -> bool {
     has_flag(order, "fills_pending") && !has_flag(order, "resolved") && !has_flag(order, "fills_omitted")
 }
 
+/// Returns whether it is known that the exchange has applied the amendment, or that it has not.
 pub(crate) fn has_outcome(amendment: &v1::Amendment) -> bool {
     matches!(amendment.state(), AmendmentState::Applied | AmendmentState::NotApplied)
 }

@@ -137,6 +137,7 @@ fn signed_text(value: &RawValue) -> String {
     serde_json::from_str(value.get()).unwrap_or_else(|_| value.get().to_owned())
 }
 
+/// Decodes a name or a value of a form, in which `+` stands for a space.
 fn url_decode(text: &str) -> Result<String, Refusal> {
     let decoded = percent_decode_str(&text.replace('+', " ")).decode_utf8().map(String::from);
     decoded.map_err(|_| Refusal::new(-1100, "Illegal characters found in a parameter."))
@@ -147,10 +148,12 @@ fn is_digits(text: &str) -> bool {
     (1..=20).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
+/// Returns Binance's error for a parameter that does not match the regular expression `range`.
 fn illegal(name: &str, range: &str) -> Refusal {
     Refusal::new(-1100, format!("Illegal characters found in parameter '{name}'; legal range is '{range}'."))
 }
 
+/// Returns Binance's error for a number that is too great.
 pub(crate) fn overflowed(name: &str) -> Refusal {
     Refusal::new(-1018, format!("Parameter '{name}' overflowed."))
 }

@@ -144,6 +144,7 @@ impl Port {
         });
         let groups = Vec::from_iter(accepted);
 
+        // From now on a change of the bot's state files can contain these orders.
         if let Some(files) = self.files.as_ref().filter(|_| !groups.is_empty()) {
             let orders = Vec::from_iter(groups.iter().flat_map(|group| group.orders()).map(|order| order.id));
             files.note_answer(orders).await;
@@ -163,6 +164,7 @@ impl Port {
         let earlier =
             names.iter().filter_map(|name| self.view.user_of(name)).find(|(group, _)| !is_replaced(group));
 
+        // A name that is in use makes the request a retry if the terms are equal, and else a duplicate.
         match (running, earlier) {
             (Some(running), _) if running.terms == terms => running.outcome().await,
             (None, Some((group, requested))) if requested == terms => Outcome::Accepted(group),
@@ -257,11 +259,12 @@ impl Port {
             let without_retry = Deadline { retry_deadline: Instant::now(), ..placement.deadline };
             let _ = self.send_cancel(id, without_retry).await;
         } else if attempts.was_resent {
+            // A node that hung can still propose its copy, so the order is canceled if it appears.
             self.disowned.insert(placement, key_ms);
         }
     }
 
-    /// Has the cluster authorise a placement. A buy by amount that the desk refuses gets a second chance by quantity.
+    /// Has the cluster authorise a placement. A refused buy that names an amount to spend is tried again with a quantity.
     async fn authorize(
         self: &Arc<Self>,
         placement: &Placement,
@@ -292,6 +295,7 @@ impl Port {
     ) -> Result<Commit, Refusal> {
         loop {
             let denials = match self.submit(order, placement, key_ms, attempts).await {
+                // The cluster holds the order, and names the reasons.
                 Ok(reply) if reply.order.status() == v1::OrderStatus::Intent => {
                     attempts.held = Some(reply.order.order_id);
                     reply.waits_for

@@ -1,4 +1,6 @@
 //! A *placement*: the bot's request for a new order, a replacement or a list, once it is parsed.
+//!
+//! A *list* is an OCO order: a stop leg and a target leg, of which one cancels the other.
 
 use std::iter::once;
 
@@ -46,10 +48,12 @@ impl Placement {
         once(&self.order).chain(target)
     }
 
+    /// Returns the terms of each of its orders. A request with equal names and terms is a retry.
     pub(crate) fn terms(&self) -> Vec<Terms> {
         self.orders().map(|order| order.terms.clone()).collect()
     }
 
+    /// Returns all the bot's ids that the placement uses: those of its orders, and that of its list or stop.
     pub(crate) fn names(&self) -> Vec<Name> {
         let mut names: Vec<Name> = self.orders().map(Requested::name).collect();
         match &self.kind {
@@ -60,6 +64,7 @@ impl Placement {
         names
     }
 
+    /// Returns the id of the order that it replaces, if it is a replacement.
     pub(crate) fn replaced(&self) -> Option<u64> {
         match self.kind {
             Kind::Replacement(id) => Some(id),
@@ -73,6 +78,7 @@ impl Requested {
         Name::order(&self.terms.symbol, &self.client_id)
     }
 
+    /// Returns the order's idempotency key: this timestamp and the bot's client order id.
     pub(crate) fn key(&self, key_ms: i64) -> String {
         name::key(key_ms, &self.client_id)
     }

@@ -54,6 +54,8 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
+    /// Returns the exchange whose REST API is at `api`, with the hosts that belong to it. Opens no connection
+    /// yet.
     pub(crate) fn new(
         dialect: &Dialect,
         venue: String,
@@ -102,6 +104,7 @@ impl Exchange {
         let other_market = self.other_markets.iter().find(|(prefix, _)| path.starts_with(prefix));
         let market = other_market.map_or(&self.own_market, |(_, market)| market);
 
+        // The bot's watchdog needs to know whether this machine reaches the market in which the bot trades.
         let began = Instant::now();
         let answer = market.read_public(path, &query, accepts_gzip).await;
         if other_market.is_none() {
@@ -240,6 +243,7 @@ fn query_string<'a>(parameters: impl Iterator<Item = (&'a str, &'a str)>) -> Str
     pairs.join("&")
 }
 
+/// Returns the error for a request that did not reach the exchange, or got no answer.
 fn unreachable(cause: &str) -> Refusal {
     let msg = format!(
         "tenure: UNREACHABLE: this machine gets no market data; check --exchange-url and --exchange-proxy: {cause}"

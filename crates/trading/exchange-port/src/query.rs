@@ -2,6 +2,9 @@
 //!
 //! Open and recent orders come from the *view*, the port's copy of them in memory, so their queries need no leader. Older ones are read
 //! from the cluster's log.
+//!
+//! A *group* is a single order, or both legs of an OCO list. A *restored* order has lost the id that the bot
+//! knows, because the cluster was restored from an earlier backup.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -75,12 +78,17 @@ impl Range {
         })
     }
 
+    /// Returns whether the request names a first id or a first time.
     fn has_start(&self) -> bool {
         self.from_id.is_some() || self.from_ms.is_some()
     }
 
-    /// Whether a search from new to old has read enough orders. With a start it must get back to that start; without one, it needs a full
-    /// answer of the orders that are rows.
+    /// Returns whether a search from new to old can stop after `orders`. `is_row` selects the orders that the
+    /// answer can list.
+    ///
+    /// With a first id, the search must have got back to that id. Without any start, it must have enough rows
+    /// for a full answer. With only a first time, it goes on to the end of the range, because the answer has
+    /// the oldest rows.
     pub(crate) fn is_covered(&self, orders: &[Arc<Order>], is_row: impl Fn(&Order) -> bool) -> bool {
         match self.from_id {
             Some(from_id) => orders.last().is_some_and(|oldest| oldest.id <= from_id),
@@ -151,13 +159,18 @@ impl Port {
         let is_within_view = range
             .from_ms
             .is_some_and(|from_ms| from_ms > self.view.complete_after_ms() + CLOCK_DIFFERENCE_MS_MAX);
+
+        // The fills come from one order, from the view alone, or from a search of the log.
         let orders = match params.number("orderId")? {
             Some(id) => {
                 let selector =
                     Selector { symbol: Some(symbol), id: Some(id), name: None, is_shown: |_| true };
                 match self.find(&selector, deadline).await? {
                     Some(order) => vec![order],
-                    None => Vec::from_iter(self.find_restored(&selector, deadline).await?.map(|it| it.order)),
+                    None => {
+                        let restored = self.find_restored(&selector, deadline).await?;
+                        Vec::from_iter(restored.map(|restored| restored.order))
+                    }
                 }
             }
             None if is_within_view => self.view.list(Some(symbol), |order| !order.fills.is_empty()),
@@ -254,7 +267,7 @@ impl Port {
         let mut closed = Vec::new();
         loop {
             let page = self.list_page(&request, deadline).await?;
-            closed.extend(page.orders.into_iter().filter_map(Order::of).map(Arc::new));
+            closed.extend(page.orders.into_iter().filter_map(Order::from_api).map(Arc::new));
 
             let is_last_page = page.next_before == 0;
             if is_last_page || is_enough(&closed) {

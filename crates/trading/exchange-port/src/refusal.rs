@@ -27,7 +27,7 @@ const NO_SUCH_LIST: i64 = -2018;
 pub(crate) const SAME_MARGIN_TYPE: i64 = -4046;
 pub(crate) const SAME_POSITION_MODE: i64 = -4059;
 
-/// Reasons that pass without a change of the order or of the desk's limits.
+/// Reasons that can end by themselves or by an operator's switch, without a change of the order or of the limits.
 const TEMPORARY_REASONS: [Reason; 6] = [
     Reason::Unreconciled,
     Reason::BreakerOpen,
@@ -37,7 +37,7 @@ const TEMPORARY_REASONS: [Reason; 6] = [
     Reason::OrderState,
 ];
 
-/// Limits that pass by waiting, each with the beginning of its message at a node of 0.3.0.
+/// Limits that waiting satisfies, each with the beginning of its message at a node of 0.3.0.
 const TEMPORARY_LIMITS: [(&str, &str); 2] =
     [("message_rate", "rate limit: message_rate of "), ("duplicate_window_ms", "duplicate order: ")];
 
@@ -66,6 +66,7 @@ impl Refusal {
         Self { status, ..self }
     }
 
+    /// Returns the error as Binance's JSON object.
     pub(crate) fn body(&self) -> Value {
         let mut body = json!({"code": self.code, "msg": self.msg});
         if let Some(data) = &self.data {
@@ -82,6 +83,7 @@ impl Refusal {
         )
     }
 
+    /// Returns whether the code makes a bot try the same request again.
     pub(crate) fn is_temporary(&self) -> bool {
         self.code == TEMPORARY
     }
@@ -225,7 +227,7 @@ impl From<Error> for Refusal {
     }
 }
 
-/// Whether a reason of the cluster passes without a change of the order or of the desk's limits.
+/// Returns whether the same order can pass later, without a change of the configured limits.
 fn is_temporary(denial: &Denial) -> bool {
     if denial.reason != Reason::Limit.name() {
         return TEMPORARY_REASONS.iter().any(|reason| reason.name() == denial.reason);
@@ -238,7 +240,8 @@ fn is_temporary(denial: &Denial) -> bool {
     })
 }
 
-/// Returns the error that Binance has for an order that breaks a rule of its symbol.
+/// Returns the error that Binance has for an unknown symbol, or for an order that breaks a rule of its
+/// symbol; `None` for any other reason. `broken_rule` has the market's error for a field.
 fn as_at_binance(denial: &Denial, broken_rule: fn(&str, &Denial) -> Option<Refusal>) -> Option<Refusal> {
     // A node of 0.3.0 names the field only at the beginning of its message.
     let field = match denial.field.as_str() {
@@ -276,6 +279,7 @@ mod tests {
         of_spot(&denials).code
     }
 
+    /// Returns the refusal that a Spot bot gets for an order with these reasons against it.
     fn of_spot(denials: &[Denial]) -> Refusal {
         Refusal::of_order(denials, &crate::spot::DIALECT)
     }
@@ -284,6 +288,8 @@ mod tests {
         Denial { reason: reason.into(), message: message.into(), ..Denial::default() }
     }
 
+    /// The legs of an OCO list have their prices the wrong way round. Libraries know this error by Binance's
+    /// text.
     #[test]
     fn swapped_prices_get_binance_message() {
         let message = "prices: the stop is at 120 and the target at 110".into();
@@ -294,6 +300,8 @@ mod tests {
         assert_eq!(refusal.msg, "The relationship of the prices for the orders is not correct.");
     }
 
+    /// A newer node names the limit in a field, which alone decides. Without that field the beginning of the
+    /// message does.
     #[test]
     fn named_limit_decides_whatever_the_message() {
         let code = |limit: &str, message| {
@@ -306,6 +314,8 @@ mod tests {
         assert_eq!(code("", "notional_max of account exceeded; see message_rate"), PERMANENT);
     }
 
+    /// A newer node names the invalid field, which alone decides. Without that the message does. -1121 is
+    /// "Invalid symbol."
     #[test]
     fn named_field_decides_whatever_the_message() {
         let off_tick = Denial { field: "price".into(), ..denial("INVALID_ORDER", "quantity reworded") };
@@ -313,6 +323,8 @@ mod tests {
         assert_eq!(code(&[("UNKNOWN_NAME", "unknown symbol: it is not in the desk")]), -1121);
     }
 
+    /// A kill switch and a rate limit are temporary. Only the first reason can select an error of Binance's
+    /// own, such as -1013, "Filter failure".
     #[test]
     fn one_permanent_reason_makes_refusal_permanent() {
         let killed = ("KILLED", "engaged");

@@ -34,6 +34,8 @@ impl Port {
         loop {
             let error = match self.client.call_until(retry_deadline, limit, read).await {
                 Ok(response) => {
+                    // The bot now sees its positions, also one that was closed without it. Its watchdog waits
+                    // for that.
                     if path.ends_with("/account") && response.status == 200 {
                         self.traffic.note_account_read();
                     }
@@ -106,6 +108,7 @@ impl Port {
         }
     }
 
+    /// Publishes the part of a balance event that concerns the strategy, if there is one.
     async fn publish_own_part(&self, event: String) -> Result<(), Error> {
         let own_part = if self.settings.own_balances {
             self.narrowed_event(&event).await?
@@ -120,6 +123,7 @@ impl Port {
     }
 }
 
+/// Converts the leader's response back to the exchange's HTTP answer.
 fn raw_answer(response: v1::RelayResponse) -> RawAnswer {
     let v1::RelayResponse { header: _, status, body, retry_after_ms } = response;
     RawAnswer {

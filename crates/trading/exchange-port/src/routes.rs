@@ -15,6 +15,7 @@ use crate::params::Params;
 use crate::refusal::{Refusal, quoted, shortened};
 use crate::{Port, now_ms, spot, usdm};
 
+/// The names of some parameters.
 pub(crate) type Names = &'static [&'static str];
 
 /// The name of a parameter that an order does not have. No route takes it.
@@ -50,6 +51,7 @@ pub(crate) enum Handling {
 pub(crate) enum Security {
     /// None, and any parameter passes: the exchange itself checks those of a forwarded request.
     Forwarded,
+    /// None, but only the listed parameters pass.
     Open,
     ApiKey,
     Signature,
@@ -157,17 +159,22 @@ impl Port {
             check_names(params, listed)?;
         }
 
+        // The bot's watchdog must not take a bot that waits for an answer, or sleeps after an error, for one
+        // that hangs.
         let request = Request { path, params, deadline, accepts_gzip };
         let mut pending = self.traffic.begin_request();
         let reply = self.execute(handling, &request).await;
         pending.is_temporary_error = is_temporary_error(&reply);
 
+        // The bot now knows the orders that its query shows, also those that an earlier bot has left without
+        // a record.
         if let ("GET", Ok(Reply::Json(answer))) = (method, &reply) {
             self.claim_shown(answer, deadline).await;
         }
         reply
     }
 
+    /// Answers an authenticated request as its route prescribes.
     async fn execute(self: &Arc<Self>, handling: Handling, request: &Request<'_>) -> Result<Reply, Refusal> {
         let Request { path, params, accepts_gzip, .. } = *request;
         match handling {
@@ -231,6 +238,8 @@ pub(crate) fn log(request: &str, refusal: &Refusal) {
 mod tests {
     use super::*;
 
+    /// Each path, WebSocket method and parameter in the tables of routes must appear in the manual of its
+    /// market.
     #[test]
     fn manual_lists_every_route() {
         let spot_manual = include_str!("../../../../docs/exchange-port.md");
@@ -239,7 +248,7 @@ mod tests {
             [(&spot::DIALECT, spot_manual, "/api/v3/"), (&usdm::DIALECT, futures_manual, "/fapi/v1/")]
         {
             for Route(_, path, method, _, parameters) in dialect.routes {
-                // For the many parameters of lists it refers to Binance.
+                // For the many parameters of OCO lists the manual refers to Binance.
                 let parameters =
                     if path.contains("List") || path.ends_with("/oco") { &[] } else { *parameters };
                 let names = [&path.trim_start_matches(prefix), method];

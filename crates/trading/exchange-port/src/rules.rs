@@ -101,25 +101,29 @@ pub(crate) fn tighten_filter(filter: &mut Value, desk: &Instrument) {
     }
 }
 
+/// Tightens the step, the minimum and the maximum of a filter of quantities.
 pub(crate) fn tighten_quantities(filter: &mut Value, desk: &Instrument) {
     tighten_increment(filter, ["stepSize", "minQty"], decimal(&desk.step), decimal(&desk.quantity_min));
-    set(filter, "maxQty", get(filter, "maxQty").min(decimal(&desk.quantity_max)));
+    set_number(filter, "maxQty", number_in(filter, "maxQty").min(decimal(&desk.quantity_max)));
 }
 
 /// Raises a number of a filter to a minimum of the desk.
 pub(crate) fn raise(filter: &mut Value, field: &str, desk_min: Decimal) {
-    set(filter, field, get(filter, field).max(desk_min));
+    set_number(filter, field, number_in(filter, field).max(desk_min));
 }
 
-/// Sets a tick or a step that fits both sides, and the least multiple of it that passes both minimums.
+/// Sets a tick or a step that fits both the exchange and the desk, and a minimum that is the least multiple
+/// of it which passes both minimums. `fields` names the increment and the minimum in the filter.
 fn tighten_increment(filter: &mut Value, fields: [&str; 2], desk_increment: Decimal, desk_min: Decimal) {
     let [increment_field, min_field] = fields;
-    let Some(increment) = least_common_multiple(get(filter, increment_field), desk_increment) else { return };
-    set(filter, increment_field, increment);
+    let Some(increment) = least_common_multiple(number_in(filter, increment_field), desk_increment) else {
+        return;
+    };
+    set_number(filter, increment_field, increment);
 
-    let min = get(filter, min_field).max(desk_min);
+    let min = number_in(filter, min_field).max(desk_min);
     if let Some(increments) = min.checked_div(increment) {
-        set(filter, min_field, increments.ceil().saturating_mul(increment));
+        set_number(filter, min_field, increments.ceil().saturating_mul(increment));
     }
 }
 
@@ -139,15 +143,15 @@ fn least_common_multiple(exchange: Decimal, desk: Decimal) -> Option<Decimal> {
 }
 
 /// Returns a number of a filter; zero if it is missing.
-fn get(filter: &Value, field: &str) -> Decimal {
+fn number_in(filter: &Value, field: &str) -> Decimal {
     decimal(filter[field].as_str().unwrap_or_default())
 }
 
 /// Sets a number of a filter. If it does not change, the exchange's text stays.
 ///
 /// It keeps the exchange's digits after the point, because bots take those of the tick and the step for the symbol's precision.
-fn set(filter: &mut Value, field: &str, number: Decimal) {
-    if get(filter, field) != number {
+fn set_number(filter: &mut Value, field: &str, number: Decimal) {
+    if number_in(filter, field) != number {
         let present = filter[field].as_str().map_or(DIGITS, |text| decimal(text).scale() as usize);
         let digits = present.max(number.normalize().scale() as usize);
         filter[field] = format!("{number:.digits$}").into();
@@ -166,6 +170,7 @@ mod tests {
     use super::*;
     use crate::{spot, usdm};
 
+    /// Returns a symbol as the exchange lists it.
     fn listed(symbol: &str) -> Value {
         json!({"symbol": symbol, "orderTypes": ["LIMIT", "MARKET"], "filters": [
             {"filterType": "PRICE_FILTER", "minPrice": "0.02000000", "tickSize": "0.02000000"},
@@ -173,6 +178,7 @@ mod tests {
         ]})
     }
 
+    /// Returns the exchange's answer with two such symbols, of which the desk has only BTCUSDT.
     fn answer() -> RawAnswer {
         let info = json!({"timezone": "UTC", "symbols": [listed("BTCUSDT"), listed("ETHUSDT")]});
         RawAnswer { status: 200, body: info.to_string().into(), ..RawAnswer::default() }
@@ -204,6 +210,7 @@ mod tests {
         assert_eq!(tightened_body(&refusal, &rules(|desk| desk.tick = "1".into()), &spot::DIALECT), None);
     }
 
+    /// Futures have their own words for order types, and fewer digits. The tightened rules must keep both.
     #[test]
     fn futures_keep_words_and_precision() {
         let symbol = |types: &[&str], times: &[&str], [tick, step, min, max, notional]: [&str; 5]| {
@@ -229,6 +236,8 @@ mod tests {
         assert_eq!(info["symbols"][0], tightened);
     }
 
+    /// The ticks 0.02 and 0.05 give 0.10, their least common multiple. The minimum quantity 0.015 is rounded
+    /// up to a whole step. A compressed answer gives the same result.
     #[test]
     fn stricter_rules_are_published() {
         let rules = rules(|desk| {

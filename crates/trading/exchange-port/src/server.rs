@@ -56,6 +56,7 @@ pub(crate) async fn serve(port: Arc<Port>, listener: TcpListener) {
     }
 }
 
+/// Serves the requests of one connection, until it closes, is idle for too long, or becomes a WebSocket.
 async fn serve_connection(port: Arc<Port>, stream: TcpStream, permit: Permit) {
     let _ = stream.set_nodelay(true);
     let service = service_fn(|request| answer(&port, request, permit.clone()));
@@ -84,8 +85,11 @@ async fn answer(port: &Arc<Port>, request: Request<Incoming>, permit: Permit) ->
     match answer {
         Ok(answer) => Ok(answer),
         Err(refusal) => {
+            // The listen key is a secret, and can be a part of the path.
             routes::log(&name.replace(&port.key.listen_key, "KEY"), &refusal);
 
+            // Freqtrade uses the library ccxt, which knows some of Binance's codes only at Binance's own
+            // URLs.
             let is_ccxt = port.settings.preset == Some(Preset::Freqtrade);
             let refusal = if is_ccxt { (port.dialect.ccxt_refusal)(refusal) } else { refusal };
             Ok(json(RawAnswer {
@@ -175,6 +179,7 @@ async fn upgrade(
     let path = request.uri().path();
     let query = request.uri().query().unwrap_or_default();
 
+    // The URL leads to streams, or else to the WebSocket API (`None`).
     let streams = match (port.dialect.stream_target)(request.uri(), &port.key.listen_key)? {
         Some(target) => {
             // The exchange itself answers for the format of market data.

@@ -38,6 +38,7 @@ struct Frame<'a> {
     params: Option<BTreeMap<String, Option<&'a RawValue>>>,
 }
 
+/// A parsed request. The default stands for one that cannot be parsed, whose answer has no id.
 #[derive(Default)]
 struct Request {
     id: Value,
@@ -94,6 +95,8 @@ pub(crate) async fn serve(port: &Arc<Port>, upgraded: OnUpgrade) {
             biased;
             message = socket.next(), if has_room => match message {
                 Some(Ok(Message::Text(text))) => match Request::parse(&text) {
+                    // A method of the session is answered at once. Any other request runs beside the later
+                    // ones.
                     Ok(request) => match session.handle(&request).await {
                         Some(result) => Outgoing::Answer(request.answer(result.map(Reply::Json))),
                         None => {
@@ -144,6 +147,7 @@ async fn execute(port: &Arc<Port>, request: Request, is_logged_on: bool) -> Opti
 }
 
 impl Request {
+    /// Parses a request. Its method may have the prefix `v3/`, as at Binance.
     fn parse(text: &str) -> Result<Self, Refusal> {
         if text.len() > REQUEST_BYTES_MAX {
             return Err(Refusal::too_large());
@@ -218,6 +222,7 @@ impl Session<'_> {
         Some(result)
     }
 
+    /// Checks the signature of a logon. Later requests on this connection need none.
     fn log_on(&mut self, request: &Request) -> Result<Value, Refusal> {
         check_names(&request.params, &[])?;
         self.check_signature(request)?;
@@ -231,6 +236,7 @@ impl Session<'_> {
         Ok(())
     }
 
+    /// Returns the answer to `session.status`, and to a logon or a logout.
     fn status(&self) -> Value {
         json!({
             "apiKey": self.logon_ms.map(|_| &self.port.key.api_key),
@@ -242,6 +248,8 @@ impl Session<'_> {
         })
     }
 
+    /// Subscribes to the user data stream, and returns the id of the subscription. A connection has at most
+    /// one.
     async fn subscribe(&mut self, params: &Params) -> Result<Value, Refusal> {
         check_names(params, &[&["filter"]])?;
         let filter = Filter::parse(params)?;

@@ -100,7 +100,7 @@ impl Settings {
         let open = async {
             let account = self.account_in(&configuration(client, Deadline::from_now()).await?)?;
             let endpoint = self.exchange_of(client, &account).await?;
-            let dialect = Dialect::of(&account);
+            let dialect = Dialect::of_account(&account);
             Ok::<_, StartError>(Exchange::new(
                 dialect,
                 account.venue,
@@ -116,7 +116,7 @@ impl Settings {
         }
     }
 
-    /// Returns the source of market data.
+    /// Returns the source of market data: the configured address, or else the one that the nodes use.
     async fn exchange_of(&self, client: &Client, account: &v1::Account) -> Result<Endpoint, StartError> {
         match &self.exchange {
             Some(endpoint) => Ok(endpoint.clone()),
@@ -225,8 +225,8 @@ impl Settings {
     ) -> Result<Arc<Port>, StartError> {
         let desk = configuration(client, Deadline::from_now()).await?;
         let account = self.account_in(&desk)?;
-        let dialect = Dialect::of(&account);
-        let desk = Arc::new(Desk::of(desk, self, &account.venue));
+        let dialect = Dialect::of_account(&account);
+        let desk = Arc::new(Desk::from_configuration(desk, self, &account.venue));
 
         let endpoint = self.exchange_of(client, &account).await?;
         let exchange = Exchange::new(

@@ -65,6 +65,7 @@ impl Target {
             named.split('/').filter(|name| !name.is_empty()).partition(|name| *name == listen_key);
         let names = names.join("/");
 
+        // The URL at the exchange has the same form, with the names that remain.
         let streams = format!("streams={names}");
         let mut market = if is_combined { "/stream".to_owned() } else { "/ws".to_owned() };
         match (names.is_empty(), is_combined) {
@@ -141,7 +142,7 @@ impl Streams {
                     let Some(messages) = messages else { break };
                     let listed_key = subscription.as_ref().map(|_| port.key.listen_key.as_str());
                     let messages: Vec<Message> =
-                        messages.into_iter().map(|message| self.completed(message, listed_key)).collect();
+                        messages.into_iter().map(|message| self.with_listen_key_listed(message, listed_key)).collect();
                     let Ok(()) = bot.send_all(&mut stream::iter(messages).map(Ok)).await else { return };
                 }
             }
@@ -169,23 +170,32 @@ impl Streams {
             Some(method @ ("SUBSCRIBE" | "UNSUBSCRIBE")) => {
                 let subscribes = method == "SUBSCRIBE";
                 if remove_name(&mut request, listen_key) {
-                    *subscription = subscribes
-                        .then(|| subscription.take().unwrap_or_else(|| port.view.events.subscribe()));
+                    // A repeated `SUBSCRIBE` keeps the present queue.
+                    if !subscribes {
+                        *subscription = None;
+                    } else if subscription.is_none() {
+                        *subscription = Some(port.view.events.subscribe());
+                    }
+
+                    // The request has named only the listen key, so nothing is left for the exchange.
                     if request["params"] == json!([]) {
                         return Ok(Some(json!({"result": null, "id": id})));
                     }
                     forwarded = request.to_string();
                 }
             }
+            // The exchange's answer will lack the listen key, so it must be recognised by its id.
             Some("LIST_SUBSCRIPTIONS") if self.listings.len() < SOCKET_REQUESTS_MAX => {
                 self.listings.push(id.clone());
             }
+            // The port's own events must have the same envelope as the exchange's messages.
             Some("SET_PROPERTY") if request["params"][0] == "combined" => {
                 self.target.is_combined = request["params"][1].as_bool().unwrap_or(self.target.is_combined);
             }
             _ => {}
         }
 
+        // The listen key is a secret, and must not reach the exchange in any other place either.
         if forwarded.contains(listen_key) {
             return Ok(Some(json!({"code": INVALID_REQUEST, "msg": misplaced_key().msg, "id": id})));
         }
@@ -205,7 +215,7 @@ impl Streams {
     }
 
     /// Adds the listen key, if it is subscribed, to the exchange's answer to `LIST_SUBSCRIPTIONS`. Any other message stays as it is.
-    fn completed(&mut self, message: Message, listen_key: Option<&str>) -> Message {
+    fn with_listen_key_listed(&mut self, message: Message, listen_key: Option<&str>) -> Message {
         if self.listings.is_empty() {
             return message;
         }
@@ -223,6 +233,8 @@ impl Streams {
         Message::text(answer.to_string())
     }
 
+    /// Returns an event as the connection carries it: in a combined one with the name of its stream, which is
+    /// the listen key.
     fn in_envelope(&self, event: &str, listen_key: &str) -> String {
         if self.target.is_combined {
             format!(r#"{{"stream":"{listen_key}","data":{event}}}"#)
@@ -257,6 +269,7 @@ fn remove_name(request: &mut Value, name: &str) -> bool {
     names.len() < count
 }
 
+/// Returns the error for a request that has the listen key anywhere else than as the name of a stream.
 fn misplaced_key() -> Refusal {
     Refusal::unsupported(
         "the listen key must be the name of a stream: at /ws/KEY, /stream?streams=KEY or in SUBSCRIBE",
@@ -267,6 +280,8 @@ fn misplaced_key() -> Refusal {
 mod tests {
     use super::*;
 
+    /// Each row has the bot's URL, the URL at the exchange, whether the first names the listen key `KEY`, and
+    /// whether it names nothing else.
     #[test]
     fn listen_key_is_taken_out() {
         for (url, market, has_events, has_only_events) in [

@@ -86,6 +86,7 @@ pub(crate) fn side(params: &Params) -> Result<Side, Refusal> {
     word(params, "side", "SIDE", Side::from_str_name)?.ok_or(Refusal::new(-1117, "Invalid side."))
 }
 
+/// Parses the optional mode that decides what happens if the order would trade with one of the same account.
 pub(crate) fn self_trade_prevention(params: &Params) -> Result<SelfTradePrevention, Refusal> {
     let name = "selfTradePreventionMode";
     if params.text(name)?.is_none() {
@@ -111,7 +112,8 @@ pub(crate) fn word<T>(
     Ok(parse(&format!("{prefix}_{word}")))
 }
 
-/// Parses an amount that is either required or refused.
+/// Parses a price or a quantity. If `is_required`, it must be there and above zero; otherwise it must be
+/// missing.
 pub(crate) fn amount(params: &Params, name: &str, is_required: bool) -> Result<Option<Decimal>, Refusal> {
     match (params.amount(name)?, is_required) {
         (Some(amount), true) if amount.is_zero() => Err(Refusal::new(-1013, format!("Invalid {name}."))),
@@ -121,6 +123,7 @@ pub(crate) fn amount(params: &Params, name: &str, is_required: bool) -> Result<O
     }
 }
 
+/// Returns Binance's error for a parameter that this type of order does not take.
 pub(crate) fn not_required(name: &str) -> Refusal {
     Refusal::new(-1106, format!("Parameter '{name}' sent when not required."))
 }

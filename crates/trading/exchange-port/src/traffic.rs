@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// A handle that the port and its keeper share.
+/// A handle that the port shares with `lease exec`, which watches the bot.
 #[derive(Clone, Default)]
 pub struct Traffic(Arc<Mutex<Facts>>);
 
@@ -27,7 +27,7 @@ struct Facts {
 /// A request that counts as pending until this is dropped.
 pub(crate) struct Pending<'a> {
     traffic: &'a Traffic,
-    /// Whether the bot will sleep and try again. So it does after a request that it has given up, which gets no reply.
+    /// Whether the bot will sleep and try again. It begins as true: a request that the bot gives up is dropped without a reply.
     pub(crate) is_temporary_error: bool,
 }
 
@@ -53,21 +53,25 @@ impl Traffic {
         self.0.lock().unread_close_at.map(|at| at.elapsed())
     }
 
+    /// Notes that a position was closed without the bot. The first such time counts until the bot reads its
+    /// account.
     pub(crate) fn note_close(&self) {
         self.0.lock().unread_close_at.get_or_insert_with(Instant::now);
     }
 
+    /// Notes that the bot has read its account, and so has seen its positions.
     pub(crate) fn note_account_read(&self) {
         self.0.lock().unread_close_at = None;
     }
 
+    /// Counts a request of the bot as pending, until the result is dropped.
     pub(crate) fn begin_request(&self) -> Pending<'_> {
         let mut facts = self.0.lock();
         let is_first = facts.pending_requests == 0 && facts.last_answer_at.is_none();
         facts.pending_requests += 1;
         drop(facts);
 
-        // With the line of the grant, this shows how much of a take-over is the start of the bot.
+        // The time between the log line of the grant and this one shows how long the bot takes to start.
         if is_first {
             tracing::info!("the bot has sent its first request");
         }

@@ -5,6 +5,9 @@
 //!
 //! An order is *visible* to the bot from its `NEW` on. Until then it has no events and is in no list of the view, because the bot may
 //! still get an error for it. The legs of a list become visible together, and have no events while one of them is missing here.
+//!
+//! A *group* is a single order, or both legs of an OCO list. A *name* is an id that the bot has chosen, and a
+//! *key* is the idempotency key that the port makes of it.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::sync::Arc;
@@ -111,6 +114,8 @@ impl View {
 
     /// Makes a group visible, and publishes the events that the bot lacks of it.
     fn publish(&self, orders: &mut Orders, group: &Group) {
+        // The newest versions become the shown ones. The events lead to them from those that were shown
+        // before.
         let mut shown = Vec::new();
         orders.update(group, |entry| shown.push(entry.shown.replace(entry.order.clone())));
 
@@ -162,6 +167,7 @@ impl View {
         self.orders.lock().update(group, |entry| entry.is_undelivered = false);
     }
 
+    /// Returns whether the order came through this port, and its answer has not reached the bot.
     pub(crate) fn is_undelivered(&self, id: u64) -> bool {
         self.orders.lock().by_id.get(&id).is_some_and(|entry| entry.is_undelivered)
     }
@@ -258,12 +264,14 @@ impl View {
 }
 
 impl Entry {
+    /// Returns whether the order is visible, and of this symbol if there is one.
     fn is_shown_in(&self, symbol: Option<&str>) -> bool {
         self.shown.is_some() && symbol.is_none_or(|symbol| symbol == self.order.terms.symbol)
     }
 }
 
 impl Orders {
+    /// Adds an order that the view does not have yet.
     fn insert(&mut self, order: Arc<Order>) {
         // Loading an order of the past is no change, and has no events. An earlier holder's port may have shown an order with an
         // unknown outcome as `NEW`, so that one is visible too.
@@ -286,7 +294,7 @@ impl Orders {
     }
 
     fn group(&self, id: u64) -> Option<Group> {
-        Group::of(&self.by_id.get(&id)?.order, |other_id| self.get(other_id))
+        Group::of_order(&self.by_id.get(&id)?.order, |other_id| self.get(other_id))
     }
 
     fn is_visible(&self, group: &Group) -> bool {
@@ -302,6 +310,7 @@ impl Orders {
         }
     }
 
+    /// Returns the newest visible order with a name.
     fn newest(&self, name: &Name) -> Option<&Entry> {
         self.with_name(name).find(|entry| entry.shown.is_some())
     }
@@ -327,11 +336,14 @@ impl Orders {
 
             // A list stays until both legs are closed. An order that the exchange has shown after its absence was proven is open again.
             if evicted.iter().all(|order| order.stage.is_closed()) {
-                evicted.iter().for_each(|order| self.remove(order));
+                for order in &evicted {
+                    self.remove(order);
+                }
             }
         }
     }
 
+    /// Evicts a closed order. From then on the view is complete only for later changes.
     fn remove(&mut self, order: &Order) {
         self.by_id.remove(&order.id);
         for name in order.names() {
@@ -387,7 +399,7 @@ mod tests {
     }
 
     fn apply(view: &View, order: &v1::Order) {
-        view.apply(Order::of(order.clone()).unwrap());
+        view.apply(Order::from_api(order.clone()).unwrap());
     }
 
     /// Takes the queued events. One of an order is execution type, status and executed quantity; one of a list is its status.
@@ -405,7 +417,8 @@ mod tests {
         std::iter::from_fn(next).collect()
     }
 
-    /// Returns the events of these versions. The view began after id 5.
+    /// Returns the Spot events for these versions. `before` is loaded while the port starts, at sequence
+    /// number 5, and `after` arrives later.
     fn events(before: &[v1::Order], after: &[v1::Order]) -> Vec<String> {
         let view = View::new(DIALECT.order_events);
         let mut subscription = view.events.subscribe();
@@ -415,6 +428,8 @@ mod tests {
         take(&mut subscription)
     }
 
+    /// The filled stop leg alone gives no event. With its target leg the whole history follows in Binance's
+    /// order: both legs are new, the target expires, and the stop triggers (`NEW` again) and trades.
     #[test]
     fn list_waits_for_both_legs() {
         let stop = leg(7, 9, OrderStatus::Filled, &[1, 2, 3]);
@@ -434,6 +449,7 @@ mod tests {
         assert_eq!(events(&[], &[stop, leg(8, 9, OrderStatus::Expired, &[])]), expected);
     }
 
+    /// The port starts with one closed leg and one open leg. Only the end of the second ends the list.
     #[test]
     fn list_is_done_with_last_leg() {
         let before = [leg(7, 9, OrderStatus::Expired, &[]), leg(8, 9, OrderStatus::PartiallyFilled, &[1])];
@@ -458,6 +474,8 @@ mod tests {
         assert_eq!(take(&mut subscription), ["NEW NEW 0"]);
     }
 
+    /// Enough orders close to evict the expired leg. It must stay while the other leg is open, and both must
+    /// go after that has closed.
     #[test]
     fn open_list_keeps_closed_leg() {
         let view = View::new(DIALECT.order_events);
@@ -476,6 +494,8 @@ mod tests {
         assert_eq!(view.orders.lock().by_name.len(), CLOSED_KEPT_MAX);
     }
 
+    /// The first version that the port sees is filled already, with its trades out of order. An older version
+    /// and a repeated one add nothing.
     #[test]
     fn merged_changes_become_single_events() {
         let filled = version(7, 9, OrderStatus::Filled, &[10, 9, 11]);
@@ -485,6 +505,7 @@ mod tests {
         assert_eq!(events(&[], &[filled.clone(), stale, filled]), expected);
     }
 
+    /// The cancel is reported before a fill that preceded it. The bot must get the fill first.
     #[test]
     fn order_closes_after_its_last_fill() {
         let early =
@@ -501,6 +522,8 @@ mod tests {
         assert_eq!(events(&[], &versions), [""; 0]);
     }
 
+    /// An earlier port may have shown the order as `NEW`. So the proof that it was never placed must reach
+    /// the bot as an expiry.
     #[test]
     fn unknown_order_of_predecessor_expires() {
         let unknown = version(3, 3, OrderStatus::SubmitUnknown, &[]);
@@ -508,14 +531,18 @@ mod tests {
         assert_eq!(events(&[unknown], &[absent]), ["EXPIRED EXPIRED 0"]);
     }
 
+    /// Order 1 is open, and the closed orders from 2 on fill the limit. One more evicts order 2, the oldest
+    /// closed one.
     #[test]
     fn only_closed_orders_are_evicted() {
         let view = View::new(DIALECT.order_events);
-        let apply = |id, status| view.apply(Order::of(version(id, id, status, &[])).unwrap());
+        let apply = |id, status| view.apply(Order::from_api(version(id, id, status, &[])).unwrap());
         view.begin(0, 0);
         apply(1, OrderStatus::Open);
         (2..).take(CLOSED_KEPT_MAX).for_each(|id| apply(id, OrderStatus::Canceled));
+
         assert!(view.get(2).is_some());
+
         apply(20_000, OrderStatus::Canceled);
         assert_eq!([1, 2, 3].map(|id| view.get(id).is_some()), [true, false, true]);
         assert_eq!(view.newest(&Name::order("", "mine")).map(|order| order.id), Some(20_000));

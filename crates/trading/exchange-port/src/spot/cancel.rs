@@ -29,6 +29,7 @@ pub(super) async fn cancel(port: &Arc<Port>, params: &Params, deadline: Deadline
             cancel_group(port, &[order.id], &cancel_id, deadline).await
         }
         Some(_) => Err(Refusal::not_open()),
+        // A restore of the cluster may have given the order another id.
         None => Ok(json::canceled(&port.cancel_restored(&selector, deadline).await?, &cancel_id)),
     }
 }
@@ -171,10 +172,12 @@ fn replacement_answer(
     Err(Refusal { cause: Some(data.to_string()), data: Some(data), ..refusal })
 }
 
+/// Returns Binance's word for the result of one half of a replacement.
 fn result_word(result: &Result<Value, Refusal>) -> &'static str {
     if result.is_ok() { "SUCCESS" } else { "FAILURE" }
 }
 
+/// Returns the answer of one half, or its error.
 fn result_body(result: &Result<Value, Refusal>) -> Value {
     match result {
         Ok(answer) => answer.clone(),

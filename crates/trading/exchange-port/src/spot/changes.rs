@@ -2,6 +2,9 @@
 //!
 //! A watch of the cluster can merge changes, so they are taken apart here as Binance would send them: `NEW`, the trigger of a stop, each
 //! fill, then the final status. A list has an event before those of its legs, and one after both have closed.
+//!
+//! A *group* is a single order, or the stop leg and the target leg of an OCO list. A *version* is an order as
+//! of one change.
 
 use std::sync::Arc;
 
@@ -17,6 +20,7 @@ pub(super) fn events(group: &Group, shown: &[Option<Arc<Order>>], cancel_id: Opt
     let mut events = Vec::new();
     let versions = || group.orders().iter().zip(shown);
 
+    // First comes all that is new to the bot: the start of a list, then `NEW` for each order.
     if shown.iter().all(Option::is_none) {
         events.extend(list_status(group, false));
     }

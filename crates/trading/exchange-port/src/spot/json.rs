@@ -1,6 +1,8 @@
 //! Orders, lists, trades and events in the JSON of Binance Spot. `orderId` is the cluster's id, and `clientOrderId` the bot's own.
 //!
 //! The log does not know when a stop order is triggered, so such an order counts as working from its first fill.
+//!
+//! A *group* is a single order, or both legs of an OCO list.
 
 use rust_decimal::{Decimal, RoundingStrategy};
 use serde_json::{Value, json};
@@ -71,6 +73,8 @@ pub(super) fn placed(group: &Group, detail: Detail) -> Value {
     with_reports(group, group.orders().iter().map(|order| placed_order(order, detail)).collect())
 }
 
+/// Returns one order in the answer to its placement. A `workingTime` of -1 means that it is not in the book
+/// yet.
 fn placed_order(order: &Order, detail: Detail) -> Value {
     let mut answer = if detail == Detail::Ack { ids(order) } else { result(order) };
     answer["transactTime"] = order.updated_ms.into();
@@ -228,6 +232,8 @@ pub(super) fn report(order: &Order, execution: &Execution<'_>, executed: Execute
         "t": fill.map_or(NO_TRADE, |fill| fill.trade_id), "m": fill.is_some_and(|fill| fill.is_maker), "M": false,
     });
 
+    // Binance omits these where they do not apply: the working time, the trailing delta and time, the bot's
+    // labels, and the cause of an expiry.
     let expiry_reason = order.expiry_reason().filter(|_| matches!(execution, Execution::End { .. }));
     merged(
         report,
@@ -292,6 +298,7 @@ fn result(order: &Order) -> Value {
     merged(merged(result, conditional), ids(order))
 }
 
+/// Returns the id of the order's list, or Binance's value for none.
 fn list_id(order: &Order) -> Value {
     order.leg.as_ref().map_or(NO_LIST.into(), |leg| leg.list_id.into())
 }

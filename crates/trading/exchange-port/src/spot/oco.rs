@@ -86,6 +86,7 @@ pub(super) fn parse_older(params: &Params, deadline: Deadline) -> Result<Placeme
     placement(params, stop, target, deadline)
 }
 
+/// Joins two legs to the placement of a list. They must have different client order ids.
 fn placement(
     params: &Params,
     stop: Requested,
@@ -100,6 +101,7 @@ fn placement(
     Ok(Placement { order: stop, kind: Kind::List { client_id, target }, deadline })
 }
 
+/// Parses the type of a leg in the parameter `name`. A plain limit or market order cannot be a leg.
 fn leg_type(params: &Params, name: &str) -> Result<OrderType, Refusal> {
     match order_type(params, name)? {
         Limit | Market => Err(Refusal::new(-1158, "Order type not supported in OCO.")),

@@ -29,17 +29,21 @@ const OF_ACCOUNT: Fields = ["asset", "free", "locked"];
 const OF_WALLET: Fields = ["coin", "free", "locked"];
 const OF_EVENT: Fields = ["a", "f", "l"];
 
+/// The strategy's share of each own coin, by asset.
 #[derive(PartialEq, Eq)]
 struct OwnCoins(BTreeMap<String, Own>);
 
 #[derive(Default, PartialEq, Eq)]
 struct Own {
+    /// The strategy's position.
     held: Decimal,
+    /// The quantity in its open sales.
     on_sale: Decimal,
 }
 
 impl OwnCoins {
-    fn of(desk: &Desk, positions: &[v1::Position]) -> Self {
+    /// Adds up the strategy's positions by base asset. An own coin without a position is listed with zero.
+    fn from_positions(desk: &Desk, positions: &[v1::Position]) -> Self {
         let traded = || desk.symbols.iter().filter_map(|symbol| desk.rules.get(symbol));
         let is_paid_with = |asset: &String| traded().any(|instrument| instrument.quote == *asset);
 
@@ -54,11 +58,14 @@ impl OwnCoins {
         Self(coins)
     }
 
+    /// Replaces the free and the locked amount of each own coin in a JSON list of balances. Other assets
+    /// stay.
     fn narrow(&self, rows: &mut Value, [asset, free, locked]: Fields) {
         for row in rows.as_array_mut().into_iter().flatten() {
             let Some(own) = row[asset].as_str().and_then(|asset| self.0.get(asset)) else { continue };
             let amount = |field: &str| decimal(row[field].as_str().unwrap_or_default());
 
+            // The strategy has no more than the account has. Its open sales lock a part of that.
             let total = own.held.min(amount(free) + amount(locked)).max(Decimal::ZERO);
             let own_locked = own.on_sale.min(total);
 
@@ -102,6 +109,8 @@ impl Port {
         let Ok(mut event) = serde_json::from_str::<Value>(event) else { return Ok(None) };
         let coins = self.own_coins(Deadline::from_now()).await?;
 
+        // Only the event of a deposit or a withdrawal names one asset, in `a`. That of new balances lists
+        // them in `B`.
         if event["a"].as_str().is_some_and(|asset| coins.0.contains_key(asset)) {
             return Ok(None);
         }
@@ -130,6 +139,7 @@ impl Port {
         }
     }
 
+    /// Reads the strategy's positions from the cluster, and returns its own coins.
     async fn own_coins(&self, Deadline { retry_deadline, limit }: Deadline) -> Result<OwnCoins, Error> {
         let request = &v1::PositionsRequest {
             account: self.settings.account.clone(),
@@ -140,6 +150,6 @@ impl Port {
 
         let mut positions = self.client.call_until(retry_deadline, limit, read).await?.positions;
         positions.retain(|position| position.strategy() == request.strategy);
-        Ok(OwnCoins::of(&self.last_desk(), &positions))
+        Ok(OwnCoins::from_positions(&self.last_desk(), &positions))
     }
 }

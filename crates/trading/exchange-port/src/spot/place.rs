@@ -38,6 +38,8 @@ pub(super) async fn place(port: &Arc<Port>, placement: Placement, params: &Param
 /// Answers `order/test` with the refusal that the order would get now, if there is one.
 pub(super) async fn test(port: &Port, params: &Params, deadline: Deadline) -> Result<Reply, Refusal> {
     let placement = terms::placement(params, deadline)?;
+
+    // The answer has no detail, but an invalid value must be refused as in a real order.
     Detail::parse(params, Detail::Ack)?;
     let wants_rates = params.flag("computeCommissionRates")?;
     port.test_order(&placement).await?;

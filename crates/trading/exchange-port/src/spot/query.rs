@@ -1,4 +1,6 @@
 //! Queries of orders and lists.
+//!
+//! A *list* is an OCO order with two legs. It has the id of its stop leg.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -57,7 +59,7 @@ pub(super) async fn all_lists(port: &Port, params: &Params, deadline: Deadline) 
     let orders = port.search(None, Some(&range), deadline, is_enough).await?;
 
     let stop_legs = orders.values().filter(|order| is_stop_leg(order));
-    let lists = stop_legs.filter_map(|stop| Group::of(stop, |id| orders.get(&id).cloned()));
+    let lists = stop_legs.filter_map(|stop| Group::of_order(stop, |id| orders.get(&id).cloned()));
     let rows = lists.map(|list| (list.first().id.cast_signed(), list.first().created_ms, list));
     Ok(range.select(rows).filter_map(|list| json::list(&list)).collect())
 }
@@ -77,6 +79,7 @@ pub(super) fn list_selector<'a>(
     Ok(Selector { symbol, id, name, is_shown: is_stop_leg })
 }
 
+/// Returns whether an order is the leg that stands for its list.
 fn is_stop_leg(order: &Order) -> bool {
     order.leg.as_ref().is_some_and(|leg| leg.list_id == order.id)
 }

@@ -57,6 +57,8 @@ impl Port {
             self.check(&converted, placement.deadline).await?;
             Ok(converted)
         };
+
+        // The bot gets the first refusal, unless the second shows that a retry may help.
         checked.await.map_err(|second: Refusal| if second.is_temporary() { second } else { refusal })
     }
 
@@ -82,6 +84,8 @@ impl Port {
         Ok(v1::NewOrder { quantity: quantity.normalize().to_string(), quote_quantity: None, ..order })
     }
 
+    /// Reads the price at which the order would trade now from the exchange's book. Fails with a temporary
+    /// error if there is none.
     async fn best_price(&self, order: &v1::NewOrder, deadline: Deadline) -> Result<Decimal, Refusal> {
         let read = book_price(&self.exchange, &order.symbol, order.side());
         if let Ok(Some(price)) = timeout_at(deadline.retry_deadline, read).await {

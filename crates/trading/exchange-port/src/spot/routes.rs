@@ -89,6 +89,7 @@ const BELOW: Names = &oco::BELOW.names();
 const OLDER_LIMIT: Names = &oco::OLDER_LIMIT.names();
 const OLDER_STOP: Names = &oco::OLDER_STOP.names();
 
+/// The action with which the port answers a route.
 #[derive(Clone, Copy)]
 pub(crate) enum Handling {
     Place,
@@ -118,6 +119,7 @@ pub(crate) enum Handling {
 }
 
 impl Handling {
+    /// Returns the proof that the route demands of the bot.
     pub(crate) fn security(self) -> Security {
         match self {
             PublicOrEmpty => Security::Forwarded,
@@ -126,6 +128,7 @@ impl Handling {
         }
     }
 
+    /// Executes a request that has passed the checks of its route.
     pub(crate) async fn answer(self, port: &Arc<Port>, request: &Request<'_>) -> Result<Reply, Refusal> {
         let Request { path, params, deadline, .. } = *request;
         Ok(match self {

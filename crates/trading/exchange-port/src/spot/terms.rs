@@ -147,6 +147,7 @@ fn trigger(
     }
 }
 
+/// Parses an optional label of the bot, which Binance calls the strategy type.
 fn strategy_type(params: &Params, name: &str) -> Result<Option<i32>, Refusal> {
     let Some(number) = params.number(name)? else { return Ok(None) };
     match i32::try_from(number) {

@@ -26,7 +26,8 @@ pub(super) const USER_ASSETS: &str = "/sapi/v3/asset/getUserAsset";
 
 const NOT_FOUND: u16 = 404;
 
-/// Returns the exchange's answer to a read, or an empty one if the host lacks the wallet, or futures.
+/// Passes the exchange's answer to a read on. If the host lacks the wallet or futures, and answers 404,
+/// returns a made-up answer instead: a normal status, or an empty list.
 pub(super) fn or_empty(path: &str, answer: RawAnswer) -> Reply {
     // Every host has the routes of spot.
     if path.starts_with("/api/") || answer.status != NOT_FOUND {

@@ -25,6 +25,8 @@ pub(super) async fn relay_own_part(port: &Port, request: &Request<'_>) -> Result
 /// Returns an event of the account without the positions of other strategies. `None` if it concerns only those.
 pub(super) fn own_part_of_event(event: String, desk: &Desk) -> Option<String> {
     let mut event: Value = serde_json::from_str(&event).ok()?;
+
+    // An `ACCOUNT_UPDATE` has its positions in `a.P`, and a `MARGIN_CALL` in `p`.
     keep_own_rows(&mut event, "/a/P", "s", desk);
     keep_own_rows(&mut event, "/p", "s", desk);
 
@@ -77,6 +79,7 @@ fn is_own_row(row: &Value, symbol_field: &str, desk: &Desk) -> bool {
 mod tests {
     use super::*;
 
+    /// Returns the part of an event that a strategy sees which trades only BTCUSDT.
     fn own_part(event: &Value) -> Option<Value> {
         let desk = Desk { symbols: ["BTCUSDT".to_owned()].into(), ..Desk::default() };
         own_part_of_event(event.to_string(), &desk).map(|event| serde_json::from_str(&event).unwrap())

@@ -33,6 +33,7 @@ struct Size {
 }
 
 impl Size {
+    /// Returns whether an amendment in the log asks for this very size.
     fn is_of(self, amendment: &v1::Amendment) -> bool {
         decimal(&amendment.quantity) == self.quantity && decimal(&amendment.price) == self.price
     }
@@ -88,6 +89,7 @@ async fn authorize(port: &Port, order: &Order, size: Size, deadline: Deadline) -
         let amend = |node| async move { Client::orders(node).amend(request.clone()).await };
         match timeout_at(deadline.limit, port.client.call(amend)).await {
             Ok(Ok(reply)) => return Ok(reply.amendment.unwrap_or_default().serial),
+            // The log may have the amendment. If so, it is later than the order's last known change.
             Ok(Err(Error::Unknown { .. })) | Err(_) => return Ok(order.serial + 1),
             Ok(Err(Error::NotExecuted { .. })) if Instant::now() < deadline.retry_deadline => {}
             Ok(Err(error)) if is_worth_waiting(&error.denials(), deadline) => {}
@@ -105,6 +107,7 @@ async fn await_outcome(
     serial_min: u64,
     deadline: Deadline,
 ) -> Result<Arc<Order>, Refusal> {
+    // Returns the answer to the bot; `None` while the log shows no outcome of this amendment.
     let outcome = |group: &Group| {
         let order = group.first();
         let amendment =

@@ -37,6 +37,8 @@ pub(super) async fn place(port: &Arc<Port>, params: &Params, deadline: Deadline)
     Ok(rows(answers).into())
 }
 
+/// Checks and places one order of a batch. Its answer does not count as delivered yet, because the batch may
+/// get none.
 async fn place_item(port: &Arc<Port>, item: &Params, deadline: Deadline) -> Outcome {
     match check_names(item, NEW_ORDER).and_then(|()| terms::placement(Family::Orders, item, deadline)) {
         Ok(placement) => port.outcome_of(placement).await,
@@ -44,6 +46,7 @@ async fn place_item(port: &Arc<Port>, item: &Params, deadline: Deadline) -> Outc
     }
 }
 
+/// Runs the amendments of a batch, and returns a row for each.
 pub(super) async fn amend(port: &Arc<Port>, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
     let items = items(params)?;
     let amendments = items.iter().map(|item| async move {
@@ -53,6 +56,7 @@ pub(super) async fn amend(port: &Arc<Port>, params: &Params, deadline: Deadline)
     Ok(rows(join_all(amendments).await))
 }
 
+/// Runs the cancels of a batch, and returns a row for each.
 pub(super) async fn cancel(port: &Arc<Port>, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
     let items = cancel_items(params)?;
     let cancels = items.iter().map(|item| super::cancel::cancel(port, Family::Orders, item, deadline));
@@ -100,6 +104,7 @@ fn list<'a, T: Deserialize<'a>>(
     Ok(list)
 }
 
+/// Returns the answer to a batch, with an error as a row like any other. Logs the errors.
 fn rows(answers: Vec<Result<Value, Refusal>>) -> Value {
     let error_row = |refusal: Refusal| {
         log("a row of batchOrders", &refusal);
@@ -112,6 +117,7 @@ fn rows(answers: Vec<Result<Value, Refusal>>) -> Value {
 mod tests {
     use super::*;
 
+    /// Returns a request whose parameter `name` is a JSON list with this element `length` times.
     fn with_list(name: &str, element: &str, length: usize) -> Params {
         Params::of_rest(&format!("symbol=BTCUSDT&{name}=[{}]", vec![element; length].join(",")), "").unwrap()
     }

@@ -23,6 +23,7 @@ pub(super) async fn cancel(
     let canceled = match port.find(&selector, deadline).await? {
         Some(order) if family.is_open(&order) => port.cancel_group(&[order.id], deadline).await?,
         Some(_) => return Err(Refusal::not_open()),
+        // A restore of the cluster may have given the order another id.
         None => port.cancel_restored(&selector, deadline).await?,
     };
 

@@ -1,6 +1,6 @@
 //! Refusals in the form that Freqtrade's ccxt understands behind the port.
 //!
-//! ccxt knows the codes of futures only at Binance's own URLs, and takes them for passing errors at any other. Freqtrade would then
+//! ccxt knows the codes of futures only at Binance's own URLs, and takes them for temporary errors at any other. Freqtrade would then
 //! repeat a stop that the market has passed, and never make its emergency exit. ccxt knows some of Spot's codes and messages everywhere.
 
 use crate::refusal::Refusal;

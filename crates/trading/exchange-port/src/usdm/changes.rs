@@ -20,6 +20,8 @@ pub(super) fn events(group: &Group, shown: &[Option<Arc<Order>>], _: Option<&str
     if order.terms.has_trigger() { stop_events(order, shown) } else { order_events(order, shown) }
 }
 
+/// Returns the events of a stop, and from its trigger on those of its order. `shown` is the version that the
+/// bot has seen.
 fn stop_events(stop: &Order, shown: Option<&Order>) -> Vec<Value> {
     let mut events = Vec::new();
     if shown.is_none() {
@@ -27,6 +29,7 @@ fn stop_events(stop: &Order, shown: Option<&Order>) -> Vec<Value> {
     }
 
     if stop.has_triggered {
+        // If the bot has seen the stop only before its trigger, the order is new to it.
         let shown_order = shown.filter(|shown| !is_waiting_stop(shown));
         if shown_order.is_none() {
             events.extend(["TRIGGERING", "TRIGGERED"].map(|status| stop_update(stop, status)));
@@ -41,6 +44,8 @@ fn stop_events(stop: &Order, shown: Option<&Order>) -> Vec<Value> {
     events
 }
 
+/// Returns the events of an ordinary order, or of the order of a stop. `shown` is the version that the bot
+/// has seen.
 fn order_events(order: &Order, shown: Option<&Order>) -> Vec<Value> {
     let mut events = Vec::new();
     let mut executed = shown.map(Order::executed).unwrap_or_default();
@@ -66,6 +71,7 @@ fn order_events(order: &Order, shown: Option<&Order>) -> Vec<Value> {
     events
 }
 
+/// Returns the quantity and the price, which only an amendment changes.
 fn size(order: &Order) -> impl PartialEq + use<> {
     (order.terms.quantity, order.terms.price)
 }
@@ -96,10 +102,12 @@ mod tests {
         }
     }
 
+    /// Returns such an order as a stop that has not triggered.
     fn stop(status: OrderStatus, trades: &[u64]) -> v1::Order {
         v1::Order { stop_price: Some("9".into()), venue_stop_id: Some("1".into()), ..order(status, trades) }
     }
 
+    /// Returns such a stop after its trigger.
     fn triggered(status: OrderStatus, trades: &[u64]) -> v1::Order {
         v1::Order { venue_order_id: Some("2".into()), ..stop(status, trades) }
     }
@@ -109,8 +117,8 @@ mod tests {
         let mut shown = None;
         let mut contents = Vec::new();
         for version in versions {
-            let order = Arc::new(Order::of(version.clone()).unwrap());
-            let events = events(&Group::of(&order, |_| None).unwrap(), &[shown], None);
+            let order = Arc::new(Order::from_api(version.clone()).unwrap());
+            let events = events(&Group::of_order(&order, |_| None).unwrap(), &[shown], None);
             contents.extend(events.iter().map(|event| event["o"].clone()));
             shown = Some(order);
         }
@@ -125,6 +133,8 @@ mod tests {
         Vec::from_iter(contents(versions).iter().map(words)).join(", ")
     }
 
+    /// The events are the same whether the port sees only the last version or every step, even one that is
+    /// filled before all its fills are known.
     #[test]
     fn stop_finishes_after_all_fills() {
         let expected = "stop NEW, stop TRIGGERING, stop TRIGGERED, NEW NEW, TRADE PARTIALLY_FILLED, TRADE FILLED, stop FINISHED";
@@ -141,10 +151,13 @@ mod tests {
         assert_eq!(summary(&steps), expected);
     }
 
+    /// The order's id in the last fill (`i`), the stop's id (`aid`) and the id of its order (`ai`) are all
+    /// the cluster's id, 7.
     #[test]
     fn stop_and_its_order_share_the_id() {
         let contents = contents(&[triggered(OrderStatus::Filled, &[1, 2])]);
-        let (fill, finished) = (&contents[5], &contents[6]);
+        let fill = &contents[5];
+        let finished = &contents[6];
         assert_eq!((&fill["i"], &finished["aid"], &finished["ai"]), (&7.into(), &7.into(), &"7".into()));
     }
 
@@ -163,6 +176,8 @@ mod tests {
         assert!(summary.ends_with("NEW NEW, CANCELED CANCELED, stop FINISHED"), "{summary}");
     }
 
+    /// A stop that closes the position has no quantity until it is closed. Its trigger and fills are held
+    /// back until then, and show the quantity (`q`) that has traded.
     #[test]
     fn closing_stop_trades_with_its_quantity() {
         let closing = |order| v1::Order { close_position: true, quantity: "0".into(), ..order };
@@ -181,6 +196,8 @@ mod tests {
         assert_eq!(summary, "NEW NEW, AMENDMENT NEW, TRADE PARTIALLY_FILLED");
     }
 
+    /// The fills reach the order's quantity while an amendment may have raised it. The last fill is held back
+    /// until its status is known.
     #[test]
     fn last_fill_waits_for_pending_amendment() {
         let unknown = v1::Amendment { state: v1::AmendmentState::Unknown.into(), ..v1::Amendment::default() };
@@ -189,11 +206,13 @@ mod tests {
         assert_eq!(summary, "NEW NEW, TRADE PARTIALLY_FILLED, TRADE FILLED");
     }
 
+    /// A stop that was placed without the cluster is hidden before its trigger. After it, the bot sees an
+    /// ordinary order.
     #[test]
     fn external_stop_is_no_open_order() {
         let external =
             |order| v1::Order { key: String::new(), owner: Some("grid".into()), stop_price: None, ..order };
-        assert!(Order::of(external(stop(OrderStatus::Open, &[]))).is_none());
+        assert!(Order::from_api(external(stop(OrderStatus::Open, &[]))).is_none());
         assert_eq!(summary(&[external(triggered(OrderStatus::Open, &[]))]), "NEW NEW");
     }
 

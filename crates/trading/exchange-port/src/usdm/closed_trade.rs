@@ -35,6 +35,8 @@ pub(super) async fn check_stop(port: &Port, terms: &Terms) -> Result<(), Refusal
     Ok(())
 }
 
+/// Returns whether the log has no position of the account in the symbol. False if the cluster does not answer
+/// in time.
 async fn is_flat_in_log(port: &Port, symbol: &str, Deadline { retry_deadline, limit }: Deadline) -> bool {
     let request = &v1::PositionsRequest {
         account: port.settings.account.clone(),
@@ -47,6 +49,8 @@ async fn is_flat_in_log(port: &Port, symbol: &str, Deadline { retry_deadline, li
     response.positions.iter().all(|position| decimal(&position.quantity).is_zero())
 }
 
+/// Returns whether the exchange has no position of the account in the symbol. False without a readable answer
+/// in time.
 async fn is_flat_at_exchange(port: &Port, symbol: &str, deadline: Deadline) -> bool {
     let answer = port.relay(POSITIONS, [("symbol".to_owned(), symbol.to_owned())].into(), deadline).await;
     let Some(Value::Array(rows)) = answer.ok().as_ref().and_then(parsed) else { return false };

@@ -26,7 +26,7 @@ pub(super) enum Execution<'a> {
 /// Returns an ordinary order, or the order that a stop has placed, as all answers show it.
 pub(super) fn order(order: &Order) -> Value {
     let terms = &order.terms;
-    let words = Words::of(order);
+    let words = Words::of_order(order);
     let executed = order.executed();
 
     json!({
@@ -61,7 +61,7 @@ pub(super) fn order(order: &Order) -> Value {
 /// Returns a stop as the routes of algo orders show it.
 pub(super) fn stop(order: &Order) -> Value {
     let terms = &order.terms;
-    let words = Words::of(order);
+    let words = Words::of_order(order);
     let executed = order.executed();
 
     let stop = json!({
@@ -106,7 +106,7 @@ pub(super) fn stop_status(order: &Order) -> &'static str {
 
 /// Returns a fill as a row of `userTrades`.
 pub(super) fn trade(order: &Order, fill: &Fill) -> Value {
-    let words = Words::of(order);
+    let words = Words::of_order(order);
     json!({
         "symbol": order.terms.symbol,
         "id": fill.trade_id,
@@ -135,7 +135,7 @@ pub(super) fn order_update(order: &Order, execution: &Execution<'_>, executed: E
         Execution::End => (order.status(), order.status(), order.updated_ms, None),
     };
     let terms = &order.terms;
-    let words = Words::of(order);
+    let words = Words::of_order(order);
 
     let described = json!({
         "s": terms.symbol, "i": order.id, "c": order.client_id(), "S": words.side, "ps": words.position_side,
@@ -161,7 +161,7 @@ pub(super) fn order_update(order: &Order, execution: &Execution<'_>, executed: E
 /// Returns an `ALGO_UPDATE`, the event of a stop's change to this status.
 pub(super) fn stop_update(order: &Order, status: &str) -> Value {
     let terms = &order.terms;
-    let words = Words::of(order);
+    let words = Words::of_order(order);
     let time_ms = match status {
         "NEW" => order.created_ms,
         "TRIGGERING" | "TRIGGERED" => trigger_ms(order).unwrap_or(order.updated_ms),
@@ -205,7 +205,7 @@ struct Words {
 }
 
 impl Words {
-    fn of(order: &Order) -> Self {
+    fn of_order(order: &Order) -> Self {
         let terms = &order.terms;
         let (side, _, time_in_force) = terms.words();
 
@@ -225,8 +225,8 @@ impl Words {
 /// Returns the quantity of an order. The exchange cuts a reducing order to the position, and a stop that closes the position has no
 /// quantity until it has traded.
 fn quantity(order: &Order) -> String {
-    let is_what_traded = order.stage == Stage::Filled || order.terms.close_position;
-    amount(if is_what_traded { order.executed().quantity } else { order.terms.quantity })
+    let shows_executed = order.stage == Stage::Filled || order.terms.close_position;
+    amount(if shows_executed { order.executed().quantity } else { order.terms.quantity })
 }
 
 /// Whether Binance shows an order as `reduceOnly`. In hedge mode it does so for each one that closes its side.
@@ -238,6 +238,7 @@ fn is_reducing(terms: &Terms) -> bool {
     terms.reduce_only || closes_side
 }
 
+/// Returns the average price of some fills; 0 without any.
 fn average_price(executed: Executed) -> String {
     amount(executed.quote.checked_div(executed.quantity).unwrap_or_default())
 }

@@ -13,6 +13,8 @@ use crate::place::Outcome;
 use crate::refusal::Refusal;
 use crate::routes::Reply;
 
+/// Places an order or a stop, as `family` says. The bot gets no reply if it is unknown whether the cluster
+/// has it.
 pub(super) async fn place(
     port: &Arc<Port>,
     family: Family,

@@ -1,4 +1,7 @@
 //! Queries of orders and stops, and which of the two families of routes shows an order of the log.
+//!
+//! Binance has stops in routes of their own, as *algo orders*. From its trigger on, a stop also appears among
+//! the ordinary orders.
 
 use std::sync::Arc;
 
@@ -57,6 +60,7 @@ impl Family {
         is_in_family && !order.stage.is_closed()
     }
 
+    /// Returns an order in the JSON of these routes.
     pub(super) fn row(self, order: &Order) -> Value {
         match self {
             Self::Orders => json::order(order),

@@ -127,6 +127,7 @@ const TERMS: Names = &[
     "newOrderRespType",
 ];
 
+/// The action with which the port answers a route.
 #[derive(Clone, Copy)]
 pub(crate) enum Handling {
     Place(Family),
@@ -157,6 +158,7 @@ pub(crate) enum Handling {
 }
 
 impl Handling {
+    /// Returns the proof that the route demands of the bot.
     pub(crate) fn security(self) -> Security {
         match self {
             ListenKey | CloseListenKey | Empty => Security::ApiKey,
@@ -164,6 +166,7 @@ impl Handling {
         }
     }
 
+    /// Executes a request that has passed the checks of its route.
     pub(crate) async fn answer(self, port: &Arc<Port>, request: &Request<'_>) -> Result<Reply, Refusal> {
         let Request { path, params, deadline, .. } = *request;
         Ok(match self {

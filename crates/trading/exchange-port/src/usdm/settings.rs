@@ -1,6 +1,8 @@
 //! Leverage, margin type and position mode. Bots set them at their start or before each order, but only an operator changes them.
 //!
 //! A request for the value in the desk gets Binance's answer for a value that is set already. Any other is refused. None is forwarded.
+//!
+//! The *desk* is the cluster's configuration of accounts and strategies.
 
 use std::collections::HashMap;
 use std::fmt::Display;
@@ -22,6 +24,7 @@ use crate::routes::Reply;
 /// Binance's word for a notional without a limit.
 const NO_LIMIT: &str = "INF";
 
+/// Confirms the leverage that the desk has for the symbol, and refuses any other.
 pub(super) async fn set_leverage(port: &Port, params: &Params, deadline: Deadline) -> Result<Reply, Refusal> {
     let symbol = params.required("symbol")?;
     let wanted = params.number("leverage")?.ok_or_else(|| Refusal::missing("leverage"))?;
@@ -42,6 +45,7 @@ async fn notional_max(port: &Port, symbol: &str, deadline: Deadline) -> Option<V
     parsed(&answer)?.get(0)?.get("maxNotionalValue").cloned()
 }
 
+/// Never succeeds: Binance answers with an error even if the margin type is set already.
 pub(super) fn set_margin_type(desk: &Desk, params: &Params) -> Result<Reply, Refusal> {
     let symbol = params.required("symbol")?;
     let wanted = params.required("marginType")?.to_uppercase();
@@ -57,6 +61,7 @@ pub(super) fn set_margin_type(desk: &Desk, params: &Params) -> Result<Reply, Ref
     Err(Refusal::new(SAME_MARGIN_TYPE, "No need to change margin type."))
 }
 
+/// Never succeeds: Binance answers with an error even if the position mode is set already.
 pub(super) fn set_position_mode(desk: &Desk, params: &Params) -> Result<Reply, Refusal> {
     let wanted = required_flag(params, "dualSidePosition")?;
     let is_hedge_mode = desk.futures.position_mode() == PositionMode::Hedge;
@@ -66,6 +71,7 @@ pub(super) fn set_position_mode(desk: &Desk, params: &Params) -> Result<Reply, R
     Err(Refusal::new(SAME_POSITION_MODE, "No need to change position side."))
 }
 
+/// Never succeeds: multi-asset margin is not supported, and single-asset margin is set already.
 pub(super) fn set_asset_mode(params: &Params) -> Result<Reply, Refusal> {
     if required_flag(params, "multiAssetsMargin")? {
         return Err(Refusal::unsupported("multiAssetsMargin must be false"));
@@ -83,18 +89,20 @@ fn margin_of(desk: &Desk, symbol: &str) -> Result<(u32, MarginType), Refusal> {
         return Err(Refusal { cause: Some(cause), ..Refusal::bad_symbol() });
     }
 
-    // The cluster shows every field of an exception.
+    // A symbol can have settings of its own. The cluster fills in all their fields, so none falls back to the account's.
     Ok(match desk.futures.symbols.iter().find(|exception| exception.symbol == symbol) {
         Some(exception) => (exception.leverage(), exception.margin_type()),
         None => (desk.futures.leverage(), desk.futures.margin_type()),
     })
 }
 
+/// Parses a boolean that must be sent.
 fn required_flag(params: &Params, name: &str) -> Result<bool, Refusal> {
     params.required(name)?;
     params.flag(name)
 }
 
+/// Returns the error for a bot that wants another value of a setting than the desk has.
 fn differs(setting: impl Display, wanted: impl Display, present: impl Display) -> Refusal {
     Refusal::unsupported(format_args!(
         "{setting} is {present} in the desk file, not {wanted}; change the bot, or that file and then run `tenure venue configure`"

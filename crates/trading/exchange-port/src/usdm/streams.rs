@@ -1,5 +1,8 @@
 //! The URLs of streams. Binance has three *roots* on futures: `/public` for the book, `/market` for all other market data, and
 //! `/private` for the user data stream. A connection gets only the streams of its root.
+//!
+//! The *listen key* is the secret name of the bot's user data stream, which has the events of its orders and
+//! balances.
 
 use hyper::Uri;
 
@@ -44,6 +47,8 @@ pub(super) fn target(uri: &Uri, listen_key: &str) -> Result<Option<Target>, Refu
         target.filter = filter(types)?;
     }
 
+    // The port serves the user data stream itself, so the URL at the exchange needs the root of its market
+    // streams.
     let root = match root {
         Some(PRIVATE) if !target.has_events() => return Err(unknown_listen_key()),
         Some(root @ (PUBLIC | MARKET)) => root,
@@ -56,6 +61,7 @@ pub(super) fn target(uri: &Uri, listen_key: &str) -> Result<Option<Target>, Refu
 /// Returns the root for a URL that has none. NautilusTrader omits it for any host but Binance's, and still keeps the streams of each root
 /// on connections of their own.
 fn root_of_first_stream(url: &str) -> &'static str {
+    // The name of a market stream has the form `SYMBOL@KIND` or `!KIND`.
     let Some(first) = url.split(['/', '=', '&']).find(|part| part.contains(['@', '!'])) else {
         return PUBLIC;
     };
@@ -82,6 +88,7 @@ fn unknown_listen_key() -> Refusal {
 mod tests {
     use super::*;
 
+    /// Parses a URL at a port whose listen key is `KEY`. An error is given as Binance's code.
     fn parse(url: &str) -> Result<Option<Target>, i64> {
         target(&url.parse().unwrap(), "KEY").map_err(|refusal| refusal.code)
     }

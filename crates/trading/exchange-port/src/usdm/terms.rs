@@ -51,6 +51,7 @@ pub(super) fn check_price_match(params: &Params) -> Result<(), Refusal> {
     }
 }
 
+/// Parses the terms of a limit or market order.
 fn order(params: &Params) -> Result<Terms, Refusal> {
     let kind = order_type(params)?;
     if !matches!(kind, OrderType::Limit | OrderType::Market) {
@@ -68,6 +69,7 @@ fn order(params: &Params) -> Result<Terms, Refusal> {
         return Err(not_required("closePosition"));
     }
 
+    // The log has a post-only order (`GTX`) as a type of its own, without a time in force.
     let (kind, time_in_force) = match kind {
         OrderType::Market if params.has("timeInForce") => return Err(not_required("timeInForce")),
         OrderType::Market => (kind, TimeInForce::Unspecified),
@@ -86,6 +88,7 @@ fn order(params: &Params) -> Result<Terms, Refusal> {
     })
 }
 
+/// Parses the terms of a stop or a take-profit order.
 fn stop(params: &Params) -> Result<Terms, Refusal> {
     if params.required("algoType")? != ALGO_TYPE {
         return Err(Refusal::invalid("algoType"));
@@ -104,6 +107,7 @@ fn stop(params: &Params) -> Result<Terms, Refusal> {
         _ => return Err(Refusal::unsupported("timeInForce of a stop without a price must be GTC")),
     };
 
+    // Only a stop that triggers a market order can close the whole position. It then has no quantity.
     let close_position = params.flag("closePosition")?;
     if close_position && has_price {
         return Err(not_required("closePosition"));
@@ -143,6 +147,7 @@ fn shared_terms(params: &Params) -> Result<Terms, Refusal> {
     })
 }
 
+/// Parses the order type. `LIMIT` gives a plain limit order: only its time in force can make it post-only.
 fn order_type(params: &Params) -> Result<OrderType, Refusal> {
     let word = params.required("type")?;
     if word == "TRAILING_STOP_MARKET" {
@@ -164,6 +169,7 @@ fn time_in_force(word: &str, subject: &str) -> Result<TimeInForce, Refusal> {
     }
 }
 
+/// Parses the position side of hedge mode. The default is that of one-way mode.
 fn position_side(params: &Params) -> Result<PositionSide, Refusal> {
     if !params.has("positionSide") {
         return Ok(PositionSide::Both);
@@ -172,6 +178,7 @@ fn position_side(params: &Params) -> Result<PositionSide, Refusal> {
         .ok_or_else(|| Refusal::invalid("positionSide"))
 }
 
+/// Parses the price that triggers a stop. The default is the contract's last price, as at Binance.
 fn working_type(params: &Params) -> Result<WorkingType, Refusal> {
     if !params.has("workingType") {
         return Ok(WorkingType::ContractPrice);
@@ -188,6 +195,7 @@ fn invalid_type() -> Refusal {
 mod tests {
     use super::*;
 
+    /// Parses a sale of BTCUSDT with these further parameters.
     fn parse(family: Family, query: &str) -> Result<Terms, Refusal> {
         let params = Params::of_rest(&format!("symbol=BTCUSDT&side=SELL&{query}"), "").unwrap();
         Ok(placement(family, &params, Deadline::from_now())?.order.terms)
@@ -201,6 +209,7 @@ mod tests {
         assert_eq!((terms.position_side, terms.reduce_only), (PositionSide::Both, true));
     }
 
+    /// A quantity beside `closePosition` gets -1106, "sent when not required".
     #[test]
     fn closing_stop_has_no_quantity() {
         let query =
@@ -211,6 +220,7 @@ mod tests {
         assert_eq!(parse(Family::Stops, &format!("{query}&quantity=1")).unwrap_err().code, -1106);
     }
 
+    /// Each row has the parameters, Binance's error code, and a word that the message must contain.
     #[test]
     fn order_with_other_options_is_refused() {
         for (query, code, text) in [
@@ -227,6 +237,7 @@ mod tests {
         }
     }
 
+    /// Each row has the parameters, Binance's error code, and a word that the message must contain.
     #[test]
     fn stop_with_other_options_is_refused() {
         for (query, code, text) in [
