@@ -59,7 +59,7 @@ async fn amended_order_is_canceled_and_replaced() {
         };
         let amendment = json!({"symbol": "BTCUSDT", "client_order_id": client_id(serial).to_string(), "quantity": "0.005"});
         fixture.operate("POST", "/amend", amendment).await;
-        OrderRef { venue_order_id: reports[0].venue_order_id.clone(), ..named(&order) }
+        OrderRef { venue_order_id: reports[0].venue_order_id.clone(), ..order_ref(&order) }
     };
 
     let canceled = fixture.account.cancel(&place_and_amend(1).await, Serial(1), OPEN_GATE).await;

@@ -127,7 +127,7 @@ async fn subscription_takes_the_standby_connection() {
     assert_eq!(status(&next_order_event(&mut events).await), &VenueStatus::Open);
 }
 
-/// The standby's connection dies: it is closed (any change of a line does that), or silently drops all
+/// The standby's connection dies: it is closed (setting the line to `Works` does that), or silently drops all
 /// packets. The subscription must open a new one.
 #[tokio::test(start_paused = true)]
 async fn dead_standby_connection_is_not_used() {

@@ -162,7 +162,7 @@ async fn resolve(
         exchange.answer(path, 200, rows);
     }
     account
-        .resolve(&OrderQuery { not_found_ms: Some(NOW_MS - 5_000), ..question(&placement_at(1, SENT_MS)) })
+        .resolve(&OrderQuery { not_found_ms: Some(NOW_MS - 5_000), ..order_query(&placement_at(1, SENT_MS)) })
         .await
 }
 

@@ -65,7 +65,7 @@ async fn only_triggered_order_closes_a_stop() {
     let placed = fixture.place(&stop).await.remove(0);
     sleep(Duration::from_secs(1)).await;
     fixture.trigger(&stop, false).await;
-    let query = OrderQuery { deadline_ms: None, seen_ms: placed.venue_ms, ..question(&stop) };
+    let query = OrderQuery { deadline_ms: None, seen_ms: placed.venue_ms, ..order_query(&stop) };
 
     let reports = fixture.find(query.clone()).await;
     assert_eq!(summary(&reports), ["stop Triggered", "Open"]);
@@ -73,7 +73,7 @@ async fn only_triggered_order_closes_a_stop() {
 
     fixture.fill(&stop, "0.01").await;
     assert_eq!(summary(&fixture.find(query.clone()).await), ["stop Triggered", "Filled", "Trades"]);
-    let by_second_id = OrderRef { venue_order_id: reports[1].venue_order_id.clone(), ..named(&stop) };
+    let by_second_id = OrderRef { venue_order_id: reports[1].venue_order_id.clone(), ..order_ref(&stop) };
     assert_eq!(
         summary(&fixture.find(OrderQuery { order: by_second_id, ..query }).await),
         ["Filled", "Trades"]
