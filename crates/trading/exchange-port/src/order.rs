@@ -218,7 +218,7 @@ impl Order {
         let new_fills = self.fills.iter().filter(|fill| !known_trades.contains(&fill.trade_id));
         let mut new_fills: Vec<(&Fill, &'static str)> = new_fills.map(|fill| (fill, status)).collect();
 
-        // Only the last fill of a filled order has the status `FILLED`.
+        // A filled order has no event for its end, so its last fill carries the final status.
         if let (Stage::Filled, Some((_, status))) = (self.stage, new_fills.last_mut()) {
             *status = self.status();
         }

@@ -49,7 +49,7 @@ pub(crate) fn choose(
     Facts { has_file, marker, head, has_position, token_min }: Facts<'_>,
 ) -> Result<Choice, Doubt> {
     // Before the last restore this machine has seen a newer version than the cluster has now. Another machine
-    // has that one.
+    // may still have that one.
     let newest_seen = marker.map_or(0, |marker| marker.newest_seen);
     if newest_seen < token_min && head.map_or(0, |head| head.token) < newest_seen {
         return Err(Doubt::Outdated);

@@ -98,7 +98,7 @@ impl Saver {
             }
         };
 
-        // The new thread runs all of that, and reports here whether the files are in place.
+        // The caller waits only until the files are in place. The thread then goes on saving them.
         let no_thread = Error::at("the thread that saves state files".as_ref());
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(&no_thread)?;
