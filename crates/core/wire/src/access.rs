@@ -1,6 +1,6 @@
 //! Conversions for users, rights and access tokens: commands, their answers, and the row in a snapshot.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 
 use bytes::Bytes;
 use domain::{
@@ -12,12 +12,12 @@ use crate::error::{enum_of, required_field};
 use crate::log::access_answer::Answer;
 use crate::log::command::Action;
 use crate::log::set_credential;
-use crate::order::{alike, parse_stored};
+use crate::order::{enum_conversions, parse_stored};
 use crate::record::audit_of;
 use crate::sorted_rows::{ascending_map, ascending_set};
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     Role as UserRole { Viewer, Trader, Operator, Admin }
 }
 
@@ -44,12 +44,15 @@ pub(crate) fn message(action: &AccessAction) -> Action {
                     set_credential::Credential::PasswordHash(hash_text(hash.as_ref()))
                 }
                 Credential::Token { hash, expires_ms } => {
-                    let (hash, expires_ms) = (Bytes::copy_from_slice(&hash.0), *expires_ms);
-                    set_credential::Credential::Token(log::NewToken { hash, expires_ms })
+                    let hash = Bytes::copy_from_slice(&hash.0);
+                    set_credential::Credential::Token(log::NewToken { hash, expires_ms: *expires_ms })
                 }
             };
-            let (user, credential) = (user.to_string(), Some(credential));
-            Action::SetCredential(log::SetCredential { user, credential, audit })
+            Action::SetCredential(log::SetCredential {
+                user: user.to_string(),
+                credential: Some(credential),
+                audit,
+            })
         }
         AccessAction::RevokeToken { id, .. } => Action::RevokeToken(log::RevokeToken { id: id.0, audit }),
         AccessAction::Enforce { enforced, .. } => {
@@ -75,10 +78,13 @@ impl TryFrom<log::ChangeRights> for AccessAction {
 
     fn try_from(change: log::ChangeRights) -> Result<Self, DecodeError> {
         let log::ChangeRights { user, role, revoked, granted, audit } = change;
+
+        // An unspecified role leaves that of the user as it is.
         let role = match enum_of::<log::UserRole>("ChangeRights.role", role)? {
             log::UserRole::Unspecified => None,
             role => Some(role.try_into()?),
         };
+
         let (revoked_leases, revoked_accounts) = scope_of(revoked.unwrap_or_default())?;
         let (granted_leases, granted_accounts) = scope_of(granted.unwrap_or_default())?;
         Ok(Self::ChangeRights {
@@ -229,6 +235,7 @@ impl TryFrom<log::UserRights> for Rights {
 
 type LeasePrefixes = std::collections::BTreeSet<LeasePrefix>;
 
+/// Encodes the leases and accounts that permissions apply to.
 fn scope(leases: &LeasePrefixes, accounts: &Accounts) -> log::AccessScope {
     let lease_prefixes = leases.iter().map(|prefix| prefix.as_str().to_owned()).collect();
     let (accounts, all_accounts) = match accounts {
@@ -238,14 +245,18 @@ fn scope(leases: &LeasePrefixes, accounts: &Accounts) -> log::AccessScope {
     log::AccessScope { lease_prefixes, accounts, all_accounts }
 }
 
+/// Decodes the leases and accounts that permissions apply to. The flag for all accounts together with names
+/// of accounts is an error.
 fn scope_of(scope: log::AccessScope) -> Result<(LeasePrefixes, Accounts), DecodeError> {
     let log::AccessScope { lease_prefixes, accounts, all_accounts } = scope;
     let prefix = |prefix: String| {
         LeasePrefix::new(&prefix).ok_or_else(|| DecodeError::new("AccessScope.lease_prefixes", "too long"))
     };
     let leases = ascending_set("AccessScope.lease_prefixes", lease_prefixes.into_iter().map(prefix))?;
+
     let account = |name: String| parse_stored("AccessScope.accounts", &name);
     let named = ascending_set("AccessScope.accounts", accounts.into_iter().map(account))?;
+
     match (all_accounts, named.is_empty()) {
         (false, _) => Ok((leases, Accounts::Named(named))),
         (true, true) => Ok((leases, Accounts::All)),
@@ -253,15 +264,18 @@ fn scope_of(scope: log::AccessScope) -> Result<(LeasePrefixes, Accounts), Decode
     }
 }
 
+/// Encodes the hash of a password. The empty text stands for no password.
 fn hash_text(hash: Option<&PasswordHash>) -> String {
     hash.map(|hash| hash.as_str().to_owned()).unwrap_or_default()
 }
 
+/// Decodes the hash of a password. The empty text stands for no password.
 fn password_of(hash: &str) -> Result<Option<PasswordHash>, DecodeError> {
     let too_long = || DecodeError::new("password_hash", "too long");
     if hash.is_empty() { Ok(None) } else { PasswordHash::new(hash).map(Some).ok_or_else(too_long) }
 }
 
+/// Decodes the hash of an access token, which has exactly 32 bytes.
 fn token_hash(hash: &[u8]) -> Result<TokenHash, DecodeError> {
     let wrong = |_| DecodeError::new("token hash", format!("has {} bytes instead of 32", hash.len()));
     hash.try_into().map(TokenHash).map_err(wrong)

@@ -1,4 +1,7 @@
-//! Conversions of the state of leases, and of the commands that let a standby take over. Invalid data is a [`DecodeError`].
+//! Conversions of the state of leases, and of the commands that let a standby take over. Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! The *state of a lease* is a set of named values that outlive its grants, so that a standby continues where
+//! its predecessor has ended.
 
 use domain::orders::command::{BotState, StateFiles};
 use domain::{Action, BotAction, LogTime, Serial, StateChange, StateKey, StateValue, StateWrite};
@@ -13,6 +16,7 @@ use crate::record::audit_of;
 use crate::sorted_rows::ascending_map;
 use crate::{DecodeError, log};
 
+/// Encodes a command on the state of a lease, or on its bot.
 pub(crate) fn message(action: &BotAction) -> Kind {
     match action {
         BotAction::WriteState(StateWrite { lease, token, guard, clear, change, claimed }) => {
@@ -80,7 +84,8 @@ pub(crate) fn progress_note_of(message: &log::NoteProgress) -> Result<Action, De
     })))
 }
 
-/// Returns the two fields of an order that hold the state of its bot.
+/// Encodes the two fields of a submitted order that concern its bot: the values to write into the state of
+/// the lease, and whether the files of the bot are saved.
 pub(crate) fn bot_state_parts(
     BotState { change, files }: &BotState,
 ) -> (Vec<log::StateEntry>, log::StateFiles) {
@@ -101,6 +106,7 @@ pub(crate) fn bot_state_of(change: Vec<log::StateEntry>, files: i32) -> Result<B
     Ok(BotState { change: change_of(change)?, files })
 }
 
+/// Encodes one value of the state of a lease, as a row of a snapshot.
 pub(crate) fn state_row((lease, key): &StateKey, value: &StateValue) -> log::StateRow {
     let StateValue { bytes, revision, written_at } = value;
     log::StateRow {
@@ -122,6 +128,8 @@ pub(crate) fn state_of(row: log::StateRow) -> Result<(StateKey, StateValue), Dec
     Ok(((lease_name_of("StateRow.lease", &lease)?, key.into()), value))
 }
 
+/// Encodes the values that a command writes into the state of a lease. An entry without a value deletes its
+/// key.
 fn entries(StateChange(change): &StateChange) -> Vec<log::StateEntry> {
     let entries = change.iter();
     entries

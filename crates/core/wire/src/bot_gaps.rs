@@ -1,4 +1,8 @@
 //! Conversions of the records of the times without a working bot, and of the command that corrects them.
+//!
+//! A *gap* of a strategy lasts from one bot's last sign of life to its successor's first. The grants of the
+//! lease give a first estimate, which the holder corrects by reporting its *progress*: starting, working or
+//! ended.
 
 use domain::reliability::bot_gaps::{BotGaps, Gap, GapCause, Phase, PresentBot, Progress, StrategyGaps};
 
@@ -8,6 +12,7 @@ use crate::order::parse_stored;
 use crate::sorted_rows::ascending_map;
 use crate::{DecodeError, log};
 
+/// Encodes the gaps, one row for each strategy.
 pub(crate) fn rows(gaps: &BotGaps) -> Vec<log::StrategyGaps> {
     let bot_row = |PresentBot { token, ttl_ms, phase }| log::PresentBot {
         token: token.as_u64(),
@@ -42,7 +47,7 @@ pub(crate) fn gaps_of(rows: Vec<log::StrategyGaps>) -> Result<BotGaps, DecodeErr
     ascending_map("StopsRow.strategies", records).map(BotGaps)
 }
 
-/// Returns the command without its lease and token.
+/// Encodes the progress that a holder reports. The caller fills in the lease and the token.
 pub(crate) fn progress_message(progress: Progress) -> log::NoteProgress {
     let message = log::NoteProgress { phase: phase_row(progress.phase()).into(), ..Default::default() };
     match progress {
@@ -53,6 +58,8 @@ pub(crate) fn progress_message(progress: Progress) -> log::NoteProgress {
     }
 }
 
+/// Decodes the progress that a holder has reported. `Granted` is an error: that phase begins with the grant,
+/// and is never reported.
 pub(crate) fn progress_of(message: &log::NoteProgress) -> Result<Progress, DecodeError> {
     match phase_of(message.phase)? {
         Phase::Granted => Err(DecodeError::new("NoteProgress.phase", "no holder reports it")),
@@ -70,6 +77,7 @@ fn gap_of(log::BotGap { cause, start_ms, watchdog_ms, end_ms }: log::BotGap) -> 
     Ok(Gap { cause: cause_of(&cause)?, start_ms, watchdog_ms, end_ms })
 }
 
+/// Decodes the cause of a gap, which is stored by its name.
 fn cause_of(name: &str) -> Result<GapCause, DecodeError> {
     let cause = GapCause::ALL.into_iter().find(|cause| cause.as_str() == name);
     cause.ok_or_else(|| DecodeError::new("BotGap.cause", "unknown"))

@@ -1,6 +1,9 @@
 //! Encoding of commands. There is no other one: log entries and forwarded commands use it.
 //!
 //! Invalid data is a [`DecodeError`].
+//!
+//! `kind::Action` is the protobuf `oneof` of all commands. It is flat, while `domain` groups the commands on
+//! orders, trading, bots and users. `once` is the idempotency key by which a retried command runs only once.
 
 use domain::orders::OrderId;
 use domain::orders::command::OrderAction;
@@ -265,7 +268,7 @@ impl TryFrom<kind::Action> for Action {
 
             kind::Action::Transaction(log::Transaction { guards, actions }) => Self::Transaction {
                 guards: guards.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-                actions: actions.into_iter().map(part).collect::<Result<_, _>>()?,
+                actions: actions.into_iter().map(transaction_action_of).collect::<Result<_, _>>()?,
             },
 
             kind::Action::SubmitOrder(submit) => order(OrderAction::Submit(submit.try_into()?)),
@@ -395,6 +398,7 @@ fn trading(action: TradingAction) -> Action {
     Action::Trading(Box::new(action))
 }
 
+/// Encodes a command on an order.
 fn order_kind(action: &OrderAction) -> kind::Action {
     match action {
         OrderAction::Submit(submit) => kind::Action::SubmitOrder(submit.into()),
@@ -413,7 +417,7 @@ fn order_kind(action: &OrderAction) -> kind::Action {
 
 /// Decodes an action of a transaction. It must have no request id, which only the transaction has, and must not be a transaction,
 /// which could be nested without end. Other actions that are not allowed are refused by `domain`.
-fn part(command: log::Command) -> Result<Action, DecodeError> {
+fn transaction_action_of(command: log::Command) -> Result<Action, DecodeError> {
     match command {
         log::Command { once: Some(_), .. } => {
             Err(DecodeError::new("Transaction.actions", "an action has a request id"))

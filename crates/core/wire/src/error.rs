@@ -3,6 +3,8 @@
 //! All decoders of this crate return [`DecodeError`], and `consensus` reacts. A log entry or a snapshot that cannot be decoded
 //! ends the process. A state store is discarded, and the state is rebuilt from snapshot and log. Forwarded commands are not
 //! executed.
+//!
+//! The argument `what` of the helpers names the field for the error, such as `Intent.quantity`.
 
 use crate::FORMAT_VERSION;
 
@@ -30,6 +32,7 @@ pub enum DecodeError {
     Malformed { what: &'static str, why: String },
 }
 
+/// Returns the release that an operator must start, in the words of the error message.
 fn version_of(needs: &str) -> String {
     if needs.is_empty() { "the version that wrote it".to_owned() } else { format!("tenure {needs} or later") }
 }

@@ -56,7 +56,8 @@ pub fn identify(method: Method, encoded: &[u8]) -> Identity {
     Identity { request_id, fingerprint: Fingerprint::of(&hashed) }
 }
 
-/// Appends the fields of a message to `hashed`, without empty messages and without the `request_id`.
+/// Appends the fields of the encoded message `rest` to `hashed`, without empty messages and without the
+/// `request_id`, whose content it appends to `request_id`.
 fn normalize(
     fields: &Fields,
     mut rest: &[u8],
@@ -64,11 +65,13 @@ fn normalize(
     request_id: &mut Vec<u8>,
 ) -> Result<(), prost::DecodeError> {
     while !rest.is_empty() {
+        // `start` begins at the tag of the field, `value` after the tag, and `rest` then after the field.
         let start = rest;
         let (number, wire_type) = decode_key(&mut rest)?;
         let mut value = rest;
         skip_field(wire_type, number, &mut rest, DecodeContext::default())?;
 
+        // Any field but the request id and a message is hashed as it is encoded.
         let Some(field) = fields.get(&number) else {
             hashed.extend(&start[..start.len() - rest.len()]);
             continue;
@@ -96,10 +99,11 @@ fn normalize(
     Ok(())
 }
 
-/// Reads the fields of all writes from the descriptors.
+/// Returns the [`Fields`] of the request of every method that takes a `request_id`, from the descriptors.
 fn writes() -> BTreeMap<Method, Fields> {
     let files = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).expect("the descriptors are generated").file;
 
+    // Descriptors refer to a message by its full name, with a leading dot.
     let mut messages = BTreeMap::new();
     for file in &files {
         for message in &file.message_type {
@@ -127,7 +131,8 @@ fn writes() -> BTreeMap<Method, Fields> {
     writes
 }
 
-/// Returns the fields of a message that are messages themselves.
+/// Returns the fields of a message that are messages themselves, each with its own such fields. `messages`
+/// has all descriptors by full name.
 fn message_fields(message: &DescriptorProto, messages: &BTreeMap<String, &DescriptorProto>) -> Fields {
     let mut fields = Fields::new();
     for field in message.field.iter().filter(|field| field.r#type() == Type::Message) {
@@ -148,6 +153,7 @@ mod tests {
         identify(method, &request.encode_to_vec()).fingerprint
     }
 
+    /// Fingerprints are stored, so the expected number must never be updated.
     #[test]
     fn fingerprint_never_changes() {
         let subject = Some(v1::Subject { scope: v1::Scope::Account.into(), name: "main".into() });
@@ -173,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn empty_element_counts() {
+    fn empty_list_element_changes_fingerprint() {
         let batch = |count| {
             let orders = vec![v1::NewOrder::default(); count];
             fingerprint(Method::OrderSubmitBatch, &v1::SubmitBatchRequest { orders, ..Default::default() })
@@ -182,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn method_counts() {
+    fn other_method_changes_fingerprint() {
         let list = v1::OcoRequest::default();
         assert_ne!(fingerprint(Method::OrderSubmitOco, &list), fingerprint(Method::OrderAuthorizeOco, &list));
     }

@@ -1,9 +1,14 @@
 //! Encoding of the state in a snapshot: a head and rows, each preceded by its length, packed into blocks.
 //!
 //! The rows come in this order: keys, outcomes, tenures, sealed history files, records of the open history file, scripts, the
-//! configuration, the trading records, orders, users, tombstones, outages, watermarks and the state of leases. The decoder rejects rows that are
+//! configuration, the trading records, orders, users, stops of trading, tombstones, outages, watermarks and the state of leases. The decoder rejects rows that are
 //! missing, repeated or out of order. [`domain::State::from_image`] then verifies the digest. Snapshots and the state store both
 //! use this format.
+//!
+//! An *image* is the content of the state as plain data. The *head* is the first row: it has the single
+//! values, the digest, and the number of rows of each kind. A *long* row is stored in several parts. A
+//! *tenure* records a change of the leader. A *tombstone* keeps the idempotency key of an archived order, and
+//! a *watermark* stands for the evicted keys of a strategy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -50,28 +55,37 @@ pub fn encode_state(image: &Image, digest: Digest) -> impl Iterator<Item = Bytes
     let sealed = image.sealed.iter().map(|sealed| Row::Sealed(sealed.into()));
     let records = image.tail.iter().map(|record| Row::Record(record.into()));
     let scripts = image.scripts.iter().map(|script| Row::Script(script_row(script)));
-    let of_leases =
+    let first_rows =
         head.chain(keys).chain(outcomes).chain(tenures).chain(sealed).chain(records).chain(scripts);
+
+    // The long rows. Empty records get no row, so that a state without them keeps the bytes of older formats.
     let configured = image.configured.iter().flat_map(configuration_parts);
     let trading = Some(&image.trading).filter(|records| **records != TradingRecords::default());
     let trading = trading.into_iter().flat_map(trading_parts);
     let orders = image.orders.iter().flat_map(|order| order_parts(order));
-    let tombstones = image.tombstones.iter().map(|(key, row)| Row::Tombstone(tombstone_row(key, row)));
     let access = Some(&*image.access).filter(|access| **access != Access::default());
     let access = access.into_iter().flat_map(access_parts);
     let stops = stops_parts(&image.reliability);
     let long = configured.chain(trading).chain(orders).chain(access).chain(stops).map(Row::Long);
+
+    let tombstones = image.tombstones.iter().map(|(key, row)| Row::Tombstone(tombstone_row(key, row)));
     let reliability = (!image.reliability.is_empty()).then(|| Row::Reliability((&*image.reliability).into()));
     let watermarks = image.watermarks.iter().map(|(id, row)| Row::Watermark(watermark_row(id, row)));
     let states = image.lease_states.iter().map(|(key, value)| Row::State(state_row(key, value)));
-    pack(of_leases.chain(long).chain(tombstones).chain(reliability).chain(watermarks).chain(states))
+
+    pack(first_rows.chain(long).chain(tombstones).chain(reliability).chain(watermarks).chain(states))
 }
 
+/// Packs whole rows into blocks of at most [`BLOCK_BYTES`], each row after its length. A block is encoded
+/// only when it is requested.
 fn pack(rows: impl Iterator<Item = Row> + Send) -> impl Iterator<Item = Bytes> + Send {
     let mut rows = rows.map(|row| log::Row { row: Some(row) }).peekable();
     std::iter::from_fn(move || {
         let mut block = BytesMut::new();
-        while let Some(row) = rows.next_if(|row| block.is_empty() || block.len() + framed(row) <= BLOCK_BYTES)
+
+        // An empty block takes any row, or one that is longer than a block would never be written.
+        while let Some(row) =
+            rows.next_if(|row| block.is_empty() || block.len() + framed_len(row) <= BLOCK_BYTES)
         {
             row.encode_length_delimited(&mut block).expect("a BytesMut grows as needed");
         }
@@ -79,11 +93,14 @@ fn pack(rows: impl Iterator<Item = Row> + Send) -> impl Iterator<Item = Bytes> +
     })
 }
 
-fn framed(row: &log::Row) -> usize {
+/// Returns the bytes that a row takes in a block, with its length before it.
+fn framed_len(row: &log::Row) -> usize {
     let length = row.encoded_len();
     length + prost::length_delimiter_len(length)
 }
 
+/// Encodes the first row of a snapshot. `counts` is an argument because the caller can have an image without
+/// its rows.
 pub(crate) fn head(image: &Image, counts: RowCounts, digest: Digest) -> log::Head {
     let Members { voters, learners, known, durable } = &image.members;
     let Checkpoint { index, reports } = &image.checkpoint;
@@ -102,6 +119,7 @@ pub(crate) fn head(image: &Image, counts: RowCounts, digest: Digest) -> log::Hea
         counts: Some(row_counts(counts)),
         traces: image.traces.as_ref().map(Into::into),
         scripts_flushed: image.scripts_flushed.0,
+        // Protobuf leaves out a 0, so a state that never raised its level has no such field.
         level: if image.level.is_recorded() { image.level.0 } else { 0 },
         durable: durable
             .iter()
@@ -140,20 +158,22 @@ fn row_counts(counts: RowCounts) -> log::RowCounts {
     }
 }
 
+/// Encodes a key with its value and its expiry.
 pub(crate) fn key_row(key: &Key, entry: &Entry) -> log::KeyRow {
-    let Entry { value, token, revision, expires_at: end, ttl_ms } = entry;
+    let Entry { value, token, revision, expires_at, ttl_ms } = entry;
     let (value, collection) = value_parts(value);
     log::KeyRow {
         key: Some(key.into()),
         value,
         token: token.as_u64(),
         revision: revision.0,
-        end_ns: end.map(LogTime::as_ns),
+        end_ns: expires_at.map(LogTime::as_ns),
         ttl_ms: *ttl_ms,
         collection,
     }
 }
 
+/// Encodes a deduplication entry: the outcome that a retry of the request `id` gets.
 pub(crate) fn outcome_row(id: RequestId, row: &StoredOutcome) -> log::OutcomeRow {
     let StoredOutcome { made, answer, until, fingerprint, is_lasting } = row;
     let outcome = Some(outcome_parts(*made, false, answer));
@@ -182,9 +202,10 @@ pub(crate) fn script_row(script: &Script) -> log::ScriptRow {
 pub struct StateDecoder {
     /// Digest and row counts from the head; `None` before it.
     head: Option<(Digest, log::RowCounts)>,
-    /// Rank of the last row's kind.
+    /// Position of the last row's kind in the order of a snapshot. It must never decrease.
     rank: u8,
     long: LongDecoder,
+    /// Idempotency keys of the orders so far, to detect two orders with one key.
     order_keys: BTreeSet<StrategyKey>,
     image: Image,
 }
@@ -199,15 +220,17 @@ impl StateDecoder {
         while !block.is_empty() {
             let row = log::Row::decode_length_delimited(&mut block)
                 .map_err(|source| DecodeError::Unreadable { what: "Row", source })?;
-            self.row(required_field("Row.row", row.row)?)?;
+            self.add_row(required_field("Row.row", row.row)?)?;
         }
         Ok(())
     }
 
-    /// Returns the image and the digest that it must have.
+    /// Returns the image and the digest that it must have. Fails if the rows are not as many as the head has
+    /// announced, which is how a truncated snapshot shows.
     pub fn finish(self) -> Result<(Image, Digest), DecodeError> {
         let (digest, announced) = required_field("Head", self.head)?;
         self.long.finish()?;
+
         let found = row_counts((&self.image).into());
         if found != announced {
             return Err(DecodeError::new(
@@ -218,23 +241,27 @@ impl StateDecoder {
         Ok((self.image, digest))
     }
 
-    fn row(&mut self, row: Row) -> Result<(), DecodeError> {
+    /// Checks that a row is in its place, and adds it to the image.
+    fn add_row(&mut self, row: Row) -> Result<(), DecodeError> {
         let rank = rank(&row);
-        if self.head.is_none() != matches!(row, Row::Head(_)) || rank < self.rank {
+        let is_first_row = self.head.is_none();
+        let is_head = matches!(row, Row::Head(_));
+        if is_first_row != is_head || rank < self.rank {
             return Err(DecodeError::new("Row", "out of order"));
         }
         self.rank = rank;
+
         match row {
-            Row::Head(head) => self.take_head(head)?,
+            Row::Head(head) => self.add_head(head)?,
             Row::Key(row) => {
-                let (key, entry) = key_entry(row)?;
+                let (key, entry) = key_row_of(row)?;
                 ascending("KeyRow.key", self.image.keys.last().map(|(key, _)| key), &key)?;
                 self.image.keys.push((key, entry));
             }
             Row::Outcome(row) => {
-                let (id, remembered) = remembered(row)?;
+                let (id, stored) = outcome_row_of(row)?;
                 ascending("OutcomeRow.id", self.image.outcomes.last().map(|(id, _)| id), &id)?;
-                self.image.outcomes.push((id, remembered));
+                self.image.outcomes.push((id, stored));
             }
             Row::Tenure(tenure) => self.image.tenures.push(tenure.try_into()?),
             Row::Sealed(sealed) => self.image.sealed.push(sealed.try_into()?),
@@ -246,7 +273,7 @@ impl StateDecoder {
             }
             Row::Long(part) => {
                 if let Some(whole) = self.long.push(part)? {
-                    self.take_whole(whole)?;
+                    self.add_long_row(whole)?;
                 }
             }
             Row::Tombstone(row) => {
@@ -255,10 +282,11 @@ impl StateDecoder {
                 self.image.tombstones.push((key, tombstone));
             }
             Row::Reliability(row) => {
-                // The row of the stops comes before this one.
+                // The stops and the gaps are a part of the same records, but have come before, as a long row. They are
+                // taken out and put back below. Anything that is left comes from an earlier row of this kind.
                 let earlier = Arc::make_mut(&mut self.image.reliability);
-                let (stops, bot_gaps) =
-                    (std::mem::take(&mut earlier.stops), std::mem::take(&mut earlier.bot_gaps));
+                let stops = std::mem::take(&mut earlier.stops);
+                let bot_gaps = std::mem::take(&mut earlier.bot_gaps);
                 if !self.image.reliability.is_empty() {
                     return Err(DecodeError::new("ReliabilityRow", "repeated"));
                 }
@@ -278,7 +306,8 @@ impl StateDecoder {
         Ok(())
     }
 
-    fn take_whole(&mut self, whole: CompleteRow) -> Result<(), DecodeError> {
+    /// Adds a long row, all of whose parts have arrived, to the image.
+    fn add_long_row(&mut self, whole: CompleteRow) -> Result<(), DecodeError> {
         match whole {
             CompleteRow::Configuration(row) => self.image.configured = Some(configured_of(row)?),
             CompleteRow::Trading(row) => self.image.trading = trading_of(*row)?,
@@ -291,6 +320,8 @@ impl StateDecoder {
                 let order = Order::try_from(*row)?;
                 let last = self.image.orders.last().map(|order| order.id);
                 ascending("OrderRow.id", last.as_ref(), &order.id)?;
+
+                // An order that the cluster only found at the exchange has no key.
                 if order.strategy_key().is_some_and(|key| !self.order_keys.insert(key)) {
                     return Err(DecodeError::new("OrderRow.intent", "another order has the same key"));
                 }
@@ -300,7 +331,10 @@ impl StateDecoder {
         Ok(())
     }
 
-    fn take_head(&mut self, head: log::Head) -> Result<(), DecodeError> {
+    /// Begins the image with the single values of the head, and keeps its digest and row counts for
+    /// [`Self::finish`].
+    fn add_head(&mut self, head: log::Head) -> Result<(), DecodeError> {
+        // The digests that the nodes have reported for the last checkpoint.
         let mut reports = BTreeMap::new();
         for log::ReportDigest { node, checkpoint, digest } in head.reports {
             if checkpoint != head.checkpoint_index {
@@ -309,15 +343,17 @@ impl StateDecoder {
             ascending("Head.reports", reports.last_key_value().map(|(node, _)| node), &NodeId(node))?;
             reports.insert(NodeId(node), u128_of("ReportDigest.digest", &digest)?);
         }
+
         let mut durable = BTreeMap::new();
         for log::DurableLog { node, index } in head.durable {
             ascending("Head.durable", durable.last_key_value().map(|(node, _)| node), &NodeId(node))?;
             durable.insert(NodeId(node), index);
         }
-        self.head = Some((
-            Digest(u128_of("Head.digest", &head.digest)?),
-            required_field("Head.counts", head.counts)?,
-        ));
+
+        let digest = Digest(u128_of("Head.digest", &head.digest)?);
+        let counts = required_field("Head.counts", head.counts)?;
+        self.head = Some((digest, counts));
+
         self.image = Image {
             epoch: epoch_of("Head.epoch", head.epoch)?,
             level: match head.level {
@@ -333,9 +369,9 @@ impl StateDecoder {
             traces: head.traces.map(TryInto::try_into).transpose()?,
             scripts_flushed: Serial(head.scripts_flushed),
             members: Members {
-                voters: nodes("Head.voters", head.voters)?,
-                learners: nodes("Head.learners", head.learners)?,
-                known: nodes("Head.known", head.known)?,
+                voters: node_set_of("Head.voters", head.voters)?,
+                learners: node_set_of("Head.learners", head.learners)?,
+                known: node_set_of("Head.known", head.known)?,
                 durable,
             },
             checkpoint: Checkpoint { index: head.checkpoint_index, reports },
@@ -346,11 +382,14 @@ impl StateDecoder {
     }
 }
 
+/// Decodes an epoch, the upper bits of fencing tokens. `what` names the field for the error.
 pub(crate) fn epoch_of(what: &'static str, epoch: u32) -> Result<Epoch, DecodeError> {
     let known = u16::try_from(epoch).ok().and_then(Epoch::new);
     known.ok_or_else(|| DecodeError::new(what, format!("{epoch} exceeds the greatest epoch")))
 }
 
+/// Returns the position of a row's kind in a snapshot. The kinds of long rows share one, and [`LongDecoder`]
+/// checks the order among them.
 fn rank(row: &Row) -> u8 {
     match row {
         Row::Head(_) => 0,
@@ -368,11 +407,11 @@ fn rank(row: &Row) -> u8 {
     }
 }
 
-fn nodes(what: &'static str, ids: Vec<u64>) -> Result<BTreeSet<NodeId>, DecodeError> {
+fn node_set_of(what: &'static str, ids: Vec<u64>) -> Result<BTreeSet<NodeId>, DecodeError> {
     ascending_set(what, ids.into_iter().map(|id| Ok(NodeId(id))))
 }
 
-fn key_entry(row: log::KeyRow) -> Result<(Key, Entry), DecodeError> {
+fn key_row_of(row: log::KeyRow) -> Result<(Key, Entry), DecodeError> {
     let log::KeyRow { key, value, token, revision, end_ns, ttl_ms, collection } = row;
     let entry = Entry {
         value: value_from(&value, collection)?,
@@ -384,14 +423,17 @@ fn key_entry(row: log::KeyRow) -> Result<(Key, Entry), DecodeError> {
     Ok((key_of("KeyRow.key", key)?, entry))
 }
 
-fn remembered(row: log::OutcomeRow) -> Result<(RequestId, StoredOutcome), DecodeError> {
+/// Decodes a deduplication entry. It holds the first outcome of its request: only the answer to a retry is
+/// marked as repeated.
+fn outcome_row_of(row: log::OutcomeRow) -> Result<(RequestId, StoredOutcome), DecodeError> {
     let log::OutcomeRow { id, outcome, until_ns, fingerprint, lasting } = row;
     let Outcome { made, repeated, answer } = required_field("OutcomeRow.outcome", outcome)?.try_into()?;
     if repeated {
         return Err(DecodeError::new("OutcomeRow.outcome", "a stored outcome must not be a repeated one"));
     }
+
     let fingerprint = fingerprint_of(fingerprint);
-    let remembered =
+    let stored =
         StoredOutcome { made, answer, until: LogTime::from_ns(until_ns), fingerprint, is_lasting: lasting };
-    Ok((required_field("OutcomeRow.id", id)?.try_into()?, remembered))
+    Ok((required_field("OutcomeRow.id", id)?.try_into()?, stored))
 }

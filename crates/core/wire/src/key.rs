@@ -9,10 +9,12 @@ use bytes::Bytes;
 use crate::error::{enum_of, required_field};
 use crate::{DecodeError, log};
 
+/// Copies a value of the state into the type of a protobuf field.
 pub(crate) fn bytes_of(value: &[u8]) -> Bytes {
     Bytes::copy_from_slice(value)
 }
 
+/// Copies a protobuf field into a value of the state.
 pub(crate) fn value_of(bytes: &Bytes) -> Arc<[u8]> {
     Arc::from(&bytes[..])
 }
@@ -44,10 +46,12 @@ pub(crate) fn database_of(what: &'static str, database: u32) -> Result<u8, Decod
     u8::try_from(database).map_err(|_| DecodeError::new(what, format!("{database} is out of range")))
 }
 
+/// Decodes a key that the message must have. `what` names the field for the error.
 pub(crate) fn key_of(what: &'static str, key: Option<log::Key>) -> Result<domain::Key, DecodeError> {
     required_field(what, key)?.try_into()
 }
 
+/// Decodes a fencing token, which must be below 2^53. `what` names the field for the error.
 pub(crate) fn token_of(what: &'static str, token: u64) -> Result<domain::Token, DecodeError> {
     domain::Token::from_u64(token)
         .ok_or_else(|| DecodeError::new(what, format!("{token} is greater than the greatest possible token")))
@@ -75,6 +79,7 @@ impl TryFrom<log::Expiry> for domain::Expiry {
         Ok(match required_field("Expiry.kind", expiry.kind)? {
             Kind::Keep(true) => Self::Keep,
             Kind::Never(true) => Self::Never,
+            // These two kinds have no value, and are always encoded with the flag set.
             Kind::Keep(false) | Kind::Never(false) => {
                 return Err(DecodeError::new("Expiry.kind", "the flag is false"));
             }
@@ -96,6 +101,8 @@ pub(crate) fn set_condition_parts(condition: &domain::SetCondition) -> (log::Set
     }
 }
 
+/// Joins the parts of [`set_condition_parts`]. Only the two comparisons have an operand: with any other
+/// condition it is an error.
 pub(crate) fn set_condition_of(condition: i32, operand: &Bytes) -> Result<domain::SetCondition, DecodeError> {
     let condition = match enum_of("Set.condition", condition)? {
         log::SetCondition::IfEqual => return Ok(domain::SetCondition::IfEqual(value_of(operand))),

@@ -2,6 +2,9 @@
 //!
 //! `consensus` calls [`required_level`] before it proposes an action, and refuses the action while the level of the group is
 //! lower.
+//!
+//! A level has the number of the newest entry format that every member can read. A group that has never
+//! raised its level has [`FeatureLevel::UNRECORDED`], which allows the formats up to 3.
 
 use domain::{Action, Command, FeatureLevel};
 
@@ -18,12 +21,14 @@ pub fn required_level(action: &Action) -> FeatureLevel {
     }
 }
 
-/// Returns the same for a whole command: its action and its idempotency key.
+/// Returns the feature level that a whole command needs: the greater of those of its action and of its
+/// idempotency key.
 pub fn required_level_of_command(command: &Command) -> FeatureLevel {
     required_level(&command.action).max(FeatureLevel(format_of_id(command)))
 }
 
-/// Returns the first version that can read the level, for the error message of an older one. Empty if no level was recorded.
+/// Returns the first release of the program that can read the level, such as `0.3.0`, for the error message
+/// of an older one. Empty if no level was recorded.
 pub fn needs(level: FeatureLevel) -> String {
     let version = level.first_version().filter(|_| level.is_recorded());
     version.unwrap_or_default().to_owned()

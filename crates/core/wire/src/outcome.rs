@@ -2,6 +2,9 @@
 //!
 //! They serve stored outcomes, and the answers to forwarded commands. If such an answer cannot be decoded, the outcome of the
 //! commands is unknown.
+//!
+//! An *outcome* is the answer of a command with the position at which it ran (`Made`). `repeated` marks the
+//! outcome that a retry gets.
 
 use domain::{Lease, Made, NodeId, Serial};
 
@@ -96,6 +99,8 @@ impl TryFrom<log::Answer> for domain::Answer {
             Answer::All(log::AllAnswer { answers }) => {
                 Self::All(answers.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?)
             }
+
+            // Protobuf cannot tell an empty list from none, so a flag marks the absent key.
             Answer::Values(log::ValuesAnswer { absent, values }) => match (absent, values) {
                 (false, values) => Self::Values(Some(values_of(&values))),
                 (true, none) if none.is_empty() => Self::Values(None),

@@ -2,6 +2,11 @@
 //!
 //! `consensus` encodes an entry once, where it proposes it, and decodes it on every node before it applies it. An entry that a
 //! node cannot decode must stop the node: it must never be skipped.
+//!
+//! The number of a format is also a *feature level*. An operator raises the level of the cluster when every
+//! member can read that format, and until then commands that need it are refused. The functions
+//! `is_…_of_level_N` return whether a command uses something that format N has added; `format_of` asks them,
+//! newest first.
 
 use bytes::Bytes;
 use domain::orders::command::{Authority, BotState, Cancel, OrderAction};
@@ -54,7 +59,9 @@ pub enum Payload {
 /// If a command is [`domain::Action::Members`], which is encoded as a membership payload.
 pub fn encode_payload(payload: &Payload) -> Bytes {
     use log::entry;
-    let (version, needs) = (version(payload), needs(payload));
+    let version = entry_format(payload);
+    let needs = needs(payload);
+
     let payload = match payload {
         Payload::Blank => entry::Payload::Blank(log::Blank {}),
         Payload::Batch { stamp, commands } => entry::Payload::Batch(log::Batch {
@@ -66,7 +73,8 @@ pub fn encode_payload(payload: &Payload) -> Bytes {
     log::Entry { version, payload: Some(payload), needs }.encode_to_vec().into()
 }
 
-fn version(payload: &Payload) -> u32 {
+/// Returns the oldest format that can represent every command of the entry.
+fn entry_format(payload: &Payload) -> u32 {
     match payload {
         Payload::Batch { commands, .. } => {
             let versions =
@@ -85,6 +93,8 @@ pub(crate) fn format_of_id(command: &Command) -> u32 {
     }
 }
 
+/// Returns whether an order command needs at least format 5: one of its new facts, a resolution by an
+/// operator, or a cancel on the authority of the cluster itself.
 fn is_order_of_level_5(action: &OrderAction) -> bool {
     match action {
         OrderAction::Report(report) => {
@@ -101,6 +111,8 @@ fn is_order_of_level_5(action: &OrderAction) -> bool {
     }
 }
 
+/// Returns whether an order command needs at least format 6: an OCO list, an amendment, an order that closes
+/// a position, an order with options, or a report with fields of that format.
 fn is_order_of_level_6(action: &OrderAction) -> bool {
     match action {
         OrderAction::SubmitOco(_) | OrderAction::Amend(_) | OrderAction::Close(_) => true,
@@ -109,6 +121,7 @@ fn is_order_of_level_6(action: &OrderAction) -> bool {
     }
 }
 
+/// Returns whether a report about an order needs at least format 6, which has added futures and the quote amounts of fills.
 fn is_report_of_level_6(report: &Report) -> bool {
     use Fact::{Amend, Ended, Forced, TriggerFailed, Triggered};
     let mut fills = report.trades().iter().map(|(_, fill)| fill);
@@ -118,12 +131,14 @@ fn is_report_of_level_6(report: &Report) -> bool {
         || fills.any(|fill| fill.quote_quantity.is_some() || fill.realized_profit.is_some())
 }
 
-fn is_of_level_4(action: &TradingAction) -> bool {
+/// Returns whether a trading command is of a kind that format 4 has added.
+fn is_trading_of_level_4(action: &TradingAction) -> bool {
     use TradingAction::{RecordLedger, RecordPrice, TurnBreaker};
     matches!(action, TurnBreaker { .. } | RecordLedger { .. } | RecordPrice { .. })
 }
 
-fn is_of_level_5(action: &TradingAction) -> bool {
+/// Returns whether a trading command is of a kind that format 5 has added, or sets one of its settings.
+fn is_trading_of_level_5(action: &TradingAction) -> bool {
     use TradingAction::{
         AcceptFinding, AdjustPosition, AdvanceMassCancel, Configure, KillAndCancel, RecordBalance, SetBlock,
     };
@@ -141,14 +156,18 @@ fn is_of_level_5(action: &TradingAction) -> bool {
     }
 }
 
+/// Returns whether a desk configuration sets a setting that format 5 has added. An older node would ignore
+/// it.
 fn is_draft_of_level_5(draft: &Draft) -> bool {
     let Draft { accounts, strategies, .. } = draft;
     all_limits(draft).any(|limits| limits.daily_loss_max.is_some())
-        || accounts.iter().any(|it| it.watch || it.on_difference != OnDifference::Warn)
-        || strategies.iter().any(|it| it.cancel_after_lease_loss_ms.is_some())
+        || accounts.iter().any(|account| account.watch || account.on_difference != OnDifference::Warn)
+        || strategies.iter().any(|strategy| strategy.cancel_after_lease_loss_ms.is_some())
 }
 
-fn is_of_level_6(action: &TradingAction) -> bool {
+/// Returns whether a trading command is of a kind that format 6 has added, or sets one of its fields. An
+/// older node would ignore such a field, and so compute another state.
+fn is_trading_of_level_6(action: &TradingAction) -> bool {
     match action {
         TradingAction::Configure { draft, .. } => {
             all_limits(draft).any(|limits| limits.limit_exits.is_some() || limits.long_only)
@@ -156,6 +175,7 @@ fn is_of_level_6(action: &TradingAction) -> bool {
                 || draft.strategies.iter().any(|strategy| strategy.keep_stops || strategy.standbys_min > 0)
         }
         TradingAction::KillAndCancel { keep_stops, flatten, .. } => *keep_stops || *flatten,
+        // The causes are declared from the oldest to the newest, and `TooLate` is the first of format 6.
         TradingAction::SetBlock { block: Some(block), .. } => block.cause >= BlockCause::TooLate,
         TradingAction::AdjustPosition { adjustment, .. } => adjustment.position_side != PositionSide::Both,
         TradingAction::SetDay { .. }
@@ -165,7 +185,8 @@ fn is_of_level_6(action: &TradingAction) -> bool {
     }
 }
 
-fn is_of_level_7(action: &TradingAction) -> bool {
+/// Returns whether a trading command is of a kind that format 7 has added, or sets one of its fields.
+fn is_trading_of_level_7(action: &TradingAction) -> bool {
     match action {
         TradingAction::EndFlatten { rests, .. } => rests.iter().any(|rest| rest.kind != RestKind::Final),
         TradingAction::Configure { draft, .. } => {
@@ -179,37 +200,49 @@ fn is_of_level_7(action: &TradingAction) -> bool {
     }
 }
 
+/// Returns the risk limits of every account and strategy: those for single symbols, and its general ones.
 fn all_limits(Draft { accounts, strategies, .. }: &Draft) -> impl Iterator<Item = &Limits> {
-    let of_accounts = accounts.iter().flat_map(|it| it.symbol_limits.values().chain([&it.limits]));
-    let of_strategies = strategies.iter().flat_map(|it| it.symbol_limits.values().chain([&it.limits]));
+    let of_accounts =
+        accounts.iter().flat_map(|account| account.symbol_limits.values().chain([&account.limits]));
+    let of_strategies =
+        strategies.iter().flat_map(|strategy| strategy.symbol_limits.values().chain([&strategy.limits]));
     of_accounts.chain(of_strategies)
 }
 
 /// Returns the oldest format that can represent the action with all fields that are set in it.
 pub(crate) fn format_of(action: &Action) -> u32 {
+    // The arms go from the newest format to the oldest, so that the newest thing in an action decides.
     match action {
-        // A build that cannot read the new level must stop at this entry, and not at a later one.
+        // A build that cannot read the new level must stop at this entry, and not at a later one. The command itself
+        // exists since format 4.
         Action::RaiseLevel { level, .. } => level.0.max(4),
+
         Action::Order(order) if matches!(&**order, OrderAction::Report(report) if report.has_conditions()) => {
             7
         }
         Action::Order(order) if matches!(**order, OrderAction::StopStep(_)) => 7,
         Action::Order(order) if order.submit().is_some_and(|submit| submit.state != BotState::default()) => 7,
-        Action::Trading(trading) if is_of_level_7(trading) => 7,
+        Action::Trading(trading) if is_trading_of_level_7(trading) => 7,
         Action::Bot(_) => 7,
+
         Action::Release { is_failure: true, .. }
         | Action::MoveElement { .. }
         | Action::AcceptFewerVoters { .. }
         | Action::RecordDiskLow(_) => 6,
         Action::Order(order) if is_order_of_level_6(order) => 6,
-        Action::Trading(trading) if is_of_level_6(trading) => 6,
+        Action::Trading(trading) if is_trading_of_level_6(trading) => 6,
+
+        // Transactions exist since format 2, and their actions can need a newer one.
         Action::Transaction { actions, .. } => actions.iter().map(format_of).fold(2, u32::max),
+
         _ if has_unicode_name(action) => 5,
         Action::RecordClock(_) | Action::RecordJob { .. } => 5,
         Action::Order(order) if is_order_of_level_5(order) => 5,
-        Action::Trading(trading) if is_of_level_5(trading) => 5,
-        Action::Trading(trading) if is_of_level_4(trading) => 4,
+        Action::Trading(trading) if is_trading_of_level_5(trading) => 5,
+
+        Action::Trading(trading) if is_trading_of_level_4(trading) => 4,
         Action::BeginEpoch { .. } | Action::Access(_) => 4,
+
         Action::Order(_) | Action::Trading(_) => 3,
         Action::Copy { .. }
         | Action::Alter { .. }
@@ -220,8 +253,9 @@ pub(crate) fn format_of(action: &Action) -> u32 {
     }
 }
 
-/// Returns the first version that can read the entries after this one. Only set on the entry that raises the level, because an
-/// older build stops there.
+/// Returns the first release of the program, such as `0.3.0`, that can read the entries after this one. It is
+/// empty except on the entry that raises the level: an older build stops there, and names that release in its
+/// error.
 fn needs(payload: &Payload) -> String {
     let Payload::Batch { commands, .. } = payload else { return String::new() };
     let raised = commands.iter().filter_map(|command| match command.action {
@@ -236,11 +270,14 @@ fn needs(payload: &Payload) -> String {
 pub fn decode_payload(bytes: &[u8]) -> Result<Payload, DecodeError> {
     use log::entry;
     let log::Entry { version, payload, needs } = decode_message("Entry", bytes)?;
+
+    // The version comes first: a newer entry can have a command that would otherwise be reported as damaged.
     match version {
         FORMAT_VERSION_MIN..=FORMAT_VERSION => {}
         0 => return Err(DecodeError::new("Entry.version", "missing")),
         found => return Err(DecodeError::NewerFormat { found, needs }),
     }
+
     Ok(match required_field("Entry.payload", payload)? {
         entry::Payload::Blank(log::Blank {}) => Payload::Blank,
         entry::Payload::Batch(log::Batch { stamp, commands }) => {
@@ -267,19 +304,25 @@ pub enum PayloadKind {
 pub fn payload_kind(entry: &[u8]) -> Result<PayloadKind, DecodeError> {
     use prost::encoding::{WireType, decode_key, decode_varint};
     let unreadable = |source| DecodeError::Unreadable { what: "Entry", source };
+
+    // Field 1 of the message `Entry` is the version. Protobuf leaves out a field that is 0.
     let mut bytes = entry;
     let version = match decode_key(&mut bytes).map_err(unreadable)? {
         (1, WireType::Varint) => decode_varint(&mut bytes).map_err(unreadable)?,
         _ => 0,
     };
+
     match u32::try_from(version).unwrap_or(u32::MAX) {
         FORMAT_VERSION_MIN..=FORMAT_VERSION => {}
         0 => return Err(DecodeError::new("Entry.version", "missing")),
         found => {
+            // `needs` comes after the payload, so only this case decodes the whole entry.
             let needs = log::Entry::decode(entry).map(|entry| entry.needs).unwrap_or_default();
             return Err(DecodeError::NewerFormat { found, needs });
         }
     }
+
+    // The number of the next field is the kind of the payload.
     match decode_key(&mut bytes).map_err(unreadable)? {
         (2, WireType::LengthDelimited) => Ok(PayloadKind::Blank),
         (3, WireType::LengthDelimited) => Ok(PayloadKind::Batch),

@@ -1,6 +1,9 @@
 //! Conversions of history records, tenures, sealed history files and digest reports.
 //!
 //! A query that meets an invalid record fails.
+//!
+//! A *tenure* records one change of the leader, with the times of its steps. A *sealed* history file is a
+//! complete one, and its `chain` is a hash over it and all files before it.
 
 use std::sync::Arc;
 
@@ -25,8 +28,8 @@ pub fn decode_history_record(bytes: &[u8]) -> Result<HistoryRecord, DecodeError>
 impl From<&HistoryRecord> for log::HistoryRecord {
     fn from(record: &HistoryRecord) -> Self {
         use log::history_record::What;
-        let HistoryRecord { serial, term, time, event: what } = record;
-        let what = match what {
+        let HistoryRecord { serial, term, time, event } = record;
+        let what = match event {
             HistoryEvent::Audit(audit) => What::Audit(audit.into()),
             HistoryEvent::Order(order) => What::Order((&**order).into()),
         };
@@ -40,11 +43,11 @@ impl TryFrom<log::HistoryRecord> for HistoryRecord {
     fn try_from(record: log::HistoryRecord) -> Result<Self, DecodeError> {
         use log::history_record::What;
         let log::HistoryRecord { serial, term, time_ns, what } = record;
-        let what = match required_field("HistoryRecord.what", what)? {
+        let event = match required_field("HistoryRecord.what", what)? {
             What::Audit(audit) => HistoryEvent::Audit(audit.into()),
             What::Order(order) => HistoryEvent::Order(Arc::new(order.try_into()?)),
         };
-        Ok(Self { serial: Serial(serial), term, time: LogTime::from_ns(time_ns), event: what })
+        Ok(Self { serial: Serial(serial), term, time: LogTime::from_ns(time_ns), event })
     }
 }
 
@@ -62,6 +65,8 @@ impl From<log::Audit> for Audit {
     }
 }
 
+/// Decodes the audit record that a command must have: its actor, action and reason. `what` names the field
+/// for the error.
 pub(crate) fn audit_of(what: &'static str, audit: Option<log::Audit>) -> Result<Box<Audit>, DecodeError> {
     Ok(Box::new(required_field(what, audit)?.into()))
 }
@@ -148,6 +153,7 @@ impl From<log::Cause> for domain::Cause {
     }
 }
 
+/// Encodes the digest of the state that a node has computed at the log index `checkpoint`.
 pub(crate) fn report_digest(node: NodeId, checkpoint: u64, digest: u128) -> log::ReportDigest {
     log::ReportDigest { node: node.0, checkpoint, digest: u128_bytes(digest) }
 }

@@ -33,7 +33,7 @@ same_variants!(JobKind: Backup, FailoverDrill, RestoreDrill);
 same_variants!(OutageCause: Crash, Timeout, Transfer, Drain, Quorum, Stall, Restart, Recovery, Restore, Clock);
 
 impl From<&Reliability> for log::ReliabilityRow {
-    /// The stops and the gaps are a row of their own.
+    /// Leaves out the stops of trading and the times without a bot: they are a row of their own, `StopsRow`.
     fn from(
         Reliability { uptime, jobs, lacks_voters, is_disk_low, stops: _, bot_gaps: _ }: &Reliability,
     ) -> Self {
@@ -53,7 +53,10 @@ impl From<&Reliability> for log::ReliabilityRow {
 impl TryFrom<log::ReliabilityRow> for Reliability {
     type Error = DecodeError;
 
+    /// Leaves the stops of trading and the times without a bot empty: the caller adds them from their own
+    /// row.
     fn try_from(row: log::ReliabilityRow) -> Result<Self, DecodeError> {
+        // There is at most one last job of each kind, in the order of the kinds.
         let mut jobs: Vec<LastJob> = Vec::new();
         for log::LastJob { job, passed_ms } in row.jobs {
             let job: Job = required_field("LastJob.job", job)?.try_into()?;
@@ -109,11 +112,11 @@ impl TryFrom<log::ClockReading> for ClockReading {
 
 impl From<&Uptime> for log::Uptime {
     fn from(Uptime { since_ms, clock, ahead_ms, interruption, outages }: &Uptime) -> Self {
-        let number = |cause| log::OutageCause::from(cause).into();
+        let cause_number = |cause| log::OutageCause::from(cause).into();
         let outage = |&Outage { start_ms, end_ms, cause, term }| log::Outage {
             start_ms,
             end_ms,
-            cause: number(cause),
+            cause: cause_number(cause),
             term,
         };
         Self {
@@ -122,7 +125,7 @@ impl From<&Uptime> for log::Uptime {
             wall_zero_ns: clock.wall_zero.as_ns(),
             offsets: offsets(ahead_ms),
             interruption: interruption.map(|Interruption { last_ms, pause_ms_max, cause }| {
-                log::Interruption { last_ms, pause_ms_max, cause: cause.map(number) }
+                log::Interruption { last_ms, pause_ms_max, cause: cause.map(cause_number) }
             }),
             outages: outages.iter().map(outage).collect(),
         }
@@ -151,6 +154,7 @@ impl TryFrom<log::Uptime> for Uptime {
     }
 }
 
+/// Encodes how far the wall clock of each node is ahead.
 fn offsets(ahead_ms: &BTreeMap<NodeId, i64>) -> Vec<log::ClockOffset> {
     ahead_ms.iter().map(|(node, ahead_ms)| log::ClockOffset { node: node.0, ahead_ms: *ahead_ms }).collect()
 }
@@ -159,10 +163,10 @@ fn offsets_of(
     what: &'static str,
     offsets: Vec<log::ClockOffset>,
 ) -> Result<BTreeMap<NodeId, i64>, DecodeError> {
-    let mut all = BTreeMap::new();
+    let mut by_node = BTreeMap::new();
     for log::ClockOffset { node, ahead_ms } in offsets {
-        ascending(what, all.last_key_value().map(|(node, _)| node), &NodeId(node))?;
-        all.insert(NodeId(node), ahead_ms);
+        ascending(what, by_node.last_key_value().map(|(node, _)| node), &NodeId(node))?;
+        by_node.insert(NodeId(node), ahead_ms);
     }
-    Ok(all)
+    Ok(by_node)
 }

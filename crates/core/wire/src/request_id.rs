@@ -58,10 +58,12 @@ impl TryFrom<log::Once> for domain::IdempotencyKey {
     }
 }
 
+/// Encodes the fingerprint of a request. No fingerprint is 0, so 0 stands for none.
 pub(crate) fn fingerprint_to_wire(fingerprint: Option<Fingerprint>) -> u64 {
     fingerprint.map_or(0, |Fingerprint(hash)| hash.get())
 }
 
+/// Decodes the fingerprint of a request; 0 stands for none.
 pub(crate) fn fingerprint_of(hash: u64) -> Option<Fingerprint> {
     NonZeroU64::new(hash).map(Fingerprint)
 }

@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::DecodeError;
 
+/// Checks that the key `next` is greater than that of the row `before` it, if there is one. `what` names the
+/// field for the error.
 pub(crate) fn ascending<T: Ord>(what: &'static str, before: Option<&T>, next: &T) -> Result<(), DecodeError> {
     match before {
         Some(before) if before >= next => Err(DecodeError::new(what, "repeated or out of order")),
@@ -13,6 +15,7 @@ pub(crate) fn ascending<T: Ord>(what: &'static str, before: Option<&T>, next: &T
     }
 }
 
+/// Collects decoded members into a set. Fails at the first one that is invalid, repeated or out of order.
 pub(crate) fn ascending_set<T: Ord>(
     what: &'static str,
     members: impl Iterator<Item = Result<T, DecodeError>>,
@@ -21,6 +24,8 @@ pub(crate) fn ascending_set<T: Ord>(
     Ok(rows.into_keys().collect())
 }
 
+/// Collects decoded rows into a map. Fails at the first one that is invalid, or whose key is repeated or out
+/// of order.
 pub(crate) fn ascending_map<K: Ord, V>(
     what: &'static str,
     rows: impl Iterator<Item = Result<(K, V), DecodeError>>,

@@ -1,4 +1,6 @@
 //! Conversions of the row with the stops of trading and the times without a bot.
+//!
+//! A *stop* here is not an order: it is a period in which an account, or one of its symbols, took no orders.
 
 use std::collections::BTreeMap;
 
@@ -18,6 +20,7 @@ impl From<&Reliability> for log::StopsRow {
             accounts.push(log::AccountStops {
                 account: account.to_string(),
                 since_ms: *since_ms,
+                // An ongoing stop has no end. It is stored with 0, which the decoder ignores.
                 ongoing: ongoing.iter().map(|(key, start_ms)| stop_row(key, *start_ms, 0)).collect(),
                 ended: ended.iter().map(|stop| stop_row(&stop.key, stop.start_ms, stop.end_ms)).collect(),
             });

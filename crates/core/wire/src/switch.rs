@@ -22,8 +22,11 @@ impl FromStr for Scope {
         let (kind, name) = text.split_once(':').unwrap_or((text, ""));
         let scope = v1::Scope::from_str_name(&format!("SCOPE_{}", kind.to_ascii_uppercase()));
         let scope = scope.filter(|scope| *scope != v1::Scope::Unspecified);
+
+        // `all` must stand alone, and every other kind needs a colon after it.
+        let has_no_colon = text == kind;
         match scope {
-            Some(scope) if (scope == v1::Scope::All) == (text == kind) => {
+            Some(scope) if (scope == v1::Scope::All) == has_no_colon => {
                 Ok(Self(v1::Subject { scope: scope.into(), name: name.to_owned() }))
             }
             _ => Err(format!("{text:?} is not a scope; it {SCOPES}")),
@@ -50,7 +53,7 @@ impl FromStr for Mode {
         let mode = [Normal, ReduceOnly, CancelOnly, Halted]
             .map(Self)
             .into_iter()
-            .find(|it| it.to_string().eq_ignore_ascii_case(text));
+            .find(|mode| mode.to_string().eq_ignore_ascii_case(text));
         mode.ok_or_else(|| {
             format!("{text:?} is not a mode; it must be normal, reduce-only, cancel-only or halted")
         })
@@ -89,8 +92,8 @@ mod tests {
             assert_eq!(text.parse::<Scope>().map(|scope| scope.to_string()).as_deref(), Ok(text));
         }
         for wrong in ["", "all:", "all:x", "venue", "unspecified", "unspecified:x", "desk:x", ":x"] {
-            let told = wrong.parse::<Scope>().unwrap_err();
-            assert!(told.contains("venue:NAME"), "{wrong}: {told}");
+            let error = wrong.parse::<Scope>().unwrap_err();
+            assert!(error.contains("venue:NAME"), "{wrong}: {error}");
         }
     }
 

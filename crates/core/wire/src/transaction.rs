@@ -1,6 +1,10 @@
 //! Conversions of transaction guards, and of the traces that guards on absent keys and on databases are checked against.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A *guard* lets a transaction run only if a key or a database has not changed since the serial `as_of`.
+//! *Traces* keep the serial of the last removal in each bucket of keys, and of the last change in each
+//! database.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +43,7 @@ impl TryFrom<log::Guard> for Guard {
 impl From<&domain::Traces> for log::Traces {
     fn from(traces: &domain::Traces) -> Self {
         let domain::Traces { since, removals, databases } = traces;
-        Self { since: since.0, removals: encoded(removals), databases: encoded(databases) }
+        Self { since: since.0, removals: trace_rows(removals), databases: trace_rows(databases) }
     }
 }
 
@@ -50,18 +54,21 @@ impl TryFrom<log::Traces> for domain::Traces {
         let log::Traces { since, removals, databases } = traces;
         Ok(Self {
             since: Serial(since),
-            removals: decoded("Traces.removals", removals)?,
-            databases: decoded("Traces.databases", databases)?,
+            removals: traces_of("Traces.removals", removals)?,
+            databases: traces_of("Traces.databases", databases)?,
         })
     }
 }
 
-fn encoded<P: Copy + Into<u32>>(traces: &BTreeMap<P, Serial>) -> Vec<log::Trace> {
+/// Encodes traces. `P`, their place, is the number of a bucket or of a database.
+fn trace_rows<P: Copy + Into<u32>>(traces: &BTreeMap<P, Serial>) -> Vec<log::Trace> {
     let trace = |(place, serial): (&P, &Serial)| log::Trace { place: (*place).into(), serial: serial.0 };
     traces.iter().map(trace).collect()
 }
 
-fn decoded<P: Ord + TryFrom<u32>>(
+/// Decodes traces. Each place must fit `P`, the number type of a bucket or of a database, and the places must
+/// ascend.
+fn traces_of<P: Ord + TryFrom<u32>>(
     what: &'static str,
     traces: Vec<log::Trace>,
 ) -> Result<BTreeMap<P, Serial>, DecodeError> {

@@ -8,6 +8,8 @@ use domain::trading::scope::Subject;
 use domain::trading::{Draft, LedgerEntry};
 use domain::{Action, Symbol};
 
+/// Returns whether the action names a symbol or an asset beyond ASCII, and so needs at least format 5. It
+/// does not look into a transaction, nor into commands that need that format anyway.
 pub(crate) fn has_unicode_name(action: &Action) -> bool {
     match action {
         Action::Order(order) => !is_order_ascii(order),
@@ -34,10 +36,15 @@ fn is_trading_ascii(action: &TradingAction) -> bool {
     }
 }
 
+/// Returns whether all symbols and assets of a desk configuration are ASCII: in its instruments, its limits,
+/// and the symbols of its strategies.
 fn is_draft_ascii(Draft { venues, accounts, strategies, .. }: &Draft) -> bool {
     let mut instruments = venues.iter().flat_map(|venue| &venue.symbols);
     let of_accounts = accounts.iter().flat_map(|account| account.symbol_limits.keys());
-    let of_strategies = strategies.iter().flat_map(|it| it.symbols.iter().chain(it.symbol_limits.keys()));
-    instruments.all(|(symbol, it)| symbol.is_ascii() && it.base.is_ascii() && it.quote.is_ascii())
-        && of_accounts.chain(of_strategies).all(Symbol::is_ascii)
+    let of_strategies =
+        strategies.iter().flat_map(|strategy| strategy.symbols.iter().chain(strategy.symbol_limits.keys()));
+
+    instruments.all(|(symbol, instrument)| {
+        symbol.is_ascii() && instrument.base.is_ascii() && instrument.quote.is_ascii()
+    }) && of_accounts.chain(of_strategies).all(Symbol::is_ascii)
 }

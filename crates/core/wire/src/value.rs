@@ -21,7 +21,7 @@ pub(crate) fn value_parts(value: &Value) -> (Bytes, Option<Collection>) {
     let collection = match value {
         Value::String(value) => return (bytes_of(value), None),
         Value::Hash(hash) => Collection::Hash(log::Hash {
-            fields: hash.iter().map(|(name, value)| field(name, value)).collect(),
+            fields: hash.iter().map(|(name, value)| hash_field(name, value)).collect(),
         }),
         Value::List(list) => Collection::List(log::List { elements: all_bytes_of(list.elements()) }),
         Value::Set(set) => Collection::Set(log::Members {
@@ -37,28 +37,32 @@ pub(crate) fn value_parts(value: &Value) -> (Bytes, Option<Collection>) {
 /// Joins the parts of [`value_parts`]. Accepts only one encoding of a value, because a second one would have another digest.
 pub(crate) fn value_from(string: &Bytes, collection: Option<Collection>) -> Result<Value, DecodeError> {
     let Some(collection) = collection else { return Ok(Value::String(value_of(string))) };
-    let (value, is_whole): (Value, _) = match collection {
+
+    // The state has no empty collection. Collecting drops repeated elements and sorts by score, so a comparison with the
+    // stored elements detects a repetition, and a sorted set in the wrong order.
+    let (value, is_canonical): (Value, _) = match collection {
         Collection::Hash(log::Hash { fields }) => {
-            let hash: Hash = fields.iter().map(pair).collect();
-            let is_whole = hash.len() == fields.len() && !hash.is_empty();
-            (hash.into(), is_whole)
+            let hash: Hash = fields.iter().map(hash_field_of).collect();
+            let is_canonical = hash.len() == fields.len() && !hash.is_empty();
+            (hash.into(), is_canonical)
         }
         Collection::List(log::List { elements }) => {
             (values_of(&elements).into_iter().collect::<List>().into(), !elements.is_empty())
         }
         Collection::Set(log::Members { members }) => {
             let set: Set = members.iter().map(|member| (value_of(member), ())).collect();
-            let is_whole = set.len() == members.len() && !set.is_empty();
-            (set.into(), is_whole)
+            let is_canonical = set.len() == members.len() && !set.is_empty();
+            (set.into(), is_canonical)
         }
         Collection::SortedSet(log::SortedSet { members }) => {
             let members = members.iter().map(scored_of).collect::<Result<Vec<_>, _>>()?;
             let set: SortedSet = members.iter().cloned().collect();
-            let is_whole = set.ranked() == members && !members.is_empty();
-            (set.into(), is_whole)
+            let is_canonical = set.ranked() == members && !members.is_empty();
+            (set.into(), is_canonical)
         }
     };
-    if is_whole && string.is_empty() {
+
+    if is_canonical && string.is_empty() {
         Ok(value)
     } else {
         Err(DecodeError::new(
@@ -83,7 +87,7 @@ impl From<&HashChange> for Kind {
     fn from(change: &HashChange) -> Self {
         match change {
             HashChange::Set { fields, if_absent } => Self::HashSet(log::HashSet {
-                fields: fields.iter().map(|(name, value)| field(name, value)).collect(),
+                fields: fields.iter().map(|(name, value)| hash_field(name, value)).collect(),
                 if_absent: *if_absent,
             }),
             HashChange::Remove { fields } => {
@@ -169,7 +173,7 @@ impl TryFrom<Kind> for Alteration {
     fn try_from(kind: Kind) -> Result<Self, DecodeError> {
         Ok(match kind {
             Kind::HashSet(log::HashSet { fields, if_absent }) => {
-                Self::Hash(HashChange::Set { fields: fields.iter().map(pair).collect(), if_absent })
+                Self::Hash(HashChange::Set { fields: fields.iter().map(hash_field_of).collect(), if_absent })
             }
             Kind::HashRemove(log::HashRemove { fields }) => {
                 Self::Hash(HashChange::Remove { fields: values_of(&fields) })
@@ -232,11 +236,12 @@ impl TryFrom<Kind> for Alteration {
     }
 }
 
-fn field(name: &[u8], value: &[u8]) -> log::Field {
+fn hash_field(name: &[u8], value: &[u8]) -> log::Field {
     log::Field { name: bytes_of(name), value: bytes_of(value) }
 }
 
-fn pair(field: &log::Field) -> (Arc<[u8]>, Arc<[u8]>) {
+/// Decodes a field of a hash as its name and its value.
+fn hash_field_of(field: &log::Field) -> (Arc<[u8]>, Arc<[u8]>) {
     (value_of(&field.name), value_of(&field.value))
 }
 
@@ -258,6 +263,7 @@ impl From<log::Side> for domain::Side {
     }
 }
 
+/// Encodes a member of a sorted set with its score.
 pub(crate) fn scored((score, member): &Scored) -> log::ScoredMember {
     log::ScoredMember { score: score.get(), member: bytes_of(member) }
 }
@@ -266,6 +272,7 @@ pub(crate) fn scored_of(scored: &log::ScoredMember) -> Result<Scored, DecodeErro
     Ok((score_of(scored.score)?, value_of(&scored.member)))
 }
 
+/// Decodes the score of a member of a sorted set. NaN is an error.
 pub(crate) fn score_of(number: f64) -> Result<Score, DecodeError> {
     Score::new(number).ok_or_else(|| DecodeError::new("score", "not a number"))
 }

@@ -1,6 +1,9 @@
 //! Conversions of amendments: the command, its outcome, and its record in a stored order.
 //!
 //! Invalid data is a [`DecodeError`].
+//!
+//! An *amendment* gives a resting limit order a new quantity and price: `before` is its old size, and `asked`
+//! the new one.
 
 use domain::orders::amendment::{AmendOutcome, Amendment, Size};
 use domain::orders::command::Amend;

@@ -1,6 +1,9 @@
 //! Conversions of answers to order commands.
 //!
 //! Invalid data is a [`DecodeError`].
+//!
+//! `Signing` is the data that the sender of an authorised request signs: the client order id, the timestamp,
+//! and the window after which the exchange refuses the request.
 
 use domain::Serial;
 use domain::orders::command::{OrderAnswer, Signing};
@@ -14,13 +17,13 @@ use crate::{DecodeError, log};
 
 impl From<&OrderAnswer> for log::OrderAnswer {
     fn from(answer: &OrderAnswer) -> Self {
-        let reasons = |reasons: &[domain::orders::Reason]| reasons.iter().map(Into::into).collect();
+        let reason_rows = |reasons: &[domain::orders::Reason]| reasons.iter().map(Into::into).collect();
         let kind = match answer {
             OrderAnswer::Authorized { order, signing } => {
                 Kind::Authorized(log::Authorized { order: order.0.0, signing: Some(signing.into()) })
             }
-            OrderAnswer::Held { order, reasons: why } => {
-                Kind::Held(log::Held { order: order.0.0, reasons: reasons(why) })
+            OrderAnswer::Held { order, reasons } => {
+                Kind::Held(log::Held { order: order.0.0, reasons: reason_rows(reasons) })
             }
             OrderAnswer::Existing { order } => Kind::Existing(order.0.0),
             OrderAnswer::Canceling { order, attempt, signing } => Kind::Canceling(log::Canceling {
@@ -39,10 +42,10 @@ impl From<&OrderAnswer> for log::OrderAnswer {
                 order: order.0.0,
                 signing: Some(signing.into()),
             }),
-            OrderAnswer::Denied { order, reasons: why } => {
-                Kind::Denied(log::Denied { order: order.0.0, reasons: reasons(why) })
+            OrderAnswer::Denied { order, reasons } => {
+                Kind::Denied(log::Denied { order: order.0.0, reasons: reason_rows(reasons) })
             }
-            OrderAnswer::Refused { reasons: why } => Kind::Refused(log::Reasons { reasons: reasons(why) }),
+            OrderAnswer::Refused { reasons } => Kind::Refused(log::Reasons { reasons: reason_rows(reasons) }),
             OrderAnswer::Reported { order } => Kind::Reported(order.0.0),
         };
         Self { answer: Some(kind) }
@@ -53,29 +56,31 @@ impl TryFrom<log::OrderAnswer> for OrderAnswer {
     type Error = DecodeError;
 
     fn try_from(answer: log::OrderAnswer) -> Result<Self, DecodeError> {
-        let signing =
+        let signing_of =
             |signing: Option<log::Signing>| required_field("OrderAnswer.signing", signing)?.try_into();
         Ok(match required_field("OrderAnswer.answer", answer.answer)? {
-            Kind::Authorized(log::Authorized { order, signing: signed }) => {
-                Self::Authorized { order: order_of(order), signing: signing(signed)? }
+            Kind::Authorized(log::Authorized { order, signing }) => {
+                Self::Authorized { order: order_of(order), signing: signing_of(signing)? }
             }
             Kind::Held(log::Held { order, reasons }) => {
                 Self::Held { order: order_of(order), reasons: reasons_of(reasons)? }
             }
             Kind::Existing(order) => Self::Existing { order: order_of(order) },
-            Kind::Canceling(log::Canceling { order, attempt, signing: signed }) => Self::Canceling {
+            Kind::Canceling(log::Canceling { order, attempt, signing }) => Self::Canceling {
                 order: order_of(order),
                 attempt: Serial(attempt),
-                signing: signing(signed)?,
+                signing: signing_of(signing)?,
             },
-            Kind::Amending(log::Amending { order, attempt, signing: signed }) => {
-                Self::Amending { order: order_of(order), attempt: Serial(attempt), signing: signing(signed)? }
-            }
+            Kind::Amending(log::Amending { order, attempt, signing }) => Self::Amending {
+                order: order_of(order),
+                attempt: Serial(attempt),
+                signing: signing_of(signing)?,
+            },
             Kind::Withdrawn(order) => Self::Withdrawn { order: order_of(order) },
-            Kind::Replacing(log::Replacing { canceled, order, signing: signed }) => Self::Replacing {
+            Kind::Replacing(log::Replacing { canceled, order, signing }) => Self::Replacing {
                 canceled: order_of(canceled),
                 order: order_of(order),
-                signing: signing(signed)?,
+                signing: signing_of(signing)?,
             },
             Kind::Denied(log::Denied { order, reasons }) => {
                 Self::Denied { order: order_of(order), reasons: reasons_of(reasons)? }
@@ -99,9 +104,13 @@ impl TryFrom<log::Signing> for Signing {
 
     fn try_from(signing: log::Signing) -> Result<Self, DecodeError> {
         let log::Signing { client_order_id: client, wall_ms, window_ms } = signing;
-        let named = !client.is_empty();
-        let client_order_id =
-            named.then(|| client_order_id_of("Signing.client_order_id", &client)).transpose()?;
+
+        // The empty text stands for no id, as in the cancel of an order that this cluster has not placed.
+        let client_order_id = if client.is_empty() {
+            None
+        } else {
+            Some(client_order_id_of("Signing.client_order_id", &client)?)
+        };
         Ok(Self { client_order_id, wall_ms, window_ms })
     }
 }

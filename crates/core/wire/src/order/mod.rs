@@ -19,8 +19,10 @@ use domain::{Decimal, LeaseName, Serial};
 
 use crate::DecodeError;
 
-/// Implements conversions between an enumeration of `domain` and its protobuf counterpart, which has an additional `Unspecified`.
-macro_rules! alike {
+/// Implements the conversions between an enumeration of `domain` and its protobuf counterpart, written
+/// `Domain as Protobuf { variants }`. The protobuf one has an additional `Unspecified`, which fails to
+/// decode.
+macro_rules! enum_conversions {
     ($($domain:ident as $log:ident { $($variant:ident),+ })+) => {
         $(impl From<$domain> for crate::log::$log {
             fn from(value: $domain) -> Self {
@@ -44,9 +46,9 @@ macro_rules! alike {
         })+
     };
 }
-pub(crate) use alike;
+pub(crate) use enum_conversions;
 
-/// Parses a stored name or number.
+/// Parses a stored name or number. `what` names the field for the error, as in all functions below.
 pub(crate) fn parse_stored<T: FromStr<Err: ToString>>(
     what: &'static str,
     text: &str,
@@ -61,6 +63,7 @@ pub(crate) fn parse_stored_option<T: FromStr<Err: ToString>>(
     text.map(|text| parse_stored(what, &text)).transpose()
 }
 
+/// Encodes a decimal as text, which keeps its trailing zeros.
 pub(crate) fn decimal_text(number: &Decimal) -> String {
     number.to_string()
 }
@@ -82,6 +85,7 @@ pub(crate) fn lease_name_of(what: &'static str, name: &str) -> Result<LeaseName,
         .ok_or_else(|| DecodeError::new(what, format!("invalid length: {} bytes", name.len())))
 }
 
+/// Decodes the tag of a cluster, which is a part of all its client order ids.
 pub(crate) fn tag_of(what: &'static str, tag: &str) -> Result<Tag, DecodeError> {
     Tag::parse(tag).ok_or_else(|| DecodeError::new(what, "not four characters [a-z0-9]"))
 }

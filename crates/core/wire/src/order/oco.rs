@@ -1,6 +1,9 @@
 //! Conversions of the command that submits an OCO list.
 //!
 //! Invalid data is a [`DecodeError`].
+//!
+//! An OCO list has two orders of which one cancels the other: the *stop* limits the loss, and the *target*
+//! takes the profit.
 
 use domain::orders::command::SubmitOco;
 use domain::orders::oco::Target;

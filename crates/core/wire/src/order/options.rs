@@ -6,10 +6,10 @@ use domain::orders::PositionSide;
 use domain::orders::options::{Options, SelfTradePrevention, WorkingType};
 
 use crate::error::enum_of;
-use crate::order::{alike, decimal_option_of, decimal_text, parse_stored_option};
+use crate::order::{decimal_option_of, decimal_text, enum_conversions, parse_stored_option};
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     SelfTradePrevention as SelfTradePrevention { None, ExpireMaker, ExpireTaker, ExpireBoth, Decrement, Transfer }
     WorkingType as WorkingType { ContractPrice, MarkPrice }
 }

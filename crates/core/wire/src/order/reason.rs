@@ -10,10 +10,10 @@ use crate::error::{enum_of, required_field};
 use crate::key::token_of;
 use crate::log::invalid_field::Fault as FaultKind;
 use crate::log::reason::Reason as Kind;
-use crate::order::{alike, decimal_of, decimal_text, lease_name_of, order_of};
+use crate::order::{decimal_of, decimal_text, enum_conversions, lease_name_of, order_of};
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     Field as OrderField {
         Key, Account, Strategy, Symbol, OrderType, TimeInForce, Quantity, Price, StopPrice, Notional, ReduceOnly, Order,
         Cumulative, Trades, Commission, TrailingDelta, QuoteQuantity, PositionSide, WorkingType, ClosePosition, List, Label
@@ -25,42 +25,45 @@ alike! {
     Limit as LimitName { PriceCollar, Quantity, Notional, Position, OpenOrders, DailyNotional, DailyLoss }
 }
 
+/// The empty message, for a variant without data.
 pub(super) const PLAIN: log::Plain = log::Plain {};
 
 impl From<&Reason> for log::Reason {
     fn from(reason: &Reason) -> Self {
-        let field = |field: &Field| log::OrderField::from(*field).into();
-        let scope = |scope: &Scope| log::SwitchScope::from(*scope).into();
-        let limit_scope = |scope: &LimitScope| log::LimitScope::from(*scope).into();
+        let field_number = |field: &Field| log::OrderField::from(*field).into();
+        let scope_number = |scope: &Scope| log::SwitchScope::from(*scope).into();
+        let limit_scope_number = |scope: &LimitScope| log::LimitScope::from(*scope).into();
+
         let kind = match reason {
-            Reason::Invalid(what, fault) => {
-                Kind::Invalid(log::InvalidField { field: field(what), fault: Some(fault.into()) })
+            Reason::Invalid(field, fault) => {
+                Kind::Invalid(log::InvalidField { field: field_number(field), fault: Some(fault.into()) })
             }
-            Reason::Unknown(what) => Kind::Unknown(field(what)),
-            Reason::NotPermitted(what) => Kind::NotPermitted(field(what)),
+            Reason::Unknown(field) => Kind::Unknown(field_number(field)),
+            Reason::NotPermitted(field) => Kind::NotPermitted(field_number(field)),
             Reason::AccountMode => Kind::AccountMode(PLAIN),
             Reason::WrongLease { expected } => Kind::WrongLease(expected.as_str().into()),
             Reason::LeaseFree => Kind::LeaseFree(PLAIN),
             Reason::Fenced { current } => Kind::Fenced(current.as_u64()),
-            Reason::Killed(what) => Kind::Killed(scope(what)),
-            Reason::Mode(what, mode) => {
-                Kind::Mode(log::ModeReason { scope: scope(what), mode: log::TradingMode::from(*mode).into() })
-            }
+            Reason::Killed(scope) => Kind::Killed(scope_number(scope)),
+            Reason::Mode(scope, mode) => Kind::Mode(log::ModeReason {
+                scope: scope_number(scope),
+                mode: log::TradingMode::from(*mode).into(),
+            }),
             Reason::BreakerOpen => Kind::BreakerOpen(PLAIN),
             Reason::Unreconciled => Kind::Unreconciled(PLAIN),
             Reason::Closed(block) => Kind::Closed(block.into()),
             Reason::Limit { limit, scope, allowed, found } => Kind::Limit(log::LimitReason {
                 limit: log::LimitName::from(*limit).into(),
-                scope: limit_scope(scope),
+                scope: limit_scope_number(scope),
                 allowed: decimal_text(allowed),
                 found: decimal_text(found),
             }),
             Reason::LongOnly { scope, sellable } => Kind::LongOnly(log::LongOnlyReason {
-                scope: limit_scope(scope),
+                scope: limit_scope_number(scope),
                 sellable: decimal_text(sellable),
             }),
             Reason::Collar { scope, allowed, found, reference } => Kind::Collar(log::CollarReason {
-                scope: limit_scope(scope),
+                scope: limit_scope_number(scope),
                 allowed: decimal_text(allowed),
                 found: decimal_text(found),
                 reference: decimal_text(&reference.price),
@@ -69,14 +72,14 @@ impl From<&Reason> for log::Reason {
             }),
             Reason::MessageRate { scope, count, per_ms, retry_ms } => {
                 Kind::MessageRate(log::MessageRateReason {
-                    scope: limit_scope(scope),
+                    scope: limit_scope_number(scope),
                     count: *count,
                     per_ms: *per_ms,
                     retry_ms: *retry_ms,
                 })
             }
             Reason::Duplicate { scope, window_ms, age_ms } => Kind::Duplicate(log::DuplicateReason {
-                scope: limit_scope(scope),
+                scope: limit_scope_number(scope),
                 window_ms: *window_ms,
                 age_ms: *age_ms,
             }),

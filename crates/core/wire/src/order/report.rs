@@ -1,6 +1,9 @@
 //! Conversions of reports: facts about an order from a venue or a bot.
 //!
 //! Invalid data is a [`DecodeError`].
+//!
+//! A report names an order and has one `Fact`, such as a status, trades or the outcome of a cancel. Its
+//! `Terms` are side, type, quantity and price as the exchange describes them.
 
 use domain::Serial;
 use domain::orders::external::ForcedCause;
@@ -15,11 +18,12 @@ use crate::error::{enum_of, required_field};
 use crate::order::options::{position_side_number, position_side_of};
 use crate::order::request::time_in_force_of;
 use crate::order::{
-    alike, decimal_of, decimal_option_of, decimal_text, order_of, parse_stored, parse_stored_option,
+    decimal_of, decimal_option_of, decimal_text, enum_conversions, order_of, parse_stored,
+    parse_stored_option,
 };
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     ReportSource as Witness { Venue, Bot }
     ForcedCause as ForcedCause { Liquidation, Adl, Settlement }
     UnknownCause as UnknownCause { Timeout, Reset, ServerError, SenderLost, NotUnderstood }
@@ -89,7 +93,7 @@ impl From<&Fact> for log::report::Fact {
             Fact::Trades(trades) => Self::Trades(log::Trades {
                 trades: trades.iter().map(|(key, fill)| trade(key, fill)).collect(),
             }),
-            Fact::Refused(why) => Self::Refused(why.into()),
+            Fact::Refused(rejection) => Self::Refused(rejection.into()),
             Fact::Unknown(cause) => Self::Unknown(log::UnknownCause::from(*cause).into()),
             Fact::Absent => Self::Absent(log::Absent {}),
             Fact::NotSent => Self::NotSent(log::NotSent {}),
@@ -107,7 +111,7 @@ impl From<&Fact> for log::report::Fact {
                 use log::cancel_fact::Outcome;
                 let outcome = match outcome {
                     CancelOutcome::Unknown => Outcome::Unknown(log::CancelUnknown {}),
-                    CancelOutcome::Refused(why) => Outcome::Refused(why.into()),
+                    CancelOutcome::Refused(rejection) => Outcome::Refused(rejection.into()),
                     CancelOutcome::Done => Outcome::Done(log::CancelDone {}),
                 };
                 Self::Cancel(log::CancelFact { cancel: cancel.0, outcome: Some(outcome) })
@@ -130,7 +134,7 @@ impl TryFrom<log::report::Fact> for Fact {
             Kind::Trades(log::Trades { trades }) => {
                 Self::Trades(trades.into_iter().map(trade_of).collect::<Result<_, _>>()?)
             }
-            Kind::Refused(why) => Self::Refused(why.into()),
+            Kind::Refused(rejection) => Self::Refused(rejection.into()),
             Kind::Unknown(cause) => {
                 Self::Unknown(enum_of::<log::UnknownCause>("Report.unknown", cause)?.try_into()?)
             }
@@ -153,7 +157,7 @@ impl TryFrom<log::report::Fact> for Fact {
                 use log::cancel_fact::Outcome;
                 let outcome = match required_field("CancelFact.outcome", outcome)? {
                     Outcome::Unknown(log::CancelUnknown {}) => CancelOutcome::Unknown,
-                    Outcome::Refused(why) => CancelOutcome::Refused(why.into()),
+                    Outcome::Refused(rejection) => CancelOutcome::Refused(rejection.into()),
                     Outcome::Done(log::CancelDone {}) => CancelOutcome::Done,
                 };
                 Self::Cancel { cancel: Serial(cancel), outcome }
@@ -169,7 +173,7 @@ impl From<&VenueStatus> for log::status::Status {
             VenueStatus::Filled => Self::Filled(log::Filled {}),
             VenueStatus::Canceled => Self::Canceled(log::Canceled {}),
             VenueStatus::Expired(reason) => Self::Expired(reason.as_str().into()),
-            VenueStatus::Rejected(why) => Self::Rejected(why.into()),
+            VenueStatus::Rejected(rejection) => Self::Rejected(rejection.into()),
         }
     }
 }
@@ -182,7 +186,7 @@ impl From<log::status::Status> for VenueStatus {
             Status::Filled(log::Filled {}) => Self::Filled,
             Status::Canceled(log::Canceled {}) => Self::Canceled,
             Status::Expired(reason) => Self::Expired(Text::new(&reason)),
-            Status::Rejected(why) => Self::Rejected(why.into()),
+            Status::Rejected(rejection) => Self::Rejected(rejection.into()),
         }
     }
 }
@@ -235,6 +239,8 @@ impl TryFrom<log::Terms> for Terms {
             close_position,
         } = terms;
         let stop_price = decimal_option_of("Terms.stop_price", stop_price)?;
+
+        // A report need not name the type of the order.
         let order_type = match enum_of("Terms.order_type", order_type)? {
             log::OrderType::Unspecified => None,
             order_type => Some(order_type.try_into()?),
@@ -251,6 +257,7 @@ impl TryFrom<log::Terms> for Terms {
     }
 }
 
+/// Encodes one fill with its key: the id of the trade, and that of the order at the venue.
 pub(crate) fn trade(key: &FillKey, fill: &Fill) -> log::Trade {
     let FillKey { trade, venue_order_id } = key;
     let Fill { quantity, price, quote_quantity, realized_profit, is_bust, commission, maker, venue_ms } =

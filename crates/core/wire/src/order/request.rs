@@ -1,6 +1,9 @@
 //! Conversions of order commands: submit, cancel and replace.
 //!
 //! Invalid data is a [`DecodeError`].
+//!
+//! An `Intent` is an order as the bot has requested it. The `Sender` is the process that sends it to the
+//! exchange: the cluster or the bot.
 
 use domain::orders::command::{Authority, Cancel, Replace, Submit};
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
@@ -10,12 +13,12 @@ use crate::bot::{bot_state_of, bot_state_parts};
 use crate::error::{enum_of, required_field};
 use crate::key::token_of;
 use crate::order::{
-    alike, decimal_of, decimal_option_of, decimal_text, lease_name_of, order_of, parse_stored,
+    decimal_of, decimal_option_of, decimal_text, enum_conversions, lease_name_of, order_of, parse_stored,
 };
 use crate::record::audit_of;
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     Side as OrderSide { Buy, Sell }
     OrderType as OrderType { Limit, LimitMaker, Market, StopLoss, StopLossLimit, TakeProfit, TakeProfitLimit }
     TimeInForce as TimeInForce { Gtc, Ioc, Fok }
@@ -106,6 +109,7 @@ impl TryFrom<log::Intent> for Intent {
     }
 }
 
+/// Decodes an optional time in force: `Unspecified` stands for none.
 pub(crate) fn time_in_force_of(what: &'static str, value: i32) -> Result<Option<TimeInForce>, DecodeError> {
     match enum_of(what, value)? {
         log::TimeInForce::Unspecified => Ok(None),

@@ -1,6 +1,9 @@
 //! Conversions of an operator's resolution: the command, and its record in a stored order.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A *resolution* is an operator's decision about an order that the reports of the venue leave unresolved.
+//! `Presence` is whether the venue still has an order that is open by its reports.
 
 use domain::orders::Contradiction;
 use domain::orders::command::OrderAction;
@@ -8,12 +11,12 @@ use domain::orders::report::Text;
 use domain::orders::resolution::{Presence, Resolution};
 
 use crate::error::enum_of;
-use crate::order::{alike, decimal_of, decimal_text, order_of};
+use crate::order::{decimal_of, decimal_text, enum_conversions, order_of};
 use crate::record::audit_of;
 use crate::sorted_rows::ascending_map;
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     Contradiction as Contradiction {
         AliveAndRefused, AliveAndAbsent, AliveAndNotSent, AliveAndNotAuthorized, SentAndNotSent, CanceledAndExpired,
         FilledAndEndedShort, TwoVenueOrderIds, FillsDiffer, BustedBeyondFilled, OtherSide, TooManyFills

@@ -1,6 +1,10 @@
 //! Conversions of stored orders, in snapshots and in the history, and of the tombstones of archived ones.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! *Evidence* is the join of all reports about an order. An order has two: `venue` from the exchange and from
+//! trusted bots, and `hints` from other bots. A *tombstone* keeps the idempotency key of an archived order,
+//! so that it is never placed twice. A *watermark* stands for the evicted keys of a strategy.
 
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::external::External;
@@ -41,6 +45,7 @@ impl From<&Order> for log::OrderRow {
             oco,
             venue,
             hints,
+            // This is a cache, which is never stored.
             joined_fills: _,
             presence,
             resolution,
@@ -57,11 +62,15 @@ impl From<&Order> for log::OrderRow {
             Origin::Intent(intent) => Kind::Intent((&**intent).into()),
             Origin::External(external) => Kind::External(external.into()),
         };
+
+        // Spot is the default, so that orders from before futures keep their bytes.
         let market = match market {
             Market::Spot => log::Market::Unspecified,
             Market::Linear => log::Market::Linear,
         };
-        let said = |evidence: &Evidence| (*evidence != Evidence::default()).then(|| evidence.into());
+
+        // Empty evidence is left out.
+        let evidence_row = |evidence: &Evidence| (*evidence != Evidence::default()).then(|| evidence.into());
         Self {
             id: id.0.0,
             origin: Some(origin),
@@ -76,8 +85,8 @@ impl From<&Order> for log::OrderRow {
                 replaces: replaces.map(|order| order.0.0),
             }),
             oco: oco.map(|oco| oco.stop.0.0),
-            venue: said(venue),
-            hints: said(hints),
+            venue: evidence_row(venue),
+            hints: evidence_row(hints),
             presence: log::Presence::from(*presence).into(),
             resolution: resolution.as_deref().map(Into::into),
             revision: revision.0,
@@ -316,10 +325,14 @@ impl TryFrom<log::Evidence> for Evidence {
             .into_iter()
             .map(|cause| enum_of::<log::UnknownCause>("Evidence.unknown", cause)?.try_into());
         let ids = row.venue_order_ids.iter().map(|id| parse_stored("Evidence.venue_order_ids", id));
+
+        // The terms are kept together with the time of their report, so that time cannot be there without
+        // them.
         let terms: Option<Terms> = row.terms.map(TryInto::try_into).transpose()?;
         if terms.is_none() && row.terms_venue_ms.is_some() {
             return Err(DecodeError::new("Evidence.terms_venue_ms", "set without terms"));
         }
+
         Ok(Self {
             acknowledged: row.acknowledged,
             venue_order_ids: ascending_set("Evidence.venue_order_ids", ids)?,
@@ -344,6 +357,8 @@ impl TryFrom<log::Evidence> for Evidence {
     }
 }
 
+/// Encodes the reports about one attempt to cancel. `cancel` is the serial under which the attempt was
+/// authorised.
 fn cancel_row(
     cancel: Serial,
     CancelEvidence { unknown, refused, done }: &CancelEvidence,

@@ -9,6 +9,8 @@ use crate::log::command as kind;
 use crate::record::u128_bytes;
 use crate::trading::{balance, flatten, futures, ledger, market, position, protection};
 
+/// Encodes a trading command as its variant of `kind::Action`, the protobuf `oneof` of all commands.
+/// `command.rs` decodes it.
 pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
     match action {
         TradingAction::Configure { draft, expected, tag, audit } => kind::Action::Configure(log::Configure {

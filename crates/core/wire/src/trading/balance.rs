@@ -1,6 +1,9 @@
 //! Conversions of balances, findings and transfers.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A *difference* is a balance that the log expects, with the other one that the venue shows. It becomes a
+//! *finding* when it lasts and no trade or transfer explains it.
 
 use std::collections::BTreeMap;
 
@@ -17,6 +20,7 @@ use crate::record::audit_of;
 use crate::sorted_rows::{ascending_map, ascending_set};
 use crate::{DecodeError, log};
 
+/// Encodes the command that records a fact about the balances of an account.
 pub(crate) fn message(account: &AccountId, entry: &BalanceEntry) -> log::RecordBalance {
     let entry = match *entry {
         BalanceEntry::Opening { opened_ms, is_provisional, ref assets } => {
@@ -33,6 +37,7 @@ pub(crate) fn message(account: &AccountId, entry: &BalanceEntry) -> log::RecordB
     log::RecordBalance { account: account.to_string(), entry: Some(entry) }
 }
 
+/// Decodes the command that records a fact about the balances of an account.
 pub(crate) fn action_of(
     log::RecordBalance { account, entry }: log::RecordBalance,
 ) -> Result<TradingAction, DecodeError> {
@@ -51,6 +56,7 @@ pub(crate) fn action_of(
     Ok(TradingAction::RecordBalance { account: parse_stored("RecordBalance.account", &account)?, entry })
 }
 
+/// Decodes the command by which an operator accepts a finding.
 pub(crate) fn acceptance_of(
     log::AcceptFinding { id, audit }: log::AcceptFinding,
 ) -> Result<TradingAction, DecodeError> {
@@ -59,20 +65,20 @@ pub(crate) fn acceptance_of(
 
 pub(super) fn balances_row((account, balances): (&AccountId, &Balances)) -> log::BalancesRow {
     let Balances { opened_ms, is_provisional, assets, findings, transfers } = balances;
-    let asset = |(asset, it): (&Asset, &Balance)| row::Balance {
+    let asset = |(asset, balance): (&Asset, &Balance)| row::Balance {
         asset: asset.to_string(),
-        opening: it.opening.to_string(),
-        fills: it.fills.to_string(),
-        fees: it.fees.to_string(),
-        transfers: it.transfers.to_string(),
-        adjustments: it.adjustments.to_string(),
-        actual: it.actual.to_string(),
-        unrounded_fills: it.unrounded_fills,
+        opening: balance.opening.to_string(),
+        fills: balance.fills.to_string(),
+        fees: balance.fees.to_string(),
+        transfers: balance.transfers.to_string(),
+        adjustments: balance.adjustments.to_string(),
+        actual: balance.actual.to_string(),
+        unrounded_fills: balance.unrounded_fills,
     };
-    let finding = |(asset, it): (&Asset, &Finding)| row::Finding {
+    let finding = |(asset, finding): (&Asset, &Finding)| row::Finding {
         asset: asset.to_string(),
-        id: it.id.0,
-        difference: Some(it.difference.into()),
+        id: finding.id.0,
+        difference: Some(finding.difference.into()),
     };
     log::BalancesRow {
         account: account.to_string(),
@@ -86,22 +92,23 @@ pub(super) fn balances_row((account, balances): (&AccountId, &Balances)) -> log:
 
 pub(super) fn balances_of(row: log::BalancesRow) -> Result<(AccountId, Balances), DecodeError> {
     let log::BalancesRow { account, opened_ms, is_provisional, assets, findings, transfers } = row;
-    let assets = assets.into_iter().map(|it| {
+    let assets = assets.into_iter().map(|stored| {
         let balance = Balance {
-            opening: parse_stored("Balance.opening", &it.opening)?,
-            fills: parse_stored("Balance.fills", &it.fills)?,
-            fees: parse_stored("Balance.fees", &it.fees)?,
-            transfers: parse_stored("Balance.transfers", &it.transfers)?,
-            adjustments: parse_stored("Balance.adjustments", &it.adjustments)?,
-            actual: parse_stored("Balance.actual", &it.actual)?,
-            unrounded_fills: it.unrounded_fills,
+            opening: parse_stored("Balance.opening", &stored.opening)?,
+            fills: parse_stored("Balance.fills", &stored.fills)?,
+            fees: parse_stored("Balance.fees", &stored.fees)?,
+            transfers: parse_stored("Balance.transfers", &stored.transfers)?,
+            adjustments: parse_stored("Balance.adjustments", &stored.adjustments)?,
+            actual: parse_stored("Balance.actual", &stored.actual)?,
+            unrounded_fills: stored.unrounded_fills,
         };
-        Ok((parse_stored("Balance.asset", &it.asset)?, balance))
+        Ok((parse_stored("Balance.asset", &stored.asset)?, balance))
     });
     let findings = findings.into_iter().map(|row::Finding { asset, id, difference }| {
         let difference = required_field("Finding.difference", difference)?.try_into()?;
         Ok((parse_stored("Finding.asset", &asset)?, Finding { id: Serial(id), difference }))
     });
+
     let balances = Balances {
         opened_ms,
         is_provisional,

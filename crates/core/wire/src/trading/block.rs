@@ -1,6 +1,6 @@
 //! Conversions of blocks: why an account or a symbol takes no new orders.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,11 @@ use domain::trading::{BlockCause, TradingBlock, TradingBlocks};
 use domain::{AccountId, Symbol};
 
 use crate::error::{enum_of, required_field};
-use crate::order::{alike, parse_stored, parse_stored_option};
+use crate::order::{enum_conversions, parse_stored, parse_stored_option};
 use crate::sorted_rows::ascending_map;
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     BlockCause as BlockCause {
         Unread, UnresolvedOrder, UnknownSymbol, Halted, TakeOver, OrderCount, Key, Futures, Difference, TooLate,
         Liquidation, PositionDifference, Settings
@@ -38,6 +38,8 @@ impl TryFrom<log::TradingBlock> for TradingBlock {
     }
 }
 
+/// Decodes the command that blocks an account or one of its symbols. Without a block, it lifts the present
+/// one.
 pub(crate) fn action_of(message: log::SetBlock) -> Result<TradingAction, DecodeError> {
     let log::SetBlock { account, symbol, block, term } = message;
     Ok(TradingAction::SetBlock {
@@ -48,9 +50,11 @@ pub(crate) fn action_of(message: log::SetBlock) -> Result<TradingAction, DecodeE
     })
 }
 
-pub(crate) fn block_rows(all: &BTreeMap<AccountId, TradingBlocks>) -> Vec<log::BlockRow> {
+/// Encodes each block as a row of its own. That of a whole account has no symbol, and comes before those of
+/// its symbols.
+pub(crate) fn block_rows(blocks_by_account: &BTreeMap<AccountId, TradingBlocks>) -> Vec<log::BlockRow> {
     let mut rows = Vec::new();
-    for (id, TradingBlocks { account, symbols }) in all {
+    for (id, TradingBlocks { account, symbols }) in blocks_by_account {
         let row = |symbol: Option<&Symbol>, block: &TradingBlock| log::BlockRow {
             account: id.to_string(),
             symbol: symbol.map(Symbol::to_string),
@@ -62,15 +66,17 @@ pub(crate) fn block_rows(all: &BTreeMap<AccountId, TradingBlocks>) -> Vec<log::B
     rows
 }
 
+/// Decodes the rows of [`block_rows`], and groups them by account.
 pub(crate) fn blocks_of(rows: Vec<log::BlockRow>) -> Result<BTreeMap<AccountId, TradingBlocks>, DecodeError> {
     let rows = rows.into_iter().map(|log::BlockRow { account, symbol, block }| {
         let account: AccountId = parse_stored("ClosureRow.account", &account)?;
         let symbol: Option<Symbol> = parse_stored_option("ClosureRow.symbol", symbol)?;
         Ok(((account, symbol), TradingBlock::try_from(required_field("BlockRow.block", block)?)?))
     });
-    let mut all = BTreeMap::<AccountId, TradingBlocks>::new();
+
+    let mut blocks_by_account = BTreeMap::<AccountId, TradingBlocks>::new();
     for ((account, symbol), block) in ascending_map("TradingRow.blocks", rows)? {
-        all.entry(account).or_default().set(symbol, Some(block));
+        blocks_by_account.entry(account).or_default().set(symbol, Some(block));
     }
-    Ok(all)
+    Ok(blocks_by_account)
 }

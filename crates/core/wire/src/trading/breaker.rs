@@ -7,12 +7,12 @@ use domain::trading::command::TradingAction;
 use domain::{LogTime, Serial, VenueId};
 
 use crate::error::enum_of;
-use crate::order::{alike, parse_stored};
+use crate::order::{enum_conversions, parse_stored};
 use crate::record::audit_of;
 use crate::trading::records::note_of;
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     Phase as BreakerPhase { Closed, Throttled, Open, HalfOpen, Banned, Unauthorized }
 }
 
@@ -20,6 +20,7 @@ fn phase_of(phase: i32) -> Result<Phase, DecodeError> {
     enum_of::<log::BreakerPhase>("BreakerPhase", phase)?.try_into()
 }
 
+/// Decodes the command that moves a venue's circuit breaker to another phase.
 pub(crate) fn action_of(message: log::TurnBreaker) -> Result<TradingAction, DecodeError> {
     let log::TurnBreaker { venue, expected, phase, pause_ms, openings, audit } = message;
     Ok(TradingAction::TurnBreaker {

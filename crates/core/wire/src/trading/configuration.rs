@@ -1,6 +1,9 @@
 //! Conversions of the desk configuration: venues, accounts, strategies and limits.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A `Draft` is a configuration that has not been validated. A command can carry an invalid one, which the
+//! state machine refuses; a snapshot cannot.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,11 +19,13 @@ use domain::trading::venue::{Instrument, Market, Venue};
 use domain::{LeaseName, Symbol};
 
 use crate::error::{enum_of, required_field};
-use crate::order::{alike, decimal_of, decimal_option_of, decimal_text, lease_name_of, parse_stored, tag_of};
+use crate::order::{
+    decimal_of, decimal_option_of, decimal_text, enum_conversions, lease_name_of, parse_stored, tag_of,
+};
 use crate::sorted_rows::{ascending_map, ascending_set};
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     AccountMode as AccountMode { Gateway, Direct }
     Weight as BotReports { Hint, Evidence }
 }
@@ -43,9 +48,9 @@ impl TryFrom<log::Configuration> for Draft {
     fn try_from(configuration: log::Configuration) -> Result<Self, DecodeError> {
         let log::Configuration { venues, accounts, strategies, day_offset_minutes } = configuration;
         Ok(Self {
-            venues: all(venues)?,
-            accounts: all(accounts)?,
-            strategies: all(strategies)?,
+            venues: decode_all(venues)?,
+            accounts: decode_all(accounts)?,
+            strategies: decode_all(strategies)?,
             day_offset_minutes,
         })
     }
@@ -61,7 +66,10 @@ impl From<&Venue> for log::Venue {
         Self {
             id: id.as_str().into(),
             kind: kind.as_str().into(),
-            instruments: symbols.iter().map(|(symbol, it)| instrument(symbol, it)).collect(),
+            instruments: symbols
+                .iter()
+                .map(|(symbol, instrument)| instrument_row(symbol, instrument))
+                .collect(),
         }
     }
 }
@@ -79,7 +87,7 @@ impl TryFrom<log::Venue> for Venue {
     }
 }
 
-fn instrument(symbol: &Symbol, instrument: &Instrument) -> log::Instrument {
+fn instrument_row(symbol: &Symbol, instrument: &Instrument) -> log::Instrument {
     let Instrument { base, quote, tick, step, quantity_min, quantity_max, notional_min, .. } = instrument;
     let Instrument { order_types, reference_price, contract_size, .. } = instrument;
     log::Instrument {
@@ -91,7 +99,7 @@ fn instrument(symbol: &Symbol, instrument: &Instrument) -> log::Instrument {
         quantity_min: decimal_text(quantity_min),
         quantity_max: decimal_text(quantity_max),
         notional_min: decimal_text(notional_min),
-        order_types: order_types.iter().map(|it| log::OrderType::from(*it).into()).collect(),
+        order_types: order_types.iter().map(|order_type| log::OrderType::from(*order_type).into()).collect(),
         reference_price: reference_price.as_ref().map(decimal_text),
         contract_size: decimal_text(contract_size),
     }
@@ -102,6 +110,7 @@ fn instrument_of(row: log::Instrument) -> Result<(Symbol, Instrument), DecodeErr
         OrderType::try_from(enum_of::<log::OrderType>("Instrument.order_types", order_type)?)
     });
     let instrument = Instrument {
+        // This is not stored: a validated configuration takes it from the accounts of the venue.
         market: Market::default(),
         base: parse_stored("Instrument.base", &row.base)?,
         quote: parse_stored("Instrument.quote", &row.quote)?,
@@ -133,13 +142,14 @@ impl From<&Account> for log::Account {
             close_on_unknown: account.close_on_unknown,
             futures: account.futures.as_ref().map(Into::into),
             on_difference: match account.on_difference {
+                // The default is stored as nothing, so that older configurations keep their bytes.
                 OnDifference::Warn => log::OnDifference::Unspecified,
                 OnDifference::ReduceOnly => log::OnDifference::ReduceOnly,
                 OnDifference::CancelOnly => log::OnDifference::CancelOnly,
             }
             .into(),
             limits: Some(limits.into()),
-            symbol_limits: all_limits(symbol_limits),
+            symbol_limits: symbol_limits_rows(symbol_limits),
         }
     }
 }
@@ -167,7 +177,7 @@ impl TryFrom<log::Account> for Account {
                 log::OnDifference::CancelOnly => OnDifference::CancelOnly,
             },
             limits: required_field("Account.limits", account.limits)?.try_into()?,
-            symbol_limits: all_limits_of(account.symbol_limits)?,
+            symbol_limits: symbol_limits_of(account.symbol_limits)?,
         })
     }
 }
@@ -198,7 +208,7 @@ impl From<&Strategy> for log::Strategy {
             stop_required: *stop_required,
             standbys_min: *standbys_min,
             limits: Some(limits.into()),
-            symbol_limits: all_limits(symbol_limits),
+            symbol_limits: symbol_limits_rows(symbol_limits),
         }
     }
 }
@@ -233,12 +243,12 @@ impl TryFrom<log::Strategy> for Strategy {
             stop_required,
             standbys_min,
             limits: required_field("Strategy.limits", limits)?.try_into()?,
-            symbol_limits: all_limits_of(symbol_limits)?,
+            symbol_limits: symbol_limits_of(symbol_limits)?,
         })
     }
 }
 
-fn all_limits(limits: &BTreeMap<Symbol, Limits>) -> Vec<log::SymbolLimits> {
+fn symbol_limits_rows(limits: &BTreeMap<Symbol, Limits>) -> Vec<log::SymbolLimits> {
     let row = |(symbol, limits): (&Symbol, &Limits)| log::SymbolLimits {
         symbol: symbol.as_str().into(),
         limits: Some(limits.into()),
@@ -246,7 +256,7 @@ fn all_limits(limits: &BTreeMap<Symbol, Limits>) -> Vec<log::SymbolLimits> {
     limits.iter().map(row).collect()
 }
 
-fn all_limits_of(rows: Vec<log::SymbolLimits>) -> Result<BTreeMap<Symbol, Limits>, DecodeError> {
+fn symbol_limits_of(rows: Vec<log::SymbolLimits>) -> Result<BTreeMap<Symbol, Limits>, DecodeError> {
     let rows = rows.into_iter().map(|log::SymbolLimits { symbol, limits }| {
         let limits = required_field("SymbolLimits.limits", limits)?.try_into()?;
         Ok((parse_stored("SymbolLimits.symbol", &symbol)?, limits))
@@ -302,6 +312,7 @@ pub(crate) fn configuration_row(configured: &Configured) -> log::ConfigurationRo
     log::ConfigurationRow { tag: tag.to_string(), configuration: Some((&configuration.draft()).into()) }
 }
 
+/// Decodes the configuration of a snapshot, and validates it again. The error has its first problem.
 pub(crate) fn configured_of(row: log::ConfigurationRow) -> Result<Configured, DecodeError> {
     let log::ConfigurationRow { tag, configuration } = row;
     let draft: Draft = required_field("ConfigurationRow.configuration", configuration)?.try_into()?;

@@ -1,6 +1,9 @@
 //! Conversions of delayed kill switches, and of the releases of scopes.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A *delayed* kill switch is one that a node has kept until it had a quorum again. `Releases` has the serial
+//! at which the kill switch of each scope was last released, with which a delayed one is compared.
 
 use bytes::Bytes;
 use domain::Serial;
@@ -34,6 +37,8 @@ impl TryFrom<log::DelayedSwitch> for DelayedSwitch {
 
     fn try_from(switch: log::DelayedSwitch) -> Result<Self, DecodeError> {
         let log::DelayedSwitch { subject, audit, cancel, keep_stops, seen, request_id, fingerprint } = switch;
+
+        // The id and the fingerprint of the client's request come together or not at all.
         let request = match fingerprint_of(fingerprint) {
             Some(fingerprint) => Some((bytes_16_of("DelayedSwitch.request_id", &request_id)?, fingerprint)),
             None => None,

@@ -1,6 +1,9 @@
 //! Conversions of the streaks of failed orders.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A *streak* is a series of failures without a success between them. An account has one for each *kind* of
+//! order, a symbol with an order type, and one for all its orders, whose kind is `None`.
 
 use domain::LogTime;
 use domain::orders::report::Text;
@@ -27,6 +30,7 @@ pub(super) fn failures_of(rows: Vec<log::FailuresRow>) -> Result<Failures, Decod
     Ok(Failures(ascending_map("TradingRow.failures", accounts)?))
 }
 
+/// Encodes a streak. That of all orders of an account has no symbol and an unspecified order type.
 fn streak_row((kind, streak): (&Option<OrderKind>, &Streak)) -> log::Streak {
     let Streak { first, last, count, reason } = streak;
     let (symbol, order_type) = kind.clone().unzip();
@@ -40,6 +44,8 @@ fn streak_row((kind, streak): (&Option<OrderKind>, &Streak)) -> log::Streak {
     }
 }
 
+/// Decodes a streak with its kind of order. A row without a symbol is the streak of all orders of the
+/// account.
 fn streak_of(row: log::Streak) -> Result<(Option<OrderKind>, Streak), DecodeError> {
     let log::Streak { symbol, order_type, first_ns, last_ns, count, reason } = row;
     let order_type = enum_of::<log::OrderType>("Streak.order_type", order_type)?;

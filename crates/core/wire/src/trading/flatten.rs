@@ -1,6 +1,10 @@
 //! Conversions for a kill switch that closes positions: its closing orders, its rests, and its progress.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! Such a kill switch is a *flatten*. A *rest* is the part of a position that it could not close. On Spot it
+//! *lifts* a stop order: it cancels it to free the coins for the sale, and places it again if the position
+//! remains. A `StopStep` is the command for either.
 
 use domain::Serial;
 use domain::orders::command::{Close, StopStep};
@@ -75,6 +79,8 @@ impl TryFrom<log::StopStep> for StopStep {
     }
 }
 
+/// Decodes the command that ends the flatten of one account, with the parts of its positions that were not
+/// closed.
 pub(crate) fn end_of(message: log::EndFlatten) -> Result<TradingAction, DecodeError> {
     let log::EndFlatten { subject, account, rests, audit } = message;
     Ok(TradingAction::EndFlatten {

@@ -1,6 +1,10 @@
 //! Conversions of the books of futures accounts: positions at the venue, findings, income and margins.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A position is named by its symbol and its side. A *difference* is a position or a setting that the venue
+//! shows otherwise than the log expects. A *finding* of a symbol is a lasting difference of a position, an
+//! order that the exchange has forced, or a period whose trades are lost.
 
 use domain::orders::PositionSide;
 use domain::orders::report::Text;
@@ -19,15 +23,17 @@ use crate::log::record_futures::{self as record, Entry};
 use crate::log::symbol_finding::{self as finding, Kind};
 use crate::order::options::{position_side_number, position_side_of};
 use crate::order::{
-    alike, decimal_of, decimal_option_of, decimal_text, order_of, parse_stored, parse_stored_option,
+    decimal_of, decimal_option_of, decimal_text, enum_conversions, order_of, parse_stored,
+    parse_stored_option,
 };
 use crate::sorted_rows::ascending_map;
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     IncomeKind as IncomeKind { Funding, LiquidationFee, Other }
 }
 
+/// Encodes the command that records a fact about a futures account.
 pub(crate) fn message(account: &AccountId, entry: &FuturesEntry) -> log::RecordFutures {
     let entry = match entry {
         FuturesEntry::Opening { venue_ms, positions } => Entry::Opening(record::Opening {
@@ -55,6 +61,7 @@ pub(crate) fn message(account: &AccountId, entry: &FuturesEntry) -> log::RecordF
     log::RecordFutures { account: account.to_string(), entry: Some(entry) }
 }
 
+/// Decodes the command that records a fact about a futures account.
 pub(crate) fn action_of(
     log::RecordFutures { account, entry }: log::RecordFutures,
 ) -> Result<TradingAction, DecodeError> {
@@ -97,6 +104,8 @@ pub(super) fn books_row((account, books): (&AccountId, &FuturesBooks)) -> log::F
 
 pub(super) fn books_of(row: log::FuturesRow) -> Result<(AccountId, FuturesBooks), DecodeError> {
     let log::FuturesRow { account, findings, setting_differences, income_read_to_ms, income, margins } = row;
+
+    // Only a command can have no text, with which it clears the difference.
     let settings = setting_differences.into_iter().map(|row| {
         let (symbol, text) = setting_of(row)?;
         Ok((symbol, required_field("SettingDifference.text", text)?))
@@ -116,7 +125,7 @@ pub(super) fn books_of(row: log::FuturesRow) -> Result<(AccountId, FuturesBooks)
     Ok((parse_stored("FuturesRow.account", &account)?, books))
 }
 
-/// Encodes the name of a position, as the field of a message.
+/// Encodes the name of a position. It is always `Some`, which is the type of a message in a protobuf field.
 pub(super) fn name_row(symbol: &Symbol, side: PositionSide) -> Option<log::PositionName> {
     Some(log::PositionName { symbol: symbol.to_string(), position_side: position_side_number(side) })
 }
@@ -129,6 +138,7 @@ pub(super) fn name_of(name: Option<log::PositionName>) -> Result<PositionName, D
     ))
 }
 
+/// Encodes a position as the venue shows it at the first comparison.
 fn shown_row(((symbol, side), shown): (&PositionName, &ShownPosition)) -> record::ShownPosition {
     let ShownPosition { quantity, entry_price, mark_price } = shown;
     record::ShownPosition {

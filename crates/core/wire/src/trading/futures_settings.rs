@@ -1,16 +1,16 @@
 //! Conversions of the settings of a futures account.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 
 use domain::trading::futures::settings::{FuturesSettings, MarginSettings, MarginType, PositionMode};
 
 use crate::error::{enum_of, required_field};
 use crate::log::futures_settings::OfSymbol;
-use crate::order::{alike, parse_stored};
+use crate::order::{enum_conversions, parse_stored};
 use crate::sorted_rows::ascending_map;
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     PositionMode as PositionMode { OneWay, Hedge }
     MarginType as MarginType { Cross, Isolated }
 }

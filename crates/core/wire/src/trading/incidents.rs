@@ -1,4 +1,8 @@
-//! Conversions of incidents, reserves and the timers of lost leases, for snapshots. Invalid data is a [`DecodeError`].
+//! Conversions of incidents, reserves and the timers of lost leases, for snapshots. Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! An *incident* is an event about a position that an operator must hear of; a position keeps the last one of
+//! each kind. *Reserves* are room for orders and keys beyond the limits of a full store, with a share for
+//! each owner. The *timer* of a strategy measures the time since it last had a working bot.
 
 use std::collections::BTreeSet;
 
@@ -70,6 +74,8 @@ pub(super) fn incidents_of(row: log::IncidentsRow) -> Result<(PositionKey, Incid
     Ok((key_of(&required_field("IncidentsRow.key", key)?)?, incidents))
 }
 
+/// Encodes the orders that use the reserve of an account or a strategy. The owner is stored as a `LimitKey`
+/// without a symbol.
 pub(super) fn reserved_orders_row((owner, orders): (&Owner, &BTreeSet<OrderId>)) -> log::ReservedOrdersRow {
     let owner = LimitKey { owner: owner.clone(), symbol: None };
     log::ReservedOrdersRow {

@@ -1,6 +1,9 @@
 //! Conversions of account ledgers: the facts that the elected node has learned from the venue.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A ledger has the account's `number` at the venue, and for each symbol the trade up to which the log is
+//! complete (`read_to`).
 
 use domain::trading::command::TradingAction;
 use domain::trading::{Ledger, LedgerEntry, Ledgers};
@@ -12,6 +15,7 @@ use crate::order::{parse_stored, parse_stored_option};
 use crate::sorted_rows::ascending_map;
 use crate::{DecodeError, log};
 
+/// Decodes the command that records one fact in the ledger of an account.
 pub(crate) fn action_of(message: log::RecordLedger) -> Result<TradingAction, DecodeError> {
     let log::RecordLedger { account, entry } = message;
     let entry = match required_field("RecordLedger.entry", entry)? {
@@ -24,6 +28,7 @@ pub(crate) fn action_of(message: log::RecordLedger) -> Result<TradingAction, Dec
     Ok(TradingAction::RecordLedger { account: parse_stored("RecordLedger.account", &account)?, entry })
 }
 
+/// Encodes the command that records one fact in the ledger of an account.
 pub(crate) fn message(account: &AccountId, entry: &LedgerEntry) -> log::RecordLedger {
     let entry = match entry {
         LedgerEntry::Number(number) => Entry::Number(number.to_string()),

@@ -1,6 +1,6 @@
 //! Conversions of market prices.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,13 @@ use crate::order::{decimal_of, decimal_text, parse_stored};
 use crate::sorted_rows::ascending_map;
 use crate::{DecodeError, log};
 
+/// Decodes the command that records the price of one symbol.
 pub(crate) fn action_of(message: log::MarketPrice) -> Result<TradingAction, DecodeError> {
     let ((venue, symbol), price) = price_of(message)?;
     Ok(TradingAction::RecordPrice { venue, symbol, price })
 }
 
+/// Encodes the price of one symbol. A command and a row of a snapshot use the same message.
 pub(crate) fn message(venue: &VenueId, symbol: &Symbol, price: &MarketPrice) -> log::MarketPrice {
     let MarketPrice { price, venue_ms } = price;
     log::MarketPrice {
@@ -28,6 +30,8 @@ pub(crate) fn message(venue: &VenueId, symbol: &Symbol, price: &MarketPrice) -> 
     }
 }
 
+/// Encodes the command that records the prices of several symbols, all read at the time `venue_ms` of the
+/// venue.
 pub(crate) fn reading(
     venue: &VenueId,
     venue_ms: i64,
@@ -39,6 +43,7 @@ pub(crate) fn reading(
     log::RecordPrices { venue: venue.to_string(), venue_ms, prices: prices.collect() }
 }
 
+/// Decodes the command that records the prices of several symbols.
 pub(crate) fn reading_of(reading: log::RecordPrices) -> Result<TradingAction, DecodeError> {
     let log::RecordPrices { venue, venue_ms, prices } = reading;
     let prices = prices.into_iter().map(|log::SymbolPrice { symbol, price }| {

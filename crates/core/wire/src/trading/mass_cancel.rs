@@ -1,6 +1,6 @@
 //! Conversions of mass cancels: the kill switches that cancel orders.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
 
 use domain::trading::Subject;
 use domain::trading::command::TradingAction;
@@ -8,16 +8,17 @@ use domain::trading::mass_cancel::{MassCancel, Stage};
 
 use crate::error::enum_of;
 use crate::log::mass_cancel_row::OpenOrders;
-use crate::order::{alike, order_of, parse_stored};
+use crate::order::{enum_conversions, order_of, parse_stored};
 use crate::record::audit_of;
 use crate::sorted_rows::{ascending_map, ascending_set};
 use crate::trading::records::subject_of;
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     Stage as Stage { Engaged, Drained, Canceled }
 }
 
+/// Decodes the command that engages a kill switch and begins its mass cancel.
 pub(crate) fn beginning_of(message: log::KillAndCancel) -> Result<TradingAction, DecodeError> {
     Ok(TradingAction::KillAndCancel {
         subject: subject_of("KillAndCancel.subject", message.subject)?,
@@ -27,6 +28,7 @@ pub(crate) fn beginning_of(message: log::KillAndCancel) -> Result<TradingAction,
     })
 }
 
+/// Decodes the command that moves a mass cancel to a later stage.
 pub(crate) fn advance_of(message: log::AdvanceMassCancel) -> Result<TradingAction, DecodeError> {
     Ok(TradingAction::AdvanceMassCancel {
         subject: subject_of("AdvanceMassCancel.subject", message.subject)?,
@@ -35,6 +37,8 @@ pub(crate) fn advance_of(message: log::AdvanceMassCancel) -> Result<TradingActio
     })
 }
 
+/// Encodes the progress of a mass cancel: the orders that are still open, by account, and the counts of the
+/// closed ones.
 pub(super) fn mass_cancel_row((subject, mass_cancel): (&Subject, &MassCancel)) -> log::MassCancelRow {
     let MassCancel {
         stage,
@@ -51,11 +55,11 @@ pub(super) fn mass_cancel_row((subject, mass_cancel): (&Subject, &MassCancel)) -
         account: account.to_string(),
         orders: orders.iter().map(|order| order.0.0).collect(),
     });
-    let (subject, stage) = (Some(subject.into()), log::Stage::from(stage).into());
     let kept_stops = kept_stops.iter().map(|order| order.0.0).collect();
+
     log::MassCancelRow {
-        subject,
-        stage,
+        subject: Some(subject.into()),
+        stage: log::Stage::from(stage).into(),
         open: open.collect(),
         canceled,
         filled,
@@ -80,6 +84,7 @@ pub(super) fn mass_cancel_of(row: log::MassCancelRow) -> Result<(Subject, MassCa
         canceled_stops,
         flatten,
     } = row;
+
     let flatten = flatten.map(TryInto::try_into).transpose()?;
     let open = open.into_iter().map(|OpenOrders { account, orders }| {
         let orders = ascending_set("OpenOrders.orders", orders.into_iter().map(|order| Ok(order_of(order))))?;
@@ -89,6 +94,7 @@ pub(super) fn mass_cancel_of(row: log::MassCancelRow) -> Result<(Subject, MassCa
     let kept_stops =
         ascending_set("MassCancelRow.kept_stops", kept_stops.into_iter().map(|order| Ok(order_of(order))))?;
     let stage = enum_of::<log::Stage>("MassCancelRow.stage", stage)?.try_into()?;
+
     Ok((
         subject_of("MassCancelRow.subject", subject)?,
         MassCancel {

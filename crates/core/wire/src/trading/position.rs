@@ -1,6 +1,8 @@
 //! Conversions of positions, of their sums and profits, and of the command that adjusts one.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A position belongs to a *holder*: a strategy, or one of two that stand for none, `ByHand` and `Restored`.
 
 use std::collections::BTreeMap;
 
@@ -20,6 +22,7 @@ use crate::trading::balance::{amounts, amounts_of};
 use crate::trading::records::limit_key_of;
 use crate::{DecodeError, log};
 
+/// Encodes the command by which an operator adjusts a position.
 pub(crate) fn message(adjustment: &Adjustment, audit: &Audit) -> log::AdjustPosition {
     let Adjustment { account, symbol, position_side, from, to, quantity, price } = adjustment;
     log::AdjustPosition {
@@ -37,6 +40,7 @@ pub(crate) fn message(adjustment: &Adjustment, audit: &Audit) -> log::AdjustPosi
     }
 }
 
+/// Decodes the command by which an operator adjusts a position.
 pub(crate) fn action_of(message: log::AdjustPosition) -> Result<TradingAction, DecodeError> {
     let log::AdjustPosition { account, symbol, position_side, from, to, quantity, price, audit } = message;
     let adjustment = Adjustment {
@@ -73,25 +77,35 @@ pub(super) fn sums_row((key, sums): (&PositionKey, &PositionSums)) -> log::Posit
         cost: cost.to_string(),
         fees: amounts(fees),
         price: decimal_text(price),
+        // An income of zero is left out, so that positions without any keep the bytes of older formats.
         income: (!income.is_zero()).then(|| income.to_string()),
     }
 }
 
+/// Encodes the profit of the trading day for one limit and quote asset: its present value, and its lowest.
 pub(super) fn day_row((key, DayProfit { now, lowest }): (&NotionalKey, &DayProfit)) -> log::DayProfitRow {
-    let (limit, quote) = (Some((&key.limit).into()), key.quote.to_string());
-    log::DayProfitRow { limit, quote, now: now.to_string(), lowest: lowest.to_string() }
+    log::DayProfitRow {
+        limit: Some((&key.limit).into()),
+        quote: key.quote.to_string(),
+        now: now.to_string(),
+        lowest: lowest.to_string(),
+    }
 }
 
+/// Encodes today's fees of a position in an asset that has no price yet.
 pub(super) fn unpriced_fee_row(((key, asset), fee): (&(PositionKey, Asset), &Total)) -> log::UnpricedFeeRow {
     log::UnpricedFeeRow { key: Some(key_row(key)), asset: asset.to_string(), amount: fee.to_string() }
 }
 
+/// Encodes the base asset of a traded symbol that the configuration no longer has.
 pub(super) fn former_base_row(
     ((account, symbol), base): (&(AccountId, Symbol), &Asset),
 ) -> log::FormerBaseRow {
     log::FormerBaseRow { account: account.to_string(), symbol: symbol.to_string(), base: base.to_string() }
 }
 
+/// Decodes the four tables of profits: the sums of each position, the profits of the day, the fees in assets
+/// without a price, and the base assets of symbols that are no longer configured.
 pub(super) fn profits_of(
     sums: Vec<log::PositionSumsRow>,
     days: Vec<log::DayProfitRow>,
@@ -107,13 +121,15 @@ pub(super) fn profits_of(
         };
         Ok((key_of(&required_field("PositionSumsRow.key", key)?)?, sums))
     });
+
     let days = days.into_iter().map(|log::DayProfitRow { limit, quote, now, lowest }| {
         let key =
             NotionalKey { limit: limit_key_of(limit)?, quote: parse_stored("DayProfitRow.quote", &quote)? };
-        let (now, lowest) =
-            (parse_stored("DayProfitRow.now", &now)?, parse_stored("DayProfitRow.lowest", &lowest)?);
+        let now = parse_stored("DayProfitRow.now", &now)?;
+        let lowest = parse_stored("DayProfitRow.lowest", &lowest)?;
         Ok((key, DayProfit { now, lowest }))
     });
+
     let fees = fees.into_iter().map(|log::UnpricedFeeRow { key, asset, amount }| {
         let position = key_of(&required_field("UnpricedFeeRow.key", key)?)?;
         Ok((
@@ -121,6 +137,7 @@ pub(super) fn profits_of(
             parse_stored("UnpricedFeeRow.amount", &amount)?,
         ))
     });
+
     let bases = bases.into_iter().map(|log::FormerBaseRow { account, symbol, base }| {
         let key = (
             parse_stored("FormerBaseRow.account", &account)?,
@@ -137,6 +154,7 @@ pub(super) fn profits_of(
     })
 }
 
+/// Encodes the key of a position. The message is that of a whole position, with an empty quantity.
 pub(super) fn key_row(
     PositionKey { account, symbol, position_side, holder }: &PositionKey,
 ) -> log::PositionRow {
@@ -150,6 +168,7 @@ pub(super) fn key_row(
     }
 }
 
+/// Decodes the key of a position, and ignores the quantity in the row.
 pub(super) fn key_of(row: &log::PositionRow) -> Result<PositionKey, DecodeError> {
     let holder = match (&row.strategy, row.restored) {
         (None, false) => Holder::ByHand,
@@ -157,6 +176,7 @@ pub(super) fn key_of(row: &log::PositionRow) -> Result<PositionKey, DecodeError>
         (Some(strategy), false) => Holder::Strategy(parse_stored("PositionRow.strategy", strategy)?),
         (Some(_), true) => return Err(DecodeError::new("PositionRow.restored", "the row has a strategy")),
     };
+
     let account = parse_stored("PositionRow.account", &row.account)?;
     let position_side = position_side_of("PositionRow.position_side", row.position_side)?;
     Ok(PositionKey {

@@ -1,4 +1,7 @@
-//! Conversions of the records that protect positions, and of the acknowledgement of a lost stop. Invalid data is a [`DecodeError`].
+//! Conversions of the records that protect positions, and of the acknowledgement of a lost stop. Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A *watch* is the recent history of the stop orders and exits of one open position. The *covered* part of a
+//! position is the one that confirmed stop-loss orders would close.
 
 use domain::orders::report::Text;
 use domain::trading::PositionKey;
@@ -8,20 +11,22 @@ use domain::{Audit, LogTime, Serial};
 
 use crate::error::{enum_of, required_field};
 use crate::log::protection_row as row;
-use crate::order::{alike, order_of, parse_stored};
+use crate::order::{enum_conversions, order_of, parse_stored};
 use crate::record::audit_of;
 use crate::sorted_rows::ascending_map;
 use crate::trading::position::{key_of, key_row};
 use crate::{DecodeError, log};
 
-alike! {
+enum_conversions! {
     StopEnd as StopEnd { ByBot, NotReplaced, ByOperator, ByCluster, AtExchange, Passed }
 }
 
+/// Encodes the command by which an operator acknowledges that a position has lost its stop.
 pub(crate) fn message(position: &PositionKey, audit: &Audit) -> log::AcknowledgeLostStop {
     log::AcknowledgeLostStop { key: Some(key_row(position)), audit: Some(audit.into()) }
 }
 
+/// Decodes the command by which an operator acknowledges that a position has lost its stop.
 pub(crate) fn action_of(message: log::AcknowledgeLostStop) -> Result<TradingAction, DecodeError> {
     let log::AcknowledgeLostStop { key, audit } = message;
     Ok(TradingAction::AcknowledgeLostStop {
@@ -30,7 +35,8 @@ pub(crate) fn action_of(message: log::AcknowledgeLostStop) -> Result<TradingActi
     })
 }
 
-/// Returns `None` for empty records, so that a snapshot below feature level 7 keeps its bytes.
+/// Encodes the records. Returns `None` for empty ones, so that a snapshot below feature level 7 keeps its
+/// bytes.
 pub(super) fn protection_row(protection: &Protection) -> Option<log::ProtectionRow> {
     let Protection { watches, exit_clocks, old_fees } = protection;
     let clocks = exit_clocks
@@ -46,6 +52,7 @@ pub(super) fn protection_row(protection: &Protection) -> Option<log::ProtectionR
     })
 }
 
+/// Decodes the records. A missing row stands for empty ones.
 pub(super) fn protection_of(row: Option<log::ProtectionRow>) -> Result<Protection, DecodeError> {
     let log::ProtectionRow { watches, exit_clocks, old_fees } = row.unwrap_or_default();
     let clocks = exit_clocks.into_iter().map(|row::ExitClock { strategy, clock_ns }| {

@@ -1,6 +1,10 @@
 //! Conversions of switches, reconciled accounts and counters.
 //!
-//! Invalid data is a [`DecodeError`].
+//! Invalid data is a [`DecodeError`], and so is a map or set whose entries are repeated or out of order.
+//!
+//! A `Subject` is the scope of a kill switch or a trading mode. There are two kinds of circuit breakers:
+//! `Switches::breakers` are those that an operator has forced open, and the *turned* ones are those that open
+//! and close by themselves.
 
 use domain::image::TradingRecords;
 use domain::orders::reason::Mode;
@@ -72,6 +76,7 @@ pub(crate) fn mode_of(mode: i32) -> Result<Mode, DecodeError> {
     enum_of::<log::TradingMode>("TradingMode", mode)?.try_into()
 }
 
+/// Decodes the scope that a switch must have. `what` names the field for the error.
 pub(crate) fn subject_of(what: &'static str, subject: Option<log::Subject>) -> Result<Subject, DecodeError> {
     required_field(what, subject)?.try_into()
 }
@@ -83,6 +88,7 @@ impl From<&SwitchNote> for log::Note {
     }
 }
 
+/// Decodes the note of a switch: the actor, the reason and the time of its last change.
 pub(crate) fn note_of(note: Option<log::Note>) -> Result<SwitchNote, DecodeError> {
     let log::Note { actor, reason, serial, wall_ms } = required_field("Note", note)?;
     Ok(SwitchNote { actor, reason, serial: Serial(serial), wall_ms })
@@ -100,6 +106,7 @@ impl From<&LimitKey> for log::LimitKey {
     }
 }
 
+/// Decodes the scope of a risk limit: an account or a strategy, and optionally one symbol.
 pub(super) fn limit_key_of(key: Option<log::LimitKey>) -> Result<LimitKey, DecodeError> {
     use log::limit_key::Owner as Kind;
     let log::LimitKey { owner, symbol } = required_field("LimitKey", key)?;
@@ -110,13 +117,13 @@ pub(super) fn limit_key_of(key: Option<log::LimitKey>) -> Result<LimitKey, Decod
     Ok(LimitKey { owner, symbol: parse_stored_option("LimitKey.symbol", symbol)? })
 }
 
-/// Encodes switches, reconciled accounts and counters as a row of a snapshot.
+/// Encodes all trading records but the configuration and the orders, as one row of a snapshot.
 pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
     let TradingRecords {
         switches,
         reconciled,
         counters,
-        breakers: turned,
+        breakers: turned_breakers,
         ledgers,
         market_prices,
         profits,
@@ -132,6 +139,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
     } = records;
     let Switches { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = switches;
     let Counters { positions, clocks, day, notionals, last_trades, reported_trades } = counters;
+
     let kill = |(subject, note): (&Subject, &SwitchNote)| log::KillRow {
         subject: Some(subject.into()),
         note: Some(note.into()),
@@ -150,6 +158,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         limit: Some(key.into()),
         clock_ns: clock.as_ns(),
     };
+
     log::TradingRow {
         kills: kills.iter().map(kill).collect(),
         modes: modes.iter().map(mode).collect(),
@@ -176,7 +185,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
                 price: decimal_text(&last.price),
             })
             .collect(),
-        turned_breakers: turned.iter().map(breaker_row).collect(),
+        turned_breakers: turned_breakers.iter().map(breaker_row).collect(),
         blocks: block_rows(&reconciled.blocks),
         ledgers: ledger_rows(ledgers),
         market_prices: price_rows(market_prices),
@@ -203,7 +212,9 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
     }
 }
 
+/// Decodes the row that [`trading_row`] has encoded.
 pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeError> {
+    // The switches that operators have set.
     let kills = row
         .kills
         .into_iter()
@@ -228,11 +239,15 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         modes: ascending_map("TradingRow.modes", modes)?,
         breakers: ascending_map("TradingRow.breakers", breakers)?,
     };
+
+    // The Raft term in which each account was last reconciled, and the blocks of accounts and symbols.
     let terms = row.reconciled.into_iter().map(|log::RecordReconciled { account, term }| {
         Ok((parse_stored("RecordReconciled.account", &account)?, term))
     });
     let reconciled =
         Reconciled { terms: ascending_map("TradingRow.reconciled", terms)?, blocks: blocks_of(row.blocks)? };
+
+    // The counters that risk limits are checked against.
     let clocks = row
         .clocks
         .into_iter()
@@ -249,10 +264,9 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
             trade: parse_stored("LastTradeRow.trade", &trade)?,
             price: decimal_of("LastTradeRow.price", &price)?,
         };
-        Ok((
-            (parse_stored("LastTradeRow.venue", &venue)?, parse_stored("LastTradeRow.symbol", &symbol)?),
-            last,
-        ))
+        let key =
+            (parse_stored("LastTradeRow.venue", &venue)?, parse_stored("LastTradeRow.symbol", &symbol)?);
+        Ok((key, last))
     });
     let counters = Counters {
         positions: positions_of(row.positions)?,
@@ -265,6 +279,8 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
             row.reported_trades.into_iter().map(reported_trade_of),
         )?,
     };
+
+    // All other records.
     let turned = row.turned_breakers.into_iter().map(breaker_of);
     let breakers = ascending_map("TradingRow.turned_breakers", turned)?;
     let ledgers = ledgers_of(row.ledgers)?;
@@ -280,6 +296,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     let releases = releases_of(row.releases)?;
     let failures = failures_of(row.failures)?;
     let bots = bots_of(row.grants, row.unsaved_orders, row.hand_overs)?;
+
     Ok(TradingRecords {
         switches,
         reconciled,
