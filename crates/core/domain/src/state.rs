@@ -2,6 +2,10 @@
 //!
 //! `apply` is deterministic and total. It reads no clock and no random numbers, does no I/O, and never panics on input; a
 //! rejected command is an outcome. The state machine of `consensus` calls it for each committed command; edges only read.
+//!
+//! The *serial* is the sequence number of the changes of the state. *Log time* is the clock that the
+//! timestamps of the entries set. New behaviour waits for its *feature level*, so that nodes of two builds
+//! apply one log alike. The *desk* is the trading configuration.
 
 mod access;
 mod accounting;
@@ -68,7 +72,7 @@ use crate::trading::exposure::Exposures;
 use crate::trading::lease_loss::GrantEnd;
 use crate::{
     Access, Action, Answer, Command, Epoch, FeatureLevel, HistoryEvent, LogTime, Made, Members, Outcome,
-    Position, Refusal, Reliability, Scripts, Serial, TermClock, WallClockOffset, level,
+    Position, Refusal, Reliability, Scripts, Serial, Tenure, TermClock, WallClockOffset, level,
 };
 
 pub use advice::Advice;
@@ -135,63 +139,81 @@ impl State {
     /// Applies one command at its position in the log. Total: every command has an outcome, and a rejected command changes
     /// nothing but the time and the serial.
     pub fn apply(&mut self, at: Position, command: Command) -> Outcome {
-        let stale = at.stamp.is_some_and(|stamp| stamp.term != at.term);
+        // A timestamp counts only in the term of its entry. Otherwise its leader was deposed in between.
+        let is_stale = at.stamp.is_some_and(|stamp| stamp.term != at.term);
         if let Some(stamp) = at.stamp
-            && !stale
+            && !is_stale
         {
             self.advance(at, stamp.time);
         }
+
         self.serial = self.serial.next();
         let made = Made { serial: self.serial, index: at.index, term: at.term };
-        let first = |answer| Outcome { made, repeated: false, answer };
-        if stale {
-            return first(Answer::Refused(Refusal::StaleStamp));
+        let fresh_outcome = |answer| Outcome { made, repeated: false, answer };
+        if is_stale {
+            return fresh_outcome(Answer::Refused(Refusal::StaleStamp));
         }
+
+        // A command without an idempotency key is harmless to repeat.
         let Command { once, action } = command;
         let Some(once) = once else {
-            return first(self.run(at, action));
+            return fresh_outcome(self.run(at, action));
         };
-        if let Some(remembered) = self.outcomes.get(once.id) {
-            if !remembered.is_of_other_request(once.fingerprint) {
-                return self.repeat(remembered, &action);
+
+        // A retry gets the outcome of the first run, also after its deadline.
+        if let Some(stored) = self.outcomes.get(once.id) {
+            if !stored.is_of_other_request(once.fingerprint) {
+                return self.repeat(stored, &action);
             }
 
-            // A lasting row only keeps copies out. For other requests its id becomes free like any other.
-            if !remembered.is_lasting || self.now < remembered.until {
-                return first(Answer::Refused(Refusal::ReusedId));
+            // Another request uses the id. A lasting entry never expires, but it only keeps out copies of its
+            // own request: for any other the id is free after `until`.
+            if !stored.is_lasting || self.now < stored.until {
+                return fresh_outcome(Answer::Refused(Refusal::ReusedId));
             }
             self.outcomes.remove(once.id);
         }
+
+        // After the deadline the entry of an earlier copy may be gone, so the command could run twice.
         if once.valid_until <= self.now {
-            return first(Answer::Refused(Refusal::Late));
+            return fresh_outcome(Answer::Refused(Refusal::Late));
         }
+
+        // A command whose outcome cannot be stored must not run. A kill switch must work under any load, so
+        // it has reserved room.
         let has_room =
             if action.stops_trading() { self.has_room_for_stops(1) } else { self.has_room_for_outcomes(1) };
         if !has_room {
-            return first(Answer::Refused(Refusal::Overload));
+            return fresh_outcome(Answer::Refused(Refusal::Overload));
         }
 
         let sets_switch = matches!(&action, Action::Trading(action) if action.sets_switch());
         let is_take_over = matches!(&action, Action::Acquire { take_over: true, .. });
         let answer = self.run(at, action);
 
-        // A late copy would undo the release of a switch, or fence the holder that has sent it.
+        // A frozen node can deliver a copy hours late. That would undo the release of a switch, or fence the
+        // holder that has sent it.
         let is_lasting = match &answer {
             Answer::Trading(answer) => sets_switch && answer.is_switched() && self.level >= level::PROTECTION,
             Answer::Lease { .. } => is_take_over && self.level >= level::TAKE_OVERS_RUN_ONCE,
             _ => false,
         };
         self.outcomes.remember(once, self.now, made, answer.clone(), is_lasting);
-        first(answer)
+        fresh_outcome(answer)
     }
 
     /// Moves the clock and handles everything that is due: expires keys in the order of (expiry, database, name), then denies
     /// held orders in the order of (deadline, id), then archives settled orders.
     fn advance(&mut self, at: Position, time: LogTime) {
+        // Both checks compare the new time with `self.now`, so they come before the clock moves.
         self.check_for_stops(time);
         self.check_for_gap(at.term, time);
+
         self.now = self.now.max(time);
+
+        // Log time stands still between two terms and wall time does not, so the old offset is wrong.
         self.term_clock = self.term_clock.filter(|clock| clock.term == at.term);
+
         while let Some(key) = self.keys.due(self.now) {
             self.serial = self.serial.next();
             self.keys.expire_key(self.serial, &key);
@@ -199,12 +221,16 @@ impl State {
             self.note_expiry(&key);
         }
         self.follow_desk_leases(GrantEnd::Expiry);
+
         self.outcomes.remove_expired(self.now);
         self.deny_expired_holds();
         self.advance_key_store(at);
     }
 
+    /// Runs an action under the present serial, and then updates the records that depend on the leases of the
+    /// desk. A refusal becomes an answer.
     fn run(&mut self, at: Position, action: Action) -> Answer {
+        // The action is consumed below, so its details for a log line are taken first.
         let refusal = self.refusal_of(&action);
         let is_failure = matches!(action, Action::Release { is_failure: true, .. });
 
@@ -217,6 +243,7 @@ impl State {
         answer
     }
 
+    /// Passes an action to the part of the state that executes it.
     fn try_run(&mut self, at: Position, action: Action) -> Result<Answer, Refusal> {
         let serial = if planted::is_active(Bug::TokenFromIndex) { Serial(at.index) } else { self.serial };
         let change = Change { now: self.now, epoch: self.epoch, serial };
@@ -227,11 +254,11 @@ impl State {
                 self.keys.set(change, key, value, condition, expiry, previous)?
             }
             Action::SetMany { pairs, if_none_exist } => {
-                few(pairs.len())?;
+                check_key_count(pairs.len())?;
                 self.keys.set_many(change, pairs, if_none_exist)?
             }
             Action::Remove { keys, holder } => {
-                few(keys.len())?;
+                check_key_count(keys.len())?;
                 self.keys.remove_many(change, &keys, holder.as_deref())?
             }
             Action::Take { key } => self.keys.take(serial, &key)?,
@@ -278,6 +305,7 @@ impl State {
             Action::Transaction { guards, actions } => self.transaction(at, guards, actions)?,
 
             Action::Order(action) => {
+                // Orders that keep failing are recorded as a stop of trading: see `failures.rs`.
                 let attempt = self.attempt_of(&action);
                 let answer = self.order_with_state(at, *action)?;
                 if let Some(attempt) = attempt {
@@ -298,7 +326,8 @@ impl State {
                 Answer::Node(self.members.reserve(self.serial))
             }
             Action::RecordTenure(tenure) => {
-                let (term, wall_ms) = (tenure.term, tenure.wall_ms);
+                // The wall clock in the record of a former leader says nothing about this term.
+                let Tenure { term, wall_ms, .. } = *tenure;
                 let is_new = self.record_tenure(at, *tenure);
                 if is_new && term == at.term {
                     self.learn_wall_time(at, wall_ms);
@@ -332,6 +361,7 @@ impl State {
                 self.audit(at, *audit)?;
                 self.epoch = self.epoch.max(after).next(share);
                 self.keys.block_leases(change);
+
                 self.note_new_epoch(share);
                 self.begin_recovery();
                 self.follow_bot_gaps(GrantEnd::Failure);
@@ -393,6 +423,7 @@ impl State {
         self.run(at, action)
     }
 
+    /// Appends a record to the audit history. Refuses one with a text that is too long.
     fn audit(&mut self, at: Position, audit: Audit) -> Result<(), Refusal> {
         audit.check()?;
         self.note(|_| Some(Activity::Audit(audit.clone())));
@@ -400,17 +431,20 @@ impl State {
         Ok(())
     }
 
-    fn record(&mut self, at: Position, what: HistoryEvent) {
-        let record = HistoryRecord { serial: self.serial, term: at.term, time: self.now, event: what };
+    /// Appends an event to the history, with the serial, the term and the log time of the running command.
+    fn record(&mut self, at: Position, event: HistoryEvent) {
+        let record = HistoryRecord { serial: self.serial, term: at.term, time: self.now, event };
         self.history.append(record, self.level);
     }
 
     /// Returns the outcome of a command that ran before. A lease is reported as it is now: a grant that has been lost since must
     /// not look like one.
-    fn repeat(&self, remembered: &StoredOutcome, action: &Action) -> Outcome {
-        Outcome { made: remembered.made, repeated: true, answer: self.as_of_now(&remembered.answer, action) }
+    fn repeat(&self, stored: &StoredOutcome, action: &Action) -> Outcome {
+        Outcome { made: stored.made, repeated: true, answer: self.as_of_now(&stored.answer, action) }
     }
 
+    /// Returns the stored answer of a repeated action with each lease in its present state. An acquisition or
+    /// a renewal counts as granted only while the lease has the same holder and token.
     fn as_of_now(&self, answer: &Answer, action: &Action) -> Answer {
         match (answer, action) {
             (
@@ -418,11 +452,11 @@ impl State {
                 Action::Acquire { key, .. } | Action::Renew { key, .. },
             ) => {
                 let lease = self.lease_now(key);
-                let kept = match (then, &lease) {
+                let is_same_grant = match (then, &lease) {
                     (Some(then), Some(now)) => now.token == then.token && now.holder == then.holder,
                     _ => false,
                 };
-                Answer::Lease { granted: *granted && kept, lease }
+                Answer::Lease { granted: *granted && is_same_grant, lease }
             }
             (Answer::Lease { granted, .. }, Action::Release { key, .. }) => {
                 Answer::Lease { granted: *granted, lease: self.lease_now(key) }
@@ -441,7 +475,8 @@ impl State {
     }
 }
 
-fn few(keys: usize) -> Result<(), Refusal> {
+/// Refuses a command with so many keys that it could stall `apply`.
+fn check_key_count(keys: usize) -> Result<(), Refusal> {
     if keys <= KEYS_PER_COMMAND_MAX { Ok(()) } else { Err(Refusal::TooLarge) }
 }
 
@@ -453,6 +488,7 @@ impl Serial {
 
 // For a scratch copy.
 impl State {
+    /// Returns a state without keys or other records, in which actions get the same epoch, level and scripts.
     pub(crate) fn without_rows(&self, now: LogTime) -> Self {
         Self {
             epoch: self.epoch,

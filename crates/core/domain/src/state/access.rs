@@ -16,26 +16,31 @@ use crate::{
 const RIGHTS_TEXT_BYTES_MAX: usize = TEXT_BYTES_MAX / 2 - NAME_BYTES_MAX;
 
 impl State {
+    /// Applies a command on users, and writes it to the audit history. A rejection, such as an unknown user,
+    /// is an answer; only an audit text that is too long is a [`Refusal`].
     pub(super) fn access_action(&mut self, at: Position, action: AccessAction) -> Result<Answer, Refusal> {
         action.audit().check()?;
+
+        // The change is made on a copy, because the total size can still reject it afterwards.
         let mut access = Access::clone(&self.access);
-        let done = self.change_access(&mut access, &action);
-        let (answer, what) = match done {
-            Ok(done) => done,
+        let (answer, description) = match self.change_access(&mut access, &action) {
+            Ok(applied) => applied,
             Err(rejected) => return Ok(Answer::Access(rejected)),
         };
         if !access.fits() {
             return Ok(Answer::Access(AccessAnswer::Full));
         }
+
         if access != *self.access {
             self.access = Arc::new(access);
             self.access_touched = true;
         }
-        self.audit(at, Audit { subject: what, ..action.audit().clone() })?;
+        self.audit(at, Audit { subject: description, ..action.audit().clone() })?;
         Ok(Answer::Access(answer))
     }
 
     /// Changes the records, and returns the answer and a description of the change for the audit history.
+    /// The error is the answer to a rejected command.
     fn change_access(
         &self,
         access: &mut Access,
@@ -52,18 +57,20 @@ impl State {
                 }
                 let added = User { rights: rights.clone(), password: None, added: self.serial };
                 access.users.insert(user.clone(), added);
-                Ok((changed, format!("{user}: {}", shown(rights))))
+                Ok((changed, format!("{user}: {}", rights_text(rights))))
             }
             AccessAction::ChangeRights { user, change, .. } => {
                 let found = access.users.get(user).ok_or(AccessAnswer::Unknown)?;
-                let (before, after) = (found.rights.clone(), found.rights.changed(change.clone()));
+                let before = found.rights.clone();
+                let after = found.rights.changed(change.clone());
                 if after.role != Role::Admin {
                     keep_an_admin(access, user)?;
                 }
                 if !after.fits() {
                     return Err(AccessAnswer::Full);
                 }
-                let what = format!("{user}: {} → {}", shown(&before), shown(&after));
+
+                let what = format!("{user}: {} → {}", rights_text(&before), rights_text(&after));
                 let is_new = before != after;
                 access.users.entry(user.clone()).and_modify(|user| user.rights = after);
                 Ok((AccessAnswer::Changed(is_new), what))
@@ -73,7 +80,7 @@ impl State {
                 keep_an_admin(access, user)?;
                 access.users.remove(user);
                 access.tokens.retain(|_, token| token.user != *user);
-                Ok((changed, format!("{user}: {} → removed", shown(&before))))
+                Ok((changed, format!("{user}: {} → removed", rights_text(&before))))
             }
             AccessAction::SetCredential { user, credential, audit } => {
                 let found = access.users.get_mut(user).ok_or(AccessAnswer::Unknown)?;
@@ -87,8 +94,14 @@ impl State {
                         if access.tokens.len() >= ACCESS_TOKENS_MAX || access.tokens.contains_key(hash) {
                             return Err(AccessAnswer::Full);
                         }
-                        let (id, issued_ms, expires_ms) = (self.serial, audit.wall_ms, *expires_ms);
-                        let token = AccessToken { id, user: user.clone(), issued_ms, expires_ms };
+
+                        let id = self.serial;
+                        let token = AccessToken {
+                            id,
+                            user: user.clone(),
+                            issued_ms: audit.wall_ms,
+                            expires_ms: *expires_ms,
+                        };
                         access.tokens.insert(*hash, token);
                         Ok((AccessAnswer::Issued(id), format!("{user}: token {id} issued")))
                     }
@@ -104,6 +117,7 @@ impl State {
                 if *enforced && !access.users.values().any(|user| user.rights.role == Role::Admin) {
                     return Err(AccessAnswer::NoAdmin);
                 }
+
                 let is_new = std::mem::replace(&mut access.enforced, *enforced) != *enforced;
                 let word = |enforced| if enforced { "enforced" } else { "not enforced" };
                 let what = format!("rights: {} → {}", word(self.access.enforced), word(*enforced));
@@ -114,7 +128,7 @@ impl State {
 }
 
 /// Returns the rights for the audit history, without the end of a very long list.
-fn shown(rights: &Rights) -> String {
+fn rights_text(rights: &Rights) -> String {
     let mut text = rights.to_string();
     if text.len() > RIGHTS_TEXT_BYTES_MAX {
         text.truncate(text.floor_char_boundary(RIGHTS_TEXT_BYTES_MAX));

@@ -1,6 +1,9 @@
 //! Applies the commands on positions and balances: adjustments, facts about balances, and accepted findings.
 //!
 //! A command that names no configured record, or no open finding, changes nothing.
+//!
+//! The *desk* is the trading configuration. A *finding* is a difference between the log and the exchange,
+//! which an operator must accept. An account is *followed* if the leader reads it at the exchange.
 
 use super::State;
 use crate::trading::balance::BalanceEntry;
@@ -19,7 +22,11 @@ impl State {
         DeskView { trading: &self.trading, exposures: &self.exposures, level: self.level }
     }
 
-    /// Answers [`TradingAnswer::Stale`] if the source does not hold the quantity, as after another operator has assigned it.
+    /// Applies an operator's adjustment, which takes a quantity from a source position, gives it to a target
+    /// position, or both.
+    ///
+    /// Answers [`TradingAnswer::Stale`] if the source does not hold the quantity, as after another operator
+    /// has assigned it.
     pub(super) fn adjust_position(
         &mut self,
         at: Position,
@@ -27,15 +34,18 @@ impl State {
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
         let Adjustment { account, symbol, position_side, to, quantity, .. } = adjustment;
-        let (source, target) = (adjustment.source(), adjustment.target());
+        let source = adjustment.source();
+        let target = adjustment.target();
 
         let has_account = self
             .trading
             .configuration
             .account(account)
-            .is_some_and(|it| it.has_position_side(*position_side));
+            .is_some_and(|configured| configured.has_position_side(*position_side));
         let is_configured =
             has_account && to.as_ref().is_none_or(|id| self.trading.configuration.strategy(id).is_some());
+
+        // A position can outlast its account or strategy in the desk, and must still be corrected.
         if !is_configured && !target.as_ref().or(source.as_ref()).is_some_and(|key| self.is_left_behind(key))
         {
             return Ok(TradingAnswer::Unknown);
@@ -60,22 +70,30 @@ impl State {
 
     /// Returns whether a quantity is between zero and a position, before or after its fees.
     fn has_quantity(&self, key: &PositionKey, quantity: Total) -> bool {
-        let ends = [Total::ZERO, self.trading.counters.position(key), self.trading.quantity(key)];
-        ends.iter().any(|end| *end <= quantity) && ends.iter().any(|end| *end >= quantity)
+        let bounds = [Total::ZERO, self.trading.counters.position(key), self.trading.quantity(key)];
+        bounds.iter().any(|bound| *bound <= quantity) && bounds.iter().any(|bound| *bound >= quantity)
     }
 
+    /// Records a fact that the leader has read about the balances of an account. Answers
+    /// [`TradingAnswer::Stale`] for an entry that is out of order.
     pub(super) fn record_balance(&mut self, account: AccountId, entry: BalanceEntry) -> TradingAnswer {
-        if !self.trading.configuration.account(&account).is_some_and(|it| it.is_followed()) {
+        if !self.trading.configuration.account(&account).is_some_and(|configured| configured.is_followed()) {
             return TradingAnswer::Unknown;
         }
-        if self.trading.balances.contains_key(&account) == matches!(entry, BalanceEntry::Opening { .. }) {
+
+        // The opening balances come first, and only once.
+        let has_opened = self.trading.balances.contains_key(&account);
+        let is_opening = matches!(entry, BalanceEntry::Opening { .. });
+        if has_opened == is_opening {
             return TradingAnswer::Stale;
         }
+
         self.trading.balances.entry(account).or_default().record(entry, self.serial);
         CHANGED
     }
 
-    /// The audit records the amounts, which the command does not contain.
+    /// Books the finding with this id on an operator's word. Answers [`TradingAnswer::Unknown`] if none is
+    /// open. The audit records the amounts, which the command does not contain.
     pub(super) fn accept_finding(
         &mut self,
         at: Position,
@@ -98,7 +116,8 @@ impl State {
             .iter_mut()
             .find_map(|(account, balances)| Some((account, balances.accept(id)?)))?;
 
-        let (expected, actual) = (finding.difference.expected, finding.difference.actual);
+        let expected = finding.difference.expected;
+        let actual = finding.difference.actual;
         Some(format!("finding {id}: {asset} of account {account}, expected {expected}, actual {actual}"))
     }
 

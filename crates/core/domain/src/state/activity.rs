@@ -1,4 +1,7 @@
 //! Records the [`Activity`] of a command, if the caller has asked for it. Nothing here changes the replicated state.
+//!
+//! An activity is a change or a refusal that becomes a log line or a count. A command is *observed* while
+//! `State::activity` is `Some`.
 
 use super::State;
 use crate::activity::Activity;
@@ -16,6 +19,7 @@ impl State {
         (outcome, self.activity.take().unwrap_or_default())
     }
 
+    /// Records an activity. The closure runs only if the command is observed, so that others pay nothing.
     pub(super) fn note(&mut self, activity: impl FnOnce(&Self) -> Option<Activity>) {
         if self.activity.is_some()
             && let Some(activity) = activity(self)
@@ -24,9 +28,12 @@ impl State {
         }
     }
 
-    /// Returns the activity for a refusal of this action, as far as it is known before the action runs.
+    /// Returns the activity to record if this action is refused, still without the reasons: see
+    /// [`State::note_refusal`]. `None` if the command is not observed, or refusals of its kind are not
+    /// logged.
     pub(super) fn refusal_of(&self, action: &Action) -> Option<Activity> {
         self.activity.as_ref()?;
+
         let reasons = Vec::new();
         match action {
             Action::Renew { key, token, .. } | Action::Release { key, token, .. } => {
@@ -67,6 +74,8 @@ impl State {
                         *order = Some(*id);
                     }
                 }
+
+                // Any other answer is no refusal.
                 _ => return,
             },
             _ => return,
@@ -74,15 +83,20 @@ impl State {
         self.note(|_| Some(refusal));
     }
 
-    /// Returns the position into which an order counts, for [`State::note_order`].
+    /// Returns the size of the order's position, for [`State::note_order`]; `None` if the command is not
+    /// observed.
     pub(super) fn observed_position(&self, order: &Order) -> Option<Total> {
         self.activity.as_ref().map(|_| self.trading.quantity(&order.position_key()))
     }
 
-    /// Notes the change of an order's status, and that of its position from `held`.
-    pub(super) fn note_order(&mut self, before: Option<&Order>, order: &Row, held: Total) {
+    /// Records an activity if an order is new or has another status than `before`, and one if its position is
+    /// no longer `position_before`.
+    pub(super) fn note_order(&mut self, before: Option<&Order>, order: &Row, position_before: Total) {
         // In the term of its authorisation: only a report, not an election, changes an order here.
-        let present = TermAndTime { term: order.authorization.map_or(0, |it| it.term), now: self.now };
+        let present = TermAndTime {
+            term: order.authorization.map_or(0, |authorization| authorization.term),
+            now: self.now,
+        };
         let status = order.status(present);
         self.note(|state| {
             before.is_none_or(|before| before.status(present) != status).then(|| Activity::Order {
@@ -92,13 +106,14 @@ impl State {
                 is_new: before.is_none(),
             })
         });
+
         self.note(|state| {
             let key = order.position_key();
             let quantity = state.trading.quantity(&key);
-            (quantity != held).then(|| Activity::Position {
+            (quantity != position_before).then(|| Activity::Position {
                 key,
                 order: order.id,
-                change: quantity.minus(held),
+                change: quantity.minus(position_before),
                 quantity,
             })
         });
@@ -107,7 +122,9 @@ impl State {
     /// Notes the expiry of a key if it is the lease of a strategy. Other keys expire all the time.
     pub(super) fn note_expiry(&mut self, key: &Key) {
         self.note(|state| {
-            let mut leases = state.trading.configuration.strategies().map(|it| it.lease.as_str().as_bytes());
+            let mut leases =
+                state.trading.configuration.strategies().map(|strategy| strategy.lease.as_str().as_bytes());
+            // Leases are keys of database 0.
             (key.database == 0 && leases.any(|name| *name == *key.name))
                 .then(|| Activity::LeaseExpired(key.clone()))
         });

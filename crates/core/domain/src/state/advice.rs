@@ -1,6 +1,10 @@
 //! Advice for a refused order: the causes behind its reasons that a trader could not see from them.
 //!
 //! The API adds it to the message of a refusal. It is computed from the present state and is never stored.
+//!
+//! An *exit* makes its strategy's position smaller, even if all other open orders on its side are filled.
+//! Exits pass many controls that refuse other orders, so most advice explains why an order is no exit.
+//! *Unassigned* trades belong to no strategy: they were made by hand, or found after a restore.
 
 use std::fmt;
 
@@ -36,13 +40,17 @@ impl State {
             return Vec::new();
         }
 
+        // See the order as the check did: with its quantity, and beside the order that it replaces.
         let intent = &self.desk().sized(intent.clone(), self.wall_ms().unwrap_or_default());
         let old = replaced.and_then(|id| self.orders.get(id)).filter(|old| old.exposure().is_some());
         let overlap =
             old.map_or(Overlap::None, |old| self.conditional_overlap(old, intent).unwrap_or(Overlap::Both));
+
         let limit = self.limit_against_exit(intent, overlap, reasons);
         let mut advice = Vec::from_iter(limit.map(|(_, scope)| Advice::LimitExits(scope)));
 
+        // The remaining advice helps only an order that is no exit, and was refused by a control that exits
+        // pass.
         let desk = self.desk();
         let is_exit = desk.classify(intent, overlap.added_quantity(intent.quantity.into())).is_exit();
         if is_exit || !reasons.iter().any(Reason::spares_exits) {
@@ -52,6 +60,8 @@ impl State {
         let key = PositionKey::of(intent);
         let is_against_position =
             desk.closing_side(&key) == intent.side && !self.trading.held(&key).is_zero();
+
+        // On futures only a reducing order is an exit.
         if self.trading.configuration.market_of(&intent.account) == Market::Linear {
             advice.extend(is_against_position.then_some(Advice::SetReduceOnly));
             advice.extend(
@@ -61,6 +71,7 @@ impl State {
             return advice;
         }
 
+        // Unassigned trades may have closed a part of the position already.
         if is_against_position {
             for holder in Unassigned::ALL {
                 let quantity = desk.unassigned_against(&key, intent.side, holder);
@@ -68,6 +79,7 @@ impl State {
             }
         }
 
+        // The order alone would fit the position, so other open orders use it up.
         if Total::from(intent.quantity) <= desk.closable(&key, intent.side) {
             advice.extend(self.competing_orders(intent, replaced));
         }
@@ -85,10 +97,13 @@ impl State {
     fn competing_orders(&self, intent: &Intent, replaced: Option<OrderId>) -> Vec<Advice> {
         let key = PositionKey::of(intent);
         let mut open = self.orders.open_in(&key.account, &key.symbol);
+
+        // A restored order, which the log had lost, may be one of the strategy's own.
         open.retain(|order| {
             let competes = order.position_key() == key || order.restored_id().is_some();
             competes && order.side() == Some(intent.side) && Some(order.id) != replaced
         });
+
         open.sort_by_key(|order| order.is_open());
 
         let advise = |order: &Order| match order.is_open() {

@@ -1,4 +1,7 @@
 //! Applies the amendment of an order. It is checked like a new order of that size, beside which the present size does not count.
+//!
+//! An amendment gives a resting limit order on futures a new price or quantity, which together are its
+//! *size*.
 
 use super::State;
 use super::orders::refused;
@@ -14,6 +17,8 @@ use crate::trading::venue::{Market, Valuation};
 use crate::{Answer, Position, Refusal};
 
 impl State {
+    /// Authorises an amendment, and answers with the data to sign its request. The order keeps its present
+    /// size until the venue reports the outcome.
     pub(super) fn amend_order(&mut self, at: Position, amend: Amend) -> Result<Answer, Refusal> {
         let Amend { order: id, account, quantity, price, lease, token, wall_ms } = amend;
         let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
@@ -39,7 +44,8 @@ impl State {
         order.valuation = valuation.map(|new| Valuation { price: new.price.max(before.price), ..new });
 
         let signing = self.signing(&order, wall_ms);
-        let (serial, window_ms) = (self.serial, signing.window_ms);
+        let serial = self.serial;
+        let window_ms = signing.window_ms;
         order.amendment = Some(Box::new(Amendment {
             authorization: Authorization {
                 serial,
@@ -58,6 +64,7 @@ impl State {
         }));
         order.changed(serial, self.now);
 
+        // The request counts towards the message rates, and as a trial of a half-open circuit breaker.
         self.count_messages(&order, 1);
         self.trading.count_trial(&account);
         self.learn_wall_time(at, wall_ms);
@@ -76,6 +83,8 @@ impl State {
     ) -> Checked {
         let lease = self.lease_of(&amended.lease);
         let request = self.request(present, Sender::Cluster, lease.as_ref(), wall_ms);
+
+        // The limits already count the order with this quantity and notional.
         let counted = order.quantity(&order.evidence()).unwrap_or(before.quantity);
         let notional = order.valuation.as_ref().map_or(Total::ZERO, |valuation| valuation.notional(counted));
 
@@ -90,7 +99,7 @@ impl State {
             faults.push(Reason::NotInState);
         }
 
-        // The venue would cancel the order.
+        // The venue would cancel an order whose new quantity is not above its fills.
         let filled = order.filled_quantity();
         if is_resting && filled.is_positive() && amended.quantity <= filled {
             let instrument = self.trading.configuration.instrument_of(&amended.account, &amended.symbol);

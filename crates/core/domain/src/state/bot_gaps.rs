@@ -1,4 +1,8 @@
 //! The part of `apply` that records the times in which a strategy with `standbys_min` has no working bot.
+//!
+//! Such a time is a *gap*. `standbys_min` is the number of standby bots that the strategy should have. A
+//! *grant* is one holding of its lease, under one fencing token. The records use wall time, which is known
+//! only once the records of outages ([`Uptime`]) have begun.
 
 use super::State;
 use crate::reliability::bot_gaps::{BotGaps, GapCause, Progress, StrategyGaps};
@@ -25,6 +29,8 @@ impl State {
         self.bot_gaps().0.iter().filter(awaits).map(|(id, _)| id.clone()).collect()
     }
 
+    /// Records a holder's report that its bot is starting, working or stopping. Answers whether that was
+    /// news.
     pub(super) fn note_progress(&mut self, lease: &LeaseName, token: Token, progress: Progress) -> Answer {
         let Some(at_ms) = self.uptime().map(|uptime| uptime.last_entry_ms(self.now)) else {
             return Answer::Changed(false);
@@ -39,13 +45,16 @@ impl State {
     }
 
     /// Brings the records in step with the leases and the configuration.
+    /// `end` is the way in which the last command frees a lease.
     pub(super) fn follow_bot_gaps(&mut self, end: GrantEnd) {
         if self.level < level::STANDBYS {
             return;
         }
 
         let configuration = self.trading.configuration.clone();
-        let is_followed = |id: &StrategyId| configuration.strategy(id).is_some_and(|it| it.standbys_min > 0);
+        let is_followed =
+            |id: &StrategyId| configuration.strategy(id).is_some_and(|strategy| strategy.standbys_min > 0);
+        // Look first: `reliability_mut` marks the records as changed, and can copy them.
         if !self.bot_gaps().0.keys().all(is_followed) {
             self.reliability_mut().bot_gaps.0.retain(|id, _| is_followed(id));
         }
@@ -55,6 +64,8 @@ impl State {
         }
     }
 
+    /// Updates a strategy's gaps if its lease has another token than the recorded one: the end of the old
+    /// grant begins a gap, and a new grant ends it.
     fn follow_bot_of(&mut self, strategy: &Strategy, end: GrantEnd) {
         let Some(uptime) = self.uptime() else { return };
         let lease = self.lease_of(&strategy.lease);
@@ -63,6 +74,7 @@ impl State {
             return;
         }
 
+        // Find why the recorded bot has ended, and when it was last known to be alive.
         let at_ms = uptime.last_entry_ms(self.now);
         let ended = recorded.map(|bot| match end {
             GrantEnd::Expiry => (GapCause::Expired, last_renewal_ms(uptime, at_ms, bot.ttl_ms)),
@@ -81,6 +93,7 @@ impl State {
         self.reliability_mut().bot_gaps.drop_oldest();
     }
 
+    /// Returns the records of a strategy, which begin at `at_ms` if it has none yet.
     fn gaps_mut(&mut self, strategy: &StrategyId, at_ms: i64) -> &mut StrategyGaps {
         let records = &mut self.reliability_mut().bot_gaps.0;
         records.entry(strategy.clone()).or_insert_with(|| StrategyGaps::begin(at_ms))
@@ -90,8 +103,10 @@ impl State {
 /// Returns the time of the last renewal of a lease that has just expired. Each change of leader since has extended it.
 fn last_renewal_ms(uptime: &Uptime, expired_ms: i64, ttl_ms: u64) -> i64 {
     let mut renewed_ms = expired_ms.saturating_sub_unsigned(ttl_ms);
-    for (place, outage) in uptime.outages.iter().enumerate().rev() {
-        let has_same_leader = place > 0 && uptime.outages[place - 1].term == outage.term;
+
+    // Log time stands still between two leaders, so such an outage has used none of the TTL.
+    for (index, outage) in uptime.outages.iter().enumerate().rev() {
+        let has_same_leader = index > 0 && uptime.outages[index - 1].term == outage.term;
         if outage.end_ms > renewed_ms && !has_same_leader {
             renewed_ms = renewed_ms.saturating_sub_unsigned(outage.end_ms.abs_diff(outage.start_ms));
         }

@@ -1,6 +1,10 @@
 //! Applies the commands on the state of leases and on hand-overs, and finds the strategies that lack a working bot.
 //!
 //! Only the present token of a lease writes its state, so a frozen former holder cannot.
+//!
+//! The *state of a lease* is a set of named values that outlive its holders. A *grant* is one holding of a
+//! lease, under one fencing token. A *hand-over* asks the holder to give way to a standby. *Dust* is a
+//! position below the symbol's minimum order.
 
 use super::State;
 use crate::bot::{BotAction, StateWrite};
@@ -26,6 +30,8 @@ impl State {
         }
     }
 
+    /// Changes the state of a lease, whole or not at all. Answers like a renewal: not granted if the writer's
+    /// token is not the present one. Answers with a conflict if the guard fails.
     fn write_state(&mut self, at: Position, write: StateWrite) -> Result<Answer, Refusal> {
         let StateWrite { lease: name, token, guard, clear, change, claimed } = write;
         let lease = self.lease_of(&name);
@@ -34,6 +40,7 @@ impl State {
             return Ok(Answer::Lease { granted: false, lease });
         }
 
+        // The guard makes the write a compare-and-set. An absent value has the revision 0.
         if let Some((key, expected)) = guard {
             let value = self.lease_states.get(&(name.clone(), key));
             if value.map(|value| value.revision).unwrap_or_default() != expected {
@@ -41,6 +48,7 @@ impl State {
             }
         }
 
+        // No reserve here: that is for the state which an exit carries.
         change.check_limits()?;
         if !self.lease_states.has_room(&name, &change, 0) {
             return Err(Refusal::Full);
@@ -56,6 +64,8 @@ impl State {
         Ok(Answer::Lease { granted: true, lease })
     }
 
+    /// Records an operator's request that the holder with this token gives way. Answers like a renewal: not
+    /// granted if the lease is free or has another token.
     fn ask_for_hand_over(
         &mut self,
         at: Position,
@@ -80,11 +90,13 @@ impl State {
     }
 
     /// Brings the records of grants in step with the leases and the configuration.
+    /// They show a missing bot and a crash loop. `end` is the way in which the last command frees a lease.
     pub(super) fn follow_grants(&mut self, end: GrantEnd) {
         if self.level < level::STANDBYS {
             return;
         }
 
+        // The map is built anew, so that a strategy without `standbys_min` loses its record.
         let before = std::mem::take(&mut self.trading.bots.grants);
         let configuration = self.trading.configuration.clone();
         for strategy in configuration.strategies().filter(|strategy| strategy.standbys_min > 0) {

@@ -2,6 +2,10 @@
 //! get it from here.
 //!
 //! A take-profit is no cover. Neither is a stop that is being canceled, or a stop-limit whose limit the market has passed.
+//!
+//! A position has a *holder*: a strategy, the orders placed by hand, or the *restored* orders. Those were
+//! placed after the backup from which the cluster was restored, so their strategy is unknown. A stop is
+//! *confirmed* once the venue has shown it (`is_alive`).
 
 use super::State;
 use crate::Decimal;
@@ -41,6 +45,8 @@ impl State {
             return self.cover(&key(Holder::Strategy(strategy.clone())));
         }
 
+        // A row without a strategy joins the restored trades and those by hand. Only a part on the side of
+        // their sum adds cover.
         let desk = self.desk();
         let parts = [key(Holder::Restored), key(Holder::ByHand)];
         let position: Total = parts.iter().map(|part| desk.position_to_cover(part)).sum();
@@ -62,6 +68,8 @@ impl State {
             return cover;
         }
 
+        // On Spot a restored stop can be any strategy's, so the restored holder and the strategies share
+        // their stops.
         match key.holder {
             Holder::Restored => {
                 for strategy in desk.strategies_beside(key).filter(|other| desk.closing_side(other) == side) {
@@ -75,16 +83,20 @@ impl State {
     }
 
     /// Returns the cover by the stops that belong to the position's holder.
+    /// `counts` selects the stops.
     fn own_cover(&self, key: &PositionKey, counts: &dyn Fn(&Order) -> bool) -> Cover {
         let side = self.desk().closing_side(key);
         let mut cover = Cover::none(self.desk().position_to_cover(key));
 
         for stop in self.stop_losses(key).filter(|stop| counts(stop) && !self.is_passed(stop)) {
             let conditions = stop.conditions();
+            // A stop with `close_position` has no quantity of its own: it closes the whole position.
             let quantity = match conditions.close_position {
                 true => cover.quantity.plus(cover.uncovered),
                 false => stop.open_quantity().unwrap_or_default().into(),
             };
+
+            // The trigger of a trailing stop moves at the venue.
             let stop_price = conditions.stop_price.filter(|_| conditions.trailing_delta_bps.is_none());
             cover.join(Cover { quantity, stop_price, ..Cover::default() }, side);
         }
@@ -101,32 +113,38 @@ impl State {
             return Cover::default();
         }
 
+        // The tuples give the order of the strategies: `false` sorts first, and the key breaks ties.
         let watches = &self.trading.protection.watches;
         let had_no_stop = |key: &PositionKey| watches.get(key).is_none_or(|watch| watch.ended_stop.is_none());
         let earlier = desk
             .strategies_beside(key)
             .filter(|other| (had_no_stop(other), *other) < (had_no_stop(key), key));
-        let of_earlier: Total = earlier.map(|other| self.own_cover(other, counts).uncovered).sum();
-        let taken = of_earlier.plus(self.trading.held(&restored).max(Total::ZERO));
+        let needed_by_earlier: Total = earlier.map(|other| self.own_cover(other, counts).uncovered).sum();
+        let taken = needed_by_earlier.plus(self.trading.held(&restored).max(Total::ZERO));
 
         let stops = self.own_cover(&restored, counts);
         Cover { quantity: stops.quantity.minus(taken), ..stops }
     }
 
     /// Returns the plain restored stops on Spot that can only be this strategy's: no other has an uncovered position of their size.
+    /// A plain stop is in no OCO list.
     pub(super) fn restored_stops_of(&self, key: &PositionKey) -> Vec<Row> {
         let restored = key.held_by(Holder::Restored);
         if self.exposures.own(&restored).orders == 0 || !self.protects(key) {
             return Vec::new();
         }
 
+        // Find the greatest position that a stop could protect instead: that of another strategy, or the
+        // restored purchases.
         let desk = self.desk();
         let others = desk.strategies_beside(key).filter(|other| *other != key);
         let uncovered = others.map(|other| self.own_cover(other, &|_| true).uncovered);
-        let greatest = uncovered.fold(self.trading.held(&restored), Total::max);
+        let greatest_other = uncovered.fold(self.trading.held(&restored), Total::max);
 
+        // A stop can exceed its position a little, for fees.
         let fits_no_other = |stop: &Order| {
-            Total::from(stop.open_quantity().unwrap_or_default()) > greatest.plus(excess_max(greatest))
+            Total::from(stop.open_quantity().unwrap_or_default())
+                > greatest_other.plus(excess_max(greatest_other))
         };
         let plain =
             self.stop_losses(&restored).filter(|stop| stop.market == Market::Spot && stop.list().is_none());
@@ -158,6 +176,8 @@ impl State {
             return if has_moved { owner() } else { key };
         }
 
+        // A position is stranded if the desk no longer has its names. It has moved once at most dust is left
+        // of it.
         let is_stranded = configuration.missing_name(&key).is_some();
         if !is_stranded || !self.is_dust(&key, self.trading.held(&key).absolute()) {
             return key;
@@ -172,6 +192,7 @@ impl State {
     }
 
     /// Returns whether the market has passed both the trigger and the limit of a stop-limit, which then rests unfilled.
+    /// Returns false for a stop without a limit, and without a market price.
     pub(super) fn is_passed(&self, stop: &Order) -> bool {
         let Some(limit) = stop.size().map(|size| size.price) else { return false };
         let trigger = stop.conditions().stop_price.unwrap_or(limit);
@@ -217,6 +238,7 @@ impl State {
 }
 
 impl Cover {
+    /// Returns the cover of a position without stops.
     fn none(position: Total) -> Self {
         Self { uncovered: position.absolute(), ..Self::default() }
     }
@@ -232,6 +254,7 @@ impl Cover {
         self.quantity = self.quantity.plus(added);
         self.uncovered = self.uncovered.minus(added);
 
+        // A falling market reaches the highest sell stop first, and a rising one the lowest buy stop.
         let prices = self.stop_price.into_iter().chain(stops.stop_price);
         self.stop_price = if side == Side::Sell { prices.max() } else { prices.min() };
     }

@@ -1,6 +1,11 @@
 //! Keeps the way out of a position open: waives controls for the stops and exits that it needs. `docs/protection.md` has the rules.
 //!
 //! A waiver must never let an entry pass.
+//!
+//! An *exit* makes its strategy's position smaller, and any other order is an *entry*. A *waiver* lets an
+//! exit pass one control: a kill switch, a circuit breaker, a message rate or the price collar. The
+//! *allowance* is a small rate of its own, for the exits of a strategy that exceed its message rates. *Old
+//! fees* are fees in the base asset that exits have taken from the account's other coins.
 
 use super::State;
 use crate::limits::{ADMITTED_STOP_DISTANCE_BPS_MIN, EXIT_ALLOWANCE_ORDERS, EXIT_ALLOWANCE_WINDOW_MS};
@@ -27,8 +32,10 @@ impl State {
         self.level >= level::PROTECTION && account.is_some_and(|account| account.mode == AccountMode::Gateway)
     }
 
-    /// Returns whether `protect_positions` holds for a position. That of restored orders can be any strategy's on its account.
-    /// A strategy that has left the desk took its key along, so there the others on the account decide too.
+    /// Returns whether the setting `protect_positions` holds for a position.
+    ///
+    /// The position of restored orders can be any strategy's, and a strategy that has left the desk has no
+    /// settings any more. Such a position is protected if any strategy on its account has the setting.
     pub(super) fn protects(&self, key: &PositionKey) -> bool {
         let asks =
             |strategy: &Strategy| strategy.protect_positions && strategy.accounts.contains(&key.account);
@@ -39,6 +46,8 @@ impl State {
         is_asked && self.is_under_protection(&key.account)
     }
 
+    /// Returns the strategy that holds a position; `None` for another holder, or if the desk no longer has
+    /// it.
     pub(super) fn strategy_of(&self, key: &PositionKey) -> Option<&Strategy> {
         self.trading.configuration.strategy(key.holder.strategy()?)
     }
@@ -82,6 +91,7 @@ impl State {
         Waivers {
             switches: self.is_resting_stop(intent, request.wall_ms)
                 && self.fits_uncovered_part(&key, intent, id),
+            // A strategy sends one exit at a time to a failing venue. An authorised one has had its turn.
             failed_breaker: id.is_some() || !self.has_exit_in_flight(intent, present),
             message_rate: self.has_allowance(&intent.strategy),
             better_price: true,
@@ -90,12 +100,15 @@ impl State {
 
     /// Returns whether an authorised order may be sent although failed requests have opened the venue's circuit breaker.
     pub fn passes_failed_breaker(&self, order: &Order) -> bool {
+        // The cluster has made such an order itself, for a flatten.
         if order.is_closing {
             return self.level >= level::PROTECTION && (order.market == Market::Linear || order.is_stop());
         }
         self.protects(&order.position_key()) && self.is_exit(order)
     }
 
+    /// Returns whether an authorised order is an exit. The open orders already contain it, so it adds no
+    /// quantity.
     fn is_exit(&self, authorized: &Order) -> bool {
         authorized.intent().is_some_and(|intent| self.desk().classify(intent, Total::ZERO).is_exit())
     }
@@ -109,6 +122,8 @@ impl State {
         let market = self.trading.market_price(&intent.account, &intent.symbol, wall_ms);
         let Some((market, trigger)) = market.zip(intent.trigger_price(market)) else { return false };
 
+        // The distance is positive on the side where the stop rests: below the market for a sale. A stop that
+        // is too near would be a sale in disguise.
         let distance = closed_by(intent.side, Total::from(market).minus(trigger.into()));
         is_plain
             && market
@@ -117,6 +132,7 @@ impl State {
     }
 
     /// Returns whether a stop is for the part of a position that no other stop covers, not even an unconfirmed one.
+    /// `id` is that of the stop itself, once it is authorised.
     fn fits_uncovered_part(&self, key: &PositionKey, stop: &Intent, id: Option<OrderId>) -> bool {
         let cover = self.cover_by(key, &|other| Some(other.id) != id);
         if !self.is_closed_by(key, stop.side) || self.is_dust(key, cover.uncovered) {
@@ -128,6 +144,8 @@ impl State {
         is_spot || cover.quantity.is_zero() || Total::from(stop.quantity) <= cover.uncovered
     }
 
+    /// Returns whether the order's strategy has an exit on this account that still waits for the venue's
+    /// answer.
     fn has_exit_in_flight(&self, intent: &Intent, present: TermAndTime) -> bool {
         self.orders.pending(&intent.account).any(|order| {
             order.strategy() == Some(&intent.strategy)
@@ -136,10 +154,12 @@ impl State {
         })
     }
 
+    /// Returns whether a strategy's allowance has room for one more exit now.
     pub(super) fn has_allowance(&self, strategy: &StrategyId) -> bool {
         self.allowance_wait_ms(strategy) == 0
     }
 
+    /// Returns the time until a strategy's allowance has room for one more exit.
     pub(super) fn allowance_wait_ms(&self, strategy: &StrategyId) -> u64 {
         let clock = self.trading.protection.exit_clocks.get(strategy).copied().unwrap_or_default();
         EXIT_ALLOWANCE.wait_ms(clock, 1, self.now)
@@ -164,6 +184,7 @@ impl State {
             return false;
         }
 
+        // This is below zero if the order is on the side that would enlarge the position.
         let position = closed_by(intent.side, self.trading.held(&PositionKey::of(intent)));
         intent.quantity.is_positive() && Total::from(intent.quantity) <= position
     }

@@ -1,6 +1,10 @@
 //! Counts what becomes of valid orders, so that failures without a known obstacle are a stop, too.
 //!
 //! The counts must never change the answer to a command. While no order fails, the report of a placed one needs no look-up here.
+//!
+//! An *attempt* is one try to place an order. A *streak* is a series of failed attempts without a success
+//! between them. An account has one for all its orders, and one for each *kind*: a symbol with an order type.
+//! A streak that lasts is recorded as a *stop* of trading, which has nothing to do with stop orders.
 
 use super::State;
 use crate::orders::command::{OrderAction, OrderAnswer};
@@ -21,8 +25,11 @@ pub(super) struct Attempt {
     stage: Stage,
 }
 
+/// Step of an attempt that the command belongs to.
 enum Stage {
+    /// The command submits the order.
     Submitted(Sender),
+    /// The command is a report about the order. `had_failed`: an earlier report has shown a failure.
     Sent { order: OrderId, had_failed: bool },
 }
 
@@ -42,6 +49,7 @@ impl State {
             return action.submit().map(|submit| attempt(&submit.intent, Stage::Submitted(submit.sender)));
         };
 
+        // Any other report could only end a streak, and there is none.
         let can_fail = matches!(
             report.fact,
             Fact::Unknown(_) | Fact::Withheld(_) | Fact::Status { status: VenueStatus::Expired(_), .. }
@@ -65,6 +73,7 @@ impl State {
 
         let (has_succeeded, failure) = match (stage, &**answer) {
             (Stage::Sent { order, had_failed }, _) => {
+                // An order counts as failed only once, however many reports follow.
                 let Some(order) = self.orders.get(order) else { return };
                 (is_placed(order), failure_of(order).filter(|_| !had_failed))
             }
@@ -79,12 +88,14 @@ impl State {
                 | OrderAnswer::Refused { reasons }
                 | OrderAnswer::Held { reasons, .. },
             ) => {
+                // A refusal counts only if all its reasons are faults of the cluster.
                 let faults: Option<Vec<_>> = reasons.iter().map(fault_of_cluster).collect();
                 (false, faults.and_then(|faults| faults.first().map(ToString::to_string)))
             }
             _ => return,
         };
 
+        // A success ends the streak of the account (`None`) and that of its own kind.
         let failures = &mut self.trading.failures;
         if has_succeeded {
             self.trading_touched.records |=
@@ -95,6 +106,8 @@ impl State {
         }
     }
 
+    /// Counts the venue's rejection of an order as a failure. Answers `Unchanged` unless the cluster has sent
+    /// the order and the venue has rejected it.
     pub(super) fn count_rejection(&mut self, order: OrderId) -> TradingAnswer {
         if let Some(order) = self.orders.get(order).filter(|order| is_counted(order) && !is_placed(order))
             && let Some(rejection) = order.venue.refused.as_ref().or(order.venue.ends.rejected.as_ref())
@@ -121,11 +134,11 @@ impl State {
             // A failover explains no failure, and must not begin the count anew.
             let ongoing =
                 self.reliability.stops.0.get(&account).into_iter().flat_map(|stops| stops.ongoing.keys());
-            let known: Vec<_> = ongoing
+            let known_stops: Vec<_> = ongoing
                 .filter(|stop| stop.cause != StopCause::OrdersFailing && !stop.cause.is_of_failover())
                 .collect();
             let is_explained = |kind: Option<&OrderKind>| {
-                known.iter().any(|stop| {
+                known_stops.iter().any(|stop| {
                     stop.symbol.is_none() || stop.symbol.as_ref() == kind.map(|(symbol, _)| symbol)
                 })
             };
@@ -145,7 +158,8 @@ impl State {
         }
     }
 
-    /// Ends the stops of outdated streaks at their last failure: nothing is known about the time since.
+    /// Ends the stops whose streaks have had no further failure for a long time. They end at their last
+    /// failure: nothing is known about the time since.
     fn end_outdated_stops(&mut self, account: &AccountId) {
         let Some(now_ms) = self.uptime().map(|uptime| uptime.last_entry_ms(self.now)) else { return };
         let stops = self
@@ -157,6 +171,7 @@ impl State {
         let (outdated, current): (Vec<_>, Vec<_>) =
             stops.partition(|(_, streak)| streak.is_outdated(self.now));
 
+        // Streaks of several order types in one symbol share a stop, which lasts as long as any of them.
         for (key, streak) in outdated {
             if current.iter().all(|(other, _)| *other != key) {
                 let end_ms = now_ms.saturating_sub_unsigned(self.now.remaining_ms(streak.last));
@@ -173,6 +188,7 @@ impl State {
             .stops(account)
             .into_iter()
             .filter(|(kind, _)| StopKey::of_failures(*kind) == *stop);
+        // `remaining_ms` is the difference of two log times: here, from the first failure until now.
         streaks.map(|(_, streak)| self.now.remaining_ms(streak.first)).max().unwrap_or_default()
     }
 }

@@ -2,6 +2,10 @@
 //!
 //! The elected node chooses their quantities, and `apply` checks each again, so that one from a leader with an old view is refused.
 //! On a spot market nothing else keeps a sale within the position, so it must never exceed what the strategy certainly holds.
+//!
+//! A *flatten* closes the positions in the scope (`subject`) of a kill switch. Each position gets a limited
+//! number of *rounds* of market orders. An account ends with its *rests*, the residual positions that could
+//! not be closed. The *kept stops* are the protective stops that the kill switch has not canceled.
 
 use std::collections::BTreeSet;
 
@@ -31,9 +35,11 @@ impl State {
     /// Returns the progress of a flatten that has just begun.
     pub(super) fn new_flatten(&self, subject: &Subject) -> Flatten {
         let configuration = &self.trading.configuration;
+
         // A position outlasts the permission to trade it.
         let positions =
             if self.level >= level::PROTECTION { self.positions_to_flatten(subject) } else { Vec::new() };
+
         let is_covered = |account: &&Account| {
             let has_position = positions.iter().any(|key| key.account == account.id);
             account.mode == AccountMode::Gateway
@@ -44,6 +50,8 @@ impl State {
         Flatten { pending, ..Flatten::default() }
     }
 
+    /// Authorises one closing order of a flatten, and counts its round. Answers with all reasons if the order
+    /// is refused.
     pub(super) fn close_position(&mut self, at: Position, close: Close) -> Result<Answer, Refusal> {
         let Close { subject, position, side, quantity, round, wall_ms } = close;
         let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
@@ -58,7 +66,10 @@ impl State {
             self.known(&intent).map(|known| known.map_or_else(|reason| reason, Reason::DuplicateKey)),
         );
 
-        if !(self.flatten_rounds(&subject, &position).max(1)..=FLATTEN_ROUNDS_MAX).contains(&round) {
+        // Rounds count from 1. A position can have several orders in one round, but cannot go back to an
+        // earlier one.
+        let present_round = self.flatten_rounds(&subject, &position).max(1);
+        if !(present_round..=FLATTEN_ROUNDS_MAX).contains(&round) {
             reasons.push(Reason::NotInState);
         }
         if !reasons.is_empty() {
@@ -84,7 +95,8 @@ impl State {
         self.authorize(at, order, Sender::Cluster, wall_ms, valuation)
     }
 
-    /// Makes the flattens that are under way give a position up.
+    /// Makes the running flattens send no more closing orders for a position, by setting its round to the
+    /// last.
     pub(super) fn use_up_rounds(&mut self, key: &PositionKey) {
         let subjects: Vec<_> = self.flattens_of(key).cloned().collect();
         for (subject, mass_cancel) in &mut self.trading.switches.mass_cancels {
@@ -95,6 +107,7 @@ impl State {
     }
 
     /// Ends the flatten of an account. Its kept stops are canceled now, except those that still have a position to protect.
+    /// Answers [`TradingAnswer::Stale`] unless the account's flatten is still running.
     pub(super) fn end_flatten(
         &mut self,
         at: Position,
@@ -103,7 +116,7 @@ impl State {
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
         audit.check()?;
-        let mut left = self.positions_beyond(subject, &account);
+        let mut still_open = self.positions_beyond(subject, &account);
         let Some(mass_cancel) = self.trading.switches.mass_cancels.get_mut(subject) else {
             return Ok(TradingAnswer::Stale);
         };
@@ -112,7 +125,8 @@ impl State {
             return Ok(TradingAnswer::Stale);
         };
 
-        left.extend(rests.iter().map(|rest| (rest.symbol.clone(), rest.position_side)));
+        // Open positions are those outside the scope, and the rests.
+        still_open.extend(rests.iter().map(|rest| (rest.symbol.clone(), rest.position_side)));
         flatten.pending.remove(&account);
         if !rests.is_empty() {
             flatten.rests.insert(account.clone(), rests);
@@ -123,7 +137,7 @@ impl State {
 
             // A spot stop is kept only while it fits a position.
             let has_position = stop.market == Market::Spot && self.level >= level::PROTECTION
-                || left.contains(&(stop.symbol().clone(), stop.position_side()));
+                || still_open.contains(&(stop.symbol().clone(), stop.position_side()));
             if *stop.account() == account && !has_position {
                 give_up_stop(mass_cancel, &self.orders, id);
             }
@@ -171,11 +185,12 @@ impl State {
         symbol: &Symbol,
         side: PositionSide,
     ) -> Option<PositionKey> {
-        let of_owner = self.trading.configuration.position_of_owner(account, symbol, side);
+        let owner_key = self.trading.configuration.position_of_owner(account, symbol, side);
         let logged =
             PositionKey::rows_in(&self.trading.counters.positions, account, symbol).map(|(key, _)| key);
 
-        let mut candidates = std::iter::once(&of_owner).chain(logged.filter(|key| key.position_side == side));
+        let mut candidates =
+            std::iter::once(&owner_key).chain(logged.filter(|key| key.position_side == side));
         candidates.find(|key| self.covers_position(subject, key)).cloned()
     }
 
@@ -223,6 +238,8 @@ impl State {
         reasons
     }
 
+    /// Returns the reasons of the desk against any closing order of this type for a position. It checks a
+    /// sample order without a quantity.
     fn check_venue_of(&self, key: &PositionKey, order_type: OrderType, present: TermAndTime) -> Vec<Reason> {
         match self.closing_intent(key, self.desk().closing_side(key), Decimal::ZERO, 0) {
             Some(intent) => self
@@ -240,11 +257,14 @@ impl State {
         present: TermAndTime,
     ) -> Vec<Reason> {
         let key = order.position_key();
+
+        // A stop that is placed again protects what is left, also when no flatten runs any more.
         if order.is_stop() {
             return self.obstacles_to_closing(&key, intent.order_type, present);
         }
 
-        // The open orders already contain the order. One flatten that allows it is enough.
+        // The open orders already contain the order, so it adds nothing. One flatten that allows it is
+        // enough, and `None` sorts first.
         let faults = self.flattens_of(&key).map(|subject| self.check_reduces(subject, intent, Total::ZERO));
         let Some(fault) = faults.min_by_key(Option::is_some) else {
             return vec![Reason::NotPermitted(Field::Order)];
@@ -263,11 +283,15 @@ impl State {
         let key = PositionKey::of(intent);
         let reduces = match self.trading.configuration.market_of(&intent.account) {
             Market::Spot => {
+                // The venue would sell any coins of the account, so only this check keeps the sale within the
+                // position.
                 intent.side == Side::Sell
                     && added <= self.unlocked(&key)
                     && self.sale_limit(subject, &key, &[].into()).is_none_or(|limit| added <= limit)
             }
             Market::Linear => {
+                // The venue keeps a reducing order within the position. A retry must also stay within the
+                // rest, so that it closes nothing that was opened later.
                 let is_retry =
                     self.flatten_of(subject).is_some_and(|flatten| flatten.retried_rest_of(&key).is_some());
                 intent.is_reducing(Market::Linear)
@@ -279,10 +303,10 @@ impl State {
 
     /// Returns whether a position must wait for the cancels in its symbol.
     fn awaits_cancels(&self, mass_cancel: &MassCancel, key: &PositionKey) -> bool {
-        let mut open =
+        let mut to_cancel =
             mass_cancel.open.get(&key.account).into_iter().flatten().filter_map(|id| self.orders.get(*id));
         mass_cancel.stage == Stage::Engaged && self.awaits_unknown_orders(&key.account)
-            || open.any(|order| *order.symbol() == key.symbol && self.delays_closing(order))
+            || to_cancel.any(|order| *order.symbol() == key.symbol && self.delays_closing(order))
     }
 
     /// Returns whether closing orders wait for the cancel of an open order. One that the venue has forgotten needs an operator, and
@@ -292,7 +316,9 @@ impl State {
             && (self.orders.is_resting(order) || self.awaits_unknown_orders(order.account()))
     }
 
-    /// Returns false for futures: a reducing order cannot reverse a position, and a later round closes what an unknown order adds.
+    /// Returns whether the closing orders of an account wait for orders that the venue has not shown. On
+    /// futures they do not: a reducing order cannot reverse a position, and a later round closes what an
+    /// unknown order adds.
     fn awaits_unknown_orders(&self, account: &AccountId) -> bool {
         self.level < level::PROTECTION || self.trading.configuration.market_of(account) == Market::Spot
     }
@@ -311,6 +337,8 @@ impl State {
         self.trading.switches.mass_cancels.keys().filter(|subject| self.is_flattening(subject, key))
     }
 
+    /// Returns whether the flatten of a scope covers a position, and still runs on its account or retries its
+    /// rest.
     fn is_flattening(&self, subject: &Subject, key: &PositionKey) -> bool {
         let is_under_way = |flatten: &Flatten| {
             flatten.pending.contains(&key.account) || flatten.retried_rest_of(key).is_some()

@@ -2,6 +2,10 @@
 //!
 //! Unless the flatten is that of one strategy, a sale must never take the account's position below zero. Example: one strategy is
 //! long 5, and another is short 2. The flatten sells 3, because the other 2 would come from the holdings.
+//!
+//! A *flatten* closes the positions in the scope of a kill switch. *Holdings* are coins of the account that
+//! belong to no strategy. A *restored* order was placed after the backup from which the cluster was restored,
+//! so its strategy is unknown.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -31,26 +35,29 @@ impl State {
     pub fn flatten_sale(&self, subject: &Subject, key: &PositionKey) -> FlattenSale {
         let mass_cancel = self.trading.switches.mass_cancels.get(subject);
         let kept = mass_cancel.into_iter().flat_map(|mass_cancel| &mass_cancel.kept_stops);
-        self.sale_without(key, kept.copied())
+        self.sale_beside_stops(key, kept.copied())
     }
 
     /// Returns the quantity that a flatten would find to sell, if it began now and canceled the open sales.
     pub fn forecast_sale(&self, key: &PositionKey, protective_stops: impl Iterator<Item = OrderId>) -> Total {
         let is_restored = |id: &OrderId| self.orders.get(*id).is_some_and(|stop| stop.is_external());
-        let sale = self.sale_without(key, protective_stops.filter(is_restored));
+        let sale = self.sale_beside_stops(key, protective_stops.filter(is_restored));
         sale.held.plus(self.exposures.own(key).sell).max(Total::ZERO)
     }
 
-    fn sale_without(&self, key: &PositionKey, kept: impl Iterator<Item = OrderId>) -> FlattenSale {
+    /// Returns the limits on the sale of a position, given the stops that the kill switch has `kept`.
+    fn sale_beside_stops(&self, key: &PositionKey, kept: impl Iterator<Item = OrderId>) -> FlattenSale {
         let mut kept: Vec<&Order> = kept.filter_map(|id| self.orders.get(id)).map(|row| &**row).collect();
         kept.retain(|stop| stop.side() == Some(Side::Sell) && !stop.flags().forgotten);
         let held_by =
             |holder: PositionKey| kept.iter().copied().filter(move |stop| stop.position_key() == holder);
 
+        // The stops that can lock this position's coins are the restored ones and its own.
         let mut stops = self.assign_restored_stops(key, held_by(key.held_by(Holder::Restored)).collect());
         stops.extend(held_by(key.clone()).map(|stop| (stop.id, key.clone())));
 
-        // A stop that is being moved locks its coins once.
+        // A stop that is being moved is two orders, of which the venue fills at most one. Only the greater
+        // one counts.
         let mut locked = BTreeMap::new();
         for stop in kept.iter().filter(|stop| stops.contains_key(&stop.id)) {
             let greatest: &mut Total = locked.entry(stop.first_alternative().unwrap_or(stop.id)).or_default();
@@ -69,20 +76,23 @@ impl State {
         key: &PositionKey,
         mut stops: Vec<&Order>,
     ) -> BTreeMap<OrderId, PositionKey> {
-        let mut uncovered = BTreeMap::new();
+        // A stop can have the size of its position with an allowance for fees, less the strategy's own open
+        // sales.
+        let mut room_by_holder = BTreeMap::new();
         for (holder, _) in PositionKey::rows_in(&self.trading.counters.positions, &key.account, &key.symbol) {
             let held = self.trading.held(holder);
             if holder.holder != Holder::ByHand {
                 let selling =
                     holder.holder.strategy().map_or(Total::ZERO, |_| self.exposures.own(holder).sell);
-                uncovered.insert(holder, held.plus(excess_max(held)).minus(selling));
+                room_by_holder.insert(holder, held.plus(excess_max(held)).minus(selling));
             }
         }
 
+        // Best fit: the greatest stop first, each to the holder with the least room that is enough.
         stops.sort_by_key(|stop| Reverse(open_quantity(stop)));
         let mut assigned = BTreeMap::new();
         for stop in stops {
-            let fitting = uncovered.iter_mut().filter(|(_, room)| **room >= open_quantity(stop));
+            let fitting = room_by_holder.iter_mut().filter(|(_, room)| **room >= open_quantity(stop));
             let Some((holder, room)) = fitting.min_by_key(|(_, room)| **room) else { continue };
 
             *room = room.minus(open_quantity(stop));
@@ -105,7 +115,8 @@ impl State {
         held.plus(self.exposures.own(&restored).sell.min(self.trading.quantity(&restored)).max(Total::ZERO))
     }
 
-    /// Returns the limit that the account's position sets for a sale; `None` if the flatten of this scope has none.
+    /// Returns the limit that the account's position sets for a sale; `None` if the flatten of this scope has
+    /// none. `planned` has the sales that the leader has chosen, and that are no open orders yet.
     pub fn sale_limit(
         &self,
         subject: &Subject,
@@ -122,6 +133,7 @@ impl State {
         let coin = self.trading.base_of(key);
         let mut in_symbol = Total::ZERO;
         let mut elsewhere = Total::ZERO;
+
         for other in self.trading.position_keys().filter(|other| other.account == key.account) {
             let left = || {
                 let selling =
@@ -135,6 +147,9 @@ impl State {
                 elsewhere = elsewhere.plus(left());
             }
         }
+
+        // A short position in another symbol of the coin has sold some of these coins. A long one there adds
+        // nothing.
         in_symbol.plus(elsewhere.min(Total::ZERO))
     }
 

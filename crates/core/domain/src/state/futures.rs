@@ -1,6 +1,10 @@
 //! Applies what the elected node has learned about a futures account, and follows up on the facts that only futures orders have.
 //!
 //! A command that names no followed futures account changes nothing.
+//!
+//! An account is *followed* if the leader reads it at the exchange. A *finding* is a difference from the log,
+//! or an order that the venue has forced, which an operator must accept. The *owner* of a symbol is the
+//! strategy that holds its position.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,12 +22,15 @@ use crate::trading::{Market, MarketPrice, Total, Trading};
 use crate::{AccountId, Decimal, Serial, level};
 
 impl State {
+    /// Records a fact that the leader has read about a futures account. Answers [`TradingAnswer::Stale`] for
+    /// opening positions after the opening balances, and for any other entry before them.
     pub(super) fn record_futures(&mut self, account: &AccountId, entry: FuturesEntry) -> TradingAnswer {
         if !self.follows_futures(account) {
             return TradingAnswer::Unknown;
         }
 
-        // The opening balances fix the time from which trades are read. Until then a later leader can still open the positions anew.
+        // The opening balances fix the time from which trades are read. Until then this is `None`, and a
+        // later leader can still open the positions anew.
         let is_provisional = self.trading.balances.get(account).map(|balances| balances.is_provisional);
         let is_new = match (entry, is_provisional) {
             (FuturesEntry::Opening { venue_ms, positions }, None) => {
@@ -54,6 +61,7 @@ impl State {
         venue_ms: i64,
         shown: &BTreeMap<PositionName, ShownPosition>,
     ) {
+        // A logged position that the venue does not show goes to zero.
         let logged = self.trading.counters.positions.keys().filter(|key| key.account == *account);
         let logged = logged.map(|key| (key.symbol.clone(), key.position_side));
         let names: BTreeSet<PositionName> = logged.chain(shown.keys().cloned()).collect();
@@ -82,6 +90,7 @@ impl State {
         }
     }
 
+    /// Records the venue's mark price of a symbol, and values the positions in it anew.
     fn record_mark_price(&mut self, account: &AccountId, (symbol, _): &PositionName, price: MarketPrice) {
         let Trading { market_prices, configuration, .. } = &mut self.trading;
         let Some(venue) = configuration.account(account).map(|account| account.venue.clone()) else { return };

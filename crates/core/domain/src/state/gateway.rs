@@ -23,23 +23,30 @@ pub struct GatewayAccount {
 }
 
 impl State {
+    /// Returns the status of each gateway account: whether it takes orders, and the causes for which it or
+    /// its symbols are closed.
     pub fn gateway_accounts(&self, present: TermAndTime) -> Vec<GatewayAccount> {
-        let accounts = self.trading.configuration.accounts().filter(|it| it.mode == AccountMode::Gateway);
+        let accounts = self.trading.configuration.accounts();
+        let gateways = accounts.filter(|account| account.mode == AccountMode::Gateway);
+        gateways.map(|account| self.gateway_account(&account.id, present)).collect()
+    }
+
+    fn gateway_account(&self, id: &AccountId, present: TermAndTime) -> GatewayAccount {
         let reconciled = &self.trading.reconciled;
-        let account = |id: &AccountId| {
-            let logged = reconciled.blocks.get(id).cloned().unwrap_or_default();
-            let difference =
-                self.trading.difference_stop(id, self.level).filter(|(mode, _)| *mode == Mode::CancelOnly);
-            let account = self.trading.account_block(id).or(difference.map(|(_, block)| block));
-            let blocks = TradingBlocks { account, ..logged };
-            GatewayAccount {
-                id: id.clone(),
-                is_reconciled: reconciled.is_in(id, present.term) && blocks.account.is_none(),
-                blocks,
-                unresolved: self.count_unresolved(id, present),
-            }
-        };
-        accounts.map(|it| account(&it.id)).collect()
+        let logged = reconciled.blocks.get(id).cloned().unwrap_or_default();
+
+        // A difference from the exchange closes the account only if it leaves nothing but cancels.
+        let difference =
+            self.trading.difference_stop(id, self.level).filter(|(mode, _)| *mode == Mode::CancelOnly);
+        let account = self.trading.account_block(id).or(difference.map(|(_, block)| block));
+        let blocks = TradingBlocks { account, ..logged };
+
+        GatewayAccount {
+            id: id.clone(),
+            is_reconciled: reconciled.is_in(id, present.term) && blocks.account.is_none(),
+            blocks,
+            unresolved: self.count_unresolved(id, present),
+        }
     }
 
     fn count_unresolved(&self, account: &AccountId, present: TermAndTime) -> usize {

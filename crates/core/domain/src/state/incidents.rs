@@ -1,4 +1,8 @@
 //! Records the incidents of positions, and drops them when their cause is gone. Below feature level 6 there are none.
+//!
+//! An *incident* is an event that an operator must hear of, and that nothing else in the state would show: a
+//! refused exit, a canceled or failed stop, an ignored price. An *exit* makes its strategy's position
+//! smaller. The setting `limit_exits` decides whether limits on size also refuse exits.
 
 use super::State;
 use crate::level;
@@ -39,6 +43,8 @@ impl State {
         class.is_exit().then_some(limit)
     }
 
+    /// Returns the first limit on notionals that applies to the order even as an exit. Such a limit needs a
+    /// price, and so explains the reason `NoReferencePrice`.
     fn notional_limit_on_exits(&self, intent: &Intent) -> Option<(Limit, LimitScope)> {
         LimitKey::all(&intent.account, Some(&intent.strategy), &intent.symbol).into_iter().find_map(|key| {
             let limits = self.trading.configuration.limits(&key)?;
@@ -78,6 +84,7 @@ impl State {
             return;
         }
 
+        // The open orders already contain the order, so it adds no quantity.
         let class = self.desk().classify(intent, Total::ZERO);
 
         // Under protection a new stop counts only once the exchange has confirmed it.
@@ -105,13 +112,15 @@ impl State {
         }
     }
 
-    /// Returns whether a position is more than dust: fees leave rests that no order can close.
+    /// Returns whether a position is at least the symbol's minimum quantity. Fees leave remainders that no
+    /// order can close.
     pub(super) fn is_tradable(&self, key: &PositionKey) -> bool {
         let size = self.trading.held(key).absolute();
         let instrument = self.trading.configuration.instrument_of(&key.account, &key.symbol);
         !size.is_zero() && instrument.is_none_or(|instrument| size >= instrument.quantity_min.into())
     }
 
+    /// Changes the incidents of a position. A record that is empty afterwards is removed.
     pub(super) fn change_incidents(&mut self, key: PositionKey, change: impl FnOnce(&mut Incidents)) {
         if self.level >= level::RISK_RULES {
             update_or_remove(&mut self.trading.incidents, key, |mut incidents| {

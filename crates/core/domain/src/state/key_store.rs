@@ -1,6 +1,10 @@
 //! Key store: archives settled orders, keeps their keys as tombstones, and refuses a new order whose key cannot be kept or checked.
 //!
 //! It must never accept a key that was used before. It advances with each timestamp, and checks each order with an unknown key.
+//!
+//! The key is the order's idempotency key. A *tombstone* remembers it after the order has left the memory. A
+//! full store evicts the keys with the oldest timestamps, and a strategy's *watermark* is the newest timestamp among its evicted keys. A key without a timestamp is never evicted. The *reserves* let each
+//! strategy add some orders to a full store.
 
 use super::State;
 use crate::history::HistoryEvent;
@@ -15,7 +19,8 @@ use crate::trading::{Class, Owner};
 use crate::{Position, level};
 
 impl State {
-    /// Rejects an order with an unknown key if the key may have been evicted, or if there is no room.
+    /// Adds to the result of the pre-trade check the reasons of the key store: the order's unknown key may
+    /// have been evicted, or there is no room.
     pub(super) fn with_key_store(&self, intent: &Intent, overlap: Overlap, checked: Checked) -> Checked {
         let watermark = self.orders.tombstones.watermark_over(&intent.strategy, &intent.key);
         let too_old = watermark.map(|watermark_ms| Reason::KeyTooOld { watermark_ms });
@@ -23,7 +28,8 @@ impl State {
         if too_old.is_none() && full.is_none() {
             return checked;
         }
-        // First, because the other reasons suggest that the order was never placed.
+
+        // `KeyTooOld` comes first, because the other reasons suggest that the order was never placed.
         Err(too_old.into_iter().chain(checked.err().unwrap_or_default()).chain(full).collect())
     }
 
@@ -36,6 +42,7 @@ impl State {
             return has_place && has_key;
         }
 
+        // The class decides how much of a reserve the order may use: entries leave half of it to exits.
         let reserves = &self.trading.reserves;
         let class = self.desk().classify(intent, overlap.added_quantity(intent.quantity.into()));
         (has_place || reserves.has_room_for_orders(&Owner::Strategy(intent.strategy.clone()), class, count))
@@ -59,7 +66,8 @@ impl State {
             return orders + tombstones.len() <= tombstones.capacity();
         }
 
-        // Any order in memory may become a permanent tombstone.
+        // Any order in memory may become a permanent tombstone. A key with a timestamp always has room,
+        // because it can be evicted.
         orders + tombstones.permanent_count() <= tombstones.capacity() || intent.key.made_ms().is_some()
     }
 
@@ -81,6 +89,8 @@ impl State {
     pub(super) fn advance_key_store(&mut self, at: Position) {
         self.archive_settled(at);
         self.orders.tombstones.remove_expired(self.now);
+
+        // Only with the first command of an entry.
         if at.offset == 0 {
             self.orders.tombstones.remove_expired_watermarks(self.now);
         }
@@ -93,6 +103,7 @@ impl State {
         if !begins_entry && self.level < level::KEY_EVICTION {
             return;
         }
+
         for _ in 0..ARCHIVED_PER_ENTRY_MAX {
             let Some((since, id)) = self.orders.first_settled() else { return };
             let is_due = begins_entry && since.plus_ms(SETTLED_MS) <= self.now;
@@ -107,6 +118,8 @@ impl State {
     fn archive(&mut self, at: Position, id: OrderId) {
         self.serial = self.serial.next();
         let row = self.take_order(id);
+
+        // An external order has no key.
         if let Some(intent) = row.intent() {
             let tombstone = Tombstone {
                 payload: intent.payload(),
@@ -120,6 +133,7 @@ impl State {
                 self.orders.tombstones.evict_surplus();
             }
         }
+
         self.record(at, HistoryEvent::Order(row));
     }
 

@@ -1,6 +1,9 @@
 //! Follows the leases that the desk names: keeps room for them, and times how long each strategy has had no working bot.
 //!
 //! Any command on keys can grant or free such a lease, so the keyspace notes each change, and `apply` looks at it afterwards.
+//!
+//! The *desk* is the trading configuration. With `cancel_after_lease_loss_ms`, the cluster cancels a
+//! strategy's orders once its timer has run for that long.
 
 use super::State;
 use super::mass_cancel::cancels_stop;
@@ -33,6 +36,7 @@ impl State {
             return;
         }
 
+        // The map is built anew, so that a strategy without the setting loses its timer.
         let before = std::mem::take(&mut self.trading.lease_losses);
         let configuration = self.trading.configuration.clone();
         for strategy in configuration.strategies() {
@@ -64,6 +68,8 @@ impl State {
             order.intent().and_then(|intent| self.trading.configuration.strategy(&intent.strategy));
         let Some(strategy) = strategy.filter(|strategy| self.has_lost_lease(strategy)) else { return false };
 
+        // The orders of a flatten are the cluster's own. A protective stop stays with `keep_stops`, and
+        // always on futures.
         !order.is_closing
             && !self.is_spared_by_recovery(order)
             && (cancels_stop(order, strategy.keep_stops) || !self.is_protective_stop(order))

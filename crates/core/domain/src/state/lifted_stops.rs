@@ -6,6 +6,11 @@
 //! ```
 //!
 //! The cancel that lifts a stop must never be repeated without a new check: by then the sale may be impossible.
+//!
+//! To *lift* a stop is to cancel it for a sale, and to *reinstate* it is to place it again as a new order. A
+//! *flatten* closes the positions of a kill switch. A bot does not know a reinstated stop, a *restored* one
+//! (placed after the backup from which the cluster was restored), or an *unclaimed* one (its predecessor
+//! ended before saving it).
 
 use super::State;
 use super::orders::refused;
@@ -25,6 +30,8 @@ use crate::{Answer, Position, Refusal, Serial};
 
 // Commands.
 impl State {
+    /// Applies the leader's next step for a stop: lifts it for the flatten of `lift_for`, or without that
+    /// reinstates it.
     pub(super) fn step_stop(&mut self, at: Position, step: StopStep) -> Result<Answer, Refusal> {
         let StopStep { stop, position, lift_for, wall_ms } = step;
         let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
@@ -54,6 +61,7 @@ impl State {
         let quantity =
             self.sale_limit(subject, key, &[].into()).map_or(sale.held, |limit| limit.min(sale.held));
 
+        // A stop is lifted only if the sale needs its coins, and the flatten has a round left to sell them.
         let mut reasons = self.reasons_against_closing(subject, key, self.present(at));
         let is_needed = quantity > sale.unlocked.max(Total::ZERO);
         if !is_needed
@@ -101,6 +109,7 @@ impl State {
             return Ok(OrderAnswer::Existing { order: stop.id });
         };
 
+        // The new order takes over the record. Its id is the serial of this command.
         let reinstated = LiftedStop { position: key.clone(), cancel: None, attempts: attempts + 1 };
         self.trading.switches.lifted_stops.insert(OrderId(self.serial), reinstated);
         Ok(self.authorize_closing(at, intent, wall_ms))
@@ -131,6 +140,7 @@ impl State {
 
     /// Returns the order that replaces a lifted stop; `None` if too little is left to protect.
     fn reinstated_intent(&self, stop: &Order, key: &PositionKey, wall_ms: i64) -> Option<Intent> {
+        // The new stop is for the part that the old one has not sold, as far as the coins are still there.
         let unfilled = stop.quantity(&stop.venue)?.saturating_minus(stop.filled_quantity());
         let mut quantity = unfilled.min(self.unlocked(key).max(Total::ZERO).decimal());
         if let Some(instrument) = self.trading.configuration.instrument_of(&key.account, &key.symbol) {
@@ -140,6 +150,8 @@ impl State {
             return None;
         }
 
+        // Copy the terms of the old stop, without its OCO list. A restored stop has no intent, only the terms
+        // that the venue has reported.
         let sale = self.closing_intent(key, Side::Sell, quantity, wall_ms)?;
         let intent = match stop.intent() {
             Some(original) => Intent {
@@ -176,6 +188,8 @@ impl State {
         (key, stops): (&PositionKey, Vec<Row>),
         submit: impl FnOnce(&mut Self) -> OrderAnswer,
     ) -> OrderAnswer {
+        // The sums of the open orders lack the stops only during the check. The stops count until the venue
+        // has canceled them.
         for stop in &stops {
             self.exposures.remove_order(stop);
         }
@@ -193,7 +207,8 @@ impl State {
         answer
     }
 
-    /// Drops the records in a position's symbol that have lost their purpose. A flatten gives up once its stop is back.
+    /// Drops the records in a position's symbol for which the cluster is no longer responsible. Once the
+    /// venue shows a reinstated stop, the running flattens send no more orders for its position.
     pub(super) fn follow_lifted_stops(&mut self, changed: &PositionKey) {
         let lifted_stops = self.trading.switches.lifted_stops.iter();
         let in_symbol = lifted_stops.filter(|(_, lifted)| lifted.position.symbol == changed.symbol);
@@ -212,6 +227,7 @@ impl State {
         }
     }
 
+    /// Records that the cancel under the present serial lifts a stop of this position.
     fn note_lifted(&mut self, stop: OrderId, position: PositionKey) {
         let lifted = LiftedStop { position, cancel: Some(self.serial), attempts: 0 };
         self.trading.switches.lifted_stops.insert(stop, lifted);
@@ -257,12 +273,14 @@ impl State {
         reasons
     }
 
-    /// Returns the reinstated, restored and unclaimed stops without which a new order is an exit.
+    /// Returns the stops that must be lifted for a bot's new sale: the reinstated, restored and unclaimed
+    /// ones, if the sale is an exit only without them. Otherwise returns none.
     pub(super) fn stops_in_the_way(&self, intent: &Intent) -> Vec<Row> {
         if intent.side != Side::Sell {
             return Vec::new();
         }
 
+        // The bot would never cancel these stops, because it does not know them.
         let mut stops: Vec<Row> = self
             .lifted_stops_of(&PositionKey::of(intent))
             .into_iter()
@@ -332,6 +350,7 @@ impl State {
     }
 
     /// Returns whether the cluster is still responsible for a stop.
+    /// It is while the stop is open, or has ended and must be placed again.
     fn is_still_lifted(&self, stop: &Order, lifted: &LiftedStop) -> bool {
         // A later cancel is the decision of a bot or an operator.
         if stop.cancels.last() != lifted.cancel.as_ref() {
@@ -339,6 +358,8 @@ impl State {
         }
         let Some(end) = stop.end_at_venue() else { return true };
 
+        // A lifted stop must come back unless it was filled. A reinstated one is tried again only if the
+        // venue never showed it.
         let is_missing = match lifted.cancel {
             Some(_) => end != Status::Filled,
             None => !stop.venue.is_alive() && lifted.attempts < REINSTATEMENTS_MAX,

@@ -1,6 +1,10 @@
 //! Finds the positions that have lost their stop, whatever the cause, and applies an operator's acknowledgement.
 //!
 //! Only confirmed cover ends such a problem. A stop that is merely authorised can still be rejected.
+//!
+//! *Cover* is the part of a position that confirmed stop-loss orders would close. *Dust* is a quantity below
+//! the symbol's minimum order. A *watch* records how the stops of a position have ended, and *incidents*
+//! record its canceled and failed stops.
 
 use std::collections::BTreeSet;
 
@@ -33,6 +37,7 @@ pub enum LostStop {
 impl State {
     /// Returns every position that has lost its stop.
     pub(super) fn lost_stops(&self) -> impl Iterator<Item = (&PositionKey, LostStop)> {
+        // Only a position with a record or with open orders can have lost a stop. After a restore any can.
         let with_history = self.trading.incidents.keys().chain(self.trading.protection.watches.keys());
         let mut keys: BTreeSet<_> = with_history.chain(self.exposures.positions()).collect();
         if self.trading.switches.is_recovering {
@@ -41,6 +46,8 @@ impl State {
         keys.into_iter().filter_map(|key| Some((key, self.lost_stop(key)?)))
     }
 
+    /// Returns the first cause for which a position lacks its stop. `None` if it is covered, or nothing shows
+    /// that it should have one.
     fn lost_stop(&self, key: &PositionKey) -> Option<LostStop> {
         if self.is_dust(key, self.cover(key).uncovered) {
             return None;
@@ -57,6 +64,7 @@ impl State {
             return None;
         }
 
+        // Bots cancel their stop before they place the next one, so that alone is no loss.
         let watch = self.trading.protection.watches.get(key);
         if let Some(EndedStop { order, end, .. }) = watch.and_then(|watch| watch.ended_stop)
             && end != StopEnd::ByBot
@@ -82,6 +90,7 @@ impl State {
     /// Returns whether the market has passed the limit of a confirmed stop. An acknowledgement hides that, but not for a later stop.
     pub(super) fn is_lost_to_market(&self, key: &PositionKey, stop: &Order) -> bool {
         let acknowledged = self.trading.protection.watches.get(key).and_then(|watch| watch.acknowledged);
+        // The id of an order is a serial, like the acknowledgement. Any `Some` is greater than `None`.
         stop.venue.is_alive() && self.is_passed(stop) && Some(stop.id.0) > acknowledged
     }
 
@@ -133,6 +142,7 @@ impl State {
         !self.has_bot(key) && !self.desk().subjects_of(key, None).any(stops_exits)
     }
 
+    /// Returns whether the lease of the position's strategy is held.
     fn has_bot(&self, position: &PositionKey) -> bool {
         self.strategy_of(position).is_some_and(|strategy| self.lease_of(&strategy.lease).is_some())
     }

@@ -2,6 +2,10 @@
 //!
 //! The elected node finds the orders here, and `apply` checks each cancel again, so that one from a leader with an old view is
 //! refused. Orders that were placed by hand are never among them.
+//!
+//! A *mass cancel* lists the open orders in the scope (`subject`) of one kill switch. Its *kept stops* are
+//! protective stops that stay while they fit their positions; to *give up* one is to add it to the orders to
+//! cancel. A *flatten* also closes the positions. A *list* is an OCO pair of a stop leg and a target leg.
 
 use std::collections::BTreeSet;
 
@@ -22,9 +26,9 @@ impl State {
     /// Begins the mass cancel of an engaged kill switch. One that is under way goes on with its counts, and loses the spot stops that
     /// it has kept unless `keep_stops` is given again. A flatten begins anew.
     pub(super) fn begin_mass_cancel(&mut self, subject: Subject, keep_stops: bool, flatten: bool) {
-        let of_lists = self.unsettled_in(&subject).filter(|order| order.list().is_some());
+        let list_legs = self.unsettled_in(&subject).filter(|order| order.list().is_some());
         let symbols: BTreeSet<_> =
-            of_lists.map(|order| (order.account().clone(), order.symbol().clone())).collect();
+            list_legs.map(|order| (order.account().clone(), order.symbol().clone())).collect();
 
         self.list_orders_to_cancel(subject, keep_stops, flatten);
         for (account, symbol) in &symbols {
@@ -32,12 +36,15 @@ impl State {
         }
     }
 
+    /// Creates the record of a mass cancel with its orders and its kept stops, or updates the one that is
+    /// running.
     fn list_orders_to_cancel(&mut self, subject: Subject, keep_stops: bool, flatten: bool) {
         // A flatten lifts each stop right before its sale. Below this level it cancels them all first.
         let keep_stops = if flatten { self.level >= level::PROTECTION } else { keep_stops };
         let keeps_stops = keep_stops && self.level >= level::PROTECTION;
         let flatten = flatten.then(|| self.new_flatten(&subject));
 
+        // A stop that is to be canceled must not be placed again by an earlier flatten.
         let orders = &self.orders;
         if !keep_stops {
             let configuration = &self.trading.configuration;
@@ -49,6 +56,7 @@ impl State {
         let is_canceled =
             |stop: &OrderId| orders.get(*stop).is_some_and(|stop| cancels_stop(stop, keep_stops));
 
+        // A running mass cancel has its orders already.
         let mass_cancels = &mut self.trading.switches.mass_cancels;
         if let Some(running) = mass_cancels.get_mut(&subject).filter(|running| !running.is_finished()) {
             for stop in running.kept_stops.clone().into_iter().filter(is_canceled) {
@@ -96,6 +104,7 @@ impl State {
 
         let stops =
             self.unsettled_in(subject).filter(|order| order.is_stop() && self.is_gateway_order(order));
+
         let positions: BTreeSet<_> = stops.map(|order| order.position_key()).collect();
         positions.iter().flat_map(|position| self.stops_to_keep(subject, position)).collect()
     }
@@ -121,14 +130,15 @@ impl State {
 
         self.reduce_rests(order);
 
-        let has_made_room = self.is_lifted(order) && order.end_at_venue().is_some();
+        let is_lift_done = self.is_lifted(order) && order.end_at_venue().is_some();
         let is_gateway_order = self.is_gateway_order(order);
         let is_open_stop =
             self.level >= level::PROTECTION && order.is_stop() && order.end_at_venue().is_none();
         let configuration = &self.trading.configuration;
         for (subject, mass_cancel) in &mut self.trading.switches.mass_cancels {
-            // A lifted stop counts as kept until the venue has canceled it.
-            if has_made_room && mass_cancel.kept_stops.contains(&order.id) {
+            // A stop that is lifted, which means canceled for a sale, counts as kept until the venue has
+            // canceled it.
+            if is_lift_done && mass_cancel.kept_stops.contains(&order.id) {
                 give_up_stop(mass_cancel, &self.orders, order.id);
             }
 
@@ -156,6 +166,7 @@ impl State {
             let positions: BTreeSet<_> = kept.iter().map(|stop| stop.position_key()).collect();
             let fitting: BTreeSet<_> =
                 positions.iter().flat_map(|position| self.stops_to_keep(subject, position)).collect();
+
             let is_needed =
                 |stop: &Order| fitting.contains(&stop.id) && !self.has_outlived_rest(mass_cancel, stop);
             surplus
@@ -205,8 +216,10 @@ impl State {
         }
     }
 
+    /// Returns whether any mass cancel lists the order among those to cancel. A kept stop is not among them.
     pub fn is_in_mass_cancel(&self, order: &Order) -> bool {
-        self.trading.switches.mass_cancels.values().any(|it| it.contains(order.account(), order.id))
+        let mass_cancels = &self.trading.switches.mass_cancels;
+        mass_cancels.values().any(|mass_cancel| mass_cancel.contains(order.account(), order.id))
     }
 
     /// Returns whether a scope can have a kill switch: the desk has its name, or orders or positions are left under it.
@@ -216,9 +229,10 @@ impl State {
             || self.level >= level::PROTECTION && !self.positions_to_flatten(subject).is_empty()
     }
 
+    /// Returns the orders of a scope for which reports are still expected, the newest first.
     fn unsettled_in(&self, subject: &Subject) -> impl Iterator<Item = &Row> {
         let unsettled = self.orders.before(OrderId(Serial(u64::MAX)), |stage| !stage.is_settled);
-        unsettled.filter(move |it| covers(&self.trading.configuration, subject, it))
+        unsettled.filter(move |order| covers(&self.trading.configuration, subject, order))
     }
 }
 
@@ -248,6 +262,7 @@ pub(super) fn give_up_stop(mass_cancel: &mut MassCancel, orders: &Orders, stop: 
     note_other_leg(mass_cancel, orders, stop);
 }
 
+/// Records the state of the target leg in a mass cancel, if the stop is in a list.
 fn note_other_leg(mass_cancel: &mut MassCancel, orders: &Orders, stop: &Order) {
     if let Some(target) = stop.other_leg().and_then(|id| orders.get(id)) {
         note(mass_cancel, orders, target);
@@ -261,10 +276,12 @@ fn covers(configuration: &Configuration, subject: &Subject, order: &Order) -> bo
         && (!order.is_closing || order.is_stop())
         && match subject {
             Subject::All => true,
-            Subject::Venue(id) => configuration.account(order.account()).is_some_and(|it| it.venue == *id),
+            Subject::Venue(id) => {
+                configuration.account(order.account()).is_some_and(|account| account.venue == *id)
+            }
             Subject::Account(id) => order.account() == id,
             Subject::Strategy(id) => order.strategy() == Some(id),
-            Subject::Trader(id) => order.intent().is_some_and(|it| it.trader == *id),
+            Subject::Trader(id) => order.intent().is_some_and(|intent| intent.trader == *id),
             Subject::Symbol(id) => order.symbol() == id,
         }
 }

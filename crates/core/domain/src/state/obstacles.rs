@@ -1,4 +1,8 @@
 //! Finds the [`Obstacle`]s to trading of an account, a symbol or a strategy. Nothing here changes the state.
+//!
+//! An obstacle is a known cause for which new orders are refused. A *block* is the logged cause for which the
+//! leader has closed an account or a symbol. A *take-over* is a new leader's reconciliation of an account,
+//! before it takes orders.
 
 use super::State;
 use crate::limits::ORDERS_MAX;
@@ -64,22 +68,27 @@ impl State {
             return false;
         }
 
-        let of_symbol = || self.symbol_block(&account.id, symbol).cloned();
-        let block = self.account_block(account, term).or_else(of_symbol);
+        let symbol_block = || self.symbol_block(&account.id, symbol).cloned();
+        let block = self.account_block(account, term).or_else(symbol_block);
         block.is_some_and(|block| StopCause::from(block.cause).is_of_failover())
     }
 
+    /// Returns the obstacles from a venue's circuit breaker: that an operator has forced it open, and that
+    /// failures have opened it or left it half-open.
     fn breaker_obstacles(&self, venue: &VenueId) -> impl Iterator<Item = Obstacle<'_>> + use<'_> {
-        let tripped = self.trading.switches.breakers.get_key_value(venue);
-        let turned = self.trading.breakers.get_key_value(venue);
-        let turned = turned
+        let forced = self.trading.switches.breakers.get_key_value(venue);
+        let automatic = self.trading.breakers.get_key_value(venue);
+        let automatic = automatic
             .filter(|(_, breaker)| breaker.phase == Phase::HalfOpen || breaker.stops_authorized(self.now));
 
-        let tripped = tripped.map(|(venue, note)| Obstacle::TrippedBreaker(venue, note));
-        let turned = turned.map(|(venue, breaker)| Obstacle::Breaker(venue, breaker.phase, &breaker.note));
-        tripped.into_iter().chain(turned)
+        let forced = forced.map(|(venue, note)| Obstacle::TrippedBreaker(venue, note));
+        let automatic =
+            automatic.map(|(venue, breaker)| Obstacle::Breaker(venue, breaker.phase, &breaker.note));
+        forced.into_iter().chain(automatic)
     }
 
+    /// Returns the logged block of a whole account, or else that the leader of `term` has yet to reconcile
+    /// it.
     fn account_block(&self, account: &Account, term: u64) -> Option<TradingBlock> {
         let is_unreconciled = account.reconciliation && !self.trading.reconciled.is_in(&account.id, term);
         let take_over = is_unreconciled.then(|| TradingBlock::new(BlockCause::TakeOver, ""));
@@ -90,11 +99,13 @@ impl State {
         self.trading.reconciled.blocks.get(account)?.symbols.get(symbol)
     }
 
+    /// Returns an obstacle if the memory has no room for another order, or for its idempotency key.
     fn store_obstacle(&self) -> Option<Obstacle<'static>> {
         if self.orders.len() >= ORDERS_MAX {
             return Some(Obstacle::OrderStoreFull);
         }
 
+        // A key without a timestamp stays forever, and any order in memory may leave such a one.
         let tombstones = &self.orders.tombstones;
         let has_room_for_any_key = self.orders.len() + tombstones.permanent_count() < tombstones.capacity();
         (!has_room_for_any_key).then_some(Obstacle::KeyStoreFull)

@@ -5,6 +5,9 @@
 //! A bot with state files learns of an order only from the answer, and can end before it has written that down. So its order is
 //! *unsaved* until a saved version of the files follows it, and *unclaimed* if the grant ends first. The successor could place such
 //! an order again, so the strategy takes no entries in that symbol meanwhile.
+//!
+//! A *grant* is one holding of a lease, under one fencing token. An *exit* makes its strategy's position
+//! smaller, and any other order is an *entry*.
 
 use std::collections::BTreeMap;
 
@@ -31,6 +34,7 @@ impl State {
         let lease = submit.intent.lease.clone();
         let BotState { change, files } = submit.state.clone();
 
+        // Check first: once the order is authorised, its change must not fail.
         change.check_limits()?;
 
         let is_replacement = matches!(action, OrderAction::Replace(_));
@@ -59,6 +63,9 @@ impl State {
                 && position.symbol == intent.symbol
         };
         let has_room = |reserve| self.lease_states.has_room(&intent.lease, change, reserve);
+
+        // The first arm that matches gives the reason, and whether an exit passes it. Only a state that is
+        // full with its reserve refuses exits too.
         let (reason, spares_exits) = match self.unclaimed_orders().find(is_in_symbol) {
             _ if !has_room(EXIT_STATE_BYTES_MAX) => (Reason::StateFull, false),
             Some((order, _)) => (Reason::Unclaimed(order), true),
@@ -89,8 +96,8 @@ impl State {
         }
 
         // A bot that never writes its files must not fill the memory. Unclaimed orders stay: they stop its entries.
-        let of_grant = unsaved.iter().filter(|(_, other)| other.token == record.token);
-        let surplus = Vec::from_iter(of_grant.rev().skip(UNSAVED_ORDERS_MAX).map(|(id, _)| *id));
+        let same_grant = unsaved.iter().filter(|(_, other)| other.token == record.token);
+        let surplus = Vec::from_iter(same_grant.rev().skip(UNSAVED_ORDERS_MAX).map(|(id, _)| *id));
         for id in surplus {
             unsaved.remove(&id);
         }
@@ -129,7 +136,8 @@ impl State {
         unclaimed.map(|(id, order)| (*id, &order.position))
     }
 
-    /// Returns whether an order has added to a position of which a part has no cover. One that is archived may have.
+    /// Returns whether an order has added to a position of which a part has no confirmed stop. An order that
+    /// has left the memory counts as an entry, because its side is unknown.
     pub fn is_entry_without_stop(&self, id: OrderId, position: &PositionKey) -> bool {
         let closing_side = self.desk().closing_side(position);
         let is_exit = self.orders.get(id).is_some_and(|order| order.side() == Some(closing_side));
@@ -157,6 +165,8 @@ impl State {
         }
     }
 
+    /// Accepts on an operator's word that no bot knows an unclaimed order. Answers whether the order was
+    /// unclaimed.
     pub(super) fn acknowledge_order(
         &mut self,
         at: Position,
@@ -173,6 +183,7 @@ impl State {
         Ok(Answer::Changed(true))
     }
 
+    /// Returns whether a position belongs to a strategy that trades under this lease.
     pub(super) fn is_traded_under(&self, position: &PositionKey, lease: &LeaseName) -> bool {
         self.strategy_of(position).is_some_and(|strategy| strategy.lease == *lease)
     }

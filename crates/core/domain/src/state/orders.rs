@@ -5,6 +5,10 @@
 //!
 //! `State::apply` calls it for each request, and with each timestamp for held orders that are due. The API returns the reasons of
 //! a rejection to the bot.
+//!
+//! To *authorise* an order is to record that it may be sent. A *held* order is recorded, but not authorised
+//! yet. The *desk* is the trading configuration. `exposures` are the sums of the open orders, against which
+//! limits are checked.
 
 use super::State;
 use crate::limits::HOLDS_ENDED_PER_COMMAND_MAX;
@@ -26,7 +30,10 @@ use crate::{Answer, Lease, LeaseName, Position, Refusal, TermClock, level};
 
 // Requests.
 impl State {
-    /// Returns the order that already has this key, or the reason that it is a different one.
+    /// Looks up the idempotency key of an order, in memory and among the tombstones of archived orders.
+    ///
+    /// Returns `None` if the key is free, `Some(Ok(id))` for a retry of that order, and `Some(Err(_))` if the
+    /// key belongs to an order with other terms.
     pub(super) fn known(&self, intent: &Intent) -> Option<Result<OrderId, Reason>> {
         let key = intent.strategy_key();
         let (order, payload) = match (self.orders.by_key(&key), self.orders.tombstone(&key)) {
@@ -37,6 +44,7 @@ impl State {
         Some(if payload == intent.payload() { Ok(order) } else { Err(Reason::DuplicateKey(order)) })
     }
 
+    /// Returns an order that is neither authorised nor stored yet. Its id is the present serial.
     pub(super) fn new_order(&self, intent: Intent, wall_ms: i64) -> Order {
         let market = self.trading.configuration.market_of(&intent.account);
         let recorded = Order::recorded(OrderId(self.serial), intent, self.now);
@@ -57,6 +65,7 @@ impl State {
         Err(reasons)
     }
 
+    /// Returns the context in which the desk checks a request of this sender, without any waivers.
     pub(super) fn request<'a>(
         &self,
         TermAndTime { term, now }: TermAndTime,
@@ -71,6 +80,8 @@ impl State {
         check::CheckContext { mode, lease, now, term, wall_ms, waivers: check::Waivers::default() }
     }
 
+    /// Authorises and stores an order that has passed its checks. Answers with the data that its sender must
+    /// sign. `valuation` is the price at which it counts towards limits on notionals.
     pub(super) fn authorize(
         &mut self,
         at: Position,
@@ -84,14 +95,17 @@ impl State {
             Authorization { serial: self.serial, term: at.term, at: self.now, sender, wall_ms, window_ms };
         order.authorize(authorization).expect("a held or new order can be authorised");
         order.valuation = valuation;
+
         // The desk can have changed while the order was held.
         order.market = self.trading.configuration.market_of(order.account());
+
         self.use_allowance(&order);
         self.count_messages(&order, 1);
         // A list is one request, and so one trial of a circuit breaker.
         if sender == Sender::Cluster && !order.is_target() {
             self.trading.count_trial(order.account());
         }
+
         let answer = OrderAnswer::Authorized { order: order.id, signing: self.signing(&order, wall_ms) };
         self.learn_wall_time(at, wall_ms);
 
@@ -101,15 +115,21 @@ impl State {
         answer
     }
 
+    /// Authorises the cancel of an order, or withdraws it if it is held. `by` is the authority: a bot's
+    /// lease, an operator, or the cluster itself.
     pub(super) fn cancel_order(&mut self, at: Position, cancel: Cancel) -> Result<Answer, Refusal> {
         let Cancel { order: id, sender, by, wall_ms } = cancel;
         let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
+
+        // An operator's attempt is audited even if it is refused below.
         if let Authority::Operator(audit) = &by {
             self.audit(at, (**audit).clone())?;
         }
+
         let Some(order) = self.orders.get(id).cloned() else {
             return Ok(refused(vec![Reason::Unknown(Field::Order)]));
         };
+
         let mut reasons = self.reasons_against_cancel(self.present(at), &order, sender, &by, wall_ms);
         reasons.extend(order.status_after(transition::OrderRequest::Cancel, self.present(at)).err());
         if !reasons.is_empty() {
@@ -149,6 +169,8 @@ impl State {
         for mut leg in std::iter::once(order).chain(other_leg) {
             let is_first_cancel = !self.has_firm_cancel(&leg);
             let Ok(status) = leg.cancel(self.serial, self.present(at)) else { continue };
+
+            // A withdrawn order (`Denied`) never reached the venue, so no position loses a stop by it.
             if end == StopEnd::ByCluster && status != Status::Denied {
                 self.note_canceled_stop(&leg);
             }
@@ -172,11 +194,13 @@ impl State {
     ) -> Vec<Reason> {
         let (name, token) = match by {
             Authority::Lease { lease, token } => (lease, token),
+            // The cluster cancels only for a kill switch or a lost lease.
             Authority::Cluster if !self.is_in_mass_cancel(order) && !self.is_abandoned(order) => {
                 return vec![Reason::NotPermitted(Field::Order)];
             }
             Authority::Cluster | Authority::Operator(_) => return Vec::new(),
         };
+
         let lease = self.lease_of(name);
         let request = self.request(present, sender, lease.as_ref(), wall_ms);
 
@@ -189,6 +213,8 @@ impl State {
             // An order that was placed by hand belongs to no strategy, so no lease covers it.
             vec![Reason::NotPermitted(Field::Order)]
         };
+
+        // A permitted cancel is still refused if the bot could not replace the stop.
         if reasons.is_empty() { self.reasons_to_keep_stop(order, &request) } else { reasons }
     }
 }
@@ -202,6 +228,7 @@ impl State {
             if until > self.now {
                 return;
             }
+
             self.serial = self.serial.next();
             let mut order = (**self.orders.get(id).expect("a held order is in the table")).clone();
             order.deny(Denial::Expired, self.serial, self.now);
@@ -223,23 +250,27 @@ impl State {
         let wall_ms = |clock: TermClock| clock.wall_zero.wall_ms(after.updated_at);
         after.updated_ms = after.updated_ms.or_else(|| self.term_clock.map(wall_ms));
 
+        // Replace the order's part in the sums of the open orders.
         match &before {
             Some(before) => self.exposures.remove_order(before),
             None => self.take_from_reserves(&after),
         }
         self.exposures.add_order(&after);
 
-        let held = self.observed_position(&after);
+        // Book the new fills. The mass cancels come before the table, because they compare the order with its
+        // stored version.
+        let position_before = self.observed_position(&after);
         self.trading.count_order(before.as_deref(), &after, trades, self.level);
         self.note_in_mass_cancels(&after);
         self.trading_touched.records = true;
 
         let after = Row::new(after);
-        if let Some(held) = held {
-            self.note_order(before.as_deref(), &after, held);
+        if let Some(position_before) = position_before {
+            self.note_order(before.as_deref(), &after, position_before);
         }
         self.orders.put(after.clone());
 
+        // The remaining records are computed from the table, which has the new version now.
         if let Some(before) = &before {
             self.write_off_fees(before, &after);
             self.watch_order(before, &after);
@@ -284,17 +315,19 @@ impl State {
         self.orders.put(row);
     }
 
+    /// Counts requests to the venue towards the message rates of the order's account, strategy and symbol.
     pub(super) fn count_messages(&mut self, order: &Order, messages: u64) {
         let Some(intent) = order.intent() else { return };
         let Self { trading, now, .. } = self;
-        let of = (&intent.account, &intent.strategy, &intent.symbol);
-        trading.counters.count_messages(&trading.configuration, of, messages, *now);
+        let names = (&intent.account, &intent.strategy, &intent.symbol);
+        trading.counters.count_messages(&trading.configuration, names, messages, *now);
         self.trading_touched.records = true;
     }
 }
 
 // Reads.
 impl State {
+    /// Returns the term and the log time of the running command, on which the status of an order depends.
     pub fn present(&self, at: Position) -> TermAndTime {
         TermAndTime { term: at.term, now: self.now }
     }
@@ -315,10 +348,13 @@ impl State {
         tag.map(|tag| ClientOrderId { tag, epoch: order.epoch, order: order.id }).or(order.restored_id())
     }
 
+    /// Returns the data that the sender of a request about this order must sign.
     pub(super) fn signing(&self, order: &Order, wall_ms: i64) -> Signing {
         Signing { client_order_id: self.client_order_id(order), wall_ms, window_ms: self.window_ms(order) }
     }
 
+    /// Returns the time after its authorisation in which a request can reach the venue; 0 if the desk no
+    /// longer has the account.
     fn window_ms(&self, order: &Order) -> u64 {
         self.trading.configuration.account(order.account()).map_or(0, |account| account.window_ms)
     }
@@ -330,6 +366,7 @@ impl State {
     }
 }
 
+/// Returns the answer to a request about an order that changes nothing for these reasons.
 pub(super) fn refused(reasons: Vec<Reason>) -> Answer {
     Answer::Order(Box::new(OrderAnswer::Refused { reasons }))
 }

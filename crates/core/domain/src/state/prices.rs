@@ -29,7 +29,8 @@ impl State {
             return Cow::Borrowed(report);
         }
 
-        let (position, evidence) = (order.position_key(), order.evidence());
+        let position = order.position_key();
+        let evidence = order.evidence();
         let mut trades = report.trades().to_vec();
         for (key, fill) in &mut trades {
             // A known fill was judged when it first came. The market may have moved since, and a repetition must change nothing.
@@ -44,6 +45,7 @@ impl State {
 
     /// Updates prices from the fills of a report, new or not, because the result must not depend on the order of reports.
     /// `screened` is the same report after [`Self::screen_prices`].
+    /// `is_news` is whether the report has changed its order.
     pub(super) fn take_prices(
         &mut self,
         order: OrderId,
@@ -54,22 +56,24 @@ impl State {
     ) {
         let Some((last_key, last_fill)) = screened.trades().last() else { return };
         let order = self.orders.get(order).expect("the order was just reported");
-        let (position, last_price) =
-            (order.position_key(), order.as_counted(last_key, last_fill, self.level).price);
-        let has_rules = self.level >= level::RISK_RULES;
+        let position = order.position_key();
+        let last_price = order.as_counted(last_key, last_fill, self.level).price;
+        let has_risk_rules = self.level >= level::RISK_RULES;
 
         if weight == Weight::Evidence {
             self.drop_future_trades(report);
         }
         for ((key, fill), (_, kept)) in report.trades().iter().zip(screened.trades()) {
+            // No price is taken from a trade that the venue has annulled, a corrected one, or an untrusted
+            // bot's.
             if fill.is_bust || fill.price != kept.price || weight == Weight::Hint {
                 continue;
             }
 
             let trade = self.dated(LastTrade::of(key, fill), report, is_news);
-            let is_bots = has_rules && report.by == ReportSource::Bot;
+            let is_from_bot = has_risk_rules && report.by == ReportSource::Bot;
             let Trading { counters, configuration, .. } = &mut self.trading;
-            if is_bots && !planted::is_active(Bug::BotSetsAllPrices) {
+            if is_from_bot && !planted::is_active(Bug::BotSetsAllPrices) {
                 counters.observe_reported(configuration, (&report.account, &report.symbol), trade);
             } else {
                 counters.observe(configuration, (&report.account, &report.symbol), trade);
@@ -84,7 +88,7 @@ impl State {
             return;
         };
         let fallback =
-            |key: &PositionKey| (is_news && (!has_rules || *key == position)).then_some(last_price);
+            |key: &PositionKey| (is_news && (!has_risk_rules || *key == position)).then_some(last_price);
         self.revalue(&venue, &report.symbol, fallback);
     }
 
@@ -99,6 +103,7 @@ impl State {
         if configuration.venue(venue).is_none() {
             return TradingAnswer::Unknown;
         }
+
         for (symbol, &price) in prices {
             market_prices.record(
                 configuration,
@@ -143,6 +148,8 @@ impl State {
         if (TRADE_MS_MIN..=now_ms.saturating_add(TRADE_AHEAD_MS_MAX)).contains(&trade.venue_ms) {
             return trade;
         }
+
+        // The first arrival has dated a repeated fill already, so the copy must lose against any other trade.
         LastTrade { venue_ms: if is_news { now_ms } else { i64::MIN }, ..trade }
     }
 
@@ -157,6 +164,8 @@ impl State {
         self.trading_touched.records = true;
     }
 
+    /// Returns the wall time at which a bot's report has arrived; `None` for other reports, and while the
+    /// leader's clock is unknown.
     fn arrival_ms(&self, report: &Report) -> Option<i64> {
         self.wall_ms().filter(|_| self.is_dated(report))
     }

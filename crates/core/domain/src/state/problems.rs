@@ -1,4 +1,8 @@
 //! Problems of positions and limits, for `tenure status`. They are computed from the present state, so each ends with its cause.
+//!
+//! An *exit* makes its strategy's position smaller. An *incident* is a recorded event of a position, such as
+//! a refused exit. *Unassigned* trades belong to no strategy. A position is *stranded* if the desk, the
+//! trading configuration, no longer has its names.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -134,7 +138,8 @@ impl State {
         let mut stranded = Vec::new();
         for key in keys {
             let Some(missing) = configuration.missing_name(key) else { continue };
-            let (quantity, open_orders) = (self.trading.quantity(key), self.exposures.own(key).orders);
+            let quantity = self.trading.quantity(key);
+            let open_orders = self.exposures.own(key).orders;
             if !quantity.is_zero() || open_orders > 0 {
                 stranded.push(Stranded { position: key.clone(), missing, quantity, open_orders });
             }
@@ -144,11 +149,14 @@ impl State {
 
     /// Returns the trading day if it is ahead of a clock, as after a time in which a majority of the clocks was wrong.
     pub fn day_ahead(&self, wall_ms: i64) -> Option<RiskProblem> {
-        let (configuration, day) = (&self.trading.configuration, self.trading.counters.day);
+        let configuration = &self.trading.configuration;
+        let day = self.trading.counters.day;
         let is_ahead = day > configuration.day_at(wall_ms.saturating_add(DAY_AHEAD_MS_MAX));
         is_ahead.then(|| RiskProblem::DayAhead { day, today: configuration.day_at(wall_ms) })
     }
 
+    /// Returns the incidents of a position that are still problems: the limit that refused an exit is still
+    /// set, or the incident is recent.
     fn lasting_incidents(&self, position: &PositionKey, incidents: &Incidents) -> Vec<RiskProblem> {
         let Incidents { refused_exit, ignored_price, failed_stop, .. } = *incidents;
         let mut problems = Vec::new();
@@ -164,6 +172,7 @@ impl State {
             problems.push(RiskProblem::PriceIgnored { position: position.clone(), price });
         }
 
+        // A protective stop that has failed is reported as a lost stop instead.
         if let Some(FailedStop { order, at, is_protective: false }) = failed_stop
             && self.now < at.plus_ms(FAILED_STOP_SHOWN_MS)
         {
@@ -191,13 +200,13 @@ impl State {
     /// Returns the stops that `long_only` would refuse today. Unassigned trades and stranded orders are problems of their own.
     fn oversized_stops(&self) -> Vec<RiskProblem> {
         let desk = self.desk();
-        let is_known = |key: &&PositionKey| {
+        let has_no_other_problem = |key: &&PositionKey| {
             let is_stranded = self.trading.configuration.missing_name(key).is_some();
             !is_stranded && desk.all_unassigned_against(key, Side::Sell).is_zero()
         };
 
         let mut problems = Vec::new();
-        for key in self.exposures.positions().filter(|key| self.protects(key)).filter(is_known) {
+        for key in self.exposures.positions().filter(|key| self.protects(key)).filter(has_no_other_problem) {
             for stop in self.orders.resting(&key.account, &key.symbol) {
                 let is_own =
                     stop.is_stop_loss() && stop.position_key() == *key && !self.has_firm_cancel(stop);
@@ -209,6 +218,8 @@ impl State {
         problems
     }
 
+    /// Returns the positions of a futures account whose mark price is nearer to liquidation than its settings
+    /// allow.
     fn near_liquidation(&self, account: &AccountId) -> Vec<RiskProblem> {
         let settings =
             self.trading.configuration.account(account).and_then(|account| account.futures.as_ref());
@@ -236,6 +247,8 @@ impl State {
         problems
     }
 
+    /// Returns a problem for each symbol of a futures account that takes only reducing orders, or for the
+    /// whole account.
     fn restricted(&self, account: &AccountId) -> impl Iterator<Item = RiskProblem> {
         let problem = |(symbol, block): (Option<&Symbol>, _)| RiskProblem::Restricted {
             account: account.clone(),
@@ -253,6 +266,8 @@ impl State {
         (limits.has_size() && limits.limits_exits()).then_some(key)
     }
 
+    /// Returns the positions from trades by hand that are against a strategy's position, and so may have
+    /// closed a part of it.
     fn unassigned_against_strategies(&self) -> Vec<RiskProblem> {
         let desk = self.desk();
         let mut by_hand = BTreeSet::new();
@@ -268,6 +283,8 @@ impl State {
         by_hand.into_iter().map(problem).collect()
     }
 
+    /// Returns the assets of which the strategies' long positions exceed the account's balance in the log.
+    /// Provisional balances are not compared.
     fn missing_coins(&self) -> Vec<RiskProblem> {
         let mut problems = Vec::new();
         for ((account, asset), positions) in self.trading.long_positions() {

@@ -2,6 +2,9 @@
 //!
 //! The log has lost its end, so a command in it may have been taken back, and its positions may be wrong. The cluster must never
 //! send an order or cancel a stop because of such a command.
+//!
+//! A restore starts from a backup, and a recovery from the one node that survived. A *mass cancel* cancels
+//! the orders of a kill switch, and a *flatten* also closes its positions.
 
 use super::State;
 use super::flatten::covers_account;
@@ -26,6 +29,8 @@ impl State {
         self.trading_touched.records = true;
         self.end_lifts();
 
+        // The leader repeats a pending cancel until the order is closed. That would take the stops of
+        // positions away.
         let unsettled = self.orders.before(OrderId(Serial(u64::MAX)), |stage| !stage.is_settled);
         let spared: Vec<_> =
             unsettled.filter(|order| self.is_spared_by_recovery(order)).map(|order| order.id).collect();
@@ -74,6 +79,7 @@ impl State {
     /// Returns whether the exchange can have open orders of a scope that the log has lost, and has not found again yet.
     pub fn may_lack_orders(&self, subject: &Subject) -> bool {
         let configuration = &self.trading.configuration;
+        // `begin_recovery` has emptied `terms`, so an account in it has been reconciled since.
         self.trading.switches.is_recovering
             && configuration.accounts().any(|account| {
                 account.mode == AccountMode::Gateway

@@ -1,5 +1,9 @@
 //! The part of `apply` that records outages, stops of trading, lost voters, backups and drills. Only a text that is too long is
 //! refused.
+//!
+//! An *outage* is a period in which the log committed nothing. A *stop* is a period in which an account or a
+//! symbol took no orders; it has nothing to do with stop orders. A *tenure* is the record with which a new
+//! leader shows that it can act.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -52,26 +56,32 @@ impl State {
         self.reliability.is_disk_low
     }
 
+    /// Records whether no majority of the voters has disk space. Answers whether that was news.
     pub(super) fn record_disk_low(&mut self, is_low: bool) -> Answer {
         Answer::Changed(std::mem::replace(&mut self.reliability_mut().is_disk_low, is_low) != is_low)
     }
 
+    /// Records a new membership, and whether the cluster has lost or regained the voters to tolerate a
+    /// failure.
     pub(super) fn set_members(&mut self, voters: Vec<NodeId>, learners: Vec<NodeId>) {
         let was_tolerant = self.members.voters.len() >= TOLERANT_VOTERS_MIN;
         self.members.set(voters, learners);
 
+        // Only a change counts, so that a cluster which never had three voters lacks none.
         let is_tolerant = self.members.voters.len() >= TOLERANT_VOTERS_MIN;
         if self.level >= level::TRADING_STOPS && is_tolerant != was_tolerant {
             self.reliability_mut().lacks_voters = !is_tolerant;
         }
     }
 
+    /// Ends the problem of a lost third voter on an operator's word. Answers whether there was one.
     pub(super) fn accept_fewer_voters(&mut self, at: Position, audit: Audit) -> Result<Answer, Refusal> {
         self.audit(at, audit)?;
         Ok(Answer::Changed(std::mem::take(&mut self.reliability_mut().lacks_voters)))
     }
 
-    /// Records the stops as of the last entry, if the entry at `time` is the first of a new interval.
+    /// Records the stops as of the last entry, if the entry at `time` is the first of a new interval of
+    /// [`STOP_PRECISION_MS`]. So most commands examine no account.
     pub(super) fn check_for_stops(&mut self, time: LogTime) {
         let interval = |time: LogTime| time.as_ns() / (STOP_PRECISION_MS * 1_000_000);
         if interval(time) > interval(self.now) {
@@ -90,9 +100,11 @@ impl State {
     /// Returns the present stops of the accounts whose records differ from them, and the wall time. That is unknown from the
     /// beginning of a term until its tenure.
     fn changed_stops(&self) -> Option<(Vec<PresentStops>, i64)> {
-        let uptime =
-            self.uptime().filter(|it| self.level >= level::TRADING_STOPS && it.interruption.is_none())?;
-        let (configuration, records) = (&self.trading.configuration, &self.reliability.stops);
+        let uptime = self
+            .uptime()
+            .filter(|uptime| self.level >= level::TRADING_STOPS && uptime.interruption.is_none())?;
+        let configuration = &self.trading.configuration;
+        let records = &self.reliability.stops;
         let at_ms = uptime.last_entry_ms(self.now);
 
         let mut changes = Vec::new();
@@ -107,7 +119,8 @@ impl State {
             }
         }
 
-        // One wrong desk file must not erase the records of a month.
+        // A removed account gets a stop and keeps its records: one wrong desk file must not erase those of a
+        // month.
         let removal = StopKey { symbol: None, cause: StopCause::Removed };
         for (account, stops) in &records.0 {
             if configuration.account(account).is_none() && !stops.ongoing.contains_key(&removal) {
@@ -120,6 +133,8 @@ impl State {
     /// Returns for how long a stop has lasted before the leader noticed it. Silence and halts show only after some seconds, but the stop
     /// begins with the first of the orders that have failed since the last one that did not.
     fn unnoticed_ms(&self, account: &Account, stop: &StopKey) -> u64 {
+        // An order without a venue's id was not placed. If it was not refused either, the exchange has not
+        // answered.
         let has_failed: fn(&Order) -> bool = match stop.cause {
             StopCause::ExchangeFailing => {
                 |order| order.venue.venue_order_ids.is_empty() && order.venue.refused.is_none()
@@ -128,17 +143,19 @@ impl State {
             StopCause::OrdersFailing => return self.failing_ms(&account.id, stop),
             _ => return 0,
         };
+
         let is_concerned = |order: &Order| match &stop.symbol {
             // An answer to any account shows that the exchange worked.
             None if stop.cause == StopCause::ExchangeFailing => self
                 .trading
                 .configuration
                 .account(order.account())
-                .is_some_and(|it| it.venue == account.venue),
+                .is_some_and(|other| other.venue == account.venue),
             None => *order.account() == account.id,
             Some(symbol) => *order.account() == account.id && order.symbol() == symbol,
         };
 
+        // Go back from the newest order, until one has succeeded or is too old.
         let mut unnoticed_ms = 0;
         for order in self.orders.iter().rev() {
             let Some(authorization) = order.authorization else { continue };
@@ -163,21 +180,23 @@ impl State {
         let Trading { switches, reconciled, .. } = &self.trading;
         let has_switches = !switches.kills.is_empty() || !switches.modes.is_empty();
         if has_switches || reconciled.blocks.contains_key(&account.id) {
-            let of_symbols = self
+            let stops_by_symbol = self
                 .orders
                 .symbols_in_use(&account.id)
                 .map(|(symbol, _)| self.stop_keys(Some(symbol), &self.symbol_obstacles(&account.id, symbol)));
-            stops.extend(of_symbols.filter(|keys| !keys.is_empty()).take(STOPPED_SYMBOLS_MAX).flatten());
+            stops.extend(stops_by_symbol.filter(|keys| !keys.is_empty()).take(STOPPED_SYMBOLS_MAX).flatten());
         }
         stops
     }
 
+    /// Returns the stops that these obstacles cause, in a symbol or without one in the whole account.
     fn stop_keys(&self, symbol: Option<&Symbol>, obstacles: &[Obstacle<'_>]) -> BTreeSet<StopKey> {
         let now_ms = self.uptime().map(|uptime| uptime.last_entry_ms(self.now));
         let was_handed_over = self.tenure().zip(now_ms).is_some_and(|(tenure, now_ms)| {
             tenure.cause.is_hand_over() && now_ms.abs_diff(tenure.wall_ms) <= PLANNED_HAND_OVER_MS_MAX
         });
 
+        // The reconciliation right after a planned change of leader is a planned stop.
         let key = |cause| match cause {
             StopCause::TakeOver if was_handed_over => {
                 StopKey { symbol: symbol.cloned(), cause: StopCause::HandOver }
@@ -187,6 +206,7 @@ impl State {
         obstacles.iter().filter_map(Obstacle::stop_cause).map(key).collect()
     }
 
+    /// Records a finished backup or drill.
     pub(super) fn record_job(
         &mut self,
         at: Position,
@@ -204,12 +224,20 @@ impl State {
     /// Records an outage if the entry at `time` begins a term, or follows its predecessor too late. Runs for every command.
     pub(super) fn check_for_gap(&mut self, term: u64, time: LogTime) {
         let Some(uptime) = self.uptime().filter(|uptime| uptime.interruption.is_none()) else { return };
-        let (now, is_same_term) = (self.now, uptime.clock.term == term);
+        let now = self.now;
+        let is_same_term = uptime.clock.term == term;
         let is_on_time = |pause_ms_max| is_same_term && time <= now.plus_ms(pause_ms_max);
+
+        // This is the shortest of the four limits, so most commands end here.
         if is_on_time(RESUMED_PAUSE_MS_MAX) {
             return;
         }
-        let pause_ms_max = match (uptime.resumed_ms(now).is_some(), self.next_end().is_some()) {
+
+        // The leader ticks more often while anything can expire. Right after a lost quorum the outage goes on
+        // until entries follow at the pace of the ticks.
+        let has_just_resumed = uptime.resumed_ms(now).is_some();
+        let has_expiry = self.next_end().is_some();
+        let pause_ms_max = match (has_just_resumed, has_expiry) {
             (false, true) => PAUSE_MS_MAX,
             (false, false) => IDLE_PAUSE_MS_MAX,
             (true, true) => RESUMED_PAUSE_MS_MAX,
@@ -224,6 +252,7 @@ impl State {
     pub(super) fn record_tenure(&mut self, at: Position, tenure: Tenure) -> bool {
         let now = self.now;
         if tenure.term == at.term {
+            // A successor that has a majority stands for election sooner than this.
             let has_waited =
                 self.level >= level::LATE_FAILOVER_IS_LOST_QUORUM && tenure.detected_ms > FAILOVER_MS_MAX;
             self.change_uptime(|uptime| uptime.record_tenure(now, &tenure, has_waited));
@@ -250,6 +279,7 @@ impl State {
         if self.uptime().is_some_and(|uptime| uptime.interruption.is_some()) {
             return Answer::Changed(false);
         }
+
         let now = self.now;
         if self.uptime().is_some() {
             self.change_uptime(|uptime| uptime.record_clock(now, reading));
@@ -275,6 +305,8 @@ impl State {
         }
     }
 
+    /// Returns the records for a change, and marks them for the copy on disk. They are copied first if a
+    /// snapshot shares them.
     pub(super) fn reliability_mut(&mut self) -> &mut Reliability {
         self.reliability_touched = true;
         Arc::make_mut(&mut self.reliability)

@@ -3,6 +3,9 @@
 //! As a rule both orders count, because the old one can be filled before its cancel arrives. Where that would refuse the request,
 //! and for a protective stop, a gateway account gets a conditional replacement instead: the venue places the new order only if the
 //! old one has no fills. So a stop over a whole position can be moved, and is never lost to a replacement that was not sent.
+//!
+//! An [`Overlap`] is the rule by which the two orders count towards limits: `Both`, only the `Greater`, or
+//! `None` beside a held order, which was never sent. On a *gateway* account the cluster sends the orders.
 
 use super::State;
 use super::orders::refused;
@@ -20,10 +23,13 @@ use crate::trading::{Market, Overlap};
 use crate::{Answer, Position, Refusal, Serial, level};
 
 impl State {
+    /// Authorises the cancel of an order together with its successor. A retry under the successor's key gets
+    /// that order.
     pub(super) fn replace_order(&mut self, at: Position, replace: Replace) -> Result<Answer, Refusal> {
         let Replace { cancel: id, submit: Submit { intent, sender, wall_ms, state, .. } } = replace;
         let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
         let mut intent = self.desk().sized(intent, wall_ms);
+
         match self.known(&intent) {
             Some(Err(reason)) => return Ok(refused(vec![reason])),
             Some(Ok(order)) => return Ok(Answer::Order(Box::new(OrderAnswer::Existing { order }))),
@@ -37,6 +43,7 @@ impl State {
             return Ok(refused(vec![Reason::NotPermitted(Field::Order)]));
         }
 
+        // A futures order that closes a position gets `reduce_only` if it would be refused without it.
         if self.can_be_made_reducing(&intent) {
             let (_, as_entry) = self.check_replacement(at, &old, &intent, (sender, wall_ms), &state);
             intent.options.made_reducing = as_entry.is_err();
@@ -52,6 +59,8 @@ impl State {
         };
 
         let mut new = self.new_order(intent, wall_ms);
+
+        // Link the orders of a conditional replacement: the venue fills at most one order of a chain.
         if let Overlap::Greater { .. } = overlap {
             let first = old.first_alternative().unwrap_or(id);
             old.chain.get_or_insert_with(|| Box::new(Chain { first, replaces: None }));
@@ -87,6 +96,7 @@ impl State {
         let replaced = old.intent().expect("an external order is not replaced");
         let lease = self.lease_of(&intent.lease);
         let request = self.request(self.present(at), sender, lease.as_ref(), wall_ms);
+
         let check = |overlap| {
             let checked = self.check_with_waivers((intent, overlap), &request, |request| {
                 self.desk().replace(replaced, overlap, intent, request)
@@ -101,6 +111,7 @@ impl State {
         };
 
         match old.status_after(OrderRequest::Replace, self.present(at)) {
+            // The old order is held, and is withdrawn.
             Ok(Status::Denied) => (Overlap::None, check(Overlap::None)),
             Ok(_) => match (check(Overlap::Both), self.conditional_overlap(old, intent)) {
                 (checked, Some(greater)) if checked.is_err() || self.is_protective_stop(old) => {
@@ -108,6 +119,7 @@ impl State {
                 }
                 (checked, _) => (Overlap::Both, checked),
             },
+            // The check runs all the same, so that the refusal has all reasons.
             Err(not_in_state) => {
                 let mut reasons = check(Overlap::Both).err().unwrap_or_default();
                 reasons.push(not_in_state);
@@ -166,6 +178,7 @@ impl State {
             replacement
                 .is_some_and(|replacement| replacement.is_conditional() && !replacement.venue.is_alive())
         };
+
         !order.cancels.iter().all(is_conditional) && !self.is_lifted(order)
     }
 }

@@ -5,6 +5,10 @@
 //!
 //! `State::apply` calls it for each report, which the API proposes for bots and the elected node for venues. An external order
 //! beyond the limit of orders is refused.
+//!
+//! An *external* order is one that the venue shows, and that was not submitted here. On a *direct* account
+//! bots send their orders, and on a *gateway* account the cluster does. A report of the venue or of a trusted
+//! bot is *evidence*, and that of an untrusted bot only a *hint*.
 
 use planted::Bug;
 
@@ -36,13 +40,17 @@ impl State {
             return Ok(refused(vec![reason]));
         }
 
-        let (id, weight) = (order.id, report.weight(self.weight_of_bots(&order)));
+        let id = order.id;
+        let weight = report.weight(self.weight_of_bots(&order));
         let screened = self.screen_prices(&order, report);
+
+        // Ask before the report is added, so that a repeated one causes no second finding or incident.
         let is_first_of_kind = weight == Weight::Evidence && order.lacks_futures_fact(&report.fact);
         let is_news = self.add_evidence(order, &screened);
         if is_first_of_kind {
             self.note_futures_fact(id, report);
         }
+
         self.take_prices(id, report, &screened, weight, is_news);
         Ok(Answer::Order(Box::new(OrderAnswer::Reported { order: id })))
     }
@@ -57,6 +65,7 @@ impl State {
             return Some(Reason::AccountMode);
         }
 
+        // Only the fees of an untrusted bot are checked.
         if self.weight_of_bots(order) != Weight::Hint {
             return None;
         }
@@ -81,6 +90,8 @@ impl State {
 
     /// Adds a report to its order. Returns whether anything in it was new.
     fn add_evidence(&mut self, mut order: Order, report: &Report) -> bool {
+        // Any report shows that the new holder of the lease follows an orphaned order. The new revision
+        // records that.
         let adopts = self.is_dated(report) && self.is_orphaned(&order) && self.has_holder(&order);
         let is_news = order.report(report, self.weight_of_bots(&order), self.serial, self.now, self.level);
         if adopts {
@@ -101,23 +112,33 @@ impl State {
     /// reported it.
     pub fn is_orphaned(&self, order: &Order) -> bool {
         let Some(intent) = order.intent().filter(|_| order.is_sent_by(Sender::Bot)) else { return false };
+
+        // The holder has placed the order itself, or the order has changed since the holder got the lease.
         let is_adopted = |lease: Lease| lease.token == intent.token || order.revision > lease.token.serial();
         self.level >= level::BOT_REPORTS_ARE_DATED
             && !self.lease_of(&intent.lease).is_some_and(is_adopted)
-            && self.trading.configuration.account(&intent.account).is_some_and(|it| !it.is_followed())
+            && self
+                .trading
+                .configuration
+                .account(&intent.account)
+                .is_some_and(|account| !account.is_followed())
             && order.evidence().is_alive()
             && order.is_open()
     }
 
+    /// Returns whether the lease that the order names is held, under any token.
     fn has_holder(&self, order: &Order) -> bool {
         order.intent().is_some_and(|intent| self.lease_of(&intent.lease).is_some())
     }
 
-    /// Returns whether the time at which a report arrives counts.
+    /// Returns whether the time at which a report arrives counts. It does for a bot's, which adopts an
+    /// orphaned order and dates a fill without a usable time.
     pub(super) fn is_dated(&self, report: &Report) -> bool {
         report.by == ReportSource::Bot && self.level >= level::BOT_REPORTS_ARE_DATED
     }
 
+    /// Records a new external order from a report that matches no order in memory. Refuses the report if it
+    /// shows no such order, or the store is full.
     fn report_of_external(&mut self, report: &Report) -> OrderAnswer {
         let external = self
             .may_be_external(report)
@@ -146,6 +167,8 @@ impl State {
 
         let Origin::External(external) = &mut order.origin else { return };
         external.owner = configuration.owner_of(&report.account, &report.symbol).cloned();
+
+        // This cluster's tag in the id of an unknown order means that a restore has lost the order.
         if let OrderName::Client(client) = report.order
             && self.tag == Some(client.tag)
             && self.level >= level::EXTERNAL_ORIGINS
@@ -185,6 +208,8 @@ impl State {
         found.filter(|row| row.matches(report))
     }
 
+    /// Returns how much the reports of bots count on the order's account. They are hints if the desk no
+    /// longer has it.
     fn weight_of_bots(&self, order: &Order) -> Weight {
         let account = self.trading.configuration.account(order.account());
         account.map_or(Weight::Hint, |account| account.bot_reports)
@@ -206,11 +231,13 @@ fn implausible_fee(
     base: Option<&Asset>,
     quote: Option<&Asset>,
 ) -> Option<Fault> {
+    // A fee in a third asset is not checked.
     let fee = fill.commission.as_ref().filter(|fee| [base, quote].contains(&Some(&fee.asset)))?;
     let is_in_base = Some(&fee.asset) == base;
     let traded = if is_in_base { fill.quantity } else { fill.quantity.times(price)? };
     let maximum = traded.basis_points(REPORTED_FEE_BPS_MAX)?;
 
+    // A fee below zero is a rebate.
     if fee.amount < maximum.negated() {
         return Some(Fault::BelowMinimum { minimum: maximum.negated() });
     }

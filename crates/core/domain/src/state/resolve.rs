@@ -2,6 +2,9 @@
 //!
 //! The order is judged as it is now, not as the operator saw it, so a report that came in between is never overruled. A refused
 //! resolution changes nothing.
+//!
+//! A resolution is an operator's decision about an order whose outcome is unknown, or whose reports
+//! contradict each other. *Stray reports* are those of bots about an order that they did not send.
 
 use super::State;
 use super::orders::refused;
@@ -14,6 +17,7 @@ use crate::trading::venue::Valuation;
 use crate::{Answer, Audit, Position, Refusal, level};
 
 impl State {
+    /// Resolves an order, and drops its stray reports. Refuses the command if it would do neither.
     pub(super) fn resolve_order(
         &mut self,
         at: Position,
@@ -35,6 +39,8 @@ impl State {
         }
 
         self.audit(at, audit)?;
+
+        // The resolution can book a quantity without fills, which needs a price.
         if order.estimated_price().is_none() {
             order.valuation = self.market_valuation(&order);
         }

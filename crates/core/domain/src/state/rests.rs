@@ -1,6 +1,9 @@
 //! Follows the *rests* of a flatten: the positions that it has reported as left.
 //!
 //! A rest shrinks with each trade against it, and never grows. So a retry never closes a position that was opened later.
+//!
+//! A *flatten* closes the positions in the scope of a kill switch. A rest is a residual position; below zero
+//! it is short. *Dust* is a quantity below the symbol's minimum order.
 
 use super::State;
 use crate::orders::intent::Side;
@@ -27,6 +30,7 @@ impl State {
             };
             let Some(rests) = flatten.rests.get_mut(order.account()) else { continue };
 
+            // A sale lowers a long rest and a purchase raises a short one, each at most to zero.
             let mut left = filled;
             for rest in rests.iter_mut().filter(|rest| rest.is_of(&order.position_key())) {
                 let closed = left.min(order.side().map_or(Total::ZERO, |side| rest.closable_by(side)));
@@ -64,6 +68,7 @@ impl State {
     pub fn open_rests(&self, subject: &Subject) -> Vec<(&AccountId, &Rest)> {
         let accounts = self.flatten_of(subject).into_iter().flat_map(|flatten| &flatten.rests);
         let rests = accounts.flat_map(|(account, rests)| rests.iter().map(move |rest| (account, rest)));
+
         let is_dust = |account: &AccountId, rest: &Rest| {
             let mut holders = PositionKey::rows_in(&self.trading.counters.positions, account, &rest.symbol);
             rest.kind == RestKind::Dust || holders.any(|(key, _)| self.is_dust(key, rest.quantity.absolute()))

@@ -35,6 +35,8 @@ impl State {
         let lease = self.lease_of(&intent.lease);
         let request = self.request(present, authorization.sender, lease.as_ref(), authorization.wall_ms);
 
+        // An exit of a protected position can pass some controls. Its waivers are computed only if a control
+        // objects.
         let mut reasons = self.desk().send(intent, &request);
         if !reasons.is_empty() {
             let waivers = self.waivers(intent, Some(order), &request);
@@ -50,6 +52,8 @@ impl State {
     pub fn is_news(&self, report: &Report) -> bool {
         let can_be_logged = (self.level >= level::UNICODE_NAMES || report.has_ascii_names())
             && (self.level >= level::EXTERNAL_ORIGINS || !matches!(report.fact, Fact::Listed(_)));
+
+        // A report about an order that is not in memory is always news.
         can_be_logged && self.find_reported(report).is_none_or(|order| order.is_news(report, self.level))
     }
 }

@@ -2,6 +2,10 @@
 //! `apply` never uses them, because the memory of a node is no part of the log.
 //!
 //! The size is computed and not measured. So it is the same on every node and after a restart, and falls as soon as a key is deleted.
+//!
+//! The *desk* is the trading configuration, and its leases are those of the bots. An *exit* makes its
+//! strategy's position smaller. The questions about exits, stops and a bot's state decide which commands may
+//! use the reserve when the memory is full.
 
 use std::collections::BTreeSet;
 use std::slice;
@@ -38,7 +42,8 @@ impl State {
         }
     }
 
-    /// Tries actions on a copy of their keys. The leases of the desk never count, so that a full memory locks no bot out.
+    /// Returns whether actions would make their keys take more memory, by trying them on a copy. The leases
+    /// of the desk never count, so that a full memory locks no bot out.
     fn enlarges_keys(&self, actions: &[Action]) -> bool {
         let keys = BTreeSet::from_iter(actions.iter().flat_map(Action::changed_keys));
         let memory_in = |state: &State| -> usize {
@@ -53,7 +58,8 @@ impl State {
         for mut action in actions.iter().cloned() {
             action.resolve_wall_clock(self.wall_ms().unwrap_or_default());
 
-            // The leader can accept an expiry that is out of range by this node's clock.
+            // A refusal here proves nothing: the leader can accept an expiry that is out of range by this
+            // node's clock. So assume growth.
             if matches!(scratch.run(action), Answer::Refused(_)) {
                 return keys.iter().any(|key| !self.keys.is_desk_lease(key));
             }
@@ -119,6 +125,7 @@ impl Action {
             Self::Set { .. } | Self::Acquire { .. } | Self::Increment { .. } => KEY_ROW_BYTES + self.bytes(),
             Self::SetMany { pairs, .. } => pairs.len() * KEY_ROW_BYTES + self.bytes(),
             Self::Alter { alteration, .. } if alteration.only_shrinks() => 0,
+            // The memory of a collection is twice its size: see `Entry::memory_bytes`.
             Self::Alter { .. } | Self::MoveElement { .. } => KEY_ROW_BYTES + 2 * self.bytes(),
             Self::Copy { .. } => KEY_ROW_BYTES + 2 * VALUE_BYTES_MAX,
             Self::Transaction { actions, .. } => actions.iter().map(Self::growth_max).sum(),
@@ -131,6 +138,7 @@ impl Action {
     }
 }
 
+/// Returns the write if the action changes the state of a lease.
 fn state_write(action: &Action) -> Option<&StateWrite> {
     let Action::Bot(action) = action else { return None };
     let BotAction::WriteState(write) = &**action else { return None };

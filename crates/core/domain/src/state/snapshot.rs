@@ -2,6 +2,9 @@
 //!
 //! `consensus` keeps an applied copy on disk from these, sends snapshots to other nodes, and compares digests between them. An
 //! image whose digest differs from the recorded one is refused.
+//!
+//! The *digest* is a hash of the whole state, equal on all nodes at one position of the log. An *image* is
+//! the state as flat data. A *row* is one entry of a table, such as a key or an order.
 
 use crate::Extent;
 use std::collections::BTreeSet;
@@ -21,10 +24,12 @@ impl State {
         let mut hasher = Hasher::new("state");
         hasher.u64(self.epoch.get().into()).u64(self.serial.0).u64(self.now.as_ns());
         hasher.u64(self.keys.len() as u64).u128(self.keys.sum().get());
+
         // A state without traces keeps the digest that it had before they existed.
         if let Some(traces) = &self.keys.traces {
             traces.feed(&mut hasher);
         }
+
         self.scripts.feed(&mut hasher);
         self.lease_states.feed(&mut hasher);
         hasher.u64(self.outcomes.len() as u64).u128(self.outcomes.sum().get());
@@ -32,6 +37,7 @@ impl State {
         self.tenures.feed(&mut hasher);
         self.checkpoint.feed(&mut hasher);
         self.history.feed(&mut hasher, self.level);
+
         // A state without a configuration keeps the digest that it had before trading existed.
         if let Some(tag) = self.tag {
             hasher.bytes(tag.as_str().as_bytes());
@@ -42,6 +48,7 @@ impl State {
         self.orders.feed(&mut hasher);
         self.access.feed(&mut hasher);
         self.reliability.feed(&mut hasher);
+
         // Older builds compute the same digest until the level is raised.
         if self.level.is_recorded() {
             hasher.bytes(b"level").u64(self.level.0.into());
@@ -72,14 +79,14 @@ impl State {
             lease_states: self.lease_states.iter().map(|(key, value)| (key.clone(), value.clone())).collect(),
             access: self.access.clone(),
             reliability: self.reliability.clone(),
-            ..self.single()
+            ..self.image_without_rows()
         };
         let tombstones = self.orders.tombstones.rows.clone();
         StateSnapshot { image, outcomes: self.outcomes.snapshot(), tombstones }
     }
 
-    /// Returns the image without its rows.
-    fn single(&self) -> Image {
+    /// Returns an image with only the parts of the state that are no tables.
+    fn image_without_rows(&self) -> Image {
         Image {
             epoch: self.epoch,
             level: self.level,
@@ -95,12 +102,15 @@ impl State {
         }
     }
 
+    /// Returns the trading configuration with the cluster's tag; `None` before the first configuration.
     fn configured(&self) -> Option<Configured> {
         let tag = self.tag?;
         Some(Configured { tag, configuration: self.trading.configuration.clone() })
     }
 
+    /// Returns a copy of the trading records without the configuration.
     fn trading_records(&self) -> TradingRecords {
+        // The pattern names every field, so that a new one does not compile until it is copied here.
         let Trading {
             switches,
             reconciled,
@@ -157,12 +167,15 @@ impl State {
             reliability: image.reliability,
             ..Self::default()
         };
+
+        // Rows are inserted one by one, which rebuilds the indexes and sums that an image lacks.
         for (key, entry) in image.keys {
             state.keys.insert(key, entry);
         }
         for (key, value) in image.lease_states {
             state.lease_states.insert(key, value);
         }
+
         if let Some(Configured { tag, configuration }) = image.configured {
             state.tag = Some(tag);
             state.trading.configuration = configuration;
@@ -205,6 +218,7 @@ impl State {
             protection,
             bots,
         };
+
         for order in image.orders {
             state.restore_order(order);
         }
@@ -212,14 +226,18 @@ impl State {
             state.orders.tombstones.insert(key, tombstone);
         }
         state.orders.tombstones.watermarks = image.watermarks;
+
+        // The traces come after the keys, or each insertion would count as a change.
         state.keys.traces = image.traces;
         state.name_desk_leases();
+
         // In the order in which they were made, so that outcomes that expire together are stored together.
         let mut outcomes = image.outcomes;
-        outcomes.sort_unstable_by_key(|(_, remembered)| remembered.made.serial);
-        for (id, remembered) in outcomes {
-            state.outcomes.insert(id, remembered);
+        outcomes.sort_unstable_by_key(|(_, outcome)| outcome.made.serial);
+        for (id, outcome) in outcomes {
+            state.outcomes.insert(id, outcome);
         }
+
         match state.digest() {
             computed if computed == recorded => Ok(state),
             computed => Err(WrongDigest { recorded, computed }),
@@ -260,6 +278,7 @@ impl State {
         self.orders.touched.add_to(&mut extent);
         self.orders.tombstones.touched.add_to(&mut extent);
         self.orders.tombstones.watermarks_touched.add_to(&mut extent);
+
         let TradingTouched { configuration, records, .. } = self.trading_touched;
         extent.rows += usize::from(configuration) + usize::from(records) + usize::from(self.access_touched);
         extent.rows += usize::from(self.reliability_touched);
@@ -272,12 +291,16 @@ impl State {
             self.track_changes(false);
             return TakenChanges::Everything(Box::new(self.freeze()));
         }
+
+        // These parts are one row each.
         let touched = std::mem::take(&mut self.trading_touched);
         let configured = touched.configuration.then(|| self.configured()).flatten();
         let trading = touched.records.then(|| self.trading_records());
         let access = std::mem::take(&mut self.access_touched).then(|| self.access.clone());
         let reliability = std::mem::take(&mut self.reliability_touched).then(|| self.reliability.clone());
-        let single = self.single();
+        let single = self.image_without_rows();
+
+        // The trackers know only the names of the changed rows, so the rows are read now.
         let Self { keys, outcomes, tenures, history, scripts, orders, lease_states, .. } = self;
         let sealed = history.sealed_touched.take();
         let watermarks = orders.tombstones.watermarks_touched.take();
@@ -316,6 +339,7 @@ impl State {
     }
 }
 
+/// Returns each changed name with its present row; `None` stands for a row that was removed.
 fn rows<K, V>(names: BTreeSet<K>, row: impl Fn(&K) -> Option<V>) -> Vec<(K, Option<V>)> {
     names
         .into_iter()

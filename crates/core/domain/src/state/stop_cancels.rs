@@ -2,6 +2,10 @@
 //!
 //! A cancel can fail, and reach the exchange minutes later. So that of a bot must pass its check at every repetition, whether the
 //! bot or the cluster makes it. That of a kill switch ends with the switch.
+//!
+//! *Cover* is the part of a position that confirmed stop-loss orders would close. The *successor* of a stop
+//! is the bot's next stop or sale. A *restored* stop was placed after the backup from which the cluster was
+//! restored, so its strategy is unknown. A *list* is an OCO pair of a stop leg and a target leg.
 
 use super::State;
 use crate::orders::command::Authority;
@@ -32,6 +36,7 @@ impl State {
         let Some(stop) = self.orders.get(self.orders.stop_leg_of(order)) else { return Vec::new() };
         let Some(key) = self.position_behind(stop) else { return Vec::new() };
 
+        // The rule holds with `protect_positions`, and under a kill switch that keeps stops.
         let desk = self.desk();
         let trader = stop.intent().map(|intent| &intent.trader);
         let is_protected = self.protects(&key);
@@ -41,6 +46,7 @@ impl State {
             return Vec::new();
         }
 
+        // Look for anything that would refuse the successor, the most general causes first.
         let mut reasons = desk.obstacles_to_exit(&key, trader, request);
         reasons.extend(self.disagreement());
         if reasons.is_empty() && stop.restored_id().is_some() {
@@ -64,12 +70,14 @@ impl State {
             reasons.push(Reason::Unreconciled);
         }
 
+        // Message rates matter only once the strategy has used up its extra allowance for exits.
         if let Some(intent) =
             stop.intent().filter(|intent| is_protected && !self.has_allowance(&intent.strategy))
         {
             reasons.extend(self.rates_without_room(intent));
         }
 
+        // A stop that adds no cover can go, whatever the obstacles.
         if !reasons.is_empty() && self.is_needed(&key, stop) { reasons } else { Vec::new() }
     }
 
@@ -85,11 +93,12 @@ impl State {
         let Some(intent) = stop.intent() else { return Vec::new() };
         if desk.all_unassigned_against(key, intent.side).is_zero() {
             let long_only = self.reasons_against_size(stop);
-            if !long_only.is_empty() || self.room_below(stop).is_none() {
+            if !long_only.is_empty() || self.sellable_below_stop(stop).is_none() {
                 return long_only;
             }
         }
 
+        // Try to replace the stop by itself, and keep the reasons that an exit would have passed.
         let Some(overlap) = self.conditional_overlap(stop, intent) else { return Vec::new() };
         let mut reasons = desk.replace(intent, overlap, intent, request).err().unwrap_or_default();
         reasons.retain(Reason::spares_exits);
@@ -98,7 +107,9 @@ impl State {
 
     /// Returns each `long_only` that would refuse another Spot stop for the open quantity of this one.
     pub(super) fn reasons_against_size(&self, stop: &Order) -> Vec<Reason> {
-        let Some((intent, sellable)) = stop.intent().zip(self.room_below(stop)) else { return Vec::new() };
+        let Some((intent, sellable)) = stop.intent().zip(self.sellable_below_stop(stop)) else {
+            return Vec::new();
+        };
 
         let desk = self.desk();
         let long_only = desk.limits(intent).filter(|(_, limits)| limits.long_only);
@@ -108,7 +119,7 @@ impl State {
     }
 
     /// Returns the quantity that the exits of a protected Spot position can have, if that is less than its stop would sell.
-    fn room_below(&self, stop: &Order) -> Option<Total> {
+    fn sellable_below_stop(&self, stop: &Order) -> Option<Total> {
         let key = &self.heir_of(stop.position_key());
         if stop.market != Market::Spot || stop.side() != Some(Side::Sell) || !self.protects(key) {
             return None;
@@ -120,6 +131,7 @@ impl State {
 
     /// Returns the message rates without room for a cancel and an order. They pass at the latest when the allowance has room again.
     fn rates_without_room(&self, intent: &Intent) -> Vec<Reason> {
+        // Two messages: the cancel, and the order after it.
         let mut reasons = self.desk().check_message_rate(intent, 2, self.now);
         for reason in &mut reasons {
             if let Reason::MessageRate { retry_ms, .. } = reason {
@@ -171,6 +183,7 @@ impl State {
         self.position_awaiting_successor(order).is_some()
     }
 
+    /// Returns the position for which [`State::awaits_successor`] holds.
     pub(super) fn position_awaiting_successor(&self, order: &Order) -> Option<PositionKey> {
         let (key, end) = self.position_losing_stop(order)?;
         matches!(end, StopEnd::ByBot | StopEnd::NotReplaced | StopEnd::Passed).then_some(key)

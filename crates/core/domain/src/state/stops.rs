@@ -2,6 +2,9 @@
 //!
 //! A stop that stays must not sell much more than the position, so the choice is made again whenever the position shrinks. On
 //! futures the venue enforces that, so every reducing stop is a protective one.
+//!
+//! A *list* is an OCO pair of a stop leg and a target leg. An order is *covered* if the cancel in question
+//! applies to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +28,8 @@ impl State {
         key: &PositionKey,
         is_covered: impl Fn(&Order) -> bool,
     ) -> BTreeSet<OrderId> {
+        // An order that is being canceled does not count, unless its cancel waits until the bot can replace
+        // it.
         let mut open = self.orders.open_in(&key.account, &key.symbol);
         open.retain(|order| {
             let is_canceled = self.has_firm_cancel(order) && !self.awaits_successor(order);
@@ -35,12 +40,13 @@ impl State {
         // Many futures bots omit `reduce_only`. With `protect_positions` such a stop stays as long as it fits, as on Spot.
         let is_protected = self.protects(key);
         let must_fit = |order: &&Row| order.market == Market::Spot || is_protected && !order.is_reducing();
-        let (unbounded, futures): (Vec<_>, Vec<_>) = open.into_iter().partition(must_fit);
+        let (to_fit, futures): (Vec<_>, Vec<_>) = open.into_iter().partition(must_fit);
         let reducing =
             futures.into_iter().filter(|order| order.is_stop() && order.is_reducing() && is_covered(order));
 
+        // The position can have moved to another strategy, and left its stops behind.
         let position = if is_protected { self.heir_of(key.clone()) } else { key.clone() };
-        let mut stops = self.stops_within_position(&position, unbounded, &is_covered);
+        let mut stops = self.stops_within_position(&position, to_fit, &is_covered);
         stops.extend(reducing.map(|order| order.id));
         stops
     }
@@ -65,9 +71,11 @@ impl State {
 
         let takes_profit = |order: &Order| order.stop_type().is_some_and(OrderType::is_take_profit);
 
-        // A stop that the venue has not confirmed may never have arrived, so it must not displace one that has.
+        // `false` sorts first: the orders that stay anyway, then stop-losses, then take-profits. A stop that
+        // the venue has not confirmed may never have arrived, so it must not displace one that has.
         open.sort_by_key(|order| (is_covered(order), takes_profit(order), !order.venue.is_alive()));
 
+        // Each order takes its part of the position in turn. `committed` is the part that is taken.
         let mut stops = BTreeSet::new();
         let mut committed = Total::ZERO;
         let mut by_alternatives = BTreeMap::new();

@@ -11,6 +11,8 @@ use crate::orders::id::OrderId;
 use crate::orders::order::{Order, Sender};
 
 impl State {
+    /// Returns whether a bot has reported about an order that no bot has sent, on an account where the
+    /// cluster sends the orders.
     pub fn has_stray_reports(&self, order: &Order) -> bool {
         order.hints != Evidence::default() && !order.is_sent_by(Sender::Bot) && self.is_gateway_order(order)
     }

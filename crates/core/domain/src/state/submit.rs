@@ -1,6 +1,9 @@
 //! Applies the submission of an order, or of an OCO list: authorises it, holds it, denies it or refuses it.
 //!
-//! A submission has one *leg*, or two. They must never part: all get the same verdict, and the answer names the first.
+//! A submission has one *leg*, or two. They must never part: all get the same handling, and the answer names the first.
+//!
+//! A *held* order is recorded, and a retry under its key can still authorise it. A *denied* order is recorded
+//! in the history, and a *refused* one nowhere. An OCO list has a stop leg and a target leg, in that order.
 
 use std::sync::Arc;
 
@@ -34,7 +37,7 @@ struct Submission {
 type CheckedLegs = Result<Vec<Option<Valuation>>, Vec<Reason>>;
 
 /// Handling of an order that has reasons against it.
-enum Verdict {
+enum Handling {
     /// Hold it: every reason passes by itself.
     Hold,
     /// Deny it and record that: a risk control rejected it.
@@ -73,6 +76,7 @@ impl State {
         self.check_new(present, &submission).err().unwrap_or_default()
     }
 
+    /// Applies the submission of these legs, with the sender, the time and the bot's state from `submit`.
     fn submit(&mut self, at: Position, legs: Vec<Intent>, submit: &Submit) -> Result<Answer, Refusal> {
         let wall_ms = submit.wall_ms.ok_or(Refusal::WallClock)?;
         if submit.hold_ms > HOLD_MS_MAX {
@@ -83,8 +87,10 @@ impl State {
         let submission = Submission { legs, sender: submit.sender, wall_ms, state, displaces_stops: false };
         let mut submission = self.prepared(self.present(at), submission);
 
+        // A sale can need the coins of stops that its bot does not know, and so would never cancel.
         let stops = self.stops_in_the_way(&submission.legs[0]);
         submission.displaces_stops = !stops.is_empty();
+
         let key = PositionKey::of(&submission.legs[0]);
         let answer =
             self.submit_past_stops(at, (&key, stops), |state| match state.known_legs(&submission.legs) {
@@ -106,7 +112,8 @@ impl State {
         submission
     }
 
-    /// Returns the orders that have the keys of all legs; none if all keys are free. A key of anything else is a reason.
+    /// Returns the orders that the legs repeat, by their idempotency keys; none if all keys are free. Fails
+    /// if a key belongs to another order.
     fn known_legs(&self, legs: &[Intent]) -> Result<Vec<OrderId>, Reason> {
         let ids: Vec<_> = legs.iter().filter_map(|leg| self.known(leg)).collect::<Result<_, _>>()?;
 
@@ -117,7 +124,8 @@ impl State {
         }
     }
 
-    /// Tries held legs again, under the lease of the current caller. Any others stay as they are.
+    /// Applies a retry. Held legs are checked again, under the lease of the current caller. For any others
+    /// the answer is the existing order.
     fn submit_again(&mut self, at: Position, ids: &[OrderId], submission: Submission) -> OrderAnswer {
         let present = self.present(at);
         let held = |id: &OrderId| {
@@ -128,14 +136,15 @@ impl State {
             return OrderAnswer::Existing { order: ids[0] };
         };
 
+        // The orders have their place in the key store already, so that is not checked again.
         let valuations = match self.check_legs(present, &submission, |_, checked| checked) {
             Ok(valuations) => valuations,
             // It remains held: a later attempt may still authorise it.
             Err(reasons) => {
                 self.note_refused_exit(&submission.legs[0], submission.overlap(), &reasons);
-                return match Verdict::of(&reasons, true) {
-                    Verdict::Hold => OrderAnswer::Held { order: ids[0], reasons },
-                    Verdict::Deny | Verdict::Refuse => OrderAnswer::Refused { reasons },
+                return match Handling::from_reasons(&reasons, true) {
+                    Handling::Hold => OrderAnswer::Held { order: ids[0], reasons },
+                    Handling::Deny | Handling::Refuse => OrderAnswer::Refused { reasons },
                 };
             }
         };
@@ -145,6 +154,7 @@ impl State {
             order.renew(leg);
         }
 
+        // All legs are authorised, and the first gives the answer.
         let mut answer = None;
         for (order, valuation) in orders.into_iter().zip(valuations) {
             let authorized = self.authorize(at, order, sender, wall_ms, valuation);
@@ -153,6 +163,8 @@ impl State {
         answer.expect("a submission has a leg")
     }
 
+    /// Checks legs with new keys, and authorises, holds, denies or refuses them. With `hold_ms` 0 they are
+    /// never held.
     fn submit_new(&mut self, at: Position, submission: Submission, hold_ms: u64) -> OrderAnswer {
         let id = OrderId(self.serial);
         let Submission { sender, wall_ms, .. } = submission;
@@ -168,17 +180,17 @@ impl State {
         };
         self.note_refused_exit(&submission.legs[0], submission.overlap(), &reasons);
 
-        match Verdict::of(&reasons, hold_ms > 0) {
-            Verdict::Hold => {
+        match Handling::from_reasons(&reasons, hold_ms > 0) {
+            Handling::Hold => {
                 self.learn_wall_time(at, wall_ms);
                 self.record_legs(submission, |state, order| state.hold(order, hold_ms));
                 OrderAnswer::Held { order: id, reasons }
             }
-            Verdict::Deny if self.has_room_for_denial(&submission.legs[0]) => {
+            Handling::Deny if self.has_room_for_denial(&submission.legs[0]) => {
                 self.record_legs(submission, |state, order| state.deny(at, order, &reasons));
                 OrderAnswer::Denied { order: id, reasons }
             }
-            Verdict::Deny | Verdict::Refuse => OrderAnswer::Refused { reasons },
+            Handling::Deny | Handling::Refuse => OrderAnswer::Refused { reasons },
         }
     }
 
@@ -198,6 +210,8 @@ impl State {
         first.expect("a submission has a leg")
     }
 
+    /// Stores an order without authorising it. It is denied after `hold_ms`, unless a retry has passed by
+    /// then.
     fn hold(&mut self, mut order: Order, hold_ms: u64) {
         order.held_until = Some(self.now.plus_ms(hold_ms));
         self.count_messages(&order, 1);
@@ -235,7 +249,10 @@ impl State {
         let Submission { legs, sender, wall_ms, state, displaces_stops } = submission;
         let lease = self.lease_of(&legs[0].lease);
         let request = self.request(present, *sender, lease.as_ref(), *wall_ms);
-        let check_rest = |leg: &Intent, mut checked: Checked| {
+
+        // The checks that follow that of the desk: displaced stops, the bot's state, and the agreement of the
+        // nodes.
+        let check_beyond_desk = |leg: &Intent, mut checked: Checked| {
             // Whatever keeps a stop from its bot's cancel also keeps it from this one, although a waiver may let the order pass.
             if *displaces_stops && checked.is_ok() {
                 let obstacles =
@@ -247,19 +264,21 @@ impl State {
             check_more(leg, self.with_agreement(checked))
         };
 
+        // A single order.
         let [stop, target] = legs.as_slice() else {
             let order = &legs[0];
             let checked = self.check_with_waivers((order, Overlap::None), &request, |request| {
                 self.desk().submit(order, request)
             });
-            return Ok(vec![check_rest(order, checked)?]);
+            return Ok(vec![check_beyond_desk(order, checked)?]);
         };
 
+        // An OCO list passes only if both legs pass, and fit each other.
         let check = |leg, other| {
             let checked = self.check_with_waivers((leg, submission.overlap()), &request, |request| {
                 self.desk().submit_leg(leg, other, request)
             });
-            check_rest(leg, checked)
+            check_beyond_desk(leg, checked)
         };
         let faults = Oco::faults(stop, target);
         match [check(stop, target), check(target, stop)] {
@@ -285,8 +304,9 @@ impl Submission {
     }
 }
 
-impl Verdict {
-    fn of(reasons: &[Reason], may_wait: bool) -> Self {
+impl Handling {
+    /// Returns the handling for these reasons. `may_wait`: the submitter allows a hold.
+    fn from_reasons(reasons: &[Reason], may_wait: bool) -> Self {
         if may_wait && reasons.iter().all(Reason::is_temporary) {
             Self::Hold
         } else if reasons.iter().all(Reason::is_risk_control) {

@@ -4,6 +4,9 @@
 //!
 //! `State::apply` calls it for each `Action::Trading`, which the API or the elected node proposes. The answer contains the cause
 //! of a rejection, which the operator gets as an error.
+//!
+//! A *subject* is the scope of a kill switch or a mode. The answer `Stale` means that the command was made
+//! for a state that has changed since, and `Unknown` that it names nothing that is configured.
 
 use super::State;
 use crate::Audit;
@@ -22,6 +25,7 @@ use crate::trading::switch::{SwitchNote, SwitchResult};
 use crate::{Answer, Position, Refusal, RequestId, Serial, VenueId, level};
 
 impl State {
+    /// Passes a command on the trading records to its handler.
     pub(super) fn trading_action(&mut self, at: Position, action: TradingAction) -> Result<Answer, Refusal> {
         let answer = match action {
             TradingAction::Configure { draft, expected, tag, audit } => {
@@ -32,6 +36,7 @@ impl State {
             }
             TradingAction::KillAndCancel { subject, keep_stops, flatten, audit } => {
                 let answer = self.set_kill_switch(at, subject.clone(), true, *audit)?;
+                // The switch is not engaged if it was rejected.
                 if self.trading.switches.kills.contains_key(&subject) {
                     self.begin_mass_cancel(subject, keep_stops, flatten);
                 }
@@ -98,6 +103,7 @@ impl State {
             }
             TradingAction::CountRejection(order) => self.count_rejection(order),
             TradingAction::RollDay(day) => {
+                // Only an operator can set the day back.
                 let is_new = day > self.trading.counters.day && self.trading.set_day(day);
                 TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
             }
@@ -112,6 +118,7 @@ impl State {
     }
 
     /// Replaces the configuration. The audit records the difference.
+    /// With `expected`, it does so only if the present configuration has that revision.
     fn configure(
         &mut self,
         at: Position,
@@ -124,35 +131,41 @@ impl State {
         if expected.is_some_and(|expected| expected != self.trading.configuration.revision()) {
             return Ok(TradingAnswer::Stale);
         }
+
         let before = self.trading.configuration.clone();
-        match self.trading.configure(draft) {
+        let changes = match self.trading.configure(draft) {
+            Ok(changes) => changes,
             Err(mut problems) => {
                 problems.truncate(PROBLEMS_MAX);
-                Ok(TradingAnswer::Misconfigured { problems })
+                return Ok(TradingAnswer::Misconfigured { problems });
             }
-            Ok(changes) => {
-                if self.level >= level::MODE_CLOSES_ACCOUNT {
-                    self.trading.close_changed_modes(&before);
-                }
-                if self.level >= level::RISK_RULES {
-                    self.carry_over(&before, audit.wall_ms);
-                }
-                if self.level >= level::DESK_BEGINS_WELL {
-                    self.trading.forget_older_prices(&before);
-                    self.trading.begin_first_day(audit.wall_ms);
-                }
-                if self.level < level::CURSORS_OF_ALL_SYMBOLS {
-                    self.trading.ledgers.drop_removed_symbols(&self.trading.configuration);
-                }
-                self.tag.get_or_insert(tag);
-                self.trading_touched.configuration = true;
-                let lines: Vec<String> = changes.iter().map(ToString::to_string).collect();
-                let subject = beginning(&lines.join("\n"), TEXT_BYTES_MAX).to_owned();
-                self.audit(at, Audit { subject, ..audit })?;
-                let revision = self.trading.configuration.revision();
-                Ok(TradingAnswer::Configured { changes: changes.len() as u64, revision })
-            }
+        };
+
+        // Adapt the other records, each only from the feature level that has the rule.
+        if self.level >= level::MODE_CLOSES_ACCOUNT {
+            self.trading.close_changed_modes(&before);
         }
+        if self.level >= level::RISK_RULES {
+            self.carry_over(&before, audit.wall_ms);
+        }
+        if self.level >= level::DESK_BEGINS_WELL {
+            self.trading.forget_older_prices(&before);
+            self.trading.begin_first_day(audit.wall_ms);
+        }
+        if self.level < level::CURSORS_OF_ALL_SYMBOLS {
+            self.trading.ledgers.drop_removed_symbols(&self.trading.configuration);
+        }
+
+        // The tag is a part of every client order id, so the first one stays.
+        self.tag.get_or_insert(tag);
+        self.trading_touched.configuration = true;
+
+        let lines: Vec<String> = changes.iter().map(ToString::to_string).collect();
+        let subject = truncated(&lines.join("\n"), TEXT_BYTES_MAX).to_owned();
+        self.audit(at, Audit { subject, ..audit })?;
+
+        let revision = self.trading.configuration.revision();
+        Ok(TradingAnswer::Configured { changes: changes.len() as u64, revision })
     }
 
     /// Carries the day, the positions and the leases over to a new configuration, so that it resets and strands nothing.
@@ -167,6 +180,8 @@ impl State {
         self.update_lease_timers(GrantEnd::Ordinary);
     }
 
+    /// Engages or releases the kill switch of a scope. A release also takes back the pending cancels of
+    /// stops.
     fn set_kill_switch(
         &mut self,
         at: Position,
@@ -174,11 +189,15 @@ impl State {
         engaged: bool,
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
-        let is_switched = self.trading.switches.kills.contains_key(&subject);
-        if !is_switched && !self.is_known_subject(&subject) {
+        // An engaged switch can always be released, also after its name has left the configuration.
+        let was_engaged = self.trading.switches.kills.contains_key(&subject);
+        if !was_engaged && !self.is_known_subject(&subject) {
             return Ok(TradingAnswer::Unknown);
         }
+
         let note = self.write_audit_note(at, &audit)?;
+
+        // A delayed command for this scope must see that it was released since: see `engage_delayed`.
         if !engaged && self.level >= level::PROTECTION {
             self.trading.releases.record(subject.clone(), self.serial);
         }
@@ -193,8 +212,11 @@ impl State {
         Ok(TradingAnswer::Switched(switched))
     }
 
+    /// Engages a kill switch that a node has kept while it had no quorum.
     fn engage_delayed(&mut self, at: Position, switch: DelayedSwitch) -> Result<TradingAnswer, Refusal> {
         let DelayedSwitch { subject, cancel, keep_stops, seen, request, audit } = switch;
+
+        // The client may have retried its request at another node, where it has run.
         if let Some((id, fingerprint)) = request
             && let Some(outcome) = self.outcomes.get(RequestId::Client(id))
             && !outcome.is_of_other_request(Some(fingerprint))
@@ -203,12 +225,17 @@ impl State {
         }
 
         let answer = self.set_kill_switch(at, subject.clone(), true, *audit)?;
+
+        // After a release that the node had not seen, the open orders can be newer than the request. So they
+        // are not canceled.
         if cancel && answer.is_switched() && !self.trading.releases.has_after(&subject, seen) {
             self.begin_mass_cancel(subject, keep_stops, false);
         }
         Ok(answer)
     }
 
+    /// Moves a mass cancel to a later stage. Answers [`TradingAnswer::Stale`] if it is gone or cannot enter
+    /// that stage.
     fn advance_mass_cancel(
         &mut self,
         at: Position,
@@ -217,13 +244,16 @@ impl State {
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
         audit.check()?;
-        if !self.trading.switches.mass_cancels.get_mut(subject).is_some_and(|it| it.advance(stage)) {
+        let mass_cancel = self.trading.switches.mass_cancels.get_mut(subject);
+        let has_advanced = mass_cancel.is_some_and(|mass_cancel| mass_cancel.advance(stage));
+        if !has_advanced {
             return Ok(TradingAnswer::Stale);
         }
         self.audit(at, audit)?;
         Ok(TradingAnswer::Switched(SwitchResult::Changed))
     }
 
+    /// Sets the trading mode of a scope. A greater mode allows less.
     fn set_mode(
         &mut self,
         at: Position,
@@ -231,18 +261,21 @@ impl State {
         mode: Mode,
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
-        let stands = self.trading.switches.mode(&subject);
-        if stands == Mode::Normal && !self.trading.configuration.has_subject(&subject) {
+        let present_mode = self.trading.switches.mode(&subject);
+        if present_mode == Mode::Normal && !self.trading.configuration.has_subject(&subject) {
             return Ok(TradingAnswer::Unknown);
         }
+
         // Checked here, because an edge does not know the current mode. A mode that allows less needs no reason.
-        if mode < stands && audit.reason.trim().is_empty() {
+        if mode < present_mode && audit.reason.trim().is_empty() {
             return Ok(TradingAnswer::Unexplained);
         }
+
         let note = self.write_audit_note(at, &audit)?;
         Ok(TradingAnswer::Switched(self.trading.switches.set_mode(subject, mode, note)))
     }
 
+    /// Forces a venue's circuit breaker open for an operator, or closes it.
     fn set_breaker(
         &mut self,
         at: Position,
@@ -250,20 +283,26 @@ impl State {
         forced_open: bool,
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
-        let is_switched = self.trading.switches.breakers.contains_key(&venue);
-        if !is_switched && self.trading.configuration.venue(&venue).is_none() {
+        let was_forced_open = self.trading.switches.breakers.contains_key(&venue);
+        if !was_forced_open && self.trading.configuration.venue(&venue).is_none() {
             return Ok(TradingAnswer::Unknown);
         }
+
         let note = self.write_audit_note(at, &audit)?;
         if forced_open {
             return Ok(TradingAnswer::Switched(self.trading.switches.force_open(venue, note)));
         }
-        let resumes = self.trading.reconciled.end_order_pauses(&self.trading.configuration, &venue);
-        let closes = self.trading.close_breaker(&venue);
+
+        // The operator's close ends all three: the pauses of the venue's accounts, a breaker that failures
+        // have opened, and the forced one.
+        let has_resumed = self.trading.reconciled.end_order_pauses(&self.trading.configuration, &venue);
+        let has_closed = self.trading.close_breaker(&venue);
         let released = self.trading.switches.close(&venue);
-        Ok(TradingAnswer::Switched(if closes || resumes { SwitchResult::Changed } else { released }))
+        Ok(TradingAnswer::Switched(if has_closed || has_resumed { SwitchResult::Changed } else { released }))
     }
 
+    /// Applies the leader's transition of a circuit breaker, if the breaker is still as the leader saw it.
+    /// `expected` is the serial of its last transition, or 0 if it has had none.
     fn turn_breaker(
         &mut self,
         at: Position,
@@ -275,9 +314,11 @@ impl State {
         if self.trading.configuration.venue(&venue).is_none() {
             return Ok(TradingAnswer::Unknown);
         }
+
         if self.trading.breakers.get(&venue).map_or(Serial(0), |breaker| breaker.note.serial) != expected {
             return Ok(TradingAnswer::Stale);
         }
+
         let note = self.write_audit_note(at, &audit)?;
         self.trading.breakers.insert(venue, Breaker::after(turn, self.now, note));
         Ok(TradingAnswer::Switched(SwitchResult::Changed))
@@ -287,11 +328,12 @@ impl State {
     fn write_audit_note(&mut self, at: Position, audit: &Audit) -> Result<SwitchNote, Refusal> {
         self.audit(at, audit.clone())?;
         let [actor, reason] =
-            [&audit.actor, &audit.reason].map(|text| beginning(text, NOTE_TEXT_BYTES_MAX).to_owned());
+            [&audit.actor, &audit.reason].map(|text| truncated(text, NOTE_TEXT_BYTES_MAX).to_owned());
         Ok(SwitchNote { actor, reason, serial: self.serial, wall_ms: audit.wall_ms })
     }
 }
 
-fn beginning(text: &str, bytes_max: usize) -> &str {
+/// Returns at most the first `bytes_max` bytes of a text, cut between two characters.
+fn truncated(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }

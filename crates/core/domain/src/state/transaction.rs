@@ -3,6 +3,8 @@
 //! `State::apply` calls it for transactions and scripts of Redis clients, and for batches of orders and reports from the API. If
 //! a guard fails, the answer is a conflict, and nothing is done. A transaction beyond a limit is refused before its first action
 //! runs. After that, a refused action does not undo the others.
+//!
+//! A *guard* holds if a key that the client has read is unchanged, like `WATCH` in Redis.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,17 +32,23 @@ impl State {
         if !actions.iter().all(Action::is_allowed_in_transaction) {
             return Err(Refusal::NotOnKeys);
         }
+
+        // The answers are stored as one deduplication entry. Afterwards it would be too late to refuse them.
         if self.answer_bytes_max(&actions) > TRANSACTION_ANSWER_BYTES_MAX {
             return Err(Refusal::TooLarge);
         }
+
+        // A guard on an absent key needs the record of removals, which begins here if there is none.
         if !guards.is_empty() {
             self.keys.trace(self.serial);
         }
         if !guards.iter().all(|guard| self.holds(guard)) {
             return Ok(Answer::Conflict);
         }
-        let made = actions.iter().flat_map(Action::created_keys).filter(|key| self.keys.get(key).is_none());
-        if !self.keys.has_room_for(made.collect::<BTreeSet<_>>()) {
+
+        let new_keys =
+            actions.iter().flat_map(Action::created_keys).filter(|key| self.keys.get(key).is_none());
+        if !self.keys.has_room_for(new_keys.collect::<BTreeSet<_>>()) {
             return Err(Refusal::Full);
         }
 
@@ -57,7 +65,9 @@ impl State {
         let mut longest: BTreeMap<&Key, usize> = BTreeMap::new();
         let present = |key: &Key| self.keys.get(key).map_or(0, |entry| entry.value.bytes());
         let mut sum = 0;
+
         for action in actions {
+            // Notes that a key can get a value of `bytes`, and returns the longest that it can have by now.
             let mut may_hold = |key, bytes: usize| {
                 let known = longest.entry(key).or_insert_with(|| present(key));
                 *known = bytes.max(*known);
@@ -70,6 +80,7 @@ impl State {
                 let copied = may_hold(from, 0);
                 may_hold(to, copied);
             }
+
             if let Action::Order(order) = action {
                 sum += order.answer_bytes_max();
             }
@@ -81,35 +92,39 @@ impl State {
     /// Returns an upper bound of what popped elements count for. A pop returns at most its number of the longest elements, and
     /// all pops of a key together return no more than the key has and gets: a popped element is gone.
     fn popped_bytes_max(&self, actions: &[Action]) -> usize {
-        let mut has: BTreeMap<&Key, Elements> = BTreeMap::new();
-        let mut told: BTreeMap<&Key, usize> = BTreeMap::new();
+        let mut available: BTreeMap<&Key, Elements> = BTreeMap::new();
+        let mut requested: BTreeMap<&Key, usize> = BTreeMap::new();
         let present = |key: &Key| self.keys.get(key).map_or_else(Elements::default, Elements::of);
         for action in actions {
-            // The key that gets elements with their sizes, and the key that loses some with their number.
-            let (target, more, source, pops) = match action {
+            // `target` gets the elements `added`, and `source` loses at most `pops` elements.
+            let (target, added, source, pops) = match action {
                 Action::Alter { key, alteration } => {
-                    let more = Elements { bytes: alteration.bytes(), longest: alteration.longest_element() };
-                    (key, more, key, alteration.popped_max())
+                    let added = Elements { bytes: alteration.bytes(), longest: alteration.longest_element() };
+                    (key, added, key, alteration.popped_max())
                 }
                 Action::Copy { from, to, .. } => {
-                    (to, *has.entry(from).or_insert_with(|| present(from)), to, 0)
+                    (to, *available.entry(from).or_insert_with(|| present(from)), to, 0)
                 }
                 Action::MoveElement { from, to, .. } => {
-                    let longest = has.entry(from).or_insert_with(|| present(from)).longest;
+                    let longest = available.entry(from).or_insert_with(|| present(from)).longest;
                     (to, Elements { bytes: longest, longest }, from, 1)
                 }
                 _ => continue,
             };
 
-            let elements = has.entry(target).or_insert_with(|| present(target));
-            elements.bytes = elements.bytes.saturating_add(more.bytes);
-            elements.longest = elements.longest.max(more.longest);
+            let elements = available.entry(target).or_insert_with(|| present(target));
+            elements.bytes = elements.bytes.saturating_add(added.bytes);
+            elements.longest = elements.longest.max(added.longest);
 
-            let pops = usize::try_from(pops).unwrap_or(usize::MAX).saturating_mul(has[source].longest);
-            let told = told.entry(source).or_default();
-            *told = told.saturating_add(pops);
+            let popped_bytes =
+                usize::try_from(pops).unwrap_or(usize::MAX).saturating_mul(available[source].longest);
+            let requested_bytes = requested.entry(source).or_default();
+            *requested_bytes = requested_bytes.saturating_add(popped_bytes);
         }
-        told.iter().fold(0, |sum: usize, (key, told)| sum.saturating_add(has[key].bytes.min(*told)))
+
+        requested
+            .iter()
+            .fold(0, |sum: usize, (key, bytes)| sum.saturating_add(available[key].bytes.min(*bytes)))
     }
 }
 

@@ -1,6 +1,11 @@
 //! Keeps the [`Watch`] of each position up to date: which stop has ended and how, and whether its exits keep failing.
 //!
 //! A watch must never outlive its position, or its problems would return with the next one.
+//!
+//! An *exit* makes its strategy's position smaller. *Cover* is the part of a position that confirmed
+//! stop-loss orders would close, and *dust* a quantity below the symbol's minimum order. `is_alive` means
+//! that the venue has shown an order, even if it is closed by now. A *restored* order was placed after the
+//! backup from which the cluster was restored.
 
 use std::collections::BTreeSet;
 
@@ -36,6 +41,9 @@ impl State {
         else {
             return;
         };
+
+        // A closed order is no longer among the open ones, so its quantity must be added to judge it as an
+        // exit.
         if let Some(cause) = failure_of(order, intent, end) {
             let uncounted = if end.is_some() { intent.quantity.into() } else { Total::ZERO };
             self.note_failure(intent, uncounted, Some(cause));
@@ -66,6 +74,8 @@ impl State {
         }
     }
 
+    /// Records in the position's watch that a stop has ended, and the cover that must come back. A stop whose
+    /// loss uncovers only dust is ignored.
     fn note_ended_stop(&mut self, stop: &Order, end: StopEnd) {
         let Some(key) = self.position_behind(stop) else { return };
         let cover = self.cover_by(&key, &|other| other.id != stop.id && other.venue.is_alive());
@@ -84,10 +94,13 @@ impl State {
         let end =
             if end == StopEnd::ByBot && self.is_lost_to_market(&key, stop) { StopEnd::Passed } else { end };
 
-        let (covered, uncovered) = (cover.quantity.plus(lost), cover.uncovered.minus(lost));
+        // The two parts of the position as they were while the stop rested.
+        let covered = cover.quantity.plus(lost);
+        let uncovered = cover.uncovered.minus(lost);
         self.change_watch(&key, |watch| match &mut watch.ended_stop {
             // The first loss stays the cause, and the cover from before it the goal.
             Some(earlier) if earlier.end != StopEnd::ByBot => {}
+            // The same stop again: its cancel is recorded when it is authorised, and then when it is done.
             Some(earlier) if earlier.order == stop.id && end != StopEnd::AtExchange => {}
             ended => *ended = Some(EndedStop { order: stop.id, end, covered, uncovered }),
         });
@@ -110,6 +123,8 @@ impl State {
 
         let key = PositionKey::of(intent);
         let Some(cause) = cause.filter(|_| self.is_needed_exit(&key, intent, added)) else { return };
+
+        // The failure continues the series of recent ones, or begins a new series.
         let now = self.now;
         self.change_watch(&key, |watch| {
             let recent = watch
@@ -174,7 +189,8 @@ impl State {
         is_exit && !(intent.order_type.has_stop() && self.is_dust(key, self.cover(key).uncovered))
     }
 
-    /// Ends the row of failed exits. A stop ends only one of stops: a bot whose sale fails places its stop again before each retry.
+    /// Ends the series of failed exits. A stop ends only a series of stops: a bot whose sale fails places its
+    /// stop again before each retry.
     fn note_success(&mut self, intent: &Intent) {
         let watch = self.trading.protection.watches.get_mut(&PositionKey::of(intent));
         if let Some(watch) = watch.filter(|watch| watch.side == intent.side)
@@ -222,6 +238,8 @@ impl State {
         }
     }
 
+    /// Drops from a position's watch what its present cover has settled, and times for how long a required
+    /// stop is missing.
     fn update_watch(&mut self, key: &PositionKey) {
         let cover = self.cover(key);
         let is_covered = self.is_dust(key, cover.uncovered);
@@ -255,6 +273,7 @@ impl State {
         let side = self.desk().closing_side(key);
         let is_open = self.is_under_protection(&key.account) && self.is_closed_by(key, side);
 
+        // A position that has changed its side is a new one, and begins with an empty watch.
         let watches = &mut self.trading.protection.watches;
         let mut watch = watches.remove(key).filter(|watch| watch.side == side).unwrap_or(Watch::empty(side));
         change(&mut watch);
@@ -274,6 +293,7 @@ fn failure_of(order: &Order, intent: &Intent, end: Option<Status>) -> Option<Tex
         return has_expired.then(|| Text::new(Status::Expired.as_str()));
     }
 
+    // The venue has never shown the order. It has failed if it is closed, or if its outcome is unknown.
     let status = end.or((!evidence.unknown.is_empty()).then_some(Status::SubmitUnknown))?;
     let rejection =
         evidence.refused.as_ref().map(|rejection| format!("{} {}", rejection.code, rejection.message));
