@@ -42,6 +42,7 @@ impl<K> Default for ChangeTracker<K> {
 }
 
 impl<K: Ord + Clone> ChangeTracker<K> {
+    /// Records that a row was inserted, changed or removed.
     pub(crate) fn note(&mut self, row: &K) {
         match &mut self.rows {
             Rows::Untracked => return,
@@ -69,6 +70,7 @@ impl<K: Ord + Clone> ChangeTracker<K> {
         }
     }
 
+    /// Adds the changes of this table to the sum over all tables.
     pub(crate) fn add_to(&self, extent: &mut Extent) {
         extent.noted += self.noted;
         match &self.rows {

@@ -87,15 +87,18 @@ pub struct RowCounts {
 }
 
 impl Changes {
+    /// Returns the number of rows that the copy must write or remove, without the one of `single`.
     pub fn rows(&self) -> usize {
         let Self { keys, outcomes, tenures, sealed, audits, scripts, orders, tombstones, .. } = self;
-        let single = usize::from(self.configured.is_some())
+
+        // Each of these parts is one row. The stops and gaps of `reliability` have a second one.
+        let whole_parts = usize::from(self.configured.is_some())
             + usize::from(self.trading.is_some())
             + usize::from(self.access.is_some())
-            + self.reliability.as_ref().map_or(0, |it| 1 + usize::from(it.has_periods()));
-        let of_trading = orders.len() + tombstones.len() + self.watermarks.len() + single;
-        let of_leases = keys.len() + self.lease_states.len() + scripts.len();
-        of_leases + outcomes.len() + tenures.len() + sealed.len() + audits.len() + of_trading
+            + self.reliability.as_ref().map_or(0, |reliability| 1 + usize::from(reliability.has_periods()));
+        let trading_rows = orders.len() + tombstones.len() + self.watermarks.len() + whole_parts;
+        let key_rows = keys.len() + self.lease_states.len() + scripts.len();
+        key_rows + outcomes.len() + tenures.len() + sealed.len() + audits.len() + trading_rows
     }
 }
 
@@ -119,13 +122,20 @@ impl From<&Image> for RowCounts {
 impl From<Image> for Changes {
     fn from(mut image: Image) -> Self {
         let counts = RowCounts::from(&image);
-        let (keys, outcomes) = (take(&mut image.keys), take(&mut image.outcomes));
-        let (tenures, sealed, tail) =
-            (take(&mut image.tenures), take(&mut image.sealed), take(&mut image.tail));
+
+        // Take every table out of the image. What is left of it becomes `single`.
+        let keys = take(&mut image.keys);
+        let outcomes = take(&mut image.outcomes);
+        let tenures = take(&mut image.tenures);
+        let sealed = take(&mut image.sealed);
+        let tail = take(&mut image.tail);
         let scripts = take(&mut image.scripts);
-        let (orders, tombstones) = (take(&mut image.orders), take(&mut image.tombstones));
-        let (configured, trading) = (image.configured.take(), take(&mut image.trading));
+        let orders = take(&mut image.orders);
+        let tombstones = take(&mut image.tombstones);
+        let configured = image.configured.take();
+        let trading = take(&mut image.trading);
         let access = take(&mut image.access);
+
         Self {
             everything: true,
             keys: keys.into_iter().map(|(key, row)| (key, Some(row))).collect(),
@@ -137,7 +147,7 @@ impl From<Image> for Changes {
             configured,
             trading: Some(trading),
             access: Some(access),
-            reliability: Some(take(&mut image.reliability)).filter(|it| !it.is_empty()),
+            reliability: Some(take(&mut image.reliability)).filter(|records| !records.is_empty()),
             orders: orders.into_iter().map(|row| (row.id, Some(row))).collect(),
             removed_order_bytes_max: 0,
             tombstones: tombstones.into_iter().map(|(key, row)| (key, Some(row))).collect(),
@@ -175,6 +185,7 @@ mod tests {
         scripts: BTreeMap<Sha1, Script>,
     }
 
+    /// Applies changed rows to a table of the copy. `None` removes the row.
     fn put<K: Ord, V>(table: &mut BTreeMap<K, V>, rows: Vec<(K, Option<V>)>) {
         for (name, row) in rows {
             match row {
@@ -185,6 +196,8 @@ mod tests {
     }
 
     impl Copy {
+        /// Applies the state's latest changes to the copy, and asserts that the copy then has the digest of
+        /// the state.
         fn follow(&mut self, state: &mut State) {
             let changes = Changes::from(state.take_changes());
             if changes.everything {
@@ -196,6 +209,7 @@ mod tests {
             put(&mut self.sealed, changes.sealed);
             put(&mut self.audits, changes.audits);
             put(&mut self.scripts, changes.scripts);
+
             let image = Image {
                 keys: self.keys.clone().into_iter().collect(),
                 outcomes: self.outcomes.clone().into_iter().collect(),
@@ -217,6 +231,8 @@ mod tests {
     }
 
     impl Log {
+        /// Returns an empty state that tracks its changes. With `everything`, the first changes are the whole
+        /// state.
         fn new(everything: bool) -> Self {
             let mut state = State::default();
             state.track_changes(everything);
@@ -262,6 +278,7 @@ mod tests {
         }))
     }
 
+    /// A mix of commands runs, and the copy follows about every fifth. `Copy::follow` has the assertions.
     #[test]
     fn copy_from_changes_equals_the_state() {
         for everything in [false, true] {
@@ -295,6 +312,8 @@ mod tests {
         }
     }
 
+    /// The records fill one and a half history files, and exceed the limit of tenures. The copy must lose the
+    /// audits of the sealed file and the oldest tenures, although no command removes them.
     #[test]
     fn rows_evicted_from_full_tables_are_changes() {
         let (mut log, mut copy) = (Log::new(false), Copy::default());
@@ -316,15 +335,20 @@ mod tests {
         log.apply(set(1, Expiry::Never));
         copy.follow(&mut log.state);
         assert_eq!(log.state.extent().rows, 0);
+
         // One less than the limit: the outcome of the command above expires in between, which is a change too.
         for number in 1..TOUCHED_ROWS_MAX as u64 {
             log.apply(set(number, Expiry::Never));
             assert!(!log.state.extent().everything);
         }
+
+        // One more row exceeds the limit.
         let before = log.state.extent();
         log.apply(set(u64::MAX, Expiry::Never));
         let after = log.state.extent();
         assert!(after.everything && after.noted > before.noted, "{after:?}");
+
+        // After the full copy, single rows are tracked again.
         copy.follow(&mut log.state);
         assert!(!log.state.extent().everything);
         log.apply(set(2, Expiry::Never));

@@ -33,8 +33,9 @@ pub enum Integrity {
 impl Checkpoint {
     /// Records a report and returns whether it is new. Ignores reports for other checkpoints and of unknown nodes.
     pub(crate) fn report(&mut self, node: NodeId, index: u64, digest: u128, members: &Members) -> bool {
-        let due = index == self.index && (members.voters.contains(&node) || members.learners.contains(&node));
-        due && self.reports.insert(node, digest) != Some(digest)
+        let is_expected =
+            index == self.index && (members.voters.contains(&node) || members.learners.contains(&node));
+        is_expected && self.reports.insert(node, digest) != Some(digest)
     }
 
     /// Whether the reports differ without a majority.
@@ -49,16 +50,21 @@ impl Checkpoint {
         reports.any(|digest| Some(digest) != first)
     }
 
+    /// Returns how the digest of a node compares with those of the voters. A node that has not reported is
+    /// undecided while the reports differ.
     pub(crate) fn integrity(&self, node: NodeId, members: &Members) -> Integrity {
         if !self.reports_differ() {
             return Integrity::Whole;
         }
+
+        // Learners report too, but only voters decide which digest is right.
         let mut votes: BTreeMap<u128, usize> = BTreeMap::new();
         for voter in &members.voters {
             if let Some(digest) = self.reports.get(voter) {
                 *votes.entry(*digest).or_default() += 1;
             }
         }
+
         let majority = votes.into_iter().find(|(_, count)| *count > members.voters.len() / 2);
         match (majority, self.reports.get(&node)) {
             (Some((agreed, _)), Some(own)) if agreed == *own => Integrity::Majority,
@@ -84,13 +90,19 @@ mod tests {
         let mut members = Members::default();
         members.set(vec![NodeId(1), NodeId(2), NodeId(3)], vec![]);
         let mut checkpoint = Checkpoint { index: 7, ..Checkpoint::default() };
+
+        // The arguments are the node, the index of the checkpoint, and the node's digest.
         assert!(checkpoint.report(NodeId(1), 7, 10, &members));
         assert!(!checkpoint.report(NodeId(2), 6, 10, &members), "another checkpoint");
         assert!(!checkpoint.report(NodeId(9), 7, 10, &members), "an unknown node");
         assert_eq!(checkpoint.integrity(NodeId(1), &members), Integrity::Whole);
+
+        // One against one.
         assert!(checkpoint.report(NodeId(2), 7, 11, &members));
         assert_eq!(checkpoint.integrity(NodeId(1), &members), Integrity::Undecided);
         assert!(checkpoint.is_undecided(&members));
+
+        // The third voter agrees with node 2.
         assert!(checkpoint.report(NodeId(3), 7, 11, &members));
         assert_eq!(checkpoint.integrity(NodeId(1), &members), Integrity::Minority);
         assert_eq!(checkpoint.integrity(NodeId(2), &members), Integrity::Majority);

@@ -156,6 +156,7 @@ impl Action {
             Self::RecordClock(reading) => reading.wall_ms = wall_ms,
             _ => {}
         }
+
         if let Self::Set { expiry, .. } | Self::Expire { expiry, .. } | Self::Touch { expiry, .. } = self
             && let Expiry::AtWallMs(at_ms) = *expiry
         {
@@ -232,6 +233,7 @@ impl Action {
 
     /// Returns the keys that the action can create.
     pub fn created_keys(&self) -> impl Iterator<Item = &Key> {
+        // An action has one key or a list. The pair gives all arms one type, without an allocation.
         let (one, many) = match self {
             Self::Set { key, .. }
             | Self::Increment { key, .. }
@@ -287,6 +289,8 @@ impl Action {
 
     /// Returns the keys that the action can change, except those of [`Action::Flush`], which names none.
     pub fn changed_keys(&self) -> impl Iterator<Item = &Key> {
+        // An action has up to two single keys, or one of two kinds of list. The tuple gives all arms one
+        // type, without an allocation.
         let (named, pairs, keys) = match self {
             Self::Copy { from, to, .. } | Self::MoveElement { from, to, .. } => {
                 ([Some(from), Some(to)], &[][..], &[][..])
@@ -321,6 +325,7 @@ impl Action {
             return !is_all_messages
                 && actions.iter().all(|action| action.frees_space() || is_message(action));
         }
+
         match self {
             Self::Alter { alteration, .. } => return alteration.only_shrinks(),
             Self::Order(action) => return action.frees_space(),
@@ -364,6 +369,7 @@ impl Cause {
 
 impl Action {
     /// Returns the size of the parts with variable length: keys, values and texts.
+    /// The constants stand for the framing of each key of a list, and of each action of a transaction.
     pub fn bytes(&self) -> usize {
         match self {
             Self::Set { key, value, condition, .. } => {
@@ -378,9 +384,11 @@ impl Action {
             }
             Self::Remove { keys, holder } => {
                 keys.iter().map(|key| 16 + key.name.len()).sum::<usize>()
-                    + holder.as_ref().map_or(0, |h| h.len())
+                    + holder.as_ref().map_or(0, |holder| holder.len())
             }
-            Self::Expire { key, holder, .. } => key.name.len() + holder.as_ref().map_or(0, |h| h.len()),
+            Self::Expire { key, holder, .. } => {
+                key.name.len() + holder.as_ref().map_or(0, |holder| holder.len())
+            }
             Self::Take { key } | Self::Touch { key, .. } | Self::Increment { key, .. } => key.name.len(),
             Self::Copy { from, to, .. } | Self::MoveElement { from, to, .. } => {
                 from.name.len() + to.name.len()

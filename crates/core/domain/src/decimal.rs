@@ -78,6 +78,8 @@ impl Decimal {
         if sum.is_zero() {
             return Some(Self::ZERO);
         }
+
+        // `rust_decimal` rounds a sum that does not fit, which shows as fewer decimal places.
         (sum.0.scale() >= self.0.scale().max(other.0.scale())).then_some(sum)
     }
 
@@ -141,22 +143,28 @@ impl Decimal {
     /// the bounds are 95 and 105. A bound that overflows does not apply.
     pub fn bound(self, other: Self, bps: u32) -> Option<Self> {
         let bps = u64::from(bps);
-        let highest = self.basis_points(10_000 + bps).filter(|highest| other > *highest);
-        let lowest = || 10_000_u64.checked_sub(bps).and_then(|bps| self.basis_points(bps));
-        highest.or_else(|| lowest().filter(|lowest| other < *lowest))
+        let upper = self.basis_points(10_000 + bps).filter(|upper| other > *upper);
+        let lower = || 10_000_u64.checked_sub(bps).and_then(|bps| self.basis_points(bps));
+        upper.or_else(|| lower().filter(|lower| other < *lower))
     }
 
     /// Splits the number into the next lower integer and the rest in units of 10^-18 ([`DECIMAL_SCALE_MAX`]), rounded up.
     /// Example: -1.5 gives -2 and 5 × 10^17.
     pub(crate) fn split(self) -> (i128, u64) {
-        let (mantissa, scale) = (self.0.mantissa(), self.0.scale());
+        // The number is `mantissa / 10^scale`. Euclidean division keeps the rest positive.
+        let mantissa = self.0.mantissa();
+        let scale = self.0.scale();
         let one = 10_i128.pow(scale);
-        let (whole, rest) = (mantissa.div_euclid(one), mantissa.rem_euclid(one));
+        let whole = mantissa.div_euclid(one);
+        let rest = mantissa.rem_euclid(one);
+
+        // Scale the rest to 18 places. A product can have more, and is then divided, rounding up.
         let digits = DECIMAL_SCALE_MAX as u32;
         let fraction = match digits.checked_sub(scale) {
-            Some(more) => rest * 10_i128.pow(more),
+            Some(missing_places) => rest * 10_i128.pow(missing_places),
             None => (rest + 10_i128.pow(scale - digits) - 1) / 10_i128.pow(scale - digits),
         };
+
         let units = 10_i128.pow(digits);
         // Rounding up can give a whole unit.
         (whole + fraction / units, (fraction % units) as u64)
@@ -164,11 +172,11 @@ impl Decimal {
 
     /// Reverses [`Decimal::split`]. Returns the greatest or smallest number on overflow.
     pub(crate) fn join(whole: i128, fraction: u64) -> Self {
-        let most = if whole < 0 { rust_decimal::Decimal::MIN } else { rust_decimal::Decimal::MAX };
+        let saturated = if whole < 0 { rust_decimal::Decimal::MIN } else { rust_decimal::Decimal::MAX };
         let fraction = rust_decimal::Decimal::from_i128_with_scale(fraction.into(), DECIMAL_SCALE_MAX as u32);
         let whole = rust_decimal::Decimal::try_from_i128_with_scale(whole, 0);
         let sum = whole.ok().and_then(|whole| whole.checked_add(fraction));
-        Self(sum.unwrap_or(most).normalize())
+        Self(sum.unwrap_or(saturated).normalize())
     }
 
     /// Removes trailing zeros: `1.00` becomes `1`.
@@ -176,6 +184,7 @@ impl Decimal {
         Self(self.0.normalize())
     }
 
+    /// Adds an optional number to a digest, so that `None` differs from zero.
     pub(crate) fn feed_option(number: Option<Self>, hasher: &mut Hasher) {
         hasher.u64(number.is_some().into());
         number.unwrap_or_default().feed(hasher);
@@ -240,7 +249,7 @@ mod tests {
         text.parse().unwrap()
     }
 
-    fn fed(number: Decimal) -> u128 {
+    fn digest_of(number: Decimal) -> u128 {
         let mut hasher = Hasher::new("decimal");
         number.feed(&mut hasher);
         hasher.finish()
@@ -248,15 +257,19 @@ mod tests {
 
     #[test]
     fn exact_reads_back_long_results() {
+        // Results of arithmetic have more digits than `parse` accepts, and must still be read back.
         let long = decimal("99999999999999999999").times(decimal("99999999.9")).unwrap();
         for number in [long, long.negated(), decimal("1").divided_by(decimal("3")).unwrap()] {
             let text = number.to_string();
             assert_eq!(text.parse::<Decimal>(), Err(InvalidDecimal::TooLong), "{text}");
-            assert_eq!(Decimal::exact(&text).map(|it| it.to_string()), Ok(text));
+            assert_eq!(Decimal::exact(&text).map(|parsed| parsed.to_string()), Ok(text));
         }
+
+        // More than 96 bits, and more than 28 decimal places.
         for text in [&"9".repeat(30), &format!("0.{}", "1".repeat(29))] {
             assert_eq!(Decimal::exact(text), Err(InvalidDecimal::TooLong), "{text}");
         }
+
         for text in ["", "+1", "1e3", "1_000", ".5", "1."] {
             assert_eq!(Decimal::exact(text), Err(InvalidDecimal::Grammar), "{text}");
         }
@@ -266,10 +279,10 @@ mod tests {
     fn trailing_zeros_are_kept_but_not_compared() {
         assert_eq!(decimal("1.00").to_string(), "1.00");
         assert_eq!(decimal("1.00"), decimal("1.0"));
-        assert_eq!(fed(decimal("1.00")), fed(decimal("1")));
-        assert_eq!(fed(decimal("-0.0")), fed(Decimal::ZERO));
-        assert_ne!(fed(decimal("10")), fed(decimal("1")));
-        assert_ne!(fed(decimal("-1")), fed(decimal("1")));
+        assert_eq!(digest_of(decimal("1.00")), digest_of(decimal("1")));
+        assert_eq!(digest_of(decimal("-0.0")), digest_of(Decimal::ZERO));
+        assert_ne!(digest_of(decimal("10")), digest_of(decimal("1")));
+        assert_ne!(digest_of(decimal("-1")), digest_of(decimal("1")));
         assert_eq!(decimal("0.1").plus(decimal("0.2")), Some(decimal("0.3")));
     }
 
@@ -291,17 +304,20 @@ mod tests {
 
     #[test]
     fn arithmetic_detects_overflow() {
-        let most = decimal("99999999999999999999");
-        assert_eq!(most.times(most), None);
-        assert!(most.plus(most).is_some());
-        let mut sum = most;
+        let greatest_parsed = decimal("99999999999999999999");
+        assert_eq!(greatest_parsed.times(greatest_parsed), None);
+        assert!(greatest_parsed.plus(greatest_parsed).is_some());
+
+        // Double the number until the next sum would overflow.
+        let mut sum = greatest_parsed;
         while let Some(more) = sum.plus(sum) {
             sum = more;
         }
         assert_eq!(sum.minus(sum.negated()), None);
-        let end = sum.saturating_plus(sum);
-        assert_eq!(end.saturating_plus(Decimal::ONE), end);
-        assert_eq!(end.negated().saturating_minus(Decimal::ONE), end.negated());
+        let saturated = sum.saturating_plus(sum);
+        assert_eq!(saturated.saturating_plus(Decimal::ONE), saturated);
+        assert_eq!(saturated.negated().saturating_minus(Decimal::ONE), saturated.negated());
+
         assert_eq!(decimal("1").divided_by(decimal("8")), Some(decimal("0.125")));
         assert_eq!(Decimal::ONE.divided_by(Decimal::ZERO), None);
     }
@@ -315,10 +331,13 @@ mod tests {
             assert_eq!(Decimal::join(whole, fraction), decimal(text), "{text}");
         }
         assert_eq!(decimal("-1.5").split(), (-2, 500_000_000_000_000_000));
+
+        // Products have more than the 18 places of a fraction.
         let least = decimal("0.000000000000000001");
         assert_eq!(least.times(least).unwrap().split(), (0, 0), "a product has no more than 28 digits");
         let tenth = least.times(decimal("0.1")).unwrap();
         assert_eq!((tenth.split(), tenth.negated().split()), ((0, 1), (0, 0)), "rounded up");
+
         assert!(Decimal::join(i128::MAX, 0) > decimal("99999999999999999999"));
         assert!(Decimal::join(i128::MIN, 0) < decimal("-99999999999999999999"));
     }

@@ -69,7 +69,7 @@ pub(crate) struct DeduplicationTable {
 
 impl DeduplicationTable {
     pub(crate) fn get(&self, id: RequestId) -> Option<&StoredOutcome> {
-        self.by_id.get(&id).map(|place| &self.rows.get(*place).1)
+        self.by_id.get(&id).map(|row_id| &self.rows.get(*row_id).1)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -97,6 +97,8 @@ impl DeduplicationTable {
         self.rows.snapshot()
     }
 
+    /// Stores the outcome of a command that has just run. `is_lasting`: the entry does not expire while it is
+    /// among the newest of its kind.
     pub(crate) fn remember(
         &mut self,
         once: IdempotencyKey,
@@ -115,6 +117,7 @@ impl DeduplicationTable {
         let kind = outcome.lasting_kind();
         self.insert(once.id, outcome);
 
+        // Beyond the limit, the oldest lasting entry of this kind becomes an ordinary one.
         if self.lasting[kind].len() > LASTING_OUTCOMES_MAX
             && let Some(&(_, oldest)) = self.lasting[kind].first()
         {
@@ -125,48 +128,51 @@ impl DeduplicationTable {
         }
     }
 
-    pub(crate) fn insert(&mut self, id: RequestId, remembered: StoredOutcome) {
+    /// Adds a row to the slab, the indexes and the sums. Panics if the id has one already.
+    pub(crate) fn insert(&mut self, id: RequestId, stored: StoredOutcome) {
         self.touched.note(&id);
-        self.sum.add(row(id, &remembered));
-        self.bytes += remembered.bytes();
-        let StoredOutcome { made, until, is_lasting, .. } = remembered;
-        let lasting_kind = remembered.lasting_kind();
+        self.sum.add(row_hash(id, &stored));
+        self.bytes += stored.bytes();
+        let StoredOutcome { made, until, is_lasting, .. } = stored;
+        let lasting_kind = stored.lasting_kind();
 
-        // Rows that stay longer are on separate boards, so that they do not keep the boards of other rows alive.
+        // The slab frees its memory chunk by chunk, so rows with different lifetimes get different chunks: 0
+        // for the commands of nodes, 1 for those of clients, 2 for lasting ones.
         let kind = if is_lasting { 2 } else { usize::from(matches!(id, RequestId::Client(_))) };
-        let place = self.rows.put(kind, (id, remembered));
+        let row_id = self.rows.put(kind, (id, stored));
         if is_lasting {
             self.lasting[lasting_kind].insert((made.serial, id));
         } else {
-            self.by_end.insert((until, place));
+            self.by_end.insert((until, row_id));
         }
 
-        let before = self.by_id.insert(id, place);
+        let before = self.by_id.insert(id, row_id);
         assert!(before.is_none(), "a command ran twice under the id {id:?}");
     }
 
     /// Removes the rows whose commands have no valid copy left.
     pub(crate) fn remove_expired(&mut self, now: LogTime) {
-        while let Some(&(until, place)) = self.by_end.first()
+        while let Some(&(until, row_id)) = self.by_end.first()
             && until <= now
         {
-            self.remove(self.rows.get(place).0);
+            self.remove(self.rows.get(row_id).0);
         }
     }
 
+    /// Reverses [`Self::insert`]. Panics if the id has no row.
     pub(crate) fn remove(&mut self, id: RequestId) {
-        let place = self.by_id.remove(&id).expect("the indexes hold the same rows");
-        let (_, remembered) = self.rows.get(place);
-        if remembered.is_lasting {
-            self.lasting[remembered.lasting_kind()].remove(&(remembered.made.serial, id));
+        let row_id = self.by_id.remove(&id).expect("the indexes hold the same rows");
+        let (_, stored) = self.rows.get(row_id);
+        if stored.is_lasting {
+            self.lasting[stored.lasting_kind()].remove(&(stored.made.serial, id));
         } else {
-            self.by_end.remove(&(remembered.until, place));
+            self.by_end.remove(&(stored.until, row_id));
         }
 
         self.touched.note(&id);
-        self.sum.remove(row(id, remembered));
-        self.bytes -= remembered.bytes();
-        self.rows.remove(place);
+        self.sum.remove(row_hash(id, stored));
+        self.bytes -= stored.bytes();
+        self.rows.remove(row_id);
     }
 
     pub(crate) fn sum(&self) -> Sum {
@@ -174,13 +180,14 @@ impl DeduplicationTable {
     }
 }
 
-fn row(id: RequestId, remembered: &StoredOutcome) -> u128 {
+/// Returns the hash of a row, which the table sums for the digest of the state.
+fn row_hash(id: RequestId, stored: &StoredOutcome) -> u128 {
     let mut hasher = Hasher::new("outcome");
     match id {
         RequestId::Client(id) => hasher.u64(0).u128(u128::from_be_bytes(id)),
         RequestId::Node { incarnation, sequence } => hasher.u64(1).u64(incarnation).u64(sequence),
     };
-    let StoredOutcome { made, answer, until, fingerprint, is_lasting } = remembered;
+    let StoredOutcome { made, answer, until, fingerprint, is_lasting } = stored;
     hasher.u64(made.serial.0).u64(made.index).u64(made.term).u64(until.as_ns());
     answer.feed(&mut hasher);
 
@@ -211,6 +218,8 @@ impl Answer {
         }
     }
 
+    /// Adds the answer to a digest. Each variant begins with a number of its own, which must never change:
+    /// stored digests depend on it.
     fn feed(&self, hasher: &mut Hasher) {
         match self {
             Self::Done => hasher.u64(0),

@@ -64,6 +64,7 @@ impl Hasher {
         self.u64(bytes.len() as u64).put(bytes)
     }
 
+    /// Returns the hash of everything so far. More can be added afterwards.
     pub(crate) fn finish(&self) -> u128 {
         let rest = &self.gathered[..self.gathered_bytes];
         match self.hash.clone() {
@@ -75,7 +76,10 @@ impl Hasher {
         }
     }
 
+    /// Appends bytes to the input of the hash, through the buffer.
     fn put(&mut self, bytes: &[u8]) -> &mut Self {
+        // Empty the buffer if the bytes do not fit. Those that would not even fit an empty one are hashed
+        // directly.
         if bytes.len() > GATHERED_BYTES_MAX - self.gathered_bytes {
             let hash = self.hash.get_or_insert_with(Xxh3::new);
             hash.update(&self.gathered[..std::mem::take(&mut self.gathered_bytes)]);
@@ -84,6 +88,7 @@ impl Hasher {
                 return self;
             }
         }
+
         let end = self.gathered_bytes + bytes.len();
         self.gathered[self.gathered_bytes..end].copy_from_slice(bytes);
         self.gathered_bytes = end;
@@ -118,9 +123,13 @@ mod tests {
     fn buffering_does_not_change_the_hash() {
         for length in [0, 1, 8, GATHERED_BYTES_MAX - 24, GATHERED_BYTES_MAX, GATHERED_BYTES_MAX + 1, 5000] {
             let row = vec![7; length];
-            let (mut hasher, mut hash) = (Hasher::new("row"), Xxh3::new());
+            let mut hasher = Hasher::new("row");
+
+            // The reference gets the same bytes without a buffer, beginning with the length of the name.
+            let mut hash = Xxh3::new();
             hash.update(&3_u64.to_le_bytes());
             hash.update(b"row");
+
             for number in 0..3_u64 {
                 hasher.u64(number).bytes(&row);
                 hash.update(&number.to_le_bytes());
@@ -128,6 +137,7 @@ mod tests {
                 hash.update(&row);
             }
             assert_eq!(hasher.finish(), hash.digest128(), "{length} bytes");
+
             hasher.u64(9);
             hash.update(&9_u64.to_le_bytes());
             assert_eq!(hasher.finish(), hash.digest128(), "{length} bytes and one more number");

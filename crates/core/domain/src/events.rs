@@ -30,11 +30,12 @@ pub struct Published {
 impl Event {
     /// Returns the approximate size in memory.
     pub fn bytes(&self) -> usize {
-        const EACH: usize = 64;
-        EACH + match self {
+        const OVERHEAD_BYTES: usize = 64;
+        let content_bytes = match self {
             Self::Published(Published { channel, message, .. }) => channel.len() + message.len(),
             Self::Key { key, .. } => key.name.len(),
-        }
+        };
+        OVERHEAD_BYTES + content_bytes
     }
 }
 
@@ -113,6 +114,7 @@ impl Classes {
     /// `n`
     pub const NEW: Self = Self(1 << 7);
 
+    /// Returns whether the set contains this class, or any of these classes.
     pub fn holds(self, class: Self) -> bool {
         self.0 & class.0 != 0
     }
@@ -159,12 +161,14 @@ pub(crate) struct Events {
 }
 
 impl Events {
+    /// Records a message, if this node has subscribers to messages.
     pub(crate) fn publish(&mut self, published: Published) {
         if self.interest.messages {
             self.noted.push(Event::Published(published));
         }
     }
 
+    /// Records the change of a key, if this node has subscribers to its class.
     pub(crate) fn note(&mut self, key: &Key, what: KeyEvent) {
         if self.interest.keys.holds(what.class()) {
             self.noted.push(Event::Key { key: key.clone(), what });

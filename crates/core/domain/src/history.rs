@@ -58,6 +58,7 @@ pub fn chain<'a>(previous: u128, records: impl IntoIterator<Item = &'a HistoryRe
     })
 }
 
+/// The records of the open file, called its *tail*, and the latest sealed files.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     /// The latest sealed files, without a gap.
@@ -75,22 +76,30 @@ pub(crate) struct History {
 }
 
 impl History {
+    /// Rebuilds the history from the parts in a snapshot.
     pub(crate) fn restored(sealed: Vec<SealedHistory>, tail: Vec<HistoryRecord>, chain: u128) -> Self {
         let mut history = Self { sealed, chain, ..Self::default() };
         tail.into_iter().for_each(|record| history.push(record));
         history
     }
 
+    /// Adds a record to the open file, and seals the file if it is full.
     pub(crate) fn append(&mut self, record: HistoryRecord, level: FeatureLevel) {
         let is_bounded = level >= level::BOUNDED_HISTORY;
         let bytes_max = if is_bounded { HISTORY_BYTES_PER_FILE } else { HISTORY_BYTES_PER_FILE_BEFORE };
+
+        // The state store keeps each record of the open file as a row of limited size, so a long one seals
+        // the file at once.
         let is_long = record.bytes() > HISTORY_TAIL_RECORD_BYTES_MAX;
+
         self.chain = chain(self.chain, [&record]);
         self.tail_touched.note(&record.serial);
         self.push(record);
         if is_long || self.tail.len() >= HISTORY_RECORDS_PER_FILE || self.tail_bytes >= bytes_max {
             self.seal();
         }
+
+        // The state lists only the latest files. The hash chain covers the older ones.
         if is_bounded {
             let surplus = self.sealed.len().saturating_sub(HISTORY_FILES_LISTED_MAX);
             self.sealed.drain(..surplus).for_each(|file| self.sealed_touched.note(&file.number));
@@ -104,6 +113,7 @@ impl History {
         self.tail.push(record);
     }
 
+    /// Closes the open file, and queues its records for writing.
     fn seal(&mut self) {
         let records = std::mem::take(&mut self.tail);
         (self.tail_bytes, self.tail_sum) = (0, Sum::default());
@@ -115,6 +125,8 @@ impl History {
             records: records.len() as u64,
             chain: self.chain,
         };
+
+        // The records leave the state, so its copy on disk must drop their rows.
         for record in &records {
             self.tail_touched.note(&record.serial);
         }
@@ -130,9 +142,12 @@ impl History {
 
     /// Returns a sealed file by its number, if it is still listed.
     pub(crate) fn sealed(&self, number: u64) -> Option<&SealedHistory> {
-        self.sealed.get(usize::try_from(number.checked_sub(self.sealed.first()?.number)?).ok()?)
+        let first_listed = self.sealed.first()?.number;
+        let index = usize::try_from(number.checked_sub(first_listed)?).ok()?;
+        self.sealed.get(index)
     }
 
+    /// Returns the number of all files ever sealed, listed or not.
     pub(crate) fn sealed_count(&self) -> u64 {
         self.sealed.last().map_or(0, |last| last.number)
     }
@@ -143,6 +158,8 @@ impl History {
             hasher.u64(sealed.number).u64(sealed.first.0).u64(sealed.last.0);
             hasher.u64(sealed.records).u128(sealed.chain);
         }
+
+        // The running sum saves hashing thousands of records for each digest. Older levels keep their digest.
         if level >= level::BOUNDED_HISTORY && !self.tail.is_empty() {
             hasher.u128(self.tail_sum.get());
         } else {
@@ -152,6 +169,8 @@ impl History {
 }
 
 impl HistoryRecord {
+    /// Returns the size that the record counts for in its file. It decides where files end, and so must be
+    /// the same on every node.
     pub(crate) fn bytes(&self) -> usize {
         match &self.event {
             HistoryEvent::Audit(Audit { actor, action, subject, reason, .. }) => {

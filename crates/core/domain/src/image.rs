@@ -110,6 +110,8 @@ pub struct StateSnapshot {
 }
 
 impl StateSnapshot {
+    /// Copies the shared outcomes and tombstones into the image. There can be a million of each, so call it
+    /// in the background.
     pub fn image(self) -> Image {
         let mut outcomes: Vec<_> = self.outcomes.rows().cloned().collect();
         outcomes.sort_unstable_by_key(|(id, _)| *id);

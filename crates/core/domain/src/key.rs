@@ -20,6 +20,7 @@ impl Key {
         Self { database, name: name.into() }
     }
 
+    /// Returns whether the database exists and the name is within its limit.
     pub(crate) fn fits(&self) -> bool {
         self.database < DATABASES && self.name.len() <= KEY_BYTES_MAX
     }

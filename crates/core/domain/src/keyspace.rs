@@ -16,6 +16,9 @@
 //! * `scan_order` has exactly the existing keys.
 //! * Keys that are due at `now` have been removed: a read never finds an expired key.
 //! * The token of a key changes whenever the key appears or its value changes, and only then.
+//!
+//! The *desk* is the trading configuration, which names the leases of its bots. A key's *place* is its share
+//! of [`KEYS_MAX`].
 
 pub mod alteration;
 pub mod hash;
@@ -187,6 +190,7 @@ impl Keyspace {
 
     /// Whether the guarded key or database has certainly not changed.
     pub(crate) fn holds(&self, guard: &Guard) -> bool {
+        // An absent key has no revision, so only the traces of removals can show that it is unchanged.
         let traced = |holds: &dyn Fn(&Traces) -> bool| self.traces.as_ref().is_some_and(holds);
         match guard {
             Guard::Key { key, as_of } => match self.entries.get(key) {
@@ -215,20 +219,24 @@ impl Keyspace {
         self.desk_leases = leases;
     }
 
+    /// Adds or replaces a key, and updates every index and sum. It checks no limit and records no event.
     pub(crate) fn insert(&mut self, key: Key, entry: Entry) {
         let before = self.take_out(&key);
         let is_new = before.is_none();
         if is_new {
             self.scan_order.insert(&key);
         }
+
         if before.is_none_or(|before| before.token != entry.token) && self.desk_leases.contains(&key) {
             self.changed_desk_leases.insert(key.clone());
             self.desk_lease_count += usize::from(is_new);
         }
+
         self.touched.note(&key);
         if let Some(traces) = &mut self.traces {
             traces.note_change(&key, entry.revision);
         }
+
         self.sum.add(row(&key, &entry));
         self.memory_bytes += entry.memory_bytes(&key);
         let counts = self.counts.entry(key.database).or_default();
@@ -242,6 +250,7 @@ impl Keyspace {
         self.entries.insert(key, entry);
     }
 
+    /// Removes a key without an event, and returns its entry.
     pub(crate) fn remove(&mut self, serial: Serial, key: &Key) -> Option<Entry> {
         let entry = self.take_out(key)?;
         if self.desk_leases.contains(key) {
@@ -287,6 +296,7 @@ impl Keyspace {
         Some(entry)
     }
 
+    /// Removes all keys of a database, or of all databases, and returns their number.
     pub(crate) fn flush(&mut self, serial: Serial, database: Option<u8>) -> u64 {
         let gone: Vec<Key> = self
             .entries
@@ -303,12 +313,15 @@ impl Keyspace {
 
 // Commands on keys of any type.
 impl Keyspace {
+    /// Removes keys, with `holder` only those with that value, and answers with their number. A lease that is
+    /// blocked after a recovery stays.
     pub(crate) fn remove_many(
         &mut self,
         change: Change,
         keys: &[Key],
         holder: Option<&[u8]>,
     ) -> Result<Answer, Refusal> {
+        // Check all keys first: one of another type refuses the command, which must then change nothing.
         let mut held = Vec::new();
         for key in keys {
             if let Some(entry) = self.entries.get(key)
@@ -322,6 +335,7 @@ impl Keyspace {
         Ok(Answer::Count(removed.count() as u64))
     }
 
+    /// Changes the expiry of a key, as `EXPIRE` and `PERSIST` do. Answers whether it did.
     pub(crate) fn expire(
         &mut self,
         change: Change,
@@ -334,6 +348,7 @@ impl Keyspace {
         if entry.is_blocked(change.epoch) || !holder.map_or(Ok(true), |holder| entry.is_held_by(holder))? {
             return Ok(Answer::Changed(false));
         }
+
         let before = entry.expires_at;
         let (after, ttl_ms) = resolve_expiry(expiry, change.now, entry)?;
         // No expiry counts as infinitely late.
@@ -347,6 +362,7 @@ impl Keyspace {
             ExpireCondition::HasEndAndLater => before.is_some() && order.is_gt(),
             ExpireCondition::HasEndAndEarlier => before.is_some() && order.is_lt(),
         };
+
         // `PERSIST` on a key without an expiry changes nothing and reports that.
         let changes = holds && !(before.is_none() && after.is_none());
         if changes {
@@ -356,6 +372,7 @@ impl Keyspace {
         Ok(Answer::Changed(changes))
     }
 
+    /// Copies a key with its expiry, as `COPY` does, or with `moves` renames it. The target gets a new token.
     pub(crate) fn copy(
         &mut self,
         change: Change,
@@ -400,7 +417,7 @@ impl Keyspace {
         Ok(Answer::Changed(true))
     }
 
-    /// Writes a value, with the event `what`.
+    /// Writes a value if it is within the limits, with the event `what`.
     fn write(
         &mut self,
         change: Change,
@@ -430,8 +447,8 @@ impl Keyspace {
         let Change { now, epoch, serial } = change;
         let entry = match self.entries.get(&key) {
             Some(entry) => {
-                let keeps = entry.value == value || planted::is_active(Bug::TokenKept);
-                let token = if keeps { entry.token } else { Token::new(epoch, serial) };
+                let keeps_token = entry.value == value || planted::is_active(Bug::TokenKept);
+                let token = if keeps_token { entry.token } else { Token::new(epoch, serial) };
                 let (end, ttl_ms) = resolve_expiry(expiry, now, entry)?;
                 Entry { value, token, revision: serial, expires_at: end, ttl_ms }
             }
@@ -442,6 +459,7 @@ impl Keyspace {
                 Entry { expires_at: end, ttl_ms, ..fresh }
             }
         };
+
         if !self.entries.contains_key(&key) {
             self.events.note(&key, KeyEvent::New);
         }
@@ -449,6 +467,8 @@ impl Keyspace {
         if entry.expires_at.is_some() && expiry != Expiry::Keep {
             self.events.note(&key, KeyEvent::Expire);
         }
+
+        // An expiry in the past removes the key at once.
         match entry.expires_at {
             Some(end) if end <= now => {
                 self.remove(serial, &key);
@@ -491,12 +511,15 @@ fn resolve_expiry(
     if ms > TTL_MS_MAX {
         return Err(Refusal::InvalidTtl);
     }
+
+    // A negative TTL expires now.
     match u64::try_from(ms) {
         Ok(ms) => Ok((Some(now.plus_ms(ms)), Some(ms))),
         Err(_) => Ok((Some(now), None)),
     }
 }
 
+/// Returns the hash of a key with its entry, for the digest of the state.
 fn row(key: &Key, entry: &Entry) -> u128 {
     // Strings keep the digest from before other types existed.
     let mut hasher = Hasher::new(if entry.value.kind() == Kind::String { "key" } else { "collection" });

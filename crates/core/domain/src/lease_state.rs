@@ -6,6 +6,9 @@
 //! * A change happens whole or not at all.
 //! * No change takes a lease's state or all state beyond its limit, except by the reserve of exits. No value is ever evicted.
 //! * It is empty below feature level 7.
+//!
+//! A *grant* is one holding of a lease, and a *standby* is a bot that waits for the next one. An *exit* is an
+//! order that makes a position smaller.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -73,6 +76,7 @@ impl StateChange {
         self.bytes() + FRAMING_BYTES * self.0.len()
     }
 
+    /// Refuses a change with an empty key, or that exceeds a limit on keys, values or its total size.
     pub(crate) fn check_limits(&self) -> Result<(), Refusal> {
         let are_keys_valid = self.0.keys().all(|key| (1..=STATE_KEY_BYTES_MAX).contains(&key.len()));
         let are_values_valid = self.0.values().flatten().all(|value| value.len() <= STATE_VALUE_BYTES_MAX);
@@ -95,7 +99,7 @@ impl LeaseStates {
         from: &str,
     ) -> impl Iterator<Item = (&'a Arc<str>, &'a StateValue)> + use<'a> {
         let rows = self.rows.range((Bound::Included((lease.clone(), from.into())), Bound::Unbounded));
-        rows.take_while(move |((of, _), _)| of == lease).map(|((_, key), value)| (key, value))
+        rows.take_while(move |((owner, _), _)| owner == lease).map(|((_, key), value)| (key, value))
     }
 
     /// Returns the time at which the newest value of a lease was written.
@@ -169,6 +173,7 @@ impl LeaseStates {
         }
     }
 
+    /// Adds or replaces a value, and updates the sizes and the digest. It checks no limit.
     pub(crate) fn insert(&mut self, key: StateKey, value: StateValue) {
         self.remove(&key);
 
@@ -205,6 +210,7 @@ pub fn size_of(key: &str, value: &[u8]) -> usize {
     (key.len() + value.len()).max(STATE_VALUE_BYTES_MIN)
 }
 
+/// Returns the hash of a value with its name, which the table sums for the digest of the state.
 fn hash((lease, key): &StateKey, StateValue { bytes, revision, written_at }: &StateValue) -> u128 {
     let mut hasher = Hasher::new("lease state");
     hasher.bytes(lease.as_str().as_bytes()).bytes(key.as_bytes());

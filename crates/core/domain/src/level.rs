@@ -43,6 +43,7 @@ impl FeatureLevel {
         FIRST_VERSIONS.iter().find(|(level, _)| *level == self).map(|(_, version)| *version)
     }
 
+    /// Returns whether the level was ever raised. Only then is it a part of the digest.
     pub fn is_recorded(self) -> bool {
         self > Self::UNRECORDED
     }

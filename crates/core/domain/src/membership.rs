@@ -22,6 +22,7 @@ pub struct Members {
 }
 
 impl Members {
+    /// Replaces the members by those of a membership entry. Their ids stay known for ever.
     pub(crate) fn set(&mut self, voters: Vec<NodeId>, learners: Vec<NodeId>) {
         self.voters = voters.into_iter().collect();
         self.learners = learners.into_iter().collect();
@@ -29,6 +30,7 @@ impl Members {
         self.durable.retain(|node, _| self.voters.contains(node));
     }
 
+    /// Records that a voter's log is on disk up to `index`. A late report never lowers that.
     pub(crate) fn report_durable(&mut self, node: NodeId, index: u64) {
         if self.voters.contains(&node) {
             let known = self.durable.entry(node).or_default();
@@ -36,7 +38,7 @@ impl Members {
         }
     }
 
-    /// Reserves and returns a new id: the serial, or the next unused number after it. The founding nodes are numbered from 1 and
+    /// Reserves and returns a new id: the serial, or the next unused number after it. The initial members are numbered from 1 and
     /// already have the first serials as ids.
     pub(crate) fn reserve(&mut self, serial: Serial) -> NodeId {
         let mut node = NodeId(serial.0);

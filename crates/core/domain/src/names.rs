@@ -137,6 +137,7 @@ const INVISIBLE: [RangeInclusive<char>; 19] = [
 ];
 
 impl Alphabet {
+    /// Returns whether a text is a valid name in this alphabet.
     fn spells(self, text: &str) -> bool {
         (1..=NAME_BYTES_MAX).contains(&text.len()) && text.chars().all(|character| self.has(character))
     }
@@ -182,16 +183,24 @@ impl OrderKey {
     pub fn made_ms(&self) -> Option<i64> {
         let bytes = self.0.as_bytes();
         let is_digits = |part: &[u8]| part.iter().all(u8::is_ascii_digit);
+
         if bytes.get(13) == Some(&b'-') && is_digits(&bytes[..13]) {
             return self.0[..13].parse().ok();
         }
+
+        // A UUID has hyphens at these four offsets, and its version after the second.
         let is_uuid = bytes.len() == 36
             && bytes.iter().enumerate().all(|(at, byte)| match at {
                 8 | 13 | 18 | 23 => *byte == b'-',
                 14 => *byte == b'7',
                 _ => byte.is_ascii_hexdigit(),
             });
-        is_uuid.then(|| i64::from_str_radix(&format!("{}{}", &self.0[..8], &self.0[9..13]), 16).ok())?
+        if !is_uuid {
+            return None;
+        }
+
+        // The first 48 bits, which are the first two groups, are the timestamp (RFC 9562).
+        i64::from_str_radix(&format!("{}{}", &self.0[..8], &self.0[9..13]), 16).ok()
     }
 }
 
@@ -252,7 +261,8 @@ mod tests {
 
     #[test]
     fn invisible_characters_are_refused() {
-        let blank = (char::MIN..=char::MAX).filter(|it| it.is_control() || it.is_whitespace());
+        let blank =
+            (char::MIN..=char::MAX).filter(|character| character.is_control() || character.is_whitespace());
         let directions = ('\u{202a}'..='\u{202e}').chain('\u{2066}'..='\u{2069}');
         for character in blank.chain(directions).chain(['\u{61c}', '\u{200b}', '\u{200e}', '\u{200f}']) {
             assert!(format!("A{character}B").parse::<Symbol>().is_err(), "{character:?}");
@@ -261,12 +271,12 @@ mod tests {
 
     #[test]
     fn made_ms_reads_timestamp_of_key() {
-        let made = |key: &str| key.parse::<OrderKey>().unwrap().made_ms();
-        assert_eq!(made("1764534000123-7"), Some(1_764_534_000_123));
+        let timestamp_of = |key: &str| key.parse::<OrderKey>().unwrap().made_ms();
+        assert_eq!(timestamp_of("1764534000123-7"), Some(1_764_534_000_123));
         // The example of RFC 9562.
-        assert_eq!(made("017F22E2-79B0-7CC3-98C4-DC0C0C07398F"), Some(1_645_557_742_000));
+        assert_eq!(timestamp_of("017F22E2-79B0-7CC3-98C4-DC0C0C07398F"), Some(1_645_557_742_000));
         for key in ["k1", "1764534000123", "176453400012-77", "017F22E2-79B0-4CC3-98C4-DC0C0C07398F"] {
-            assert_eq!(made(key), None, "{key}");
+            assert_eq!(timestamp_of(key), None, "{key}");
         }
     }
 }

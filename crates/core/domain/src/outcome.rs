@@ -76,14 +76,14 @@ impl Answer {
     /// Whether the reply to the client contains an order from the state. The node must then have applied the command first. A new
     /// order is known from the answer itself, and a refusal has no order to show.
     pub fn is_shown(&self) -> bool {
-        let is_enough = |answer: &OrderAnswer| {
+        let needs_no_read = |answer: &OrderAnswer| {
             matches!(
                 answer,
                 OrderAnswer::Authorized { .. } | OrderAnswer::Denied { .. } | OrderAnswer::Refused { .. }
             )
         };
         match self {
-            Self::Order(answer) => !is_enough(answer),
+            Self::Order(answer) => !needs_no_read(answer),
             Self::All(answers) => answers.iter().any(|answer| matches!(answer, Self::Order(_))),
             _ => false,
         }

@@ -35,6 +35,7 @@ impl Sha1 {
         let mut sha = [0; 20];
         for (place, digit) in digits.iter().enumerate() {
             let digit = u8::try_from(char::from(*digit).to_digit(16)?).ok()?;
+            // Two digits make a byte, the upper half first.
             sha[place / 2] = sha[place / 2] << 4 | digit;
         }
         Some(Self(sha))
@@ -159,7 +160,8 @@ impl Scripts {
 
     fn insert(&mut self, Script { sha, source }: Script) {
         self.touched.note(&sha);
-        let (row, bytes) = (hash(&source), source.len());
+        let row = hash(&source);
+        let bytes = source.len();
         if Arc::make_mut(&mut self.rows).insert(sha, source).is_none() {
             self.sum.add(row);
             self.bytes += bytes;
@@ -205,13 +207,17 @@ mod tests {
             Script::new(source)
         };
         assert_eq!(scripts.load(script(0, SCRIPT_BYTES_MAX + 1)), Err(Refusal::TooLarge));
-        let longest = SCRIPTS_BYTES_MAX / SCRIPT_BYTES_MAX;
-        for number in 0..longest {
+        let fitting_count = SCRIPTS_BYTES_MAX / SCRIPT_BYTES_MAX;
+
+        // The largest scripts fill the total size.
+        for number in 0..fitting_count {
             assert_eq!(scripts.load(script(number, SCRIPT_BYTES_MAX)), Ok(true));
         }
         assert_eq!(scripts.load(script(0, 8)), Err(Refusal::Full), "total size limit");
         assert_eq!(scripts.load(script(1, SCRIPT_BYTES_MAX)), Ok(false), "already loaded");
-        assert_eq!(scripts.flush(Serial(7)), longest as u64);
+
+        // After a flush, small scripts reach the limit on the number.
+        assert_eq!(scripts.flush(Serial(7)), fitting_count as u64);
         for number in 0..SCRIPTS_MAX {
             assert_eq!(scripts.load(script(number, 8)), Ok(true));
         }

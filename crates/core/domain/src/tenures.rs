@@ -90,6 +90,8 @@ impl Tenures {
         if self.last().is_some_and(|last| tenure.term <= last.term) {
             return false;
         }
+
+        // The tracker must also learn of the dropped row, so that the copy on disk removes it.
         if self.rows.len() == TENURES_MAX
             && let Some(oldest) = self.rows.pop_front()
         {

@@ -38,8 +38,8 @@ impl Epoch {
 
     /// Returns the next epoch of this share, or [`Epoch::MAX`] if there is none.
     pub(crate) fn next(self, share: EpochShare) -> Self {
-        let is_shared = |epoch: &u16| epoch % share.of.max(1) == share.number % share.of.max(1);
-        (self.0 + 1..=Self::MAX.0).find(is_shared).map_or(Self::MAX, Self)
+        let is_in_share = |epoch: &u16| epoch % share.of.max(1) == share.number % share.of.max(1);
+        (self.0 + 1..=Self::MAX.0).find(is_in_share).map_or(Self::MAX, Self)
     }
 }
 
@@ -99,7 +99,7 @@ impl fmt::Display for Token {
     }
 }
 
-/// Id of a node. The founding nodes are 1 to N. A later id is the serial of the command that reserved it. No id is ever reused.
+/// Id of a node. The initial members are 1 to N. A later id is the serial of the command that reserved it. No id is ever reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeId(pub u64);
 
@@ -128,6 +128,7 @@ mod tests {
 
     #[test]
     fn survivors_never_share_an_epoch() {
+        // The next three epochs after 7, for one of three survivors.
         let epochs = |number| {
             let next = |epoch: &Epoch| Some(epoch.next(EpochShare { number, of: 3 }));
             std::iter::successors(Some(Epoch(7)), next).skip(1).take(3).map(Epoch::get).collect::<Vec<_>>()

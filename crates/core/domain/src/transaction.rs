@@ -60,6 +60,7 @@ impl Traces {
         Self { since, ..Self::default() }
     }
 
+    /// Records that a key of this database was written or removed under `serial`.
     pub(crate) fn note_change(&mut self, key: &Key, serial: Serial) {
         self.databases.insert(key.database, serial);
     }
@@ -74,6 +75,7 @@ impl Traces {
         as_of >= self.since && self.removals.get(&bucket(key)).is_none_or(|removal| *removal <= as_of)
     }
 
+    /// Returns whether no key of a database can have changed since `as_of`.
     pub(crate) fn database_since(&self, database: u8, as_of: Serial) -> bool {
         as_of >= self.since && self.databases.get(&database).is_none_or(|change| *change <= as_of)
     }
@@ -91,6 +93,7 @@ impl Traces {
     }
 }
 
+/// Returns the bucket in which the removals of a key are recorded, by a hash that is the same on every node.
 fn bucket(key: &Key) -> u16 {
     let mut hasher = Hasher::new("trace");
     hasher.u64(key.database.into()).bytes(&key.name);

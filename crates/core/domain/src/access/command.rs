@@ -86,6 +86,7 @@ impl AccessAction {
             Self::AddUser { rights, .. } => rights.bytes(),
             Self::ChangeRights { change, .. } => change.bytes(),
             Self::SetCredential { credential: Credential::Password(Some(hash)), .. } => hash.as_str().len(),
+            // These have only small fields of a fixed size.
             Self::SetCredential { .. }
             | Self::RemoveUser { .. }
             | Self::RevokeToken { .. }

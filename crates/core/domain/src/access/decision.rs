@@ -43,6 +43,8 @@ pub fn allows(rights: &Rights, permission: Permission, subject: Subject<'_>) -> 
     {
         return Err(Denial::Role { has: rights.role, needs });
     }
+
+    // The role is enough, so the user's scope of leases and accounts decides.
     match subject {
         Subject::Cluster => Ok(()),
         Subject::Lease(name) if rights.covers_lease(name) => Ok(()),
@@ -73,11 +75,13 @@ mod tests {
     use super::*;
     use crate::{Accounts, LeasePrefix};
 
+    /// Returns the rights of a user with the lease prefix `desk/` and the account `main`.
     fn rights(role: Role) -> Rights {
         let leases = [LeasePrefix::new("desk/").unwrap()].into();
         Rights { role, leases, accounts: Accounts::Named(["main".parse().unwrap()].into()) }
     }
 
+    /// A viewer has the first three permissions, and each further role one more.
     #[test]
     fn each_role_has_its_permissions() {
         use Permission::{Administer, Connect, Open, Operate, Read, Trade};

@@ -22,9 +22,9 @@ pub struct Access {
 }
 
 impl Access {
-    /// Returns the number of admins without `but`.
-    pub(crate) fn admins_without(&self, but: &UserName) -> usize {
-        self.users.iter().filter(|(name, user)| *name != but && user.rights.role == Role::Admin).count()
+    /// Returns the number of admins other than this user.
+    pub(crate) fn admins_without(&self, excluded: &UserName) -> usize {
+        self.users.iter().filter(|(name, user)| *name != excluded && user.rights.role == Role::Admin).count()
     }
 
     /// Returns a token by its id.

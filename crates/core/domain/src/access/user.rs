@@ -131,6 +131,8 @@ impl Rights {
     pub(crate) fn changed(&self, change: RightsChange) -> Self {
         let RightsChange { role, revoked_leases, revoked_accounts, granted_leases, granted_accounts } =
             change;
+
+        // The empty prefix stands for all names, so revoking it revokes every prefix.
         let is_revoked = |prefix: &LeasePrefix| {
             revoked_leases.contains(prefix)
                 || revoked_leases.iter().any(|revoked| revoked.as_str().is_empty())
@@ -138,6 +140,8 @@ impl Rights {
         let mut leases: BTreeSet<_> =
             self.leases.iter().filter(|prefix| !is_revoked(prefix)).cloned().collect();
         leases.extend(granted_leases);
+
+        // Single accounts cannot be taken from the right to all.
         let kept = match (&self.accounts, revoked_accounts) {
             (_, Accounts::All) => Accounts::default(),
             (Accounts::All, Accounts::Named(_)) => Accounts::All,
@@ -187,6 +191,7 @@ impl RightsChange {
     }
 }
 
+/// Returns the size that a scope counts for: its names, each with the overhead of an element.
 fn bytes_of(leases: &BTreeSet<LeasePrefix>, accounts: &Accounts) -> usize {
     let leases: usize = leases.iter().map(|prefix| ELEMENT_BYTES + prefix.as_str().len()).sum();
     let accounts = match accounts {
@@ -201,9 +206,11 @@ impl fmt::Display for Rights {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { role, leases, accounts } = self;
         write!(f, "{role}")?;
+        // An admin has all leases and accounts, whatever its scope says.
         if *role == Role::Admin {
             return Ok(());
         }
+
         let list = |all: bool, names: Vec<String>| match all {
             true => "all".to_owned(),
             false if names.is_empty() => "none".to_owned(),

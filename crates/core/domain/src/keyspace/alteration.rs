@@ -49,7 +49,7 @@ impl Keyspace {
         key: Key,
         alteration: Alteration,
     ) -> Result<Answer, Refusal> {
-        let what = alteration.event();
+        let event = alteration.event();
         let mut value = match self.entries.get(&key) {
             Some(entry) => entry.value.clone(),
             None => alteration.empty(),
@@ -67,17 +67,20 @@ impl Keyspace {
             }
             _ => return Err(Refusal::WrongKind),
         };
+
+        // As in Redis, a collection that loses its last element is removed.
         if written && value.is_empty_collection() {
-            self.events.note(&key, what);
+            self.events.note(&key, event);
             self.delete(change.serial, &key);
         } else if written {
-            self.write(change, key, value, Expiry::Keep, what)?;
+            self.write(change, key, value, Expiry::Keep, event)?;
         }
         Ok(answer)
     }
 }
 
 impl Alteration {
+    /// Returns the keyspace notification for the change, if it writes anything.
     fn event(&self) -> KeyEvent {
         match self {
             Self::Hash(change) => change.event(),
@@ -134,10 +137,13 @@ impl Alteration {
             Self::Set(change) => change.texts(),
             Self::SortedSet(change) => change.texts(),
         };
+
+        // An increment writes a number that the change does not contain.
         let number = matches!(self, Self::Hash(HashChange::Increment { .. })).then_some(INTEGER_BYTES_MAX);
         texts.map(|text| ELEMENT_BYTES + text.len()).chain(number)
     }
 
+    /// Returns the empty collection for which an absent key counts.
     fn empty(&self) -> Value {
         match self {
             Self::Hash(_) => Hash::default().into(),

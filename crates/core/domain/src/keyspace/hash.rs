@@ -39,10 +39,12 @@ impl Elements for Hash {
 }
 
 impl Hash {
+    /// Applies a change, and returns the answer for the client and whether anything was written.
     pub(super) fn alter(&mut self, change: HashChange) -> Result<AlterationResult, Refusal> {
         match change {
             HashChange::Set { fields, if_absent } => {
-                let (mut added, mut written) = (0, false);
+                let mut added = 0;
+                let mut written = false;
                 for (field, value) in fields {
                     if if_absent && self.get(&field).is_some() {
                         continue;
@@ -81,6 +83,7 @@ impl HashChange {
         matches!(self, Self::Remove { .. })
     }
 
+    /// Returns the fields and values in the change, from which its size is computed.
     pub(super) fn texts(&self) -> Box<dyn Iterator<Item = &Arc<[u8]>> + '_> {
         match self {
             Self::Set { fields, .. } => Box::new(fields.iter().flat_map(|(field, value)| [field, value])),

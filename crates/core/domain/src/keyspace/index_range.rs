@@ -17,7 +17,10 @@ pub fn span(len: usize, start: i64, stop: i64) -> Range<usize> {
         let len = i64::try_from(len).unwrap_or(i64::MAX);
         if index < 0 { index.saturating_add(len) } else { index.min(len) }
     };
+
+    // A `start` before the first element counts as 0, as in Redis.
     let start = usize::try_from(from_start(start)).unwrap_or(0);
+
     // `stop` is before the first element: the range is empty.
     let Ok(stop) = usize::try_from(from_start(stop)) else { return 0..0 };
     let end = stop.saturating_add(1).min(len);

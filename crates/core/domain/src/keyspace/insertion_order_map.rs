@@ -53,17 +53,21 @@ impl<V> InsertionOrderMap<V> {
         if gone.is_empty() {
             return 0;
         }
-        let mut stay = 0;
-        let moved: Vec<Option<usize>> = (0..self.elements.len())
-            .map(|place| {
-                let stays = !gone.contains(&place);
-                stay += usize::from(stays);
-                stays.then(|| stay - 1)
-            })
-            .collect();
-        let mut places = moved.iter();
+
+        // Find the index that each element has afterwards; `None` for a removed one.
+        let mut new_indexes: Vec<Option<usize>> = Vec::with_capacity(self.elements.len());
+        let mut kept_count = 0;
+        for index in 0..self.elements.len() {
+            let stays = !gone.contains(&index);
+            new_indexes.push(stays.then_some(kept_count));
+            kept_count += usize::from(stays);
+        }
+
+        // `retain` visits the elements in order. The order by name stays, so `by_name` only gets the new
+        // indexes.
+        let mut places = new_indexes.iter();
         self.elements.retain(|_| places.next().is_some_and(Option::is_some));
-        self.by_name = self.by_name.iter().filter_map(|place| moved[*place]).collect();
+        self.by_name = self.by_name.iter().filter_map(|place| new_indexes[*place]).collect();
         gone.len()
     }
 
@@ -72,6 +76,8 @@ impl<V> InsertionOrderMap<V> {
         self.iter().map(|(name, value)| ELEMENT_BYTES + name.len() + of(value)).sum()
     }
 
+    /// Searches `by_name`. Returns the position of the name there, or as the error the position at which it
+    /// would be inserted.
     fn rank(&self, name: &[u8]) -> Result<usize, usize> {
         self.by_name.binary_search_by(|place| (*self.elements[*place].0).cmp(name))
     }
@@ -94,10 +100,10 @@ impl<V: Eq> Eq for InsertionOrderMap<V> {}
 /// If a name occurs twice, the second value replaces the first in its position.
 impl<V> FromIterator<(Arc<[u8]>, V)> for InsertionOrderMap<V> {
     fn from_iter<I: IntoIterator<Item = (Arc<[u8]>, V)>>(elements: I) -> Self {
-        let mut named = Self::default();
+        let mut map = Self::default();
         for (name, value) in elements {
-            named.put(name, value);
+            map.put(name, value);
         }
-        named
+        map
     }
 }

@@ -23,6 +23,8 @@ impl Entry {
 }
 
 impl Keyspace {
+    /// Grants a free lease under a new token. With `take_over`, a holder also gets its own lease again, which
+    /// fences its earlier process. Answers with the present lease, granted or not.
     pub(crate) fn acquire(
         &mut self,
         change: Change,
@@ -36,11 +38,13 @@ impl Keyspace {
         if !(1..=TTL_MS_MAX).contains(&ttl_ms) {
             return Err(Refusal::InvalidTtl);
         }
+
         if let Some(entry) = self.entries.get(&key) {
             let lease = entry.lease(change.now)?;
             if !take_over || lease.holder != holder || entry.is_blocked(change.epoch) {
                 return Ok(Answer::Lease { granted: false, lease: Some(lease) });
             }
+
             // The same holder takes over its lease: without the old entry, the write below creates a new token.
             let fenced = self.remove(change.serial, &key).expect("the lease was just read");
             assert!(fenced.token < Token::new(change.epoch, change.serial), "a token went back on {key:?}");
@@ -53,6 +57,8 @@ impl Keyspace {
         Ok(Answer::Lease { granted: true, lease: self.lease(&key, change.now)? })
     }
 
+    /// Restarts the TTL of a lease for its holder, and keeps the token. Without `ttl_ms` it uses the last
+    /// TTL. Any other caller gets the present lease, not granted.
     pub(crate) fn renew(
         &mut self,
         change: Change,
@@ -64,6 +70,7 @@ impl Keyspace {
         let Some(entry) = self.held(change, &key, holder, token)? else {
             return Ok(Answer::Lease { granted: false, lease: self.lease(&key, change.now)? });
         };
+
         let expiry = match ttl_ms.or(entry.ttl_ms) {
             Some(0) => return Err(Refusal::InvalidTtl),
             Some(ttl_ms) => Expiry::InMs(i64::try_from(ttl_ms).map_err(|_| Refusal::InvalidTtl)?),
@@ -72,12 +79,14 @@ impl Keyspace {
         let (end, ttl_ms) = resolve_expiry(expiry, change.now, entry)?;
         let entry = Entry { expires_at: end, ttl_ms, revision: change.serial, ..entry.clone() };
         let lease = entry.lease(change.now)?;
+
         if !planted::is_active(Bug::EndNotProlonged) {
             self.put_back(change, key, entry);
         }
         Ok(Answer::Lease { granted: true, lease: Some(lease) })
     }
 
+    /// Frees a lease for its holder. Any other caller gets the present lease, not granted.
     pub(crate) fn release(
         &mut self,
         change: Change,
@@ -92,10 +101,12 @@ impl Keyspace {
         Ok(Answer::Lease { granted, lease: self.lease(key, change.now)? })
     }
 
+    /// Returns the lease at a key; `None` if it is free. Refuses a key of another type.
     pub(crate) fn lease(&self, key: &Key, now: LogTime) -> Result<Option<Lease>, Refusal> {
         self.entries.get(key).map(|entry| entry.lease(now)).transpose()
     }
 
+    /// Returns the entry of a lease if `holder` has it, under `token` if one is given, and it is not blocked.
     fn held(
         &self,
         change: Change,
@@ -109,6 +120,8 @@ impl Keyspace {
     }
 
     /// Restarts the TTL of every key with an expiry, because a new epoch has begun.
+    /// The lost part of the log may have renewed or granted a lease, so its holder can still rely on a whole
+    /// TTL.
     pub(crate) fn block_leases(&mut self, change: Change) {
         let ending: Vec<Key> = self.due.iter().map(|(_, key)| key.clone()).collect();
         for key in ending {

@@ -55,6 +55,8 @@ impl List {
         &self.0
     }
 
+    /// Applies a change, and returns the answer for the client and whether anything was written. An empty
+    /// list stands for an absent key.
     pub(super) fn alter(&mut self, change: ListChange) -> Result<AlterationResult, Refusal> {
         let elements = &mut self.0;
         Ok(match change {
@@ -62,6 +64,7 @@ impl List {
             ListChange::Push { side, elements: more, .. } => {
                 let written = !more.is_empty();
                 match side {
+                    // Each element is pushed in turn, so the last one ends up first, as with `LPUSH`.
                     Side::Left => drop(elements.splice(..0, more.into_iter().rev())),
                     Side::Right => elements.extend(more),
                 }
@@ -80,15 +83,17 @@ impl List {
             }
             ListChange::Remove { element, count } => {
                 let before = elements.len();
-                let mut left = match count {
+                let mut removals_left = match count {
                     0 => usize::MAX,
                     count => usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX),
                 };
                 let mut stays = |other: &Arc<[u8]>| {
-                    let goes = left > 0 && *other == element;
-                    left -= usize::from(goes);
-                    !goes
+                    let is_removed = removals_left > 0 && *other == element;
+                    removals_left -= usize::from(is_removed);
+                    !is_removed
                 };
+
+                // `retain` goes from the front, and a negative count removes from the back.
                 if count < 0 {
                     elements.reverse();
                     elements.retain(&mut stays);
@@ -105,7 +110,8 @@ impl List {
                 AlterationResult { answer: Answer::Done, written: true }
             }
             ListChange::Trim { start, stop } => {
-                let (before, kept) = (elements.len(), span(elements.len(), start, stop));
+                let before = elements.len();
+                let kept = span(before, start, stop);
                 elements.truncate(kept.end);
                 elements.drain(..kept.start);
                 AlterationResult { answer: Answer::Done, written: elements.len() < before }
@@ -143,6 +149,7 @@ impl ListChange {
         matches!(self, Self::Pop { .. } | Self::Remove { .. } | Self::Trim { .. })
     }
 
+    /// Returns the elements in the change, from which its size is computed.
     pub(super) fn texts(&self) -> Box<dyn Iterator<Item = &Arc<[u8]>> + '_> {
         match self {
             Self::Push { elements, .. } => Box::new(elements.iter()),

@@ -19,9 +19,13 @@ pub const SCAN_POSITION_MAX: u64 = 1 << 53;
 ///
 /// This function must never change: nodes of two builds continue each other's scans.
 pub fn scan_position(name: &[u8]) -> u64 {
+    // The offset basis and the prime of 64-bit FNV-1a.
     let hash = name.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
     });
+
+    // Spread the low bits over the upper 53, which become the position. The factor is 2^64 divided by the
+    // golden ratio.
     let mixed = (hash ^ (hash >> 32)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     (mixed >> 11) + 1
 }
@@ -64,8 +68,8 @@ impl Keyspace {
             Bound::Unbounded => Bound::Included(Key::new(database, [])),
             from => from.map(|name| Key::new(database, name)),
         };
-        let here = move |(key, _): &(&Key, &Entry)| key.database == database;
-        self.entries.range((from, Bound::Unbounded)).take_while(here)
+        let is_in_database = move |(key, _): &(&Key, &Entry)| key.database == database;
+        self.entries.range((from, Bound::Unbounded)).take_while(is_in_database)
     }
 
     /// Returns the keys of a database from a scan position on, see [`ScanOrder::range`].

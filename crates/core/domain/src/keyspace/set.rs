@@ -33,6 +33,7 @@ impl Elements for Set {
 }
 
 impl Set {
+    /// Applies a change, and answers with the number of added or removed members.
     pub(super) fn alter(&mut self, change: SetChange) -> AlterationResult {
         AlterationResult::affected(match change {
             SetChange::Add { members } => {
@@ -61,6 +62,7 @@ impl SetChange {
         matches!(self, Self::Remove { .. })
     }
 
+    /// Returns the members in the change, from which its size is computed.
     pub(super) fn texts(&self) -> Box<dyn Iterator<Item = &Arc<[u8]>> + '_> {
         let (Self::Add { members } | Self::Remove { members }) = self;
         Box::new(members.iter())

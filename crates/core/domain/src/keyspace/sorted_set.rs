@@ -106,13 +106,18 @@ impl SortedSet {
         let is_above = |score: Score| score > max.score || max.excluded && score == max.score;
         let start = self.ranked.partition_point(|(score, _)| is_below(*score));
         let end = self.ranked.partition_point(|(score, _)| !is_above(*score));
+
+        // The range is empty if `min` is above `max`.
         start..end.max(start)
     }
 
+    /// Applies a change, and returns the answer for the client and whether anything was written.
     pub(super) fn alter(&mut self, change: SortedSetChange) -> Result<AlterationResult, Refusal> {
         Ok(match change {
             SortedSetChange::Add { members, condition, counts_changed } => {
-                let (mut added, mut changed) = (0, 0);
+                // A new member counts as changed too.
+                let mut added = 0;
+                let mut changed = 0;
                 for (score, member) in members {
                     let before = self.score(&member);
                     if condition.holds(before, score) && before != Some(score) {
@@ -155,10 +160,13 @@ impl SortedSet {
         })
     }
 
+    /// Searches `ranked`. Returns the rank of a member with this score, or as the error the rank at which it
+    /// would be inserted.
     fn place(&self, score: Score, member: &[u8]) -> Result<usize, usize> {
         self.ranked.binary_search_by(|(other, name)| other.cmp(&score).then_with(|| (**name).cmp(member)))
     }
 
+    /// Adds a member, or moves it to the rank of its new score.
     fn put(&mut self, score: Score, member: Arc<[u8]>) {
         self.take(&member);
         let place = self.place(score, &member).expect_err("the member has just been removed");
@@ -166,6 +174,7 @@ impl SortedSet {
         self.scores.insert(member, score);
     }
 
+    /// Removes a member. Returns whether it was present.
     fn take(&mut self, member: &[u8]) -> bool {
         let place = self.rank(member);
         if let Some(place) = place {
@@ -175,6 +184,7 @@ impl SortedSet {
         place.is_some()
     }
 
+    /// Removes the members at these ranks, and returns them in ascending order.
     fn drain(&mut self, places: Range<usize>) -> Vec<Scored> {
         let gone: Vec<_> = self.ranked.drain(places).collect();
         for (_, member) in &gone {
@@ -206,6 +216,7 @@ impl ScoreCondition {
         Self::IfPresentAndLess,
     ];
 
+    /// Returns whether a member gets the new `score`. `before` is its present score; `None` if it is absent.
     fn holds(self, before: Option<Score>, score: Score) -> bool {
         match (self, before) {
             (Self::Always, _) | (Self::IfAbsent | Self::IfGreater | Self::IfLess, None) => true,
@@ -241,6 +252,7 @@ impl SortedSetChange {
         !self.makes()
     }
 
+    /// Returns the members in the change, from which its size is computed.
     pub(super) fn texts(&self) -> Box<dyn Iterator<Item = &Arc<[u8]>> + '_> {
         match self {
             Self::Add { members, .. } => Box::new(members.iter().map(|(_, member)| member)),

@@ -11,6 +11,8 @@ use crate::limits::VALUE_BYTES_MAX;
 use crate::{Answer, ExpireCondition, Expiry, KeyEvent, Refusal, Serial, SetCondition};
 
 impl Keyspace {
+    /// Writes a string if the condition holds, as `SET` does. With `previous` (`GET`), the answer has the
+    /// value from before.
     pub(crate) fn set(
         &mut self,
         change: Change,
@@ -21,6 +23,8 @@ impl Keyspace {
         previous: bool,
     ) -> Result<Answer, Refusal> {
         let is_present = self.entries.contains_key(&key);
+
+        // The old value is read only where it is needed: a plain `SET` replaces a value of any type.
         let present = || self.string(&key);
         let before = if previous { Some(present()?.cloned()) } else { None };
         let holds = match &condition {
@@ -30,12 +34,15 @@ impl Keyspace {
             SetCondition::IfEqual(value) => present()? == Some(value),
             SetCondition::IfNotEqual(value) => present()? != Some(value),
         };
+
         if holds {
             self.write(change, key, value.into(), expiry, KeyEvent::Set)?;
         }
         Ok(Answer::Set { written: holds, previous: before })
     }
 
+    /// Writes several strings without an expiry, as `MSET` does; with `if_none_exist`, as `MSETNX` does.
+    /// Answers whether it wrote them.
     pub(crate) fn set_many(
         &mut self,
         change: Change,
@@ -45,6 +52,8 @@ impl Keyspace {
         if if_none_exist && pairs.iter().any(|(key, _)| self.entries.contains_key(key)) {
             return Ok(Answer::Changed(false));
         }
+
+        // Check the limits for all pairs first, so that all are written or none.
         if !pairs.iter().all(|(key, value)| key.fits() && value.len() <= VALUE_BYTES_MAX) {
             return Err(Refusal::TooLarge);
         }
@@ -52,24 +61,28 @@ impl Keyspace {
         {
             return Err(Refusal::Full);
         }
+
         for (key, value) in pairs {
             self.write(change, key, value.into(), Expiry::Never, KeyEvent::Set)?;
         }
         Ok(Answer::Changed(true))
     }
 
+    /// Returns a string and changes its expiry, as `GETEX` does.
     pub(crate) fn touch(&mut self, change: Change, key: Key, expiry: Expiry) -> Result<Answer, Refusal> {
         let value = self.string(&key)?.cloned();
         self.expire(change, key, expiry, ExpireCondition::Always, None)?;
         Ok(Answer::Value(value))
     }
 
+    /// Adds to the integer at a key and keeps its expiry, as `INCRBY` does.
     pub(crate) fn increment(&mut self, change: Change, key: Key, by: i64) -> Result<Answer, Refusal> {
         let (sum, text) = sum(self.string(&key)?, by)?;
         self.write(change, key, text.into(), Expiry::Keep, KeyEvent::IncrBy)?;
         Ok(Answer::Integer(sum))
     }
 
+    /// Returns a string and removes its key, as `GETDEL` does.
     pub(crate) fn take(&mut self, serial: Serial, key: &Key) -> Result<Answer, Refusal> {
         let value = self.string(key)?.cloned();
         self.delete(serial, key);

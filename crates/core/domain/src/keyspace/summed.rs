@@ -36,10 +36,11 @@ impl<E: Elements> Summed<E> {
         self.digest
     }
 
+    /// Runs a change on the elements, and then computes their digest and size anew.
     pub(super) fn change<T>(&mut self, change: impl FnOnce(&mut E) -> T) -> T {
-        let done = change(&mut self.elements);
+        let result = change(&mut self.elements);
         (self.digest, self.bytes) = (self.elements.digest(), self.elements.bytes());
-        done
+        result
     }
 }
 

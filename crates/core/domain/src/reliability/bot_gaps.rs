@@ -2,6 +2,9 @@
 //!
 //! The grants of the lease give a first estimate. A holder that reports its [`Phase`] corrects it: its bot works only some time after
 //! the grant, and has stopped some time before the release. All times are wall times in milliseconds since 1970.
+//!
+//! `standbys_min` is the number of standby bots that the strategy should have. A *grant* is one holding of
+//! its lease, under one fencing token.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -110,6 +113,8 @@ impl StrategyGaps {
         self.bot.is_some_and(|bot| bot.token == token && bot.phase < progress.phase())
     }
 
+    /// Records a new holder. That ends the ongoing gap, until the holder reports that its bot is still
+    /// starting.
     pub(crate) fn note_grant(&mut self, token: Token, ttl_ms: u64, at_ms: i64) {
         self.bot = Some(PresentBot { token, ttl_ms, phase: Phase::Granted });
         self.set_last_end(Some(at_ms));
@@ -137,6 +142,7 @@ impl StrategyGaps {
         }
     }
 
+    /// Sets the end of the last gap, but not before its start. `None` opens the gap again.
     fn set_last_end(&mut self, end_ms: Option<i64>) {
         if let Some(gap) = self.gaps.back_mut() {
             gap.end_ms = end_ms.map(|end_ms| end_ms.max(gap.start_ms));
@@ -154,6 +160,8 @@ impl StrategyGaps {
             }
         }
 
+        // Gaps must not overlap, nor begin before the records do. The part that is cut off is taken from the
+        // watchdog's time.
         let earliest_ms = self.gaps.back().and_then(|gap| gap.end_ms).unwrap_or(self.since_ms);
         let overlap_ms = earliest_ms.max(start_ms).abs_diff(start_ms);
         self.gaps.push_back(Gap {
@@ -170,7 +178,8 @@ impl BotGaps {
         self.0.is_empty()
     }
 
-    /// Gives each strategy an equal share of the room.
+    /// Drops the oldest gaps beyond each strategy's equal share of the room. Its records then begin after the
+    /// last dropped one.
     pub(crate) fn drop_oldest(&mut self) {
         let share = BOT_GAPS_PER_STRATEGY_MAX.min(BOT_GAPS_MAX / self.0.len().max(1));
         for records in self.0.values_mut() {
@@ -181,7 +190,8 @@ impl BotGaps {
         }
     }
 
-    /// Moves the records that a wall clock would have in its future after a step back to `to_ms`.
+    /// Follows a wall clock that was set back by `by_ms` to `to_ms`: moves the records that would lie in its
+    /// future.
     pub(crate) fn step_back(&mut self, to_ms: i64, by_ms: u64) {
         let shifted = |time_ms: i64| time_ms.saturating_sub_unsigned(by_ms);
         for StrategyGaps { since_ms, gaps, .. } in self.0.values_mut() {
@@ -219,6 +229,7 @@ mod tests {
         Token::from_u64(number).unwrap()
     }
 
+    /// Returns records whose first bot got the lease at time 0, with token 1 and a TTL of 10 ms.
     fn with_first_bot() -> StrategyGaps {
         let mut records = StrategyGaps::begin(0);
         records.note_grant(token(1), 10, 0);
@@ -228,6 +239,8 @@ mod tests {
     #[test]
     fn gap_lasts_until_successor_works() {
         let mut records = with_first_bot();
+
+        // At 100 the holder reports that its bot has hung for 20 ms, so the gap begins at 80.
         records.note_progress(Progress::Ended(GapCause::Hung, 20), 100);
         records.note_end(GapCause::Failed, 103);
 
@@ -257,6 +270,8 @@ mod tests {
         assert!(records.awaits(token(1), Progress::Ended(GapCause::Released, 0)));
     }
 
+    /// A successor that fails too soon continues the first gap. One that has worked long enough begins a
+    /// second.
     #[test]
     fn brief_successor_ends_no_gap() {
         for (worked_ms, count) in [(BOT_WORK_MS_MIN - 1, 1), (BOT_WORK_MS_MIN, 2)] {
@@ -268,6 +283,8 @@ mod tests {
         }
     }
 
+    /// There is one gap more than a strategy keeps, of 1 ms at 10, 20 and so on. Alone, the strategy loses
+    /// the first, which ends at 11. Among 128 it keeps 128 of 201, and the 73rd ends at 731.
     #[test]
     fn strategies_share_the_room() {
         let mut records = with_first_bot();

@@ -54,11 +54,13 @@ impl Stops {
         }
     }
 
-    /// Begins and ends stops, so that the ongoing ones of an account are the `present` ones. These come with their starts.
+    /// Begins and ends stops at `at_ms`, so that the ongoing ones of an account are the `present` ones. Each
+    /// of these comes with its start, which counts only if the stop is new.
     pub(crate) fn record(&mut self, account: AccountId, present: BTreeMap<StopKey, i64>, at_ms: i64) {
         let new = || AccountStops { since_ms: at_ms, ..AccountStops::default() };
         let records = self.0.entry(account).or_insert_with(new);
 
+        // End the stops that are no longer present. One without a duration leaves no record.
         for (key, start_ms) in std::mem::take(&mut records.ongoing) {
             if present.contains_key(&key) {
                 records.ongoing.insert(key, start_ms);
@@ -79,6 +81,7 @@ impl Stops {
         let Some(records) = self.0.get_mut(account) else { return };
         let Some((key, start_ms)) = records.ongoing.remove_entry(key) else { return };
 
+        // `ended` is sorted by the ends, and later stops may be in it already.
         if start_ms < end_ms {
             let place =
                 records.ended.iter().rposition(|stop| stop.end_ms <= end_ms).map_or(0, |earlier| earlier + 1);
@@ -87,7 +90,8 @@ impl Stops {
         }
     }
 
-    /// Moves the records that a wall clock would have in its future after a step back to `to_ms`.
+    /// Follows a wall clock that was set back by `by_ms` to `to_ms`: moves the records that would lie in its
+    /// future.
     pub(crate) fn step_back(&mut self, to_ms: i64, by_ms: u64) {
         let shift = |time_ms: &mut i64| *time_ms = time_ms.saturating_sub_unsigned(by_ms);
         for AccountStops { since_ms, ongoing, ended } in self.0.values_mut() {
@@ -113,7 +117,8 @@ impl Stops {
         });
     }
 
-    /// Gives each account an equal share of the room, so that one with many stops does not shorten the records of the others.
+    /// Drops the oldest stops beyond each account's equal share of the room, so that one with many stops does
+    /// not shorten the records of the others.
     fn drop_oldest(&mut self) {
         let share = STOPS_PER_ACCOUNT_MAX.min(STOPS_MAX / self.0.len().max(1));
         for records in self.0.values_mut() {
@@ -170,6 +175,7 @@ mod tests {
         }
     }
 
+    /// An account without records gets none while it waits for its first reconciliation.
     #[test]
     fn records_begin_when_account_first_opens() {
         let stops = Stops::default();
@@ -178,6 +184,7 @@ mod tests {
         assert!(stops.differ(&account(0), &BTreeSet::new()));
     }
 
+    /// With one stop too many the first is dropped, and the records begin at its end, at 1 ms.
     #[test]
     fn dropped_stop_moves_start_of_records() {
         for (count, since_ms) in [(STOPS_PER_ACCOUNT_MAX, 0), (STOPS_PER_ACCOUNT_MAX + 1, 1)] {
@@ -195,6 +202,7 @@ mod tests {
         assert_eq!(stops.0.values().map(|records| records.ended.len()).sum::<usize>(), STOPS_MAX);
     }
 
+    /// The records of a removed account stay for their full time, unless the other accounts need the room.
     #[test]
     fn removed_account_is_dropped_late() {
         let kept_ms = REMOVED_ACCOUNT_STOPS_MS.cast_signed();
@@ -214,9 +222,13 @@ mod tests {
         stop_often(&mut stops, &account(0), 2);
         stops.record(account(0), [(key(StopCause::Banned), 20)].into(), 20);
 
+        // The clock goes back by 20 ms to 5. The stop from 0 to 1 stays, and the two later ones move.
         stops.step_back(5, 20);
         let AccountStops { ongoing, ended, .. } = &stops.0[&account(0)];
-        assert_eq!(Vec::from_iter(ended.iter().map(|it| (it.start_ms, it.end_ms))), [(0, 1), (-10, -9)]);
+        assert_eq!(
+            Vec::from_iter(ended.iter().map(|stop| (stop.start_ms, stop.end_ms))),
+            [(0, 1), (-10, -9)]
+        );
         assert_eq!(Vec::from_iter(ongoing.values()), [&0]);
     }
 }

@@ -6,6 +6,8 @@
 //!
 //! Entries carry log time. [`Uptime::clock`] converts it to wall time. The leader corrects it with a [`ClockReading`] when its
 //! wall clock has drifted or stepped, and the first reading begins the records.
+//!
+//! A *tenure* is the record with which a new leader shows that it can act.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -107,9 +109,11 @@ pub struct ClockReading {
 impl Uptime {
     /// Returns the wall time of the last entry that shows leases available. `now` is the log time of the state.
     pub fn last_entry_ms(&self, now: LogTime) -> i64 {
-        self.interruption.map_or_else(|| self.clock.wall_zero.wall_ms(now), |it| it.last_ms)
+        self.interruption
+            .map_or_else(|| self.clock.wall_zero.wall_ms(now), |interruption| interruption.last_ms)
     }
 
+    /// Begins the records with the first reading of a leader's wall clock.
     pub(crate) fn begin(term: u64, now: LogTime, reading: ClockReading) -> Self {
         Self {
             since_ms: reading.wall_ms,
@@ -130,8 +134,12 @@ impl Uptime {
     }
 
     /// Records that the entry after the one at `now` has another term, or came late.
+    /// `next` is the log time of that entry.
     pub(crate) fn record_gap(&mut self, now: LogTime, term: u64, next: LogTime, pause_ms_max: u64) {
         let last_ms = self.resumed_ms(now).unwrap_or_else(|| self.last_entry_ms(now));
+
+        // Within a term both ends are known. Between terms the outage stays open until the new leader's
+        // tenure.
         if term == self.clock.term {
             self.push(last_ms, self.clock.wall_zero.wall_ms(next), OutageCause::Quorum, term);
         } else {
@@ -141,7 +149,8 @@ impl Uptime {
 
     /// Ends the outage before a leader's tenure. `has_waited`: the new leader has found no majority for a time.
     pub(crate) fn record_tenure(&mut self, now: LogTime, tenure: &Tenure, has_waited: bool) {
-        let (term, end_ms) = (tenure.term, tenure.wall_ms);
+        let term = tenure.term;
+        let end_ms = tenure.wall_ms;
         let Some(Interruption { last_ms, pause_ms_max, cause }) = self.interruption.take() else {
             // The leader has started its clock again in the same term, so log time stood still. A repeated record is older.
             let last_ms = self.last_entry_ms(now);
@@ -153,14 +162,21 @@ impl Uptime {
             }
             return;
         };
-        // The nodes of a restored cluster are other machines.
+
+        // Convert the time of the last entry to the new leader's wall clock. The nodes of a restored cluster
+        // are other machines, so their offsets are unknown.
         let ahead_ms = self.ahead_ms.get(&tenure.node).filter(|_| cause != Some(OutageCause::Restore));
-        let (old_ms, last_ms) = (last_ms, last_ms.saturating_add(ahead_ms.copied().unwrap_or(0)).min(end_ms));
-        self.step(old_ms, last_ms, term);
+        let last_by_old_clock_ms = last_ms;
+        let last_ms = last_ms.saturating_add(ahead_ms.copied().unwrap_or(0)).min(end_ms);
+        self.step(last_by_old_clock_ms, last_ms, term);
+
         // The new leader has timed the failover from the old one's last heartbeat, which is more exact than the last entry.
         let heard_ms = end_ms.saturating_sub_unsigned(tenure.active_ms);
         let was_down_before = heard_ms > last_ms.saturating_add_unsigned(pause_ms_max);
         let start_ms = if was_down_before { last_ms } else { heard_ms };
+
+        // A restore or a recovery has named the cause already. A failover counts as a lost quorum if commits
+        // had stopped before it, or the successor had to wait for a majority.
         let (start_ms, cause) = match (cause, tenure.cause) {
             (Some(cause), _) => (last_ms, cause),
             (None, Cause::Start) => (last_ms, OutageCause::Restart),
@@ -172,15 +188,21 @@ impl Uptime {
             (None, Cause::Crash) => (start_ms, OutageCause::Crash),
             (None, Cause::Timeout) => (start_ms, OutageCause::Timeout),
         };
+
         // A node that was cut off earlier than the others has timed too much.
         self.push(start_ms.max(last_ms.saturating_sub_unsigned(CLOCK_STEP_MS)), end_ms, cause, term);
         self.clock = clock(term, now, end_ms);
         self.ahead_ms.clear();
     }
 
+    /// Takes over a new reading of the leader's wall clock, and records a step of that clock.
     pub(crate) fn record_clock(&mut self, now: LogTime, reading: ClockReading) {
         let ClockReading { wall_ms, ahead_ms, paused_ms } = reading;
-        let (term, expected_ms) = (self.clock.term, self.last_entry_ms(now));
+        let term = self.clock.term;
+        let expected_ms = self.last_entry_ms(now);
+
+        // In the log a frozen leader looks like a lost quorum. It was a stall if the outage has just ended,
+        // and the leader's process did not run for more than half of it.
         if let Some(last) = self.outages.back_mut()
             && last.cause == OutageCause::Quorum
             && last.end_ms.abs_diff(expected_ms) <= IDLE_PAUSE_MS_MAX
@@ -188,6 +210,7 @@ impl Uptime {
         {
             last.cause = OutageCause::Stall;
         }
+
         self.step(expected_ms, wall_ms, term);
         self.clock = clock(term, now, wall_ms);
         self.ahead_ms = ahead_ms;
@@ -202,9 +225,12 @@ impl Uptime {
         if to_ms > from_ms {
             return self.push(from_ms, to_ms, OutageCause::Clock, term);
         }
+
         if self.since_ms > to_ms {
             self.since_ms = self.since_ms.saturating_sub_unsigned(by_ms);
         }
+
+        // A period that the clock had skipped keeps its start, so the step back shortens or removes it.
         for outage in self.outages.iter_mut().filter(|outage| outage.end_ms > to_ms) {
             if outage.cause != OutageCause::Clock {
                 outage.start_ms = outage.start_ms.saturating_sub_unsigned(by_ms);
@@ -214,10 +240,13 @@ impl Uptime {
         self.outages.retain(|outage| outage.start_ms < outage.end_ms);
     }
 
+    /// Appends an outage, or extends a lost quorum that it continues. Drops the oldest beyond the limit, and
+    /// ignores one without a duration.
     fn push(&mut self, start_ms: i64, end_ms: i64, cause: OutageCause, term: u64) {
         if start_ms >= end_ms {
             return;
         }
+
         // Entries that were proposed without a quorum split its gap, and an election can follow it.
         if let Some(last) = self.outages.back_mut()
             && last.cause == OutageCause::Quorum
@@ -227,6 +256,7 @@ impl Uptime {
             *last = Outage { end_ms: end_ms.max(last.end_ms), term, ..*last };
             return;
         }
+
         if self.outages.len() >= OUTAGES_MAX
             && let Some(oldest) = self.outages.pop_front()
         {
@@ -251,6 +281,7 @@ impl Uptime {
     }
 }
 
+/// Returns the clock of a leader whose wall time is `wall_ms` at the log time `now`.
 fn clock(term: u64, now: LogTime, wall_ms: i64) -> TermClock {
     TermClock { term, wall_zero: WallClockOffset::new(wall_ms.saturating_mul(1_000_000), now) }
 }
