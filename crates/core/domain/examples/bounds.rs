@@ -98,6 +98,8 @@ fn long_lists(commands: usize) {
     }
 }
 
+/// Applies `rows` commands of a kind, and prints the memory of a row and the times of `apply`, a snapshot and
+/// a restore.
 fn measure(kind: &str, rows: usize) {
     let rows = rows.min(if kind == "keys" { KEYS_MAX } else { OUTCOMES_MAX });
     let mut state = State::default();
@@ -111,6 +113,7 @@ fn measure(kind: &str, rows: usize) {
     let (grown, each) = (resident_bytes() - resident, began.elapsed() / rows as u32);
     println!("{kind}: {} keys, {} outcomes", state.key_count(), state.outcome_count());
     println!("  memory: {} bytes per row; apply: {each:?} per command", grown / rows);
+
     for _ in 0..3 {
         let began = Instant::now();
         let frozen = state.freeze();
@@ -119,15 +122,19 @@ fn measure(kind: &str, rows: usize) {
         println!("  snapshot: apply blocked for {held_up:?}; image made in {:?}", began.elapsed() - held_up);
         drop(image);
     }
+
     let began = Instant::now();
     let bytes: usize = state.keys().map(|(key, entry)| key.name.len() + entry.value.bytes()).sum();
     println!("  iteration over all keys, {bytes} bytes: {:?}", began.elapsed());
+
     let (digest, image) = (state.digest(), state.image());
     let began = Instant::now();
     State::from_image(image, digest).expect("the digest is that of the image");
     println!("  state restored from the image: {:?}", began.elapsed());
 }
 
+/// Returns the command with this number for [`measure`]. Those of `keys` have no id, so that they store no
+/// outcome.
 fn command(kind: &str, number: usize) -> Command {
     let holder = format!("bot-{:08}", number % 997).into_bytes();
     let action = match kind {
@@ -210,10 +217,14 @@ fn fills(count: usize) {
 fn records(symbols: usize) {
     let mut draft = draft();
     let instrument = draft.venues[0].symbols[&name("BTCUSDT")].clone();
-    draft.venues[0].symbols.extend((1..symbols).map(|it| (name(&format!("A{it}USDT")), instrument.clone())));
+    draft.venues[0]
+        .symbols
+        .extend((1..symbols).map(|number| (name(&format!("A{number}USDT")), instrument.clone())));
     let others = ["second", "third"].map(|id| Account { id: name(id), ..draft.accounts[0].clone() });
     draft.accounts.extend(others);
     let mut driver = StateDriver::open(draft.clone());
+
+    // An external fill in each symbol of each account creates the positions.
     let terms = Terms {
         side: OrderSide::Buy,
         order_type: None,
@@ -231,6 +242,7 @@ fn records(symbols: usize) {
             driver.report(Report { account: account.id.clone(), symbol: symbol.clone(), ..external.clone() });
         }
     }
+
     driver.state.track_changes(false);
     let began = Instant::now();
     driver.trade(0..BATCH, false);
@@ -252,6 +264,7 @@ struct StateDriver {
 }
 
 impl StateDriver {
+    /// Returns a driver whose state has the newest feature level and this configuration.
     fn open(draft: Draft) -> Self {
         let (state, now) = (State::default(), LogTime::ZERO);
         let mut driver =
@@ -283,6 +296,8 @@ impl StateDriver {
         answer
     }
 
+    /// Takes the lease anew, and submits one order for each number. With `is_filled` each is reported as
+    /// filled.
     fn trade(&mut self, numbers: std::ops::Range<usize>, is_filled: bool) {
         let (key, holder) = (Key::new(0, *b"desk"), (*b"bot").into());
         let acquire = Action::Acquire { key, holder, ttl_ms: 1 << 30, take_over: true };
@@ -312,6 +327,8 @@ impl StateDriver {
         self.apply(Action::Order(Box::new(OrderAction::Report(report))));
     }
 
+    /// Advances log time until settled orders are due, and ticks until all are archived. All orders must be
+    /// settled.
     fn a_day_passes(&mut self) {
         self.now = self.now.plus_ms(SETTLED_MS);
         while !self.state.orders().is_empty() {
@@ -341,6 +358,8 @@ impl StateDriver {
     }
 }
 
+/// Returns a bot's report that fills an order completely. `number` makes its trade id and its venue order id
+/// unique.
 fn filled(number: usize, order: OrderId) -> Report {
     let fill = Fill {
         quantity: name("0.125"),
@@ -366,6 +385,7 @@ fn filled(number: usize, order: OrderId) -> Report {
     }
 }
 
+/// Returns a desk with one symbol, one strategy, and one direct account whose bot is trusted.
 fn draft() -> Draft {
     let instrument = Instrument {
         base: name("BTC"),
@@ -417,6 +437,7 @@ fn name<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T {
     text.parse().expect("the values in this file are valid")
 }
 
+/// Returns the resident memory of this process, assuming pages of 4 KiB.
 fn resident_bytes() -> usize {
     let pages = std::fs::read_to_string("/proc/self/statm").expect("Linux has /proc");
     let resident = pages.split(' ').nth(1).and_then(|pages| pages.parse::<usize>().ok());

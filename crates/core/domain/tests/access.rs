@@ -63,21 +63,25 @@ pub(crate) fn action(command: &str, args: &mut ArgumentConsumer<'_>) -> Result<O
     Ok(Some(Action::Access(Box::new(action))))
 }
 
+/// Parses `role=ROLE`; `None` if the command has none.
 fn role(args: &mut ArgumentConsumer<'_>) -> Result<Option<Role>> {
     let Some(name) = args.take_key("role") else { return Ok(None) };
     let found = Role::ALL.into_iter().find(|role| role.name() == name);
     Ok(Some(found.ok_or("no such role")?))
 }
 
+/// Returns the comma-separated names of the argument `key=`; none if it is absent.
 fn names<'a>(args: &mut ArgumentConsumer<'a>, key: &str) -> Vec<&'a str> {
     args.take_key(key).into_iter().flat_map(|names| names.split(',')).collect()
 }
 
+/// Parses the argument `key=` as lease prefixes.
 fn prefixes(args: &mut ArgumentConsumer<'_>, key: &str) -> Result<BTreeSet<LeasePrefix>> {
     let prefix = |name: &str| LeasePrefix::new(name).ok_or_else(|| "the prefix is too long".into());
     names(args, key).into_iter().map(prefix).collect()
 }
 
+/// Parses the argument `key=` as accounts. Without the argument there are none.
 fn accounts(args: &mut ArgumentConsumer<'_>, key: &str) -> Result<Accounts> {
     match names(args, key)[..] {
         ["all"] => Ok(Accounts::All),

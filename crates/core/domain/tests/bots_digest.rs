@@ -10,6 +10,8 @@ use domain::{Image, LogTime, Serial};
 use crate::desk::{lease_name, name, token};
 use crate::digest::Change;
 
+/// Adds one of each record about bots to an image: a value of a lease's state, a strategy's grants, an
+/// unsaved order and a request to hand over.
 pub(crate) fn fill(image: &mut Image) {
     let value = StateValue { bytes: (*b"3").into(), revision: Serial(1), written_at: LogTime::from_ms(2) };
     image.lease_states = vec![((lease_name("desk"), "level".into()), value)];
@@ -33,6 +35,7 @@ pub(crate) fn fill(image: &mut Image) {
     };
 }
 
+/// One change of each field that [`fill`] sets. Each must give the image another digest.
 pub(crate) const CHANGES: &[Change] = &[
     ("state, none", |image| image.lease_states.clear()),
     ("state, lease", |image| image.lease_states[0].0.0 = lease_name("grid")),

@@ -1,5 +1,8 @@
 //! Test desk: one venue, one account and one strategy under a lease, and what a test adds. It updates the trading records like
 //! `State::apply`.
+//!
+//! A *desk* is a trading configuration with its records. This one has no log and no order store, so it tests
+//! the pre-trade check alone. Its orders are numbered from 1.
 
 use std::collections::BTreeMap;
 
@@ -37,6 +40,7 @@ pub(crate) fn token(number: u64) -> Token {
     Token::from_u64(number).expect("small enough")
 }
 
+/// Returns the note that a switch keeps about who has set it.
 pub(crate) fn note() -> SwitchNote {
     SwitchNote { actor: "ann".into(), reason: "drill".into(), serial: Serial(1), wall_ms: 0 }
 }
@@ -88,10 +92,12 @@ impl TestDesk {
         desk
     }
 
+    /// Applies the draft as the configuration.
     pub(crate) fn configure(&mut self) {
         self.trading.configure(self.draft.clone()).expect("nothing is wrong with it");
     }
 
+    /// Makes a bot hold a lease under the token `number`.
     pub(crate) fn grant(&mut self, lease: &str, number: u64) {
         let held = Lease {
             holder: b"bot".as_slice().into(),
@@ -110,6 +116,8 @@ impl TestDesk {
         Ok(self.open(intent, valuation))
     }
 
+    /// Checks the replacement of an order, and returns the number of the new one. Both stay open. It counts
+    /// as two messages.
     pub(crate) fn replace(
         &mut self,
         number: u64,
@@ -123,6 +131,7 @@ impl TestDesk {
         Ok(self.open(intent, valuation))
     }
 
+    /// Checks the cancel of an order, and counts its message. The order stays open until [`Self::close`].
     pub(crate) fn cancel(
         &mut self,
         number: u64,
@@ -137,23 +146,29 @@ impl TestDesk {
         Ok(())
     }
 
+    /// Counts messages towards the message rates of an order.
     pub(crate) fn count(&mut self, intent: &Intent, messages: u64) {
         let Intent { account, strategy, symbol, .. } = intent;
         let Trading { counters, configuration, .. } = &mut self.trading;
         counters.count_messages(configuration, (account, strategy, symbol), messages, self.now);
     }
 
+    /// Returns a fill of an order without a fee, not booked yet.
     pub(crate) fn execution(&self, number: u64, quantity: Decimal, price: Decimal) -> Execution {
         let order = &self.orders[&number];
         Execution { key: order.key(), side: order.intent.side, quantity, price, commission: None }
     }
 
+    /// Books a fill in its order, the position and the last price. Without `trade`, the trade id is made from
+    /// the order's number.
     pub(crate) fn fill(&mut self, number: u64, execution: Execution, venue_ms: i64, trade: Option<&str>) {
         let trade = name(trade.unwrap_or(&format!("{number}-{}", self.orders[&number].executions.len())));
-        self.changed(number, |order| {
+
+        self.change_order(number, |order| {
             order.filled = order.filled.plus(execution.quantity).expect("small enough");
             order.executions.push(execution.clone());
         });
+
         let Trading { counters, configuration, .. } = &mut self.trading;
         counters.fill(configuration, &execution);
         let Execution { key: PositionKey { account, symbol, .. }, price, .. } = execution;
@@ -162,7 +177,7 @@ impl TestDesk {
 
     /// Closes an order: it cannot be filled any more.
     pub(crate) fn close(&mut self, number: u64) {
-        self.changed(number, |order| order.is_closed = true);
+        self.change_order(number, |order| order.is_closed = true);
     }
 
     /// Closes an order and removes it from the records.
@@ -172,6 +187,8 @@ impl TestDesk {
         self.exposures.forget(order.intent.terms(), order.at, OrderId(Serial(number)));
     }
 
+    /// Records an authorised order in the sums of open orders and for the check of duplicates. Returns its
+    /// number.
     fn open(&mut self, intent: &Intent, valuation: Option<Valuation>) -> u64 {
         let number = self.orders.last_key_value().map_or(1, |(last, _)| last + 1);
         let order = Order {
@@ -188,7 +205,8 @@ impl TestDesk {
         number
     }
 
-    fn changed(&mut self, number: u64, change: impl FnOnce(&mut Order)) {
+    /// Changes an order, and keeps the sums of open orders in step.
+    fn change_order(&mut self, number: u64, change: impl FnOnce(&mut Order)) {
         let order = self.orders.get_mut(&number).expect("it is there");
         order.working().iter().for_each(|working| self.exposures.remove(working));
         change(order);
@@ -199,6 +217,7 @@ impl TestDesk {
         DeskView { trading: &self.trading, exposures: &self.exposures, level: FeatureLevel::UNRECORDED }
     }
 
+    /// Returns the context of a check under the present holder of a lease.
     fn request(&self, lease: &LeaseName, mode: AccountMode) -> CheckContext<'_> {
         CheckContext {
             mode,
@@ -217,8 +236,9 @@ impl Order {
         PositionKey { account, symbol, holder: Holder::Strategy(strategy), position_side: PositionSide::Both }
     }
 
+    /// Returns the part of the order that can still be filled; `None` if it is closed or fully filled.
     fn working(&self) -> Option<OrderExposure<'_>> {
-        let remaining = self.intent.quantity.minus(self.filled).filter(|it| it.is_positive())?;
+        let remaining = self.intent.quantity.minus(self.filled).filter(|unfilled| unfilled.is_positive())?;
         (!self.is_closed).then_some(OrderExposure {
             key: self.key(),
             side: self.intent.side,
@@ -231,6 +251,7 @@ impl Order {
     }
 }
 
+/// Returns a Spot symbol BTC/USDT with a reference price of 100, which allows all order types.
 pub(crate) fn instrument() -> Instrument {
     Instrument {
         base: name("BTC"),
@@ -247,6 +268,7 @@ pub(crate) fn instrument() -> Instrument {
     }
 }
 
+/// Returns a gateway account without limits, which must be reconciled before it trades.
 pub(crate) fn account(id: &str, venue: &str) -> Account {
     Account {
         id: name(id),
@@ -265,6 +287,7 @@ pub(crate) fn account(id: &str, venue: &str) -> Account {
     }
 }
 
+/// Returns a strategy on one account, without limits or protection.
 pub(crate) fn strategy(id: &str, account: &str, lease: &str) -> Strategy {
     Strategy {
         id: name(id),
@@ -281,6 +304,7 @@ pub(crate) fn strategy(id: &str, account: &str, lease: &str) -> Strategy {
     }
 }
 
+/// Returns the configuration of [`TestDesk::standard`].
 pub(crate) fn standard_draft() -> Draft {
     let symbol: Symbol = name("BTCUSDT");
     Draft {

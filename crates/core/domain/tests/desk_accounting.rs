@@ -25,6 +25,7 @@ use crate::desk_log::next;
 use crate::words::Result;
 use crate::{desk_futures, trading};
 
+/// Parses a command of the table above. Passes any other to `desk_futures.rs`.
 pub(crate) fn action(
     command: &str,
     args: &mut ArgumentConsumer<'_>,
@@ -44,7 +45,7 @@ pub(crate) fn action(
             };
             TradingAction::AdjustPosition { adjustment, audit }
         }
-        "balance" => TradingAction::RecordBalance { account: name("main"), entry: entry(args)? },
+        "balance" => TradingAction::RecordBalance { account: name("main"), entry: balance_entry(args)? },
         "accept" => TradingAction::AcceptFinding { id: Serial(next(args)?.parse()?), audit },
         "empty" => {
             let subject = trading::subject(args)?;
@@ -63,7 +64,8 @@ pub(crate) fn action(
     })
 }
 
-fn entry(args: &mut ArgumentConsumer<'_>) -> Result<BalanceEntry> {
+/// Parses the arguments of the command `balance`.
+fn balance_entry(args: &mut ArgumentConsumer<'_>) -> Result<BalanceEntry> {
     let total = |text: &str| text.parse::<Decimal>().map(Total::from);
     Ok(match next(args)? {
         "opening" => BalanceEntry::Opening {
@@ -88,6 +90,7 @@ fn entry(args: &mut ArgumentConsumer<'_>) -> Result<BalanceEntry> {
     })
 }
 
+/// Returns the lines of `show WHAT`. `wall_ms` is the present time, on which some problems depend.
 pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     match what {
@@ -95,7 +98,9 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
         "positions" => lines.extend(state.desk().positions(|_, _| true).iter().map(position)),
         "balances" => {
             for balances in state.trading().balances.values() {
-                lines.extend(balances.assets.iter().map(|(asset, it)| format!("{asset}: {}", it.expected())));
+                lines.extend(
+                    balances.assets.iter().map(|(asset, balance)| format!("{asset}: {}", balance.expected())),
+                );
                 for (asset, balance) in
                     balances.assets.iter().filter(|(_, balance)| balance.unrounded_fills > 0)
                 {
@@ -116,26 +121,30 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
             }
         }
         "orphans" => {
-            let orphans = state.orders().iter().filter(|it| state.is_orphaned(it));
-            lines.extend(orphans.map(|it| format!("order {}", it.id)));
+            let orphans = state.orders().iter().filter(|order| state.is_orphaned(order));
+            lines.extend(orphans.map(|order| format!("order {}", order.id)));
         }
         "cancels" => {
-            for (subject, it) in &state.trading().switches.mass_cancels {
-                let open: Vec<_> = it.open.values().flatten().map(ToString::to_string).collect();
+            for (subject, mass_cancel) in &state.trading().switches.mass_cancels {
+                let open: Vec<_> = mass_cancel.open.values().flatten().map(ToString::to_string).collect();
                 let counts = format!(
                     "{} canceled, {} filled, {} never placed",
-                    it.canceled, it.filled, it.never_placed
+                    mass_cancel.canceled, mass_cancel.filled, mass_cancel.never_placed
                 );
                 lines.push(format!(
                     "{subject} is {}: open [{}], {counts}",
-                    it.stage.as_str(),
+                    mass_cancel.stage.as_str(),
                     open.join(", ")
                 ));
-                if !it.kept_stops.is_empty() || it.canceled_stops > 0 {
-                    let kept: Vec<_> = it.kept_stops.iter().map(ToString::to_string).collect();
-                    lines.push(format!("stops: kept [{}], {} to cancel", kept.join(", "), it.canceled_stops));
+                if !mass_cancel.kept_stops.is_empty() || mass_cancel.canceled_stops > 0 {
+                    let kept: Vec<_> = mass_cancel.kept_stops.iter().map(ToString::to_string).collect();
+                    lines.push(format!(
+                        "stops: kept [{}], {} to cancel",
+                        kept.join(", "),
+                        mass_cancel.canceled_stops
+                    ));
                 }
-                lines.extend(desk_futures::flatten_lines(it));
+                lines.extend(desk_futures::flatten_lines(mass_cancel));
             }
         }
         other => lines = desk_futures::show(state, other)?,
@@ -143,16 +152,18 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
     Ok(lines)
 }
 
-fn position(it: &Position) -> String {
-    let holder = it.strategy.as_ref().map_or(it.account.as_str(), |id| id.as_str());
-    let mut parts = vec![format!("{holder}: {} {}", it.quantity, it.symbol)];
-    parts.extend((it.position_side != PositionSide::Both).then(|| it.position_side.to_string()));
+/// Formats a position in one line, without the amounts that are zero.
+fn position(row: &Position) -> String {
+    let holder = row.strategy.as_ref().map_or(row.account.as_str(), |id| id.as_str());
+    let mut parts = vec![format!("{holder}: {} {}", row.quantity, row.symbol)];
+    parts.extend((row.position_side != PositionSide::Both).then(|| row.position_side.to_string()));
+
     let amounts = [
-        ("income", it.income),
-        ("by hand", it.by_hand),
-        ("restored", it.restored),
-        ("buying", it.open.buy),
-        ("selling", it.open.sell),
+        ("income", row.income),
+        ("by hand", row.by_hand),
+        ("restored", row.restored),
+        ("buying", row.open.buy),
+        ("selling", row.open.sell),
     ];
     parts.extend(
         amounts
@@ -160,15 +171,18 @@ fn position(it: &Position) -> String {
             .filter(|(_, amount)| !amount.is_zero())
             .map(|(what, amount)| format!("{what} {amount}")),
     );
-    parts.extend(it.fees.iter().map(|(asset, fee)| format!("fee {fee} {asset}")));
+
+    parts.extend(row.fees.iter().map(|(asset, fee)| format!("fee {fee} {asset}")));
     parts.extend(
-        it.value.map(|value| format!("cost {}, profit {} at {}", value.cost, value.profit, value.price)),
+        row.value.map(|value| format!("cost {}, profit {} at {}", value.cost, value.profit, value.price)),
     );
-    parts
-        .extend(it.limits.iter().map(|usage| format!("{} {} of {}", usage.limit, usage.used, usage.allowed)));
+    parts.extend(
+        row.limits.iter().map(|usage| format!("{} {} of {}", usage.limit, usage.used, usage.allowed)),
+    );
     parts.join(", ")
 }
 
+/// Formats how much of a position its confirmed stops would close, and at which stop price.
 fn cover(state: &State, row: &Position) -> String {
     let Cover { quantity, uncovered, stop_price } = state.cover_of_row(row);
     let holder = row.strategy.as_ref().map_or(row.account.as_str(), |strategy| strategy.as_str());
@@ -176,6 +190,7 @@ fn cover(state: &State, row: &Position) -> String {
     format!("{holder}: {quantity} covered{stop}, {uncovered} not")
 }
 
+/// Formats a problem in one line, for `show problems`.
 fn problem(problem: &RiskProblem) -> String {
     match problem {
         RiskProblem::ExitRefused { limit, limits, .. } => format!("exit refused by {limit} of {limits}"),

@@ -63,6 +63,7 @@ pub(crate) fn filling(token: Token) -> impl Iterator<Item = Action> {
     })
 }
 
+/// Parses the arguments `state=` and `files=` of an order.
 pub(crate) fn order_state(args: &mut ArgumentConsumer<'_>) -> Result<BotState> {
     let files = match args.take_key("files") {
         None => StateFiles::None,
@@ -73,18 +74,21 @@ pub(crate) fn order_state(args: &mut ArgumentConsumer<'_>) -> Result<BotState> {
     Ok(BotState { change: change(args)?, files })
 }
 
+/// Parses `state=KEY:VALUE`. Without it the change is empty.
 fn change(args: &mut ArgumentConsumer<'_>) -> Result<StateChange> {
     let Some(entry) = args.take_key("state") else { return Ok(StateChange::default()) };
     let (key, value) = entry.split_once(':').ok_or("expected KEY:VALUE")?;
     Ok(StateChange([(key.into(), Some(value.as_bytes().into()))].into()))
 }
 
+/// Returns the lines of `show state`: each value with its revision.
 pub(crate) fn state_lines(state: &State) -> Vec<String> {
     let rows = state.lease_states().iter();
     rows.map(|((_, key), value)| format!("{key} = {}, revision {}", words(&value.bytes), value.revision))
         .collect()
 }
 
+/// Returns the lines of `show bots`: the unclaimed orders, and the problems of each strategy's bot.
 pub(crate) fn bot_lines(state: &State) -> Vec<String> {
     let mut lines =
         Vec::from_iter(state.unclaimed_orders().map(|(id, _)| format!("order {id} is unclaimed")));

@@ -1,4 +1,8 @@
 //! Trading part of the digest tests: an image with every trading record, and a change of each field.
+//!
+//! An *image* is the state as flat data. `digest.rs` applies each of [`CHANGES`] to the full image, and
+//! asserts that all digests differ. The numbers in the records are arbitrary. A function that takes the image
+//! returns the record to change, and creates it if the image has none.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,6 +66,7 @@ pub(crate) fn fill(image: &mut Image) {
         bots: Default::default(),
         futures: BTreeMap::new(),
     };
+
     image.orders = [authorized(), held(), settled()].map(Arc::new).into();
     let tombstone = |order, until| Tombstone {
         payload: 141,
@@ -74,6 +79,8 @@ pub(crate) fn fill(image: &mut Image) {
         ((name("mm"), name("0-gone")), tombstone(143, None)),
         ((name("mm"), name("1764500000000-gone")), tombstone(144, Some(LogTime::from_ms(145)))),
     ];
+
+    // A denied order exists only in the history.
     let mut denied = recorded(73, "denied");
     denied.denial = Some(Denial::Refused(vec![Reason::Killed(Scope::All)]));
     image.tail.push(HistoryRecord {
@@ -84,6 +91,7 @@ pub(crate) fn fill(image: &mut Image) {
     });
 }
 
+/// Returns the standard configuration after a change of its draft.
 fn configuration(change: impl FnOnce(&mut Draft)) -> Arc<Configuration> {
     let mut draft = standard_draft();
     change(&mut draft);
@@ -127,6 +135,7 @@ fn market_prices() -> MarketPrices {
     )
 }
 
+/// Returns the key of the position from trades by hand.
 fn by_hand() -> PositionKey {
     PositionKey {
         account: name("main"),
@@ -140,6 +149,7 @@ fn incidents(image: &mut Image) -> &mut Incidents {
     image.trading.incidents.entry(by_hand()).or_default()
 }
 
+/// Returns the streak of failed orders of one kind, or with `None` that of the whole account.
 fn streak(image: &mut Image, kind: Option<OrderKind>) -> &mut Streak {
     image.trading.failures.0.entry(name("main")).or_default().entry(kind).or_default()
 }
@@ -148,11 +158,13 @@ fn watch(image: &mut Image) -> &mut Watch {
     image.trading.protection.watches.entry(by_hand()).or_insert(Watch::empty(Side::Sell))
 }
 
+/// Puts a new record of an ended stop into the position's watch, and returns it.
 fn ended_stop(image: &mut Image) -> &mut EndedStop {
     let (order, covered, uncovered) = (OrderId(Serial(1)), Total::ZERO, Total::ZERO);
     watch(image).ended_stop.insert(EndedStop { order, end: StopEnd::ByBot, covered, uncovered })
 }
 
+/// Puts a new record of failed exits into the position's watch, and returns it.
 fn failed_exits(image: &mut Image) -> &mut FailedExits {
     let (first_at, last_at) = (LogTime::ZERO, LogTime::ZERO);
     watch(image).failed_exits.insert(FailedExits {
@@ -205,6 +217,7 @@ fn balances() -> Balances {
     }
 }
 
+/// Returns the first value of a map.
 fn first<K, V>(rows: &mut BTreeMap<K, V>) -> &mut V {
     rows.values_mut().next().expect("there is one")
 }
@@ -217,6 +230,7 @@ fn finding(image: &mut Image) -> &mut Finding {
     first(&mut first(&mut image.trading.balances).findings)
 }
 
+/// Blocks the account `main`, or one of its symbols.
 fn close(image: &mut Image, symbol: Option<&str>, block: TradingBlock) {
     image.trading.reconciled.blocks.entry(name("main")).or_default().set(symbol.map(name), Some(block));
 }
@@ -249,11 +263,14 @@ fn counters() -> Counters {
     }
 }
 
+/// Returns an order that is not authorised.
 fn recorded(id: u64, key: &str) -> Order {
     let intent = Intent { key: name(key), ..intent() };
     Order::recorded(OrderId(Serial(id)), intent, LogTime::from_ms(121))
 }
 
+/// Returns an order with all optional parts that [`CHANGES`] needs: an authorisation, a cancel, a valuation
+/// and a report.
 fn authorized() -> Order {
     let mut order = recorded(31, "sent");
     let (at, sender) = (LogTime::from_ms(122), Sender::Cluster);
@@ -284,6 +301,7 @@ fn settled() -> Order {
     order
 }
 
+/// Returns a report of the venue about the order of [`authorized`].
 fn report(fact: Fact) -> Report {
     Report {
         account: name("main"),
@@ -297,6 +315,7 @@ fn report(fact: Fact) -> Report {
     }
 }
 
+/// Returns an order of the image: 0 is authorised, 1 is held, 2 is settled.
 fn order(image: &mut Image, number: usize) -> &mut Order {
     Arc::make_mut(&mut image.orders[number])
 }
@@ -309,16 +328,19 @@ fn valuation(image: &mut Image) -> &mut Valuation {
     order(image, 0).valuation.as_mut().expect("it has one")
 }
 
-fn asked(image: &mut Image, change: impl FnOnce(&mut Intent)) {
+/// Changes the intent of the authorised order.
+fn change_intent(image: &mut Image, change: impl FnOnce(&mut Intent)) {
     let mut intent = order(image, 0).intent().expect("it was asked for").clone();
     change(&mut intent);
     order(image, 0).renew(intent);
 }
 
+/// Replaces the image's configuration by the standard one with a change.
 fn configured(image: &mut Image, change: impl FnOnce(&mut Draft)) {
     image.configured.as_mut().expect("it is").configuration = configuration(change);
 }
 
+/// Returns the denied order, which follows the two audit records in the history.
 fn denied(image: &mut Image) -> &mut Order {
     match &mut image.tail[2].event {
         HistoryEvent::Order(order) => Arc::make_mut(order),
@@ -326,7 +348,7 @@ fn denied(image: &mut Image) -> &mut Order {
     }
 }
 
-fn killed(image: &mut Image) -> &mut SwitchNote {
+fn kill_switch_note(image: &mut Image) -> &mut SwitchNote {
     image.trading.switches.kills.get_mut(&Subject::All).expect("it is killed")
 }
 
@@ -346,10 +368,10 @@ pub(crate) const CHANGES: &[Change] = &[
     ("kills, of another of this name", |image| {
         image.trading.switches.kills = [(Subject::Strategy(name("ann")), note(103))].into();
     }),
-    ("note.actor", |image| killed(image).actor.push('.')),
-    ("note.reason", |image| killed(image).reason.push('.')),
-    ("note.serial", |image| killed(image).serial = Serial(101)),
-    ("note.wall", |image| killed(image).wall_ms += 1),
+    ("note.actor", |image| kill_switch_note(image).actor.push('.')),
+    ("note.reason", |image| kill_switch_note(image).reason.push('.')),
+    ("note.serial", |image| kill_switch_note(image).serial = Serial(101)),
+    ("note.wall", |image| kill_switch_note(image).wall_ms += 1),
     ("modes", |image| image.trading.switches.modes.clear()),
     ("modes, another", |image| {
         let subject = Subject::Account(name("main"));
@@ -483,10 +505,15 @@ pub(crate) const CHANGES: &[Change] = &[
             .switches
             .mass_cancels
             .values_mut()
-            .for_each(|it| _ = it.kept_stops.insert(OrderId(Serial(1))))
+            .for_each(|mass_cancel| _ = mass_cancel.kept_stops.insert(OrderId(Serial(1))))
     }),
     ("canceled stops", |image| {
-        image.trading.switches.mass_cancels.values_mut().for_each(|it| it.canceled_stops += 1)
+        image
+            .trading
+            .switches
+            .mass_cancels
+            .values_mut()
+            .for_each(|mass_cancel| mass_cancel.canceled_stops += 1)
     }),
     ("turned breakers", |image| image.trading.breakers.clear()),
     ("turned breakers, another", |image| {
@@ -534,9 +561,9 @@ pub(crate) const CHANGES: &[Change] = &[
     ("last trade, elsewhere", |image| {
         image.trading.counters.last_trades = [((name("sin"), name("BTCUSDT")), last_trade())].into();
     }),
-    ("last trade, its time", |image| last(image, |it| it.venue_ms += 1)),
-    ("last trade, its name", |image| last(image, |it| it.trade = name("t2"))),
-    ("last trade, its price", |image| last(image, |it| it.price = decimal("111"))),
+    ("last trade, its time", |image| change_last_trade(image, |trade| trade.venue_ms += 1)),
+    ("last trade, its name", |image| change_last_trade(image, |trade| trade.trade = name("t2"))),
+    ("last trade, its price", |image| change_last_trade(image, |trade| trade.price = decimal("111"))),
     ("order removed", |image| drop(image.orders.pop())),
     ("order.id", |image| order(image, 1).id = OrderId(Serial(30))),
     ("order.revision", |image| order(image, 0).revision = Serial(30)),
@@ -561,15 +588,15 @@ pub(crate) const CHANGES: &[Change] = &[
     ("order.authorization.sender", |image| authorization(image).sender = Sender::Bot),
     ("order.authorization.wall", |image| authorization(image).wall_ms = 122),
     ("order.authorization.window", |image| authorization(image).window_ms = 123),
-    ("order.key", |image| asked(image, |it| it.key = name("sen"))),
-    ("order.account", |image| asked(image, |it| it.account = name("man"))),
-    ("order.strategy", |image| asked(image, |it| it.strategy = name("m"))),
-    ("order.algorithm", |image| asked(image, |it| it.algorithm = name("q"))),
-    ("order.trader", |image| asked(image, |it| it.trader = name("an"))),
-    ("order.symbol", |image| asked(image, |it| it.symbol = name("ETHUSDT"))),
-    ("order.quantity", |image| asked(image, |it| it.quantity = decimal("2"))),
-    ("order.lease", |image| asked(image, |it| it.lease = lease_name("des"))),
-    ("order.token", |image| asked(image, |it| it.token = token(8))),
+    ("order.key", |image| change_intent(image, |intent| intent.key = name("sen"))),
+    ("order.account", |image| change_intent(image, |intent| intent.account = name("man"))),
+    ("order.strategy", |image| change_intent(image, |intent| intent.strategy = name("m"))),
+    ("order.algorithm", |image| change_intent(image, |intent| intent.algorithm = name("q"))),
+    ("order.trader", |image| change_intent(image, |intent| intent.trader = name("an"))),
+    ("order.symbol", |image| change_intent(image, |intent| intent.symbol = name("ETHUSDT"))),
+    ("order.quantity", |image| change_intent(image, |intent| intent.quantity = decimal("2"))),
+    ("order.lease", |image| change_intent(image, |intent| intent.lease = lease_name("des"))),
+    ("order.token", |image| change_intent(image, |intent| intent.token = token(8))),
     ("order, what the venue said", |image| order(image, 0).venue.absent = true),
     ("order, what bots said", |image| order(image, 0).hints.absent = true),
     ("tombstone removed", |image| drop(image.tombstones.pop())),
@@ -587,7 +614,7 @@ pub(crate) const CHANGES: &[Change] = &[
     }),
 ];
 
-fn last(image: &mut Image, change: impl FnOnce(&mut LastTrade)) {
+fn change_last_trade(image: &mut Image, change: impl FnOnce(&mut LastTrade)) {
     change(image.trading.counters.last_trades.first_entry().expect("there is one").get_mut());
 }
 
@@ -599,6 +626,8 @@ pub(crate) fn answers() -> Vec<Answer> {
         let tag = Tag::parse(tag).expect("four characters");
         Some(ClientOrderId { tag, epoch: Epoch::default(), order: id(serial) })
     };
+
+    // Answers with signing data, for each change of that data and then of their other fields.
     let signing = Signing { client_order_id: client("desk", 1), wall_ms: 3, window_ms: 4 };
     let signings = [
         signing,
@@ -626,6 +655,8 @@ pub(crate) fn answers() -> Vec<Answer> {
         OrderAnswer::Replacing { canceled: order, order, signing },
         OrderAnswer::Replacing { canceled: other, order: other, signing },
     ]);
+
+    // Answers with reasons, and those with only an order.
     let reasons = [
         vec![],
         vec![Reason::Full],
@@ -647,6 +678,8 @@ pub(crate) fn answers() -> Vec<Answer> {
     }
     answers.push(OrderAnswer::Held { order: other, reasons: vec![] });
     answers.push(OrderAnswer::Denied { order: other, reasons: vec![] });
+
+    // Answers to commands on the trading records.
     let problem = |at: &str, what: &str| Problem { at: at.to_owned(), what: what.to_owned() };
     let problems = [
         vec![],
@@ -662,6 +695,7 @@ pub(crate) fn answers() -> Vec<Answer> {
         .map(|(changes, revision)| TradingAnswer::Configured { changes, revision: Revision(revision) });
     let others = [TradingAnswer::Unknown, TradingAnswer::Stale, TradingAnswer::Unexplained];
     let trading = configured.into_iter().chain(misconfigured).chain(switched).chain(others);
+
     let orders = answers.into_iter().map(|answer| Answer::Order(Box::new(answer)));
     orders.chain(trading.map(|answer| Answer::Trading(Box::new(answer)))).collect()
 }

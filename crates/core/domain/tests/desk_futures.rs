@@ -38,6 +38,7 @@ use crate::desk::name;
 use crate::desk_log::{WALL_MS, next};
 use crate::words::Result;
 
+/// Makes an account a futures account, if the command has `futures=MODE`.
 pub(crate) fn configure(account: &mut Account, args: &mut ArgumentConsumer<'_>) -> Result<()> {
     let Some(mode) = args.take_key("futures") else { return Ok(()) };
     let leverage = args.take_key("leverage").unwrap_or("5").parse()?;
@@ -52,6 +53,7 @@ pub(crate) fn configure(account: &mut Account, args: &mut ArgumentConsumer<'_>) 
     Ok(())
 }
 
+/// Parses the commands `futures` and `flattened`.
 pub(crate) fn action(
     command: &str,
     args: &mut ArgumentConsumer<'_>,
@@ -80,6 +82,7 @@ pub(crate) fn action(
     })
 }
 
+/// Parses the arguments of the command `futures`: a fact that the leader has read at the venue.
 fn entry(args: &mut ArgumentConsumer<'_>) -> Result<FuturesEntry> {
     let symbol = symbol(args);
     let position_name = |side: &str| -> Result<PositionName> { Ok((symbol.clone(), position_side(side)?)) };
@@ -137,6 +140,7 @@ fn entry(args: &mut ArgumentConsumer<'_>) -> Result<FuturesEntry> {
     })
 }
 
+/// Parses the command `close`: a closing order of a kill switch that flattens.
 pub(crate) fn close(args: &mut ArgumentConsumer<'_>) -> Result<Close> {
     Ok(Close {
         subject: scope(args),
@@ -153,6 +157,7 @@ pub(crate) fn close(args: &mut ArgumentConsumer<'_>) -> Result<Close> {
     })
 }
 
+/// Parses a fact that only futures orders have. Any other `word` stands for `amended`.
 pub(crate) fn fact(word: &str, args: &mut ArgumentConsumer<'_>) -> Result<Fact> {
     Ok(match word {
         "ended" => Fact::Ended,
@@ -171,6 +176,7 @@ pub(crate) fn fact(word: &str, args: &mut ArgumentConsumer<'_>) -> Result<Fact> 
     })
 }
 
+/// Returns the lines of `show findings`. Any other `what` is an error.
 pub(crate) fn show(state: &State, what: &str) -> Result<Vec<String>> {
     if what != "findings" {
         return Err(format!("unknown argument: {what}").into());
@@ -180,6 +186,7 @@ pub(crate) fn show(state: &State, what: &str) -> Result<Vec<String>> {
     Ok(findings.map(|(id, finding)| format!("finding {id}: {finding}")).collect())
 }
 
+/// Formats the progress of a mass cancel's flatten and its residual positions; nothing if it has no flatten.
 pub(crate) fn flatten_lines(mass_cancel: &MassCancel) -> Vec<String> {
     let Some(flatten) = &mass_cancel.flatten else { return Vec::new() };
     let finished = if mass_cancel.is_finished() { ", finished" } else { "" };
@@ -210,12 +217,14 @@ fn scope(args: &mut ArgumentConsumer<'_>) -> Subject {
     }
 }
 
+/// Returns the variant of an enum that has this name.
 fn named<T: Copy, const N: usize>(all: [T; N], name_of: fn(T) -> &'static str, word: &str) -> Result<T> {
     all.into_iter()
         .find(|value| name_of(*value) == word)
         .ok_or_else(|| format!("unknown word: {word}").into())
 }
 
+/// Parses the next `N` arguments as decimals.
 fn decimals<const N: usize>(args: &mut ArgumentConsumer<'_>) -> Result<[Decimal; N]> {
     let mut numbers = [Decimal::ZERO; N];
     for number in &mut numbers {

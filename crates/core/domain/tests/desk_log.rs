@@ -217,11 +217,14 @@ struct Script {
     /// Never rebuilt.
     twin: State,
     /// Parses drafts and intents.
-    book: trading::Script,
+    parser: trading::Script,
     at: Position,
     now: LogTime,
+    /// Id of each order, by the key with which scripts name it.
     by_key: BTreeMap<String, OrderId>,
+    /// Number of keys generated for orders without `key=`.
     keys: u64,
+    /// The actions since `multi`.
     queue: Option<Vec<Action>>,
     /// Capacity of the key store, if the script has lowered it. It is in no image.
     key_capacity: Option<usize>,
@@ -233,7 +236,7 @@ impl Default for Script {
         let mut script = Self {
             state: State::default(),
             twin: State::default(),
-            book: trading::Script(TestDesk::standard()),
+            parser: trading::Script(TestDesk::standard()),
             at: Position { index: 0, offset: 0, term: 1, stamp: None },
             now: LogTime::ZERO,
             by_key: BTreeMap::new(),
@@ -273,11 +276,11 @@ impl Runner for Script {
             }
             "venues" | "kind" | "symbol" | "account" | "strategy" | "twice" | "drop" | "offset" => {
                 let what = if command.name == "venues" { "venue" } else { &command.name };
-                self.book.draft(what, &mut args)?;
+                self.parser.draft(what, &mut args)?;
                 String::new()
             }
             "limits" => {
-                self.book.limit(&mut args)?;
+                self.parser.limit(&mut args)?;
                 String::new()
             }
             "clear" => {
@@ -301,11 +304,15 @@ impl Runner for Script {
 }
 
 impl Script {
+    /// Parses a command of the log, and applies it or queues it for a transaction. Returns its line of
+    /// output.
     fn command(
         &mut self,
         command: &goldenscript::Command,
         args: &mut ArgumentConsumer<'_>,
     ) -> Result<String> {
+        // Set the times as a leader would. The wall clock runs with the log time, unless the command has
+        // `wall=`.
         let wall_ms = args.take_key("wall").map(str::parse).transpose()?;
         let wall_ms = wall_ms.unwrap_or(WALL_MS + i64::try_from(self.now.as_ns() / 1_000_000)?);
         let mut action = self.action(&command.name, args)?;
@@ -314,6 +321,7 @@ impl Script {
         if self.state.level() >= domain::level::RISK_RULES || self.is_cleared {
             action.resolve_signing_clock(wall_ms, &|_| None);
         }
+
         if let Some(queue) = &mut self.queue {
             queue.push(action);
             return Ok(String::new());
@@ -330,14 +338,17 @@ impl Script {
             self.state.limit_tombstones_for_test(capacity);
             self.twin.limit_tombstones_for_test(capacity);
         }
+
         let outcome = self.state.apply(self.at, Command::harmless(action.clone()));
         assert_eq!(self.twin.apply(self.at, Command::harmless(action)), outcome);
+
+        // A restart must change nothing, so `state` goes through a snapshot after every entry.
         let image = self.state.image();
         assert_eq!(self.twin.image(), image);
-        let anew = State::from_image(image, self.twin.digest()).expect("it is its own digest");
-        assert_eq!(anew.exposures(), self.twin.exposures());
-        assert_eq!(anew.next_end(), self.twin.next_end());
-        self.state = anew;
+        let rebuilt = State::from_image(image, self.twin.digest()).expect("it is its own digest");
+        assert_eq!(rebuilt.exposures(), self.twin.exposures());
+        assert_eq!(rebuilt.next_end(), self.twin.next_end());
+        self.state = rebuilt;
         outcome
     }
 
@@ -353,7 +364,7 @@ impl Script {
 
     /// Removes all accounts, strategies and symbols.
     fn clear(&mut self) {
-        let draft = &mut self.book.0.draft;
+        let draft = &mut self.parser.0.draft;
         draft.accounts.clear();
         draft.strategies.clear();
         draft.venues[0].symbols.clear();
@@ -362,8 +373,9 @@ impl Script {
         self.is_cleared = true;
     }
 
+    /// Returns the action that applies the present draft.
     fn configuration(&self, tag: &str, expected: Option<Revision>) -> Action {
-        let draft = self.book.0.draft.clone();
+        let draft = self.parser.0.draft.clone();
         let tag = Tag::parse(tag).expect("four characters");
         let audit = audit("ann", "configure", "", "drill");
         Action::Trading(Box::new(TradingAction::Configure { draft, expected, tag, audit }))
@@ -394,6 +406,7 @@ fn audit(actor: &str, action: &str, subject: &str, reason: &str) -> Box<Audit> {
 
 // Parsing of commands.
 impl Script {
+    /// Parses a command of the table at the top of this file.
     fn action(&mut self, command: &str, args: &mut ArgumentConsumer<'_>) -> Result<Action> {
         Ok(match command {
             "tick" => Action::Tick,
@@ -484,7 +497,7 @@ impl Script {
             "venue" => Action::Order(Box::new(OrderAction::Report(self.report(ReportSource::Venue, args)?))),
             "bot" => Action::Order(Box::new(OrderAction::Report(self.report(ReportSource::Bot, args)?))),
             "limit" => {
-                self.book.limit(args)?;
+                self.parser.limit(args)?;
                 self.configuration("desk", None)
             }
             "configure" => {
@@ -499,20 +512,24 @@ impl Script {
         })
     }
 
+    /// Parses an order. Its key is by default the next of `k1`, `k2`, …, and its token the present one of its
+    /// lease, or 0 if that is free.
     fn submit(&mut self, side: &str, args: &mut ArgumentConsumer<'_>) -> Result<Submit> {
-        let (key, given) = (args.take_key("key"), args.take_key("token"));
+        let (key, explicit_token) = (args.take_key("key"), args.take_key("token"));
         let hold_ms = args.take_key("hold").map(milliseconds).transpose()?.unwrap_or_default();
         let state = desk_bots::order_state(args)?;
-        let mut intent = self.book.intent(side, args)?;
+        let mut intent = self.parser.intent(side, args)?;
+
         self.keys += u64::from(key.is_none());
         intent.key = key.map_or_else(|| name(&format!("k{}", self.keys)), name);
-        intent.token = match given {
-            Some(given) => token(number(given)?),
+        intent.token = match explicit_token {
+            Some(explicit_token) => token(number(explicit_token)?),
             None => self.lease(intent.lease.as_str()).map_or(token(0), |lease| lease.token),
         };
         Ok(Submit { intent, sender: sender(args)?, hold_ms: u64::try_from(hold_ms)?, wall_ms: None, state })
     }
 
+    /// Parses an OCO list: its stop leg like any order, and its target leg from the arguments `target…=`.
     fn oco(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<SubmitOco> {
         let stop = self.submit(next(args)?, args)?;
         let order_type = trading::order_type(args.take_key("target_type").unwrap_or("LIMIT_MAKER"))?;
@@ -529,6 +546,8 @@ impl Script {
         Ok(SubmitOco { stop, target, name: name("list") })
     }
 
+    /// Parses a cancel. It is made under the present token of the lease `desk`, unless `by=`, `lease=` or
+    /// `token=` is given.
     fn cancel(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<Cancel> {
         let order = self.order(args)?;
         let by = match args.take_key("by") {
@@ -546,11 +565,12 @@ impl Script {
         Ok(Cancel { order, sender: sender(args)?, by, wall_ms: None })
     }
 
+    /// Parses an amendment: the order, its new quantity and its new price. `same` keeps either.
     fn amend(&self, args: &mut ArgumentConsumer<'_>) -> Result<Amend> {
         let order = self.order(args)?;
-        let mut half =
+        let mut new_value =
             || next(args).and_then(|text| Ok((text != "same").then(|| text.parse()).transpose()?));
-        let (quantity, price) = (half()?, half()?);
+        let (quantity, price) = (new_value()?, new_value()?);
         let lease = args.take_key("lease").unwrap_or("desk");
         let token = match args.take_key("token") {
             Some(given) => token(number(given)?),
@@ -567,9 +587,12 @@ impl Script {
         })
     }
 
+    /// Parses a report about an order, of the venue or of a bot.
     fn report(&self, by: ReportSource, args: &mut ArgumentConsumer<'_>) -> Result<Report> {
         let venue_ms = args.take_key("ms").map(str::parse).transpose()?;
         let venue_order_id: Option<domain::VenueOrderId> = args.take_key("id").map(str::parse).transpose()?;
+
+        // A report can name its order in several ways: see `client=` and `as=` at the top of this file.
         let client = args.take_key("client").map(|text| ClientOrderId::parse(text).ok_or("not one of ours"));
         let order = match (client.transpose()?, args.take_key("as")) {
             (Some(client), _) => OrderName::Client(client),
@@ -581,6 +604,7 @@ impl Script {
             }
             (None, _) => OrderName::Id(self.order(args)?),
         };
+
         let terms = args.take_key("terms").map(orders::terms).transpose()?;
         let account = name(args.take_key("account").unwrap_or("main"));
         let symbol = name(args.take_key("symbol").unwrap_or("BTCUSDT"));
@@ -591,6 +615,7 @@ impl Script {
         Ok(Report { account, symbol, order, by, venue_ms, venue_order_id, terms, fact })
     }
 
+    /// Parses a command on the trading records. Passes those that it does not know to `desk_accounting.rs`.
     fn trading(&self, command: &str, args: &mut ArgumentConsumer<'_>) -> Result<TradingAction> {
         let audit = audit("ann", command, "", args.take_key("reason").unwrap_or("drill"));
         Ok(match command {
@@ -614,7 +639,12 @@ impl Script {
                 let word = next(args)?;
                 let phase = Phase::ALL.into_iter().find(|phase| phase.as_str() == word).ok_or("no phase")?;
                 let pause_ms = args.take_key("pause").map(number).transpose()?.unwrap_or_default();
-                let last = self.state.trading().breakers.get(&venue).map_or(Serial(0), |it| it.note.serial);
+                let last = self
+                    .state
+                    .trading()
+                    .breakers
+                    .get(&venue)
+                    .map_or(Serial(0), |breaker| breaker.note.serial);
                 let expected = args.take_key("after").map(number).transpose()?.map_or(last, Serial);
                 TradingAction::TurnBreaker {
                     venue,
@@ -655,10 +685,12 @@ impl Script {
     }
 }
 
+/// Returns the next positional argument.
 pub(crate) fn next<'a>(args: &mut ArgumentConsumer<'a>) -> Result<&'a str> {
     args.next_pos().ok_or_else(|| "an argument is missing".into())
 }
 
+/// Parses `mode=`: the cluster sends the orders of a gateway account, and the bot those of a direct one.
 fn sender(args: &mut ArgumentConsumer<'_>) -> Result<Sender> {
     Ok(match trading::account_mode(args)? {
         AccountMode::Gateway => Sender::Cluster,
@@ -668,10 +700,11 @@ fn sender(args: &mut ArgumentConsumer<'_>) -> Result<Sender> {
 
 // Printing of results.
 impl Script {
+    /// Formats the answer to an action for the golden file.
     fn in_words(&mut self, action: &Action, answer: &Answer) -> Result<String> {
         Ok(match (action, answer) {
             (Action::Order(action), Answer::Order(answer)) => {
-                self.of_order(action, answer) + &self.advice(action, answer)
+                self.describe_order_answer(action, answer) + &self.advice(action, answer)
             }
             (_, Answer::Trading(answer)) => match &**answer {
                 TradingAnswer::Configured { changes, revision: _ } => {
@@ -702,7 +735,9 @@ impl Script {
         })
     }
 
-    fn of_order(&mut self, action: &OrderAction, answer: &OrderAnswer) -> String {
+    /// Formats the answer to a command on an order. Also records the key of a new order, so that later
+    /// commands can name it.
+    fn describe_order_answer(&mut self, action: &OrderAction, answer: &OrderAnswer) -> String {
         let submitted = action.submit().map(|submit| submit.intent.key.to_string());
         let known = match answer {
             OrderAnswer::Authorized { order, .. }
@@ -717,7 +752,8 @@ impl Script {
         if let (OrderAction::SubmitOco(list), Some(stop)) = (action, known) {
             self.by_key.insert(list.target.key.to_string(), Oco { stop }.target());
         }
-        let with = |what: String, reasons: &[Reason]| {
+
+        let with_reasons = |what: String, reasons: &[Reason]| {
             let line = |reason: &Reason| format!("\n    {}: {reason}", reason.code());
             reasons.iter().map(line).fold(what, |all, line| all + &line)
         };
@@ -725,11 +761,12 @@ impl Script {
             let client = signing.client_order_id.map_or("no client order id".to_owned(), |id| id.to_string());
             format!("{client}, {} ms from {}", signing.window_ms, signing.wall_ms)
         };
+
         match answer {
             OrderAnswer::Authorized { order, signing } => {
                 format!("order {order} is authorized: {}", signed(signing))
             }
-            OrderAnswer::Held { order, reasons } => with(format!("order {order} is held"), reasons),
+            OrderAnswer::Held { order, reasons } => with_reasons(format!("order {order} is held"), reasons),
             OrderAnswer::Existing { order } => format!("existing order {order}"),
             OrderAnswer::Canceling { order, attempt, signing } => {
                 format!("cancel {attempt} of order {order} is authorized: {}", signed(signing))
@@ -741,8 +778,10 @@ impl Script {
             OrderAnswer::Replacing { canceled, order, signing } => {
                 format!("order {order} is authorized to replace {canceled}: {}", signed(signing))
             }
-            OrderAnswer::Denied { order, reasons } => with(format!("order {order} is denied"), reasons),
-            OrderAnswer::Refused { reasons } => with("refused".to_owned(), reasons),
+            OrderAnswer::Denied { order, reasons } => {
+                with_reasons(format!("order {order} is denied"), reasons)
+            }
+            OrderAnswer::Refused { reasons } => with_reasons("refused".to_owned(), reasons),
             OrderAnswer::Reported { order } => self.state.orders().get(*order).map_or_else(
                 || format!("order {order}, archived"),
                 |row| format!("order {order}: {}", self.summary(row)),
@@ -750,6 +789,7 @@ impl Script {
         }
     }
 
+    /// Formats the advice for a refused or denied order, one line each; empty for any other answer.
     fn advice(&self, action: &OrderAction, answer: &OrderAnswer) -> String {
         let (intent, replaced) = match action {
             OrderAction::Submit(submit) => (&submit.intent, None),
@@ -765,6 +805,7 @@ impl Script {
             .fold(String::new(), |all, advice| format!("{all}\n    ({advice})"))
     }
 
+    /// Formats an order in one line: status, fills, flags and contradictions.
     fn summary(&self, order: &Order) -> String {
         let evidence = order.evidence();
         let quantity = order.quantity(&evidence).map_or("?".to_owned(), |quantity| quantity.to_string());
@@ -777,6 +818,7 @@ impl Script {
         text + if order.settled_at.is_some() { ", settled" } else { "" }
     }
 
+    /// Returns the output of `show WHAT`, or without `what` the list of orders.
     fn show(&self, what: Option<&str>) -> Result<String> {
         let mut lines: Vec<String> = Vec::new();
         match what {
@@ -815,11 +857,12 @@ impl Script {
                 }));
             }
             Some("keys") => {
-                for ((strategy, key), it) in self.state.image().tombstones {
-                    let until = it.until.map_or("forever".to_owned(), |at| format!("until {}", seconds(at)));
+                for ((strategy, key), tombstone) in self.state.image().tombstones {
+                    let until =
+                        tombstone.until.map_or("forever".to_owned(), |at| format!("until {}", seconds(at)));
                     lines.push(format!(
                         "{key} of {strategy}: order {}, filled {}, {until}",
-                        it.order, it.filled
+                        tombstone.order, tombstone.filled
                     ));
                 }
             }
@@ -869,7 +912,8 @@ impl Script {
         }
     }
 
-    /// Prints the open orders of the account `main` and of the strategy `mm`.
+    /// Prints the sums of the open orders: of the account `main`, of the strategy `mm`, and of those placed
+    /// by hand.
     fn open(&self, lines: &mut Vec<String>) {
         let exposures = self.state.exposures();
         for owner in [Owner::Account(name("main")), Owner::Strategy(name("mm"))] {
@@ -882,19 +926,20 @@ impl Script {
                 open.buy, open.sell
             ));
         }
-        let own = PositionKey {
+        let by_hand = PositionKey {
             account: name("main"),
             symbol: name("BTCUSDT"),
             holder: Holder::ByHand,
             position_side: PositionSide::Both,
         };
-        let external = exposures.own(&own);
+        let external = exposures.own(&by_hand);
         lines.push(format!(
             "external: {} orders, buy {}, sell {}",
             external.orders, external.buy, external.sell
         ));
     }
 
+    /// Formats a record of the history in one line.
     fn recorded(&self, what: &HistoryEvent) -> String {
         match what {
             HistoryEvent::Audit(Audit { actor, action, subject, reason, .. }) => {

@@ -1,4 +1,7 @@
 //! Property tests of a desk: two states apply random orders and reports with few names, and must stay equal.
+//!
+//! A *desk* is the trading configuration with its records. One state is rebuilt from its snapshot now and
+//! then, and its *twin* never is. The tests at the end fill the order store to its limits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,6 +37,8 @@ use crate::order_properties::{ANYONE, report};
 /// Number of random logs. Each has many commands.
 const CASES: u32 = 128;
 
+/// Returns the standard desk with these limits on `main`, and a direct account `direct` whose bots are
+/// trusted. The strategy `mm` trades on both, and `mm2` only on `direct`.
 pub(crate) fn draft(limits: Limits) -> Draft {
     let mut draft = standard_draft();
     let mut direct = account("direct", "sim");
@@ -55,6 +60,7 @@ pub(crate) fn trading(action: TradingAction) -> Action {
     Action::Trading(Box::new(action))
 }
 
+/// Wraps a command on an order, with the wall time that a leader would set.
 pub(crate) fn order(action: OrderAction) -> Action {
     let mut action = Action::Order(Box::new(action));
     action.resolve_wall_clock(1_764_500_000_000);
@@ -70,6 +76,7 @@ struct Copy {
     tombstones: BTreeMap<StrategyKey, Tombstone>,
 }
 
+/// Applies changed rows to a table of the copy. `None` removes the row.
 fn put<K: Ord, V>(table: &mut BTreeMap<K, V>, rows: Vec<(K, Option<V>)>) {
     for (name, row) in rows {
         match row {
@@ -80,12 +87,14 @@ fn put<K: Ord, V>(table: &mut BTreeMap<K, V>, rows: Vec<(K, Option<V>)>) {
 }
 
 impl Copy {
+    /// Applies the state's latest changes to the copy, and asserts that the copy then equals the state.
     fn follow(&mut self, state: &mut State) {
         let Changes { configured, trading, orders, tombstones, .. } = state.take_changes().into();
         self.configured = configured.or(self.configured.take());
         self.trading = trading.unwrap_or_else(|| std::mem::take(&mut self.trading));
         put(&mut self.orders, orders);
         put(&mut self.tombstones, tombstones);
+
         let image = state.image();
         assert_eq!((&self.configured, &self.trading), (&image.configured, &image.trading));
         assert!(self.orders.values().eq(&image.orders));
@@ -122,6 +131,7 @@ impl Log {
         log
     }
 
+    /// Applies an action to both states as the next entry, and asserts that they agree.
     pub(crate) fn apply(&mut self, action: Action) -> Answer {
         self.at.index += 1;
         let outcome = self.state.apply(self.at, Command::harmless(action.clone()));
@@ -131,6 +141,7 @@ impl Log {
         outcome.answer
     }
 
+    /// Collects the ids of the orders in an answer, so that later steps can refer to them.
     fn note(&mut self, answer: &Answer) {
         match answer {
             Answer::All(answers) => answers.iter().for_each(|answer| self.note(answer)),
@@ -155,27 +166,35 @@ impl Log {
         self.copy.follow(&mut self.twin);
     }
 
+    /// Returns the present token of the lease `desk`, or 0 if it is free.
     pub(crate) fn token(&self) -> Token {
         let lease = self.state.lease(&lease_name("desk").key(), self.state.now()).unwrap_or_default();
         lease.map_or(Token::from_u64(0).expect("small"), |lease| lease.token)
     }
 
+    /// Turns a random step into an action. Some names and tokens are wrong on purpose, and repeated choices
+    /// are the likelier ones.
     fn action(&self, step: &Step) -> Action {
         let Step { kind, words, report, parts, .. } = step;
-        let of = |number: usize, choices: &[&'static str]| choices[words[number] as usize % choices.len()];
+        // Each of the random bytes in `words` makes one choice.
+        let choose =
+            |number: usize, choices: &[&'static str]| choices[words[number] as usize % choices.len()];
+
+        // One of the known orders, or an id that does not exist.
         let id = || {
             let place = words[0] as usize % (self.orders.len() + 1);
             self.orders.get(place).copied().unwrap_or(OrderId(Serial(999)))
         };
         let sender = if words[1].is_multiple_of(4) { Sender::Bot } else { Sender::Cluster };
+
         let submit = || Submit {
             intent: Intent {
-                key: name(of(0, &["a", "b", "c", "d", "e", "f", "1764500000000-a", "1764000000000-b"])),
-                account: name(of(2, &["main", "main", "main", "direct", "nobody"])),
-                strategy: name(of(3, &["mm", "mm", "mm", "mm", "mm2", "no"])),
-                symbol: name(of(4, &["BTCUSDT", "BTCUSDT", "BTCUSDT", "ETHUSDT"])),
+                key: name(choose(0, &["a", "b", "c", "d", "e", "f", "1764500000000-a", "1764000000000-b"])),
+                account: name(choose(2, &["main", "main", "main", "direct", "nobody"])),
+                strategy: name(choose(3, &["mm", "mm", "mm", "mm", "mm2", "no"])),
+                symbol: name(choose(4, &["BTCUSDT", "BTCUSDT", "BTCUSDT", "ETHUSDT"])),
                 side: if words[5].is_multiple_of(2) { Side::Buy } else { Side::Sell },
-                quantity: decimal(of(6, &["1", "1", "2", "1000", "0.0001", "79228162514264337593"])),
+                quantity: decimal(choose(6, &["1", "1", "2", "1000", "0.0001", "79228162514264337593"])),
                 token: if words[7].is_multiple_of(8) {
                     Token::from_u64(1).expect("small")
                 } else {
@@ -188,6 +207,7 @@ impl Log {
             wall_ms: None,
             state: Default::default(),
         };
+
         let subject = match words[0] % 6 {
             0 => Subject::All,
             1 => Subject::Venue(name("sim")),
@@ -196,6 +216,8 @@ impl Log {
             4 => Subject::Symbol(name("BTCUSDT")),
             _ => Subject::Strategy(name("no")),
         };
+
+        // The width of a range is the weight of its kind of action.
         match kind {
             0..=9 => order(OrderAction::Submit(submit())),
             10..=12 => {
@@ -212,7 +234,7 @@ impl Log {
                     (0, Some(id)) => OrderName::Venue(id),
                     _ => OrderName::Id(id()),
                 };
-                let account = name(of(4, &["main", "main", "main", "direct"]));
+                let account = name(choose(4, &["main", "main", "main", "direct"]));
                 order(OrderAction::Report(Report { order: named, account, ..report.clone() }))
             }
             27 => trading(TradingAction::SetKillSwitch {
@@ -225,12 +247,12 @@ impl Log {
                 trading(TradingAction::SetMode { subject, mode, audit: audit() })
             }
             29 => trading(TradingAction::SetBreaker {
-                venue: name(of(2, &["sim", "sim", "no"])),
+                venue: name(choose(2, &["sim", "sim", "no"])),
                 forced_open: words[1].is_multiple_of(3),
                 audit: audit(),
             }),
             30..=32 => {
-                let account = name(of(2, &["main", "main", "main", "nobody"]));
+                let account = name(choose(2, &["main", "main", "main", "nobody"]));
                 trading(TradingAction::RecordReconciled { account, term: self.at.term })
             }
             33 => trading(TradingAction::RollDay(Day(words[0].into()))),
@@ -270,6 +292,7 @@ fn acquire() -> Action {
     Action::Acquire { key: lease_name("desk").key(), holder, ttl_ms: 60_000, take_over: true }
 }
 
+/// Returns limits that random orders often reach.
 fn limits() -> Limits {
     Limits {
         position_max: Some(decimal("5")),
@@ -281,16 +304,20 @@ fn limits() -> Limits {
     }
 }
 
+/// Random input from which [`Log::action`] makes an action.
 #[derive(Clone, Debug)]
 struct Step {
+    /// Selects the action; 45 is a transaction of `parts`.
     kind: u8,
     words: [u8; 8],
     report: Report,
+    /// Log time that passes before the step.
     ms: u64,
     is_new_term: bool,
     parts: Vec<Step>,
 }
 
+/// Generates a step. One in ten is a transaction of up to four others.
 fn step() -> impl Strategy<Value = Step> {
     let times = select(vec![0, 0, 0, 0, 0, 0, 1, 1, 1000, 3000, 60_000, 86_400_000]);
     let alone = (0..45_u8, any::<[u8; 8]>(), report(ANYONE), times, prop::bool::weighted(0.03));
@@ -314,6 +341,7 @@ fn positions_of(state: &State) -> Vec<String> {
     positions.iter().map(|(key, position)| format!("{key:?} {position}")).collect()
 }
 
+/// Returns all that reports add up to: the positions, the counters, and the digests of each order's evidence.
 fn traded(state: &State) -> (Vec<String>, Counters, Vec<(Digest, Digest)>) {
     let evidence = state.orders().iter().map(|order| (order.venue.digest(), order.hints.digest())).collect();
     (positions_of(state), state.trading().counters.clone(), evidence)
@@ -331,14 +359,18 @@ proptest! {
             log.at.stamp = Some(Stamp { term: log.at.term, time });
             let action = log.action(step);
             log.apply(action);
-            let waits = log.state.orders().iter().filter_map(|order| order.held_until);
-            prop_assert!(waits.min().is_none_or(|until| until > log.state.now()), "it waits too long");
+
+            // No held order is past its deadline, and no order is in two states at once.
+            let deadlines = log.state.orders().iter().filter_map(|order| order.held_until);
+            prop_assert!(deadlines.min().is_none_or(|until| until > log.state.now()), "it waits too long");
             for order in log.state.orders().iter() {
                 let present = log.state.present(log.at);
                 prop_assert!(order.settled_at.is_none() || order.status(present).is_terminal());
                 prop_assert!(order.authorization.is_none() || order.denial.is_none());
                 prop_assert!(order.settled_at.is_none() || !order.is_unresolved(present), "{order:?}");
             }
+
+            // The index by stage finds the same orders as a full scan.
             for status in Status::ALL {
                 let filter = Filter { statuses: [status].into(), ..Filter::default() };
                 let meets = |row: &&Row| filter.meets(row, log.state.present(log.at));
@@ -347,6 +379,7 @@ proptest! {
                 let found = log.state.orders().before(newest, |stage| filter.may_match(stage));
                 prop_assert!(found.filter(meets).eq(all), "some that are {status} are not found");
             }
+
             if number % 4 == 3 {
                 log.rebuild();
             }
@@ -354,7 +387,8 @@ proptest! {
         log.rebuild();
     }
 
-    /// Shuffles and repeats the reports.
+    /// Two logs have the same two orders. One gets the reports in order, and the other shuffled and partly
+    /// repeated. Both must end with the same positions and sums.
     #[test]
     fn sums_do_not_depend_on_report_order(
         reports in vec((report(ANYONE), any::<bool>()), 1..8),
@@ -370,6 +404,8 @@ proptest! {
                 log.apply(order(OrderAction::Submit(submit)));
             }
         }
+
+        // The flag of each report chooses its order.
         let [first, second] = &mut logs;
         let ids = first.orders.clone();
         let reports: Vec<Action> = reports
@@ -379,11 +415,14 @@ proptest! {
                 order(OrderAction::Report(Report { order: named, ..report }))
             })
             .collect();
+
+        // Insert every report at a random position, and then some random ones again.
         let mut repeated: Vec<Action> = Vec::new();
         for (number, place) in places.iter().enumerate() {
             let report = reports.get(number).unwrap_or_else(|| place.get(&reports));
             repeated.insert(place.index(repeated.len() + 1), report.clone());
         }
+
         reports.into_iter().for_each(|report| _ = first.apply(report));
         repeated.into_iter().for_each(|report| _ = second.apply(report));
         prop_assert_eq!(traded(&first.state), traded(&second.state));
@@ -400,7 +439,7 @@ pub(crate) fn state_of(image: Image) -> State {
 }
 
 /// Returns an image with `count` settled or authorised orders, from order 1000 on.
-fn many(log: &Log, count: usize, is_settled: bool) -> Image {
+fn image_with_orders(log: &Log, count: usize, is_settled: bool) -> Image {
     let mut image = log.state.image();
     let (at, sender) = (LogTime::ZERO, Sender::Cluster);
     image.orders = (1000..)
@@ -433,15 +472,17 @@ fn submit(log: &Log, key: &str) -> Action {
     }))
 }
 
+/// Returns whether an order was refused only because the store is full.
 fn is_full(answer: &Answer) -> bool {
     let full = OrderAnswer::Refused { reasons: vec![Reason::Full] };
     *answer == Answer::Order(Box::new(full))
 }
 
+/// The store has room for one more order. A retry of that order needs no room.
 #[test]
 fn order_above_the_limit_is_refused() {
     let log = Log::new(Limits::default());
-    let mut state = state_of(many(&log, ORDERS_MAX - 1, false));
+    let mut state = state_of(image_with_orders(&log, ORDERS_MAX - 1, false));
     let mut ask = |action| state.apply(log.at, Command::harmless(action)).answer;
     assert!(!is_full(&ask(submit(&log, "last"))));
     assert!(is_full(&ask(submit(&log, "more"))));
@@ -449,10 +490,12 @@ fn order_above_the_limit_is_refused() {
     assert_eq!(state.orders().len(), ORDERS_MAX);
 }
 
+/// The store is full, and the strategy is long 1000. Purchases, which are entries, get half of its reserve.
+/// Sales, which are exits, then get the other half.
 #[test]
 fn full_store_keeps_a_reserve_for_exits() {
     let log = Log::new(Limits::default());
-    let mut image = Image { level: domain::level::RISK_RULES, ..many(&log, ORDERS_MAX, false) };
+    let mut image = Image { level: domain::level::RISK_RULES, ..image_with_orders(&log, ORDERS_MAX, false) };
     image.trading.counters.positions.insert(PositionKey::of(&intent()), decimal("1000").into());
     let mut state = state_of(image);
     let mut is_refused = |key: String, side| {
@@ -473,25 +516,29 @@ fn full_store_keeps_a_reserve_for_exits() {
     }
 }
 
+/// There are 72 settled orders too many, and a command archives at most 64. From this feature level on, the
+/// second command of the same entry (`offset` 1) archives the rest.
 #[test]
 fn surplus_is_archived_with_each_command() {
     let log = Log::new(Limits::default());
-    let image = many(&log, SETTLED_ORDERS_MAX + 72, true);
+    let image = image_with_orders(&log, SETTLED_ORDERS_MAX + 72, true);
     let mut state = state_of(Image { level: domain::level::KEY_EVICTION, ..image });
-    for (offset, left) in [(0, 8), (1, 0), (2, 0)] {
+    for (offset, surplus) in [(0, 8), (1, 0), (2, 0)] {
         state.apply(Position { offset, ..log.at }, Command::harmless(Action::Tick));
-        assert_eq!(state.orders().settled_count(), SETTLED_ORDERS_MAX + left);
+        assert_eq!(state.orders().settled_count(), SETTLED_ORDERS_MAX + surplus);
     }
 }
 
+/// There are 72 settled orders too many, below the feature level `KEY_EVICTION`. Only the first command of an
+/// entry (`offset` 0) archives, and at most 64.
 #[test]
 fn surplus_settled_orders_are_archived_early() {
     let log = Log::new(Limits::default());
-    let mut state = state_of(many(&log, SETTLED_ORDERS_MAX + 72, true));
+    let mut state = state_of(image_with_orders(&log, SETTLED_ORDERS_MAX + 72, true));
     // Each entry archives a limited number, however many commands it has.
-    for (offset, left) in [(0, 8), (1, 8), (0, 0), (0, 0)] {
+    for (offset, surplus) in [(0, 8), (1, 8), (0, 0), (0, 0)] {
         state.apply(Position { offset, ..log.at }, Command::harmless(Action::Tick));
-        assert_eq!(state.orders().settled_count(), SETTLED_ORDERS_MAX + left);
+        assert_eq!(state.orders().settled_count(), SETTLED_ORDERS_MAX + surplus);
     }
     assert_eq!((state.orders().len(), state.orders().tombstone_count()), (SETTLED_ORDERS_MAX, 72));
     assert!(state.orders().get(OrderId(Serial(1071))).is_none(), "the oldest went");

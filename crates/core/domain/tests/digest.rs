@@ -1,6 +1,8 @@
 //! Tests that the digest covers every field of the state: changing any field changes the digest.
 //!
 //! A new field breaks the build until [`no_field_is_forgotten`] names it; [`CHANGES`] must then change it too.
+//!
+//! An *image* is the state as flat data. The *digest* is the hash by which nodes compare their states.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +22,7 @@ use crate::{bots_digest, desk_digest, reliability_digest};
 
 /// Returns the digest of an image's state.
 fn digest_of(image: &Image) -> Digest {
+    // `from_image` refuses a wrong digest, and its error has the right one.
     match State::from_image(image.clone(), Digest(0)) {
         Ok(state) => state.digest(),
         Err(wrong) => {
@@ -29,6 +32,7 @@ fn digest_of(image: &Image) -> Digest {
     }
 }
 
+/// A change of one field of an image, with its name.
 pub(crate) type Change = (&'static str, fn(&mut Image));
 
 fn hash(fields: &[(&[u8], &[u8])]) -> Value {
@@ -48,6 +52,7 @@ fn sorted_set(members: &[(f64, &[u8])]) -> Value {
     members.iter().map(scored).collect::<SortedSet>().into()
 }
 
+/// Returns a key in database 3 with this value, and without an expiry.
 fn holding(name: &[u8], value: Value) -> (Key, Entry) {
     let (token, revision) = (Token::from_u64(26).expect("small"), Serial(27));
     (Key::new(3, name), Entry { value, token, revision, expires_at: None, ttl_ms: None })
@@ -81,6 +86,8 @@ fn token(image: &mut Image) -> &mut AccessToken {
     Arc::make_mut(&mut image.access).tokens.values_mut().next().expect("there is one")
 }
 
+/// Returns an image with one or two of each record of keys, outcomes, members, history and scripts.
+/// [`CHANGES`] refers to its keys by their index.
 fn image_without_trading() -> Image {
     let made = Made { serial: Serial(3), index: 4, term: 2 };
     let audit = |name: &str| Audit {
@@ -349,6 +356,7 @@ const CHANGES: &[Change] = &[
     }),
 ];
 
+/// Returns the first record of the open history file.
 fn tail_audit(image: &mut Image) -> &mut Audit {
     match &mut image.tail[0].event {
         HistoryEvent::Audit(audit) => audit,
@@ -375,7 +383,7 @@ fn every_field_changes_the_digest() {
     }
 }
 
-/// Compares outcomes whose answers differ in one field.
+/// Stores each answer in turn as the outcome of a command. No two may give the same digest.
 #[test]
 fn every_answer_field_changes_the_digest() {
     let lease = |holder: &[u8], token, ttl_ms, remaining_ms| {
@@ -430,6 +438,7 @@ fn every_answer_field_changes_the_digest() {
     ];
     answers.extend(REFUSALS.map(Answer::Refused));
     answers.extend(desk_digest::answers());
+
     let mut seen = BTreeMap::new();
     for answer in answers {
         let mut image = full_image();
@@ -467,6 +476,7 @@ fn image_restores_the_same_state() {
     assert_eq!(state.digest(), digest);
 }
 
+/// Flips each bit of the recorded digest in turn.
 #[test]
 fn image_with_wrong_digest_is_refused() {
     let image = full_image();

@@ -1,4 +1,7 @@
 //! Tests that each field of a futures account is in the digest, and that the rows of income are limited.
+//!
+//! The *digest* is the hash by which nodes compare their states. A field that it lacks could differ between
+//! nodes unnoticed.
 
 use std::collections::BTreeSet;
 
@@ -38,6 +41,7 @@ fn assert_each_counts<T, D: Ord>(mut value: T, digest: fn(&T) -> D, changes: &[f
     }
 }
 
+/// Each field that futures add to an order changes the order's digest.
 #[test]
 fn each_order_field_counts() {
     fn intent_of(order: &mut Order) -> &mut Intent {
@@ -134,6 +138,7 @@ fn each_order_field_counts() {
     );
 }
 
+/// Each setting of a futures account changes the revision of the configuration.
 #[test]
 fn each_setting_counts() {
     fn settings(draft: &mut Draft) -> &mut FuturesSettings {
@@ -156,19 +161,26 @@ fn each_setting_counts() {
     );
 }
 
+/// Each field of the records about futures and flattens changes the digest of the trading records. The
+/// helpers return the record to change, and create it first if there is none.
 #[test]
 fn each_record_field_counts() {
     fn books(trading: &mut Trading) -> &mut FuturesBooks {
         trading.futures.entry(name("main")).or_default()
     }
-    fn find(trading: &mut Trading, kind: FindingKind) {
+    fn set_finding(trading: &mut Trading, kind: FindingKind) {
         books(trading).findings.insert(Serial(1), SymbolFinding { symbol: name("BTCUSDT"), kind });
     }
-    fn differ(trading: &mut Trading, side: PositionSide, actual: &str, entry_price: Option<Decimal>) {
+    fn set_position_difference(
+        trading: &mut Trading,
+        side: PositionSide,
+        actual: &str,
+        entry_price: Option<Decimal>,
+    ) {
         let difference = Difference { expected: Total::ZERO, actual: decimal(actual).into(), since_ms: 0 };
-        find(trading, FindingKind::Position(side, PositionDifference { difference, entry_price }));
+        set_finding(trading, FindingKind::Position(side, PositionDifference { difference, entry_price }));
     }
-    fn row(trading: &mut Trading) -> &mut Income {
+    fn income_row(trading: &mut Trading) -> &mut Income {
         books(trading).income.recent.entry(name("F1")).or_insert(income(1, 0))
     }
     fn figures(trading: &mut Trading) -> &mut PositionMargin {
@@ -184,7 +196,7 @@ fn each_record_field_counts() {
     fn flatten(trading: &mut Trading) -> &mut Flatten {
         trading.switches.mass_cancels.entry(Subject::All).or_default().flatten.get_or_insert_default()
     }
-    fn fail(trading: &mut Trading, is_protective: bool) {
+    fn set_failed_stop(trading: &mut Trading, is_protective: bool) {
         let failed_stop = Some(FailedStop { order: OrderId(Serial(1)), at: LogTime::ZERO, is_protective });
         trading.incidents.insert(key(), Incidents { failed_stop, ..Incidents::default() });
     }
@@ -210,32 +222,32 @@ fn each_record_field_counts() {
         |trading| trading.digest().0,
         &[
             |trading| _ = books(trading),
-            |trading| differ(trading, PositionSide::Long, "1", None),
-            |trading| differ(trading, PositionSide::Short, "1", None),
-            |trading| differ(trading, PositionSide::Short, "2", None),
-            |trading| differ(trading, PositionSide::Short, "2", Some(ONE)),
+            |trading| set_position_difference(trading, PositionSide::Long, "1", None),
+            |trading| set_position_difference(trading, PositionSide::Short, "1", None),
+            |trading| set_position_difference(trading, PositionSide::Short, "2", None),
+            |trading| set_position_difference(trading, PositionSide::Short, "2", Some(ONE)),
             |trading| {
-                find(
+                set_finding(
                     trading,
                     FindingKind::Forced { order: OrderId(Serial(1)), cause: ForcedCause::Adl, venue_ms: 0 },
                 )
             },
             |trading| {
-                find(
+                set_finding(
                     trading,
                     FindingKind::Forced { order: OrderId(Serial(2)), cause: ForcedCause::Adl, venue_ms: 0 },
                 )
             },
-            |trading| find(trading, FindingKind::TradesLost { from_ms: 0, to_ms: 1 }),
-            |trading| find(trading, FindingKind::TradesLost { from_ms: 0, to_ms: 2 }),
+            |trading| set_finding(trading, FindingKind::TradesLost { from_ms: 0, to_ms: 1 }),
+            |trading| set_finding(trading, FindingKind::TradesLost { from_ms: 0, to_ms: 2 }),
             |trading| _ = books(trading).setting_differences.insert(None, Text::new("a")),
             |trading| _ = books(trading).setting_differences.insert(None, Text::new("b")),
             |trading| books(trading).income.read_to_ms = 1,
-            |trading| _ = row(trading),
-            |trading| row(trading).venue_ms = 5,
-            |trading| row(trading).kind = IncomeKind::Funding,
-            |trading| row(trading).amount = Total::ZERO,
-            |trading| row(trading).symbol = Some(name("BTCUSDT")),
+            |trading| _ = income_row(trading),
+            |trading| income_row(trading).venue_ms = 5,
+            |trading| income_row(trading).kind = IncomeKind::Funding,
+            |trading| income_row(trading).amount = Total::ZERO,
+            |trading| income_row(trading).symbol = Some(name("BTCUSDT")),
             |trading| books(trading).margins.venue_ms = 1,
             |trading| {
                 let margin = AssetMargin { margin_balance: ONE, maintenance_margin: ONE, available: ONE };
@@ -251,8 +263,8 @@ fn each_record_field_counts() {
                 trading.counters.positions =
                     [(PositionKey { position_side: PositionSide::Long, ..key() }, ONE.into())].into()
             },
-            |trading| fail(trading, false),
-            |trading| fail(trading, true),
+            |trading| set_failed_stop(trading, false),
+            |trading| set_failed_stop(trading, true),
             |trading| _ = trading.switches.mass_cancels.insert(Subject::All, MassCancel::default()),
             |trading| _ = flatten(trading),
             |trading| flatten(trading).orders = 1,
@@ -271,6 +283,8 @@ fn each_record_field_counts() {
     );
 }
 
+/// One row more than the account remembers is recorded twice over, each of 1 USDT. The balance must count
+/// each once, also the one that was dropped from the list.
 #[test]
 fn income_beyond_limit_counts_once() {
     let audit = Box::new(Audit {
@@ -310,6 +324,7 @@ fn income_beyond_limit_counts_once() {
 
 const MARGIN: MarginSettings = MarginSettings { leverage: 1, margin_type: MarginType::Cross };
 
+/// Returns the standard desk with `main` as a one-way futures account.
 fn futures_draft() -> Draft {
     let mut draft = standard_draft();
     draft.venues[0].kind = name("binance-usdm");
@@ -323,6 +338,7 @@ fn futures_draft() -> Draft {
     draft
 }
 
+/// Returns an income of 1 USDT whose id is made from `row`.
 fn income(row: usize, venue_ms: i64) -> Income {
     Income {
         venue_ms,

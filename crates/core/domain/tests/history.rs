@@ -1,4 +1,7 @@
 //! Limits of the history in the state: the size of a file, the list of files, and the digest of the open file.
+//!
+//! The history is written in files. The state has the records of the *open* file, and lists the *sealed*
+//! ones, which are complete.
 
 use domain::limits::{HISTORY_BYTES_PER_FILE, HISTORY_BYTES_PER_FILE_BEFORE, HISTORY_FILES_LISTED_MAX};
 use domain::{Action, Audit, Changes, Command, FeatureLevel, Image, Position, SealedHistory, Serial, State};
@@ -11,6 +14,7 @@ const RECORD_BYTES: usize = 4096;
 const BEFORE: FeatureLevel = FeatureLevel(4);
 const BOUNDED: FeatureLevel = domain::level::BOUNDED_HISTORY;
 
+/// Returns a state at a feature level that lists the sealed files 1 to `files`.
 fn state(level: FeatureLevel, files: u64) -> State {
     let file =
         |number| SealedHistory { number, first: Serial(number), last: Serial(number), records: 1, chain: 7 };
@@ -22,7 +26,9 @@ fn state(level: FeatureLevel, files: u64) -> State {
     })
 }
 
+/// Appends `count` audit records of [`RECORD_BYTES`] each.
 fn record(state: &mut State, count: usize) {
+    // A record counts for its texts and 32 bytes.
     let [actor, action, subject] = [""; 3].map(str::to_owned);
     let audit = Audit { wall_ms: 0, actor, action, subject, reason: "x".repeat(RECORD_BYTES - 32) };
     let at = Position { index: 1, offset: 0, term: 1, stamp: None };
@@ -42,12 +48,17 @@ fn file_is_sealed_at_its_size() {
     }
 }
 
+/// The next record trims the list. Each case has the level, the number of sealed files, and the first that
+/// stays listed. Below the level that bounds the history, all stay.
 #[test]
 fn state_lists_only_the_latest_files() {
-    let most = HISTORY_FILES_LISTED_MAX as u64;
-    for (level, files, first) in
-        [(BOUNDED, most, 1), (BOUNDED, most + 1, 2), (BOUNDED, 1000, 1001 - most), (BEFORE, 1000, 1)]
-    {
+    let listed_max = HISTORY_FILES_LISTED_MAX as u64;
+    for (level, files, first) in [
+        (BOUNDED, listed_max, 1),
+        (BOUNDED, listed_max + 1, 2),
+        (BOUNDED, 1000, 1001 - listed_max),
+        (BEFORE, 1000, 1),
+    ] {
         let mut state = state(level, files);
         state.track_changes(false);
         record(&mut state, 1);
@@ -57,18 +68,20 @@ fn state_lists_only_the_latest_files() {
         let removed: Vec<_> = (1..first).map(|number| (number, None)).collect();
         assert_eq!(Changes::from(state.take_changes()).sealed, removed);
 
+        // Sealing goes on after the trimming.
         record(&mut state, HISTORY_BYTES_PER_FILE / RECORD_BYTES - 1);
         assert!(state.sealed_count() > files);
         State::from_image(state.image(), state.digest()).unwrap();
     }
 }
 
+/// A snapshot is refused if two records of the open file are swapped, or one is changed.
 #[test]
 fn running_digest_covers_the_open_file() {
     let mut state = state(BOUNDED, 0);
     record(&mut state, 3);
     State::from_image(state.image(), state.digest()).unwrap();
-    let changes: [fn(&mut Image); 2] = [|it| it.tail.swap(0, 1), |it| it.tail[2].term += 1];
+    let changes: [fn(&mut Image); 2] = [|image| image.tail.swap(0, 1), |image| image.tail[2].term += 1];
     for change in changes {
         let mut image = state.image();
         change(&mut image);

@@ -1,5 +1,8 @@
 //! The limit on keys at its value. The leases of the desk do not count, no command takes the other keys above the limit, and a
 //! transaction is refused for room as a whole or not at all.
+//!
+//! The *desk* is the trading configuration, which names the leases of its bots. A *place* is room for one key
+//! under [`KEYS_MAX`].
 
 use domain::limits::KEYS_MAX;
 use domain::orders::id::Tag;
@@ -48,6 +51,7 @@ impl Store {
         self.state.apply(at, Command::harmless(action)).answer
     }
 
+    /// Makes this the only lease of the desk. The former one becomes an ordinary key.
     fn configure(&mut self, lease: &str) {
         let mut draft = standard_draft();
         draft.strategies[0].lease = lease_name(lease);
@@ -73,7 +77,8 @@ impl Store {
         self.state.key_count() - usize::from(self.state.get(&self.desk_lease).is_some())
     }
 
-    /// Runs a command, and holds it to the rule.
+    /// Runs a command, and asserts the rules at the top of this file: the keys stay within the limit, and
+    /// only a whole command is refused for room, if its new keys do not fit.
     fn check(&mut self, action: Action) -> Answer {
         let before = self.places_taken();
         let is_new = |key: &&Key| **key != self.desk_lease && self.state.get(key).is_none();
@@ -110,6 +115,8 @@ fn delete(name: &str) -> Action {
     Action::Remove { keys: vec![key(name)], holder: None }
 }
 
+/// The lease `k` and one more key fit the last place. A renamed key keeps its place, but the lease has none
+/// to keep.
 #[test]
 fn desk_lease_takes_no_place() {
     let mut store = Store::new();
@@ -140,6 +147,8 @@ fn desk_lease_takes_no_place() {
     assert_eq!(store.check(move_to("queue")), Answer::Value(Some((*b"job").into())));
 }
 
+/// Random commands run on an almost full store, while the desk's lease changes now and then. `Store::check`
+/// has the assertions.
 #[test]
 fn every_command_obeys_key_limit() {
     // A flush would empty the store.

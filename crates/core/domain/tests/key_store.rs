@@ -1,4 +1,8 @@
 //! The key store at its limit: which keys are evicted, which are refused, and that none is ever authorised twice.
+//!
+//! The key is an order's idempotency key, and a *tombstone* remembers it after the order is archived. A full
+//! store evicts the keys with the oldest timestamps. The newest evicted timestamp is the strategy's
+//! *watermark*: unknown keys that are no newer are refused. Keys without a timestamp are *permanent*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +28,7 @@ use crate::desk_properties::{audit, draft, state_of};
 /// Wall clock at log time zero.
 const START_MS: i64 = 1_764_500_000_000;
 
+/// Number of tombstones that the store of these tests holds.
 const CAPACITY: usize = 3;
 
 /// State with a small key store and a clock. Two strategies trade on a direct account.
@@ -56,11 +61,13 @@ impl KeyStoreFixture {
         self.state.apply(Position { index: 1, offset: 0, term: 1, stamp }, Command::harmless(action)).answer
     }
 
+    /// Advances the clock, and applies a tick.
     fn pass(&mut self, ms: u64) {
         self.now_ms += ms;
         self.apply(Action::Tick);
     }
 
+    /// Takes the lease anew, and returns an order under its token.
     fn request(&mut self, strategy: &str, key: &str) -> Submit {
         let (key_of_lease, holder) = (lease_name("desk").key(), (*b"bot").into());
         let acquire = Action::Acquire { key: key_of_lease, holder, ttl_ms: 1000, take_over: true };
@@ -105,6 +112,7 @@ impl KeyStoreFixture {
         assert!(self.state.orders().is_empty());
     }
 
+    /// Submits an order, and returns `authorised`, `existing`, or the code of the first reason against it.
     fn outcome(&mut self, strategy: &str, key: &str) -> &'static str {
         match self.submit(strategy, key) {
             OrderAnswer::Authorized { .. } => "authorised",
@@ -121,6 +129,7 @@ impl KeyStoreFixture {
     }
 }
 
+/// Returns a key whose timestamp is this long after [`START_MS`].
 fn key(offset_ms: i64) -> String {
     format!("{}-a", START_MS + offset_ms)
 }
@@ -132,6 +141,8 @@ fn evicted() -> KeyStoreFixture {
     fixture
 }
 
+/// Up to the watermark every unknown key is refused, used or not. Above it, a kept key finds its order and a
+/// new one passes.
 #[test]
 fn oldest_timestamp_is_evicted_and_refused() {
     let mut fixture = evicted();
@@ -156,11 +167,15 @@ fn replacement_with_evicted_key_is_refused() {
     );
 }
 
+/// Each strategy has its own watermark, so a key of `mm2` passes although it is an hour older than that of
+/// `mm`.
 #[test]
 fn slow_clock_of_other_strategy_passes() {
     assert_eq!(evicted().outcome("mm2", &key(-3_600_000)), "authorised");
 }
 
+/// The key from the future is archived first, but eviction goes by timestamp. Otherwise it would lock out all
+/// keys of the present.
 #[test]
 fn future_key_does_not_raise_watermark() {
     let mut fixture = KeyStoreFixture::new(FeatureLevel::NEWEST);
@@ -169,6 +184,8 @@ fn future_key_does_not_raise_watermark() {
     assert_eq!(fixture.outcome("mm", &key(5)), "authorised");
 }
 
+/// Keys without a timestamp fill the store and the entries' half of the reserve. A key with a timestamp still
+/// passes, and is the one that is evicted.
 #[test]
 fn permanent_keys_stay_and_fill_store() {
     let mut fixture = KeyStoreFixture::new(FeatureLevel::NEWEST);
@@ -181,6 +198,7 @@ fn permanent_keys_stay_and_fill_store() {
     assert_eq!((fixture.outcome("mm", &timed), fixture.outcome("mm", "a")), ("KEY_TOO_OLD", "existing"));
 }
 
+/// Before eviction existed, a full store refused new keys and kept the old ones.
 #[test]
 fn full_store_refuses_below_level_five() {
     let mut fixture = KeyStoreFixture::new(FeatureLevel(4));
@@ -188,6 +206,7 @@ fn full_store_refuses_below_level_five() {
     assert_eq!((fixture.outcome("mm", &key(4)), fixture.outcome("mm", &key(1))), ("FULL", "existing"));
 }
 
+/// Once the watermark is gone, the evicted key is refused for its age.
 #[test]
 fn watermark_expires_with_its_tombstone() {
     let mut fixture = evicted();
@@ -199,6 +218,7 @@ fn watermark_expires_with_its_tombstone() {
     assert_eq!(fixture.outcome("mm", &key(1)), "KEY_EXPIRED");
 }
 
+/// A snapshot is refused if it lacks the watermark, or if any field of it differs.
 #[test]
 fn digest_covers_watermarks() {
     let state = evicted().state;
@@ -215,6 +235,7 @@ fn digest_covers_watermarks() {
     }
 }
 
+/// A snapshot shares the tombstones with the state. An eviction after it was taken must not change it.
 #[test]
 fn frozen_state_ignores_later_evictions() {
     let mut fixture = evicted();
@@ -223,13 +244,15 @@ fn frozen_state_ignores_later_evictions() {
     State::from_image(frozen.image(), digest).unwrap();
 }
 
+/// With the real limit: permanent tombstones fill all places but one. The first key with a timestamp stays,
+/// and the second evicts it.
 #[test]
 fn eviction_begins_beyond_the_limit() {
     let mut fixture = KeyStoreFixture::new(FeatureLevel::NEWEST);
     let (order, strategy) = (OrderId(Serial(1)), name::<StrategyId>("mm"));
     let row = Tombstone { payload: 0, order, filled: Decimal::ZERO, fills: Digest(0), until: None };
     let tombstones =
-        (1..TOMBSTONES_MAX).map(|it| ((strategy.clone(), name(&format!("{it:07}"))), row.clone()));
+        (1..TOMBSTONES_MAX).map(|number| ((strategy.clone(), name(&format!("{number:07}"))), row.clone()));
     fixture.state = state_of(Image { tombstones: tombstones.collect(), ..fixture.state.image() });
     fixture.archive(&[("mm", key(1))]);
     assert_eq!(fixture.outcome("mm", &key(1)), "existing");
@@ -264,17 +287,19 @@ fn step() -> impl Strategy<Value = Step> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
+    /// New keys from skewed clocks and retries are mixed with waits, restarts and restores. Whatever is
+    /// evicted, no key passes twice, and the store stays within its capacity and the reserves.
     #[test]
     fn no_key_is_authorised_twice(steps in prop::collection::vec(step(), 1..120)) {
         let mut fixture = KeyStoreFixture::new(FeatureLevel::NEWEST);
         let (mut sent, mut authorised, mut epochs) = (Vec::new(), BTreeSet::new(), 0);
         let mut newest: BTreeMap<&str, i64> = BTreeMap::new();
         for step in steps {
-            let mut fresh = None;
+            let mut new_key_ms = None;
             let (strategy, key) = match step {
                 Step::New(strategy, clock) => {
-                    fresh = clock.map(|offset_ms| fixture.wall_ms() + offset_ms);
-                    let prefix = fresh.map_or("k".into(), |made_ms| made_ms.to_string());
+                    new_key_ms = clock.map(|offset_ms| fixture.wall_ms() + offset_ms);
+                    let prefix = new_key_ms.map_or("k".into(), |made_ms| made_ms.to_string());
                     sent.push((strategy, format!("{prefix}-{}", sent.len())));
                     sent[sent.len() - 1].clone()
                 }
@@ -296,8 +321,9 @@ proptest! {
                     continue;
                 }
             };
+
             let outcome = fixture.outcome(strategy, &key);
-            if let Some(made_ms) = fresh {
+            if let Some(made_ms) = new_key_ms {
                 // A key that is newer than all of its strategy always passes.
                 let newest = newest.entry(strategy).or_insert(0);
                 prop_assert!(outcome == "authorised" || made_ms <= *newest && outcome == "KEY_TOO_OLD", "{outcome}");
@@ -310,6 +336,8 @@ proptest! {
     }
 }
 
+/// Keys without a timestamp fill the store, and then the half of the strategy's reserve that entries may use.
+/// A restart does not give the reserve back.
 #[test]
 fn full_key_store_keeps_a_reserve() {
     let mut fixture = KeyStoreFixture::new(domain::level::RISK_RULES);

@@ -1,4 +1,7 @@
 //! Commands on switches and take-overs of leases run once however late a copy comes, within the limits of what the state keeps for that.
+//!
+//! The outcome of an ordinary command is forgotten after [`CLIENT_OUTCOME_MS`], and a copy then runs again. A
+//! *take-over* is a holder's acquisition of its own lease under a new token.
 
 use domain::limits::{CLIENT_OUTCOME_MS, LASTING_OUTCOMES_MAX, RELEASED_SCOPES_MAX, VALID_MS};
 use domain::orders::reason::Mode;
@@ -14,6 +17,7 @@ const YEAR_MS: u64 = 365 * 24 * 3_600_000;
 struct Log(State);
 
 impl Log {
+    /// Returns an empty state at a feature level.
     fn at(level: FeatureLevel) -> Self {
         let mut log = Self(State::default());
         log.apply(0, Command::harmless(Action::RaiseLevel { level, audit: audit() }));
@@ -29,6 +33,8 @@ impl Log {
         self.send_action(after_ms, id, Action::Trading(Box::new(action)))
     }
 
+    /// Applies an action as the client's request `id`, after `after_ms` of log time. Its deadline is always
+    /// new, as if a frozen node had only now proposed it.
     fn send_action(&mut self, after_ms: u64, id: usize, action: Action) -> Outcome {
         let once = IdempotencyKey {
             id: RequestId::Client((id as u128).to_le_bytes()),
@@ -38,6 +44,7 @@ impl Log {
         self.apply(after_ms, Command { once: Some(once), action })
     }
 
+    /// Replaces the state by that of its snapshot.
     fn restart(&mut self) {
         self.0 = State::from_image(self.0.image(), self.0.digest()).expect("the same state");
     }
@@ -56,6 +63,8 @@ fn mode(mode: Mode) -> TradingAction {
     TradingAction::SetMode { subject: Subject::All, mode, audit: audit() }
 }
 
+/// An operator sets a switch and takes that back. A year later a copy of the first command arrives. From
+/// level 7 on it is a repetition and changes nothing; before, it runs again.
 #[test]
 fn late_copy_leaves_last_decision() {
     for (level, runs_once) in [(FeatureLevel(6), false), (level::PROTECTION, true)] {
@@ -82,6 +91,8 @@ fn take_over() -> Action {
     Action::Acquire { key, holder: (*b"bot").into(), ttl_ms: 3_600_000, take_over: true }
 }
 
+/// A copy arrives after an ordinary outcome would have expired. If it ran again, it would fence its own
+/// sender.
 #[test]
 fn late_take_over_keeps_the_token() {
     for (level, runs_once) in [(FeatureLevel(6), false), (level::TAKE_OVERS_RUN_ONCE, true)] {
@@ -94,6 +105,7 @@ fn late_take_over_keeps_the_token() {
     }
 }
 
+/// One take-over more than are kept drops the oldest take-over, and not the older kill switch.
 #[test]
 fn take_overs_push_out_no_switch() {
     let mut log = Log::at(level::TAKE_OVERS_RUN_ONCE);
@@ -108,6 +120,7 @@ fn take_overs_push_out_no_switch() {
     assert!(!log.send_action(0, 1, take_over()).repeated);
 }
 
+/// The outcome of a switch never expires, but it refuses other requests under its id only for the usual time.
 #[test]
 fn id_becomes_free_for_other_requests() {
     let mut log = Log::at(level::PROTECTION);
@@ -118,6 +131,8 @@ fn id_becomes_free_for_other_requests() {
     assert!(log.0.trading().switches.kills.contains_key(&Subject::All));
 }
 
+/// With one switch more than are kept, the oldest outcome (id 0) expires like an ordinary one, and the next
+/// stays.
 #[test]
 fn oldest_outcome_beyond_limit_expires() {
     let mut log = Log::at(level::PROTECTION);
@@ -131,6 +146,8 @@ fn oldest_outcome_beyond_limit_expires() {
     assert!(!log.send(0, 0, kill(true)).repeated);
 }
 
+/// With one released scope too many, the oldest release is dropped. It then counts as a release of all
+/// scopes, under its own serial.
 #[test]
 fn oldest_release_beyond_limit_covers_all() {
     let mut log = Log::at(level::PROTECTION);

@@ -1,4 +1,7 @@
 //! The state of leases: only the present token writes it, a change happens whole or not at all, and each limit holds at its value.
+//!
+//! The state of a lease is a set of named values that outlive its holders. A *grant* is one holding of the
+//! lease, under one token.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,6 +51,7 @@ impl Log {
         self.apply(0, Action::Bot(Box::new(BotAction::WriteState(write))))
     }
 
+    /// Takes the lease, and writes values of these keys and lengths in one change.
     fn set(&mut self, lease: &str, values: impl IntoIterator<Item = (String, usize)>) -> Result<(), Refusal> {
         let token = self.take(lease);
         let change = values.into_iter().map(|(key, bytes)| (key.into(), Some(vec![7; bytes].into())));
@@ -58,6 +62,7 @@ impl Log {
         }
     }
 
+    /// Writes values of the greatest size that take `bytes` together.
     fn fill(&mut self, lease: &str, bytes: usize) {
         for number in 0..bytes / STATE_VALUE_BYTES_MAX {
             assert_eq!(self.set(lease, [large_value(number)]), Ok(()));
@@ -81,6 +86,8 @@ fn large_value(number: usize) -> (String, usize) {
     (key, bytes)
 }
 
+/// Each pair has a change at a limit and one just beyond: the shortest and the longest key, the longest
+/// value, the number of keys, and the total size.
 #[test]
 fn change_is_limited() {
     let key = |bytes| vec![("k".repeat(bytes), 1)];
@@ -102,6 +109,7 @@ fn change_is_limited() {
     }
 }
 
+/// First one lease is full, and then all state.
 #[test]
 fn full_state_evicts_nothing_and_can_shrink() {
     let small = || [("small".to_owned(), 0)];
@@ -114,6 +122,7 @@ fn full_state_evicts_nothing_and_can_shrink() {
     assert_eq!(log.set("swing", small()), Err(Refusal::Full));
     assert_eq!(log.0.lease_states().size(), ALL_STATE_BYTES_MAX);
 
+    // A value can still be replaced. A shorter one frees just the room that the smallest value counts for.
     let (key, bytes) = large_value(0);
     assert_eq!(log.set("grid", [(key.clone(), bytes)]), Ok(()));
     assert_eq!(log.set("grid", [(key, bytes - STATE_VALUE_BYTES_MIN)]), Ok(()));
@@ -149,6 +158,8 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 proptest! {
+    /// Compares the state with a plain map. A write must pass exactly if its token is the lease's present one
+    /// and its guard holds. The flag of a generated guard says whether it is to hold.
     #[test]
     fn state_is_what_its_holders_wrote(steps in vec((0..LEASES.len(), step()), 0..60)) {
         let mut log = Log::new();
@@ -181,7 +192,7 @@ proptest! {
                     prop_assert_eq!(matches!(answer, Answer::Lease { granted: true, .. }), passes);
 
                     if passes {
-                        expected.retain(|(of, key), _| *of != lease || !(clears || change.0.contains_key(key)));
+                        expected.retain(|(owner, key), _| *owner != lease || !(clears || change.0.contains_key(key)));
                         let written = change.0.into_iter().filter_map(|(key, value)| Some((key, value?)));
                         expected.extend(written.map(|(key, value)| ((lease, key), (value, log.0.serial()))));
                     }
@@ -191,6 +202,8 @@ proptest! {
             let rows = log.0.lease_states().iter();
             let found = rows.map(|((lease, key), value)| ((lease.as_str(), key.clone()), (value.bytes.clone(), value.revision)));
             prop_assert_eq!(BTreeMap::from_iter(found), expected.clone());
+
+            // All values are tiny, so each counts for the minimum.
             prop_assert_eq!(log.0.lease_states().size(), expected.len() * STATE_VALUE_BYTES_MIN);
         }
     }

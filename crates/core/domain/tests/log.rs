@@ -1,4 +1,7 @@
 //! Generators of random logs. They use few keys, holders and ids, so that commands often conflict.
+//!
+//! A value just beyond a limit, such as a key of 1,025 bytes or database 16, is generated now and then, so
+//! that commands are also refused.
 
 use std::sync::Arc;
 
@@ -37,14 +40,17 @@ pub(crate) enum Time {
     Unstamped,
 }
 
+/// Deadline of a command's idempotency key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Valid {
     ForMs(u64),
     /// A copy of the last command with this id, like a duplicate made by the network.
     Copy,
+    /// A deadline that has passed.
     UntilBefore,
 }
 
+/// Generates a log of up to 79 commands, of which three in ten have an idempotency key.
 pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
     let step =
         (time(), any::<bool>(), option::weighted(0.3, (request_id(), valid(), fingerprint())), action());
@@ -126,6 +132,8 @@ fn node() -> impl Strategy<Value = NodeId> {
     (1..6_u64).prop_map(NodeId)
 }
 
+/// Generates an action on keys, leases, scripts or the cluster, or a transaction of such actions. It
+/// generates none on orders or trading.
 pub(crate) fn action() -> impl Strategy<Value = Action> {
     let token = || option::of((0..100_u64).prop_map(|token| Token::from_u64(token).expect("small")));
     let condition = prop_oneof![
@@ -144,6 +152,7 @@ pub(crate) fn action() -> impl Strategy<Value = Action> {
         ExpireCondition::HasEndAndLater,
         ExpireCondition::HasEndAndEarlier,
     ]);
+
     let keys = prop_oneof![
         4 => (key(), value(), condition, expiry(), any::<bool>()).prop_map(
             |(key, value, condition, expiry, previous)| Action::Set { key, value, condition, expiry, previous },
@@ -163,6 +172,7 @@ pub(crate) fn action() -> impl Strategy<Value = Action> {
         8 => (key(), alteration()).prop_map(|(key, alteration)| Action::Alter { key, alteration }),
         1 => (option::of(0..17_u8), audit()).prop_map(|(database, audit)| Action::Flush { database, audit }),
     ];
+
     let leases = prop_oneof![
         4 => (key(), value(), ttl_ms(), any::<bool>())
             .prop_map(|(key, holder, ttl_ms, take_over)| Action::Acquire { key, holder, ttl_ms, take_over }),
@@ -170,6 +180,7 @@ pub(crate) fn action() -> impl Strategy<Value = Action> {
             .prop_map(|(key, holder, token, ttl_ms)| Action::Renew { key, holder, token, ttl_ms }),
         1 => (key(), value(), token()).prop_map(|(key, holder, token)| Action::Release { key, holder, token, is_failure: false }),
     ];
+
     let nodes = || vec(node(), 0..4);
     let cluster = prop_oneof![
         Just(Action::Tick),
@@ -191,12 +202,14 @@ pub(crate) fn action() -> impl Strategy<Value = Action> {
             audit,
         }),
     ];
+
     let publish = (value(), value(), any::<bool>())
         .prop_map(|(channel, message, sharded)| Action::Publish(Published { channel, message, sharded }));
     let scripts = prop_oneof![
         3 => value().prop_map(|source| Action::LoadScript(Script::new(source))),
         1 => Just(Action::FlushScripts),
     ];
+
     let on_keys = prop_oneof![8 => keys, 10 => leases, 2 => publish, 1 => scripts].boxed();
     let cluster = cluster.boxed();
     // Rarely with an action that is not allowed in a transaction.
@@ -210,6 +223,8 @@ fn side() -> impl Strategy<Value = Side> {
     select(vec![Side::Left, Side::Right])
 }
 
+/// Generates a change of a hash, a list, a set or a sorted set, with extreme numbers among its indexes and
+/// increments.
 fn alteration() -> impl Strategy<Value = Alteration> {
     let by = || select(vec![0, 1, -1, i64::MIN]);
     let place = || select(vec![0, 1, -1, 2, -3, i64::MIN, i64::MAX]);
@@ -219,6 +234,7 @@ fn alteration() -> impl Strategy<Value = Alteration> {
         1 => vec(value(), 0..4).prop_map(|fields| HashChange::Remove { fields }),
         1 => (value(), by()).prop_map(|(field, by)| HashChange::Increment { field, by }),
     ];
+
     let list = prop_oneof![
         4 => (side(), vec(value(), 0..4), any::<bool>())
             .prop_map(|(side, elements, if_present)| ListChange::Push { side, elements, if_present }),
@@ -227,11 +243,13 @@ fn alteration() -> impl Strategy<Value = Alteration> {
         1 => (place(), value()).prop_map(|(index, element)| ListChange::Set { index, element }),
         1 => (place(), place()).prop_map(|(start, stop)| ListChange::Trim { start, stop }),
     ];
+
     let members = || vec(value(), 0..4);
     let set = prop_oneof![
         2 => members().prop_map(|members| SetChange::Add { members }),
         1 => members().prop_map(|members| SetChange::Remove { members }),
     ];
+
     let condition = || select(ScoreCondition::ALL.to_vec());
     let bound = || (score(), any::<bool>()).prop_map(|(score, excluded)| ScoreBound { score, excluded });
     let sorted_set = prop_oneof![
@@ -246,6 +264,7 @@ fn alteration() -> impl Strategy<Value = Alteration> {
         1 => (place(), place()).prop_map(|(start, stop)| SortedSetChange::RemoveByRank { start, stop }),
         1 => (any::<bool>(), 0..3_u64).prop_map(|(greatest, count)| SortedSetChange::Pop { greatest, count }),
     ];
+
     prop_oneof![
         hash.prop_map(Alteration::Hash),
         list.prop_map(Alteration::List),
@@ -268,6 +287,7 @@ fn guard() -> impl Strategy<Value = Guard> {
     ]
 }
 
+/// Returns the record of a new leader, with arbitrary times.
 pub(crate) fn tenure(term: u64, node: NodeId) -> Tenure {
     Tenure {
         term,

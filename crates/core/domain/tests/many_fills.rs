@@ -1,4 +1,7 @@
 //! Tests of an order at the limit of its fills, and of the position that its fills and its booking add up to.
+//!
+//! A *booking* is a filled quantity that counts in the position although its fills are missing. An *external*
+//! order is one that the venue shows, and that was not submitted here.
 
 use std::ops::Range;
 
@@ -21,6 +24,7 @@ const MAX_BEFORE: u64 = FILLS_PER_ORDER_MAX_BEFORE as u64;
 struct Log(State);
 
 impl Log {
+    /// Returns a state at a feature level, in which the venue has shown the order.
     fn at(level: FeatureLevel) -> Self {
         let mut log = Self(State::default());
         log.apply(Action::RaiseLevel { level, audit: audit() });
@@ -36,16 +40,19 @@ impl Log {
         self.apply(Action::Order(Box::new(OrderAction::Report(report))));
     }
 
+    /// Reports the trades with these ids, in as few reports as possible.
     fn fill(&mut self, by: ReportSource, numbers: Range<u64>) {
         for trades in numbers.map(trade).collect::<Vec<_>>().chunks(TRADES_PER_REPORT_MAX) {
             self.report(Report { by, ..report(Fact::Trades(trades.to_vec())) });
         }
     }
 
+    /// Reports that the venue has canceled the order after this quantity was filled.
     fn cancel_at(&mut self, executed: u64) {
         self.report(report(Fact::Status { status: VenueStatus::Canceled, cumulative: executed.into() }));
     }
 
+    /// Resolves the order as an operator, which books the quantity of its missing fills.
     fn resolve(&mut self) {
         self.apply(Action::Order(Box::new(OrderAction::Resolve { order: self.order().id, audit: audit() })));
     }
@@ -54,6 +61,7 @@ impl Log {
         self.0.orders().iter().next().expect("it was reported")
     }
 
+    /// Asserts that the order's filled quantity and the position both have this size.
     #[track_caller]
     fn assert_bought(&self, quantity: u64) {
         let position = self.0.trading().counters.positions.values().copied().fold(Total::ZERO, Total::plus);
@@ -106,6 +114,8 @@ fn trade(number: u64) -> (FillKey, Fill) {
     )
 }
 
+/// An order keeps no fills beyond its limit, but their quantity must count, and only once however often they
+/// are reported.
 #[test]
 fn fills_beyond_limit_count_once() {
     let mut log = Log::at(level::MANY_FILLS);
@@ -133,6 +143,8 @@ fn fills_beyond_limit_count_once() {
     log.assert_bought(MAX + 12);
 }
 
+/// At level 4 a fill beyond the old limit is lost. After the raise a known fill leaves the digest as it is,
+/// and further ones count.
 #[test]
 fn old_limit_holds_until_level_rises() {
     let mut log = Log::at(FeatureLevel(4));
@@ -150,6 +162,8 @@ fn old_limit_holds_until_level_rises() {
     log.assert_bought(MAX_BEFORE + 5);
 }
 
+/// The fills are shared between the versions of an order: after a new one, all earlier ones still have their
+/// addresses.
 #[test]
 fn new_fill_copies_no_other_fill() {
     let mut log = Log::at(level::MANY_FILLS);
@@ -159,10 +173,15 @@ fn new_fill_copies_no_other_fill() {
     log.fill(ReportSource::Venue, 150..151);
     let after = log.order().evidence();
     assert!(
-        before.fills.iter().all(|(key, fill)| after.fills.get(key).is_some_and(|it| std::ptr::eq(it, fill)))
+        before
+            .fills
+            .iter()
+            .all(|(key, fill)| after.fills.get(key).is_some_and(|shared| std::ptr::eq(shared, fill)))
     );
 }
 
+/// Each pair says whether "forgotten" and "acknowledged" would be news. Only the one that contradicts the
+/// last report is, also after a resolution.
 #[test]
 fn forgotten_order_shown_again_is_news() {
     let mut log = Log::at(level::RESOLUTIONS);
@@ -175,16 +194,18 @@ fn forgotten_order_shown_again_is_news() {
 }
 
 proptest! {
+    /// The order is canceled with 8 filled, and its fills arrive in any order. From the operator's resolution
+    /// on, the position must stay 8: a late fill replaces its part of the booking.
     #[test]
-    fn found_fills_replace_their_booking(fills in vec((0..8_u64, any::<bool>()), 7..20), known in 0..7_usize) {
+    fn found_fills_replace_their_booking(fills in vec((0..8_u64, any::<bool>()), 7..20), resolved_at in 0..7_usize) {
         let mut log = Log::at(level::RESOLUTIONS);
         log.cancel_at(8);
         for (step, (number, is_hint)) in fills.into_iter().enumerate() {
-            if step == known {
+            if step == resolved_at {
                 log.resolve();
             }
             log.fill(if is_hint { ReportSource::Bot } else { ReportSource::Venue }, number..number + 1);
-            if step >= known {
+            if step >= resolved_at {
                 log.assert_bought(8);
                 prop_assert!(log.order().settled_at.is_some() && log.order().exposure().is_none());
             }

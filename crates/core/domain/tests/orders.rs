@@ -115,6 +115,7 @@ impl Runner for Script {
 }
 
 impl Script {
+    /// Runs the command `order`: records the script's order, not authorised yet.
     fn record(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String> {
         let side = side(args.next_pos().ok_or("which side?")?)?;
         let quantity = args.next_pos().ok_or("how much?")?.parse()?;
@@ -147,6 +148,8 @@ impl Script {
         Ok(String::new())
     }
 
+    /// Runs `deny`, `authorize`, `cancel` or `replace`. Returns the reason if the order's status refuses it,
+    /// and otherwise an empty text.
     fn request(&mut self, name: &str, args: &mut ArgumentConsumer<'_>) -> Result<String> {
         let (serial, present) = (self.serial, self.present);
         let order = self.order.as_mut().ok_or("there is no order")?;
@@ -173,6 +176,7 @@ impl Script {
         Ok(answer.err().map_or(String::new(), |reason| format!("{reason}; ")))
     }
 
+    /// Parses a report and adds it to the order. Returns a remark if nothing in it was new.
     fn report(&mut self, by: ReportSource, args: &mut ArgumentConsumer<'_>) -> Result<String> {
         let venue_ms = args.take_key("ms").map(str::parse).transpose()?;
         let venue_order_id: Option<VenueOrderId> = args.take_key("id").map(str::parse).transpose()?;
@@ -190,11 +194,15 @@ impl Script {
             fact,
         };
         assert_eq!(report.faults(), []);
+
+        // Without an order, the report creates an external one.
         let Some(order) = &mut self.order else {
             self.order =
                 Order::external(OrderId(self.serial), &report, self.present.now, FeatureLevel::NEWEST);
             return Ok(String::new());
         };
+
+        // Every report is added twice, to check that a repetition changes nothing.
         assert!(order.matches(&report));
         let is_new = order.report(&report, self.bots, self.serial, self.present.now, FeatureLevel::NEWEST);
         assert!(
@@ -204,6 +212,7 @@ impl Script {
         Ok(if is_new { "" } else { "nothing new; " }.to_owned())
     }
 
+    /// Formats the order in one line: status, fills, flags and contradictions.
     fn summary(&self) -> String {
         let Some(order) = &self.order else { return "no order".to_owned() };
         let evidence = order.evidence();
@@ -213,13 +222,15 @@ impl Script {
         for word in order.flags().words() {
             write!(text, ", {word}").expect("a string takes it");
         }
-        let why: Vec<&str> = order.contradictions().iter().map(|it| it.as_str()).collect();
+        let why: Vec<&str> =
+            order.contradictions().iter().map(|contradiction| contradiction.as_str()).collect();
         if !why.is_empty() {
             write!(text, ": {}", why.join(", ")).expect("a string takes it");
         }
         text + if order.settled_at.is_some() { ", settled" } else { "" }
     }
 
+    /// Returns the output of `show`: all data of the order, and the facts from the venue and from bots.
     fn show(&self) -> Result<String> {
         let order = self.order.as_ref().ok_or("there is no order")?;
         let mut text = String::new();
@@ -248,8 +259,8 @@ impl Script {
             writeln!(text, "cancels {}", list(&order.cancels))?;
         }
         for (who, evidence) in [("venue", &order.venue), ("bots", &order.hints)] {
-            for said in said(evidence) {
-                writeln!(text, "{who}: {said}")?;
+            for line in fact_lines(evidence) {
+                writeln!(text, "{who}: {line}")?;
             }
         }
         Ok(text)
@@ -261,7 +272,7 @@ fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
 }
 
 /// Prints the facts of the evidence, one a line.
-fn said(evidence: &Evidence) -> Vec<String> {
+fn fact_lines(evidence: &Evidence) -> Vec<String> {
     let Evidence { ends, fills, .. } = evidence;
     let words = [
         (evidence.acknowledged, "acknowledged"),
@@ -270,22 +281,22 @@ fn said(evidence: &Evidence) -> Vec<String> {
         (ends.filled, "filled"),
         (ends.canceled, "canceled"),
     ];
-    let mut said: Vec<String> =
-        words.into_iter().filter(|(is_said, _)| *is_said).map(|(_, word)| word.to_owned()).collect();
-    said.extend(ends.expired.as_ref().map(|why| format!("expired {why}")));
-    said.extend(ends.rejected.as_ref().map(|why| format!("rejected {}", why.code)));
-    said.extend(evidence.refused.as_ref().map(|why| format!("refused {}", why.code)));
-    said.extend(evidence.unknown.iter().map(|cause| format!("unknown, {cause}")));
+    let mut lines: Vec<String> =
+        words.into_iter().filter(|(is_set, _)| *is_set).map(|(_, word)| word.to_owned()).collect();
+    lines.extend(ends.expired.as_ref().map(|why| format!("expired {why}")));
+    lines.extend(ends.rejected.as_ref().map(|why| format!("rejected {}", why.code)));
+    lines.extend(evidence.refused.as_ref().map(|why| format!("refused {}", why.code)));
+    lines.extend(evidence.unknown.iter().map(|cause| format!("unknown, {cause}")));
     if !evidence.venue_order_ids.is_empty() {
-        said.push(format!("venue order id {}", list(&evidence.venue_order_ids)));
+        lines.push(format!("venue order id {}", list(&evidence.venue_order_ids)));
     }
-    said.extend(evidence.cumulative.map(|quantity| format!("{quantity} filled")));
-    said.extend(evidence.final_quantity.map(|quantity| format!("{quantity} filled at the close")));
-    said.extend(evidence.terms.as_ref().map(|(_, terms)| {
+    lines.extend(evidence.cumulative.map(|quantity| format!("{quantity} filled")));
+    lines.extend(evidence.final_quantity.map(|quantity| format!("{quantity} filled at the close")));
+    lines.extend(evidence.terms.as_ref().map(|(_, terms)| {
         let quantity = terms.quantity.map_or("?".to_owned(), |quantity| quantity.to_string());
         format!("terms {} {quantity}", terms.side.as_str())
     }));
-    said.extend(fills.iter().map(|(key, fill)| {
+    lines.extend(fills.iter().map(|(key, fill)| {
         let what = if fill.is_bust { "bust" } else { "trade" };
         let fee = fill
             .commission
@@ -293,15 +304,17 @@ fn said(evidence: &Evidence) -> Vec<String> {
             .map_or(String::new(), |fee| format!(", fee {} {}", fee.amount, fee.asset));
         format!("{what} {} of {}: {} at {}{fee}", key.trade, key.venue_order_id, fill.quantity, fill.price)
     }));
-    said.extend(evidence.cancels.iter().map(|(serial, cancel)| {
+    lines.extend(evidence.cancels.iter().map(|(serial, cancel)| {
         let words =
             [(cancel.unknown, "unknown"), (cancel.refused.is_some(), "refused"), (cancel.done, "done")];
-        let words = words.into_iter().filter_map(|(is_said, word)| is_said.then_some(word));
+        let words = words.into_iter().filter_map(|(is_set, word)| is_set.then_some(word));
         format!("cancel {serial} {}", list(words))
     }));
-    said
+    lines
 }
 
+/// Parses a fact of the list at the top of this file. `id` is the venue's order id in the report, which a
+/// trade takes by default.
 pub(crate) fn fact(args: &mut ArgumentConsumer<'_>, id: Option<&VenueOrderId>) -> Result<Fact> {
     let name = args.next_pos().ok_or("what is said?")?;
     let status = match name {
@@ -350,6 +363,7 @@ pub(crate) fn fact(args: &mut ArgumentConsumer<'_>, id: Option<&VenueOrderId>) -
     })
 }
 
+/// Parses a trade, or with `is_bust` its annulment. The price is 100 by default.
 fn trade(
     is_bust: bool,
     args: &mut ArgumentConsumer<'_>,
@@ -417,6 +431,7 @@ fn quantity(args: &mut ArgumentConsumer<'_>) -> Result<Decimal> {
     Ok(args.next_pos().ok_or("how much?")?.parse()?)
 }
 
+/// Parses the venue's error code. The default is Binance's code for a rejected order.
 fn rejection(args: &mut ArgumentConsumer<'_>) -> Rejection {
     Rejection { code: Text::new(args.next_pos().unwrap_or("-2010")), message: Text::default() }
 }

@@ -1,5 +1,8 @@
 //! Property tests of `State::apply`: two states apply random commands at random times. After each command the states must be
 //! equal and all invariants must hold.
+//!
+//! The *serial* is the sequence number of the changes of the state. In each check, `before` is a copy of the
+//! state from before the command.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,12 +46,13 @@ impl Run {
         }
     }
 
+    /// Applies one command to both states, and checks every invariant.
     fn step(&mut self, step: Step) {
-        self.at = self.place(step.time);
+        self.at = self.next_position(step.time);
         let command = self.command(step);
         let before = self.state.image();
         let digest_before = self.state.digest();
-        let expected = self.on_a_scratch(&command);
+        let expected = self.run_on_scratch(&command);
         let outcome = self.state.apply(self.at, command.clone());
 
         let twin_outcome = self.twin.apply(self.at, command.clone());
@@ -56,21 +60,22 @@ impl Run {
         assert_eq!(self.state.digest(), self.twin.digest());
         assert_ne!(self.state.digest(), digest_before, "the serial alone makes it another state");
 
-        self.time_and_serial(&before, &outcome);
-        self.ends();
-        self.tokens(&before, &outcome);
-        self.nothing_but_what_was_done(&before, &outcome);
-        self.once(&command, &outcome);
-        self.lease(&before, &command, &outcome);
-        self.values(&before, &command, &outcome);
-        self.counts();
-        self.guards(&before, &command, &outcome);
+        self.check_time_and_serial(&before, &outcome);
+        self.check_expiries();
+        self.check_tokens(&before, &outcome);
+        self.check_refusal_changes_nothing(&before, &outcome);
+        self.check_runs_once(&command, &outcome);
+        self.check_lease(&before, &command, &outcome);
+        self.check_values(&before, &command, &outcome);
+        self.check_counts();
+        self.check_guards(&before, &command, &outcome);
         if let Some(expected) = expected {
-            self.scratch(&command, &outcome, &expected);
+            self.check_against_scratch(&command, &outcome, &expected);
         }
     }
 
-    fn place(&self, time: Time) -> Position {
+    /// Returns the position in the log of the next command, with the timestamp that `time` describes.
+    fn next_position(&self, time: Time) -> Position {
         let Position { index, offset, term, stamp } = self.at;
         let now_ns = self.state.now().as_ns();
         let stamp = match time {
@@ -85,6 +90,8 @@ impl Run {
         Position { index: index + 1, offset: 0, term, stamp }
     }
 
+    /// Makes the command of a step: fills in the key's present token and the deadline, which depend on the
+    /// state.
     fn command(&mut self, step: Step) -> Command {
         let Step { token_of_holder, once, mut action, .. } = step;
         if let Action::Renew { key, token, .. } | Action::Release { key, token, .. } = &mut action
@@ -92,6 +99,7 @@ impl Run {
         {
             *token = self.state.get(key).map(|entry| entry.token);
         }
+
         let now = self.state.now();
         let once = once.map(|(id, valid, fingerprint)| match (valid, self.last.get(&id)) {
             (Valid::Copy, Some(last)) => *last,
@@ -107,25 +115,26 @@ impl Run {
 
     /// Checks that only a timestamp of the right term advances log time, never back, and that each expiry and each command takes
     /// a serial.
-    fn time_and_serial(&self, before: &Image, outcome: &Outcome) {
+    fn check_time_and_serial(&self, before: &Image, outcome: &Outcome) {
         let expected = match self.at.stamp {
             Some(Stamp { term, time }) if term == self.at.term => before.now.max(time),
             _ => before.now,
         };
+
         let state = &self.state;
         assert_eq!(state.now(), expected);
-        let ended = before
+        let expired_count = before
             .keys
             .iter()
             .filter(|(_, entry)| entry.expires_at.is_some_and(|end| end <= expected))
             .count();
-        assert_eq!(state.serial().0, before.serial.0 + ended as u64 + outcome.serials());
+        assert_eq!(state.serial().0, before.serial.0 + expired_count as u64 + outcome.serials());
         assert!(outcome.repeated || outcome.made.serial.0 + outcome.serials() == state.serial().0 + 1);
         assert!(outcome.made.serial <= state.serial());
     }
 
     /// Checks that no key outlives its expiry, and that the next expiry is the earliest one.
-    fn ends(&self) {
+    fn check_expiries(&self) {
         let ends: Vec<LogTime> = self.state.keys().filter_map(|(_, entry)| entry.expires_at).collect();
         assert!(ends.iter().all(|end| *end > self.state.now()));
         assert_eq!(self.state.next_end(), ends.iter().min().copied());
@@ -135,7 +144,7 @@ impl Run {
 
     /// Checks that a key keeps its token while it keeps its value. A new token must be greater than all earlier ones of the key,
     /// and be that of the command or of an action in it.
-    fn tokens(&mut self, before: &Image, outcome: &Outcome) {
+    fn check_tokens(&mut self, before: &Image, outcome: &Outcome) {
         for (key, entry) in self.state.keys() {
             let was = find(before, key);
             let kept = was.is_some_and(|was| was.token == entry.token);
@@ -153,7 +162,7 @@ impl Run {
     }
 
     /// Checks that a refused or repeated command changes only the log time, the serial, and the outcomes.
-    fn nothing_but_what_was_done(&self, before: &Image, Outcome { repeated, answer, .. }: &Outcome) {
+    fn check_refusal_changes_nothing(&self, before: &Image, Outcome { repeated, answer, .. }: &Outcome) {
         if *repeated || matches!(answer, Answer::Refused(_)) {
             let after = self.state.image();
             let mut expected = before.clone();
@@ -168,7 +177,7 @@ impl Run {
     }
 
     /// Checks that at most one copy of a command runs, and that its outcome is remembered.
-    fn once(&mut self, command: &Command, Outcome { made, repeated, answer }: &Outcome) {
+    fn check_runs_once(&mut self, command: &Command, Outcome { made, repeated, answer }: &Outcome) {
         let Some(IdempotencyKey { id, valid_until, fingerprint }) = command.once else {
             assert!(!repeated);
             return;
@@ -176,23 +185,24 @@ impl Run {
         let ran = !repeated
             && !matches!(answer, Answer::Refused(Refusal::Late | Refusal::StaleStamp | Refusal::ReusedId));
         let image = self.state.image();
-        let remembered = image.outcomes.iter().find(|(known, _)| *known == id).map(|(_, row)| row);
+        let stored = image.outcomes.iter().find(|(known, _)| *known == id).map(|(_, row)| row);
+
         if ran {
             assert!(self.ran.insert((id, valid_until)), "two copies of {id:?} ran");
-            let remembered = remembered.expect("it ran");
-            assert_eq!((&remembered.made, &remembered.answer), (made, answer));
-            let least = match id {
+            let stored = stored.expect("it ran");
+            assert_eq!((&stored.made, &stored.answer), (made, answer));
+            let kept_until_min = match id {
                 RequestId::Client(_) => self.state.now().plus_ms(CLIENT_OUTCOME_MS),
                 RequestId::Node { .. } => valid_until,
             };
-            assert!(remembered.until >= least.max(valid_until));
+            assert!(stored.until >= kept_until_min.max(valid_until));
         }
         if *repeated {
-            assert_eq!(remembered.map(|row| row.made), Some(*made));
+            assert_eq!(stored.map(|row| row.made), Some(*made));
         }
 
         // An id is bound to the request that ran under it.
-        let bound_to = remembered.and_then(|row| row.fingerprint);
+        let bound_to = stored.and_then(|row| row.fingerprint);
         let is_other = bound_to.is_some() && fingerprint.is_some() && bound_to != fingerprint;
         if *answer != Answer::Refused(Refusal::StaleStamp) {
             assert_eq!(*answer == Answer::Refused(Refusal::ReusedId), is_other);
@@ -201,7 +211,7 @@ impl Run {
     }
 
     /// Checks that a lease is granted only if it was free or its own holder takes it over, and for the requested TTL.
-    fn lease(&self, before: &Image, command: &Command, outcome: &Outcome) {
+    fn check_lease(&self, before: &Image, command: &Command, outcome: &Outcome) {
         let now = self.state.now();
         let (key, holder) = match (&command.action, &outcome.answer) {
             (
@@ -210,20 +220,22 @@ impl Run {
             ) => (key, holder),
             _ => return,
         };
+
         let entry = self.state.get(key).expect("it was granted");
         // A repetition can have another action than the command that ran.
         if outcome.repeated {
             return;
         }
-        let living = find(before, key).filter(|entry| entry.expires_at.is_none_or(|end| end > now));
+
+        let unexpired = find(before, key).filter(|entry| entry.expires_at.is_none_or(|end| end > now));
         assert_eq!(entry.value.string(), Ok(holder));
         match &command.action {
             Action::Acquire { ttl_ms, take_over, .. } => {
-                assert!(living.is_none_or(|was| *take_over && was.value == holder.clone().into()));
+                assert!(unexpired.is_none_or(|was| *take_over && was.value == holder.clone().into()));
                 assert_eq!(entry.expires_at, Some(now.plus_ms(*ttl_ms)));
             }
             Action::Renew { token, .. } => {
-                let was = living.expect("nothing else is renewed");
+                let was = unexpired.expect("nothing else is renewed");
                 assert_eq!((was.value.string(), was.token), (Ok(holder), entry.token));
                 assert!(token.is_none_or(|token| token == was.token));
             }
@@ -233,7 +245,7 @@ impl Run {
 
     /// Checks that no collection is empty or too large, that a change for one type is refused on every other type, and that it
     /// does not move the expiry.
-    fn values(&self, before: &Image, command: &Command, outcome: &Outcome) {
+    fn check_values(&self, before: &Image, command: &Command, outcome: &Outcome) {
         for (key, entry) in self.state.keys() {
             let bytes = value_bytes(&entry.value);
             assert!(bytes <= VALUE_BYTES_MAX);
@@ -244,6 +256,7 @@ impl Run {
                 assert!(places.eq((0..set.ranked().len()).map(Some)), "{key:?} is not found by its members");
             }
         }
+
         let Action::Alter { key, alteration } = &command.action else { return };
         let kind = match alteration {
             Alteration::Hash(_) => Kind::Hash,
@@ -252,14 +265,16 @@ impl Run {
             Alteration::SortedSet(_) => Kind::SortedSet,
         };
         let now = self.state.now();
-        let living = find(before, key).filter(|entry| entry.expires_at.is_none_or(|end| end > now));
-        let is_other = living.is_some_and(|entry| entry.value.kind() != kind);
+        let unexpired = find(before, key).filter(|entry| entry.expires_at.is_none_or(|end| end > now));
+        let is_other = unexpired.is_some_and(|entry| entry.value.kind() != kind);
+
+        // A command with an id or a stale timestamp can be refused before it runs.
         let ran = command.once.is_none() && self.at.stamp.is_none_or(|stamp| stamp.term == self.at.term);
         let refused = outcome.answer == Answer::Refused(Refusal::WrongKind);
         assert!(!ran || is_other == refused, "{command:?}: {:?}", outcome.answer);
-        if let (Some(living), Some(after)) = (living, self.state.get(key)) {
+        if let (Some(unexpired), Some(after)) = (unexpired, self.state.get(key)) {
             assert_eq!(
-                (living.expires_at, living.ttl_ms),
+                (unexpired.expires_at, unexpired.ttl_ms),
                 (after.expires_at, after.ttl_ms),
                 "an alteration moved an end"
             );
@@ -267,7 +282,7 @@ impl Run {
     }
 
     /// Checks that the counters which each command updates equal a full count.
-    fn counts(&self) {
+    fn check_counts(&self) {
         let image = self.state.image();
         fn value(answer: &Answer) -> usize {
             match answer {
@@ -284,6 +299,8 @@ impl Run {
         assert_eq!(self.state.outcome_count(), image.outcomes.len());
         let sources = image.scripts.iter().map(|script| script.source().len());
         assert_eq!(self.state.scripts().bytes(), sources.sum::<usize>());
+
+        // The keys of each database.
         let mut counts: BTreeMap<u8, KeyCounts> = BTreeMap::new();
         for (key, entry) in self.state.keys() {
             let counts = counts.entry(key.database).or_default();
@@ -294,6 +311,8 @@ impl Run {
         }
         let found = self.state.counts().iter().filter(|(_, counts)| counts.keys > 0);
         assert_eq!(found.map(|(database, counts)| (*database, *counts)).collect::<BTreeMap<_, _>>(), counts);
+
+        // A scan returns each key once in the order of its hash, and continues after any key.
         for database in counts.keys() {
             let keys = self.state.keys_from(*database, std::ops::Bound::Unbounded).map(|(key, _)| key);
             let mut keys: Vec<_> = keys.map(|key| (scan_position(&key.name), key)).collect();
@@ -305,13 +324,15 @@ impl Run {
                 assert_eq!(next, scanned.get(at + 1).copied(), "after {key:?}");
             }
         }
+
+        // A database that has lost all keys has no counts left.
         let none = self.state.counts().values().filter(|counts| counts.keys == 0);
         assert!(none.copied().all(|counts| counts == KeyCounts::default()));
     }
 
     /// Checks that a guard holds only if its key has not changed since. The reverse cannot be checked: a guard can also fail
     /// because another key shares the bucket.
-    fn guards(&mut self, before: &Image, command: &Command, outcome: &Outcome) {
+    fn check_guards(&mut self, before: &Image, command: &Command, outcome: &Outcome) {
         if let (Action::Transaction { guards, .. }, Answer::All(_), false) =
             (&command.action, &outcome.answer, outcome.repeated)
         {
@@ -319,13 +340,15 @@ impl Run {
                 let (last, as_of) = match guard {
                     Guard::Key { key, as_of } => (self.changed.get(key).copied(), as_of),
                     Guard::Database { database, as_of } => {
-                        let of = self.changed.iter().filter(|(key, _)| key.database == *database);
-                        (of.map(|(_, serial)| *serial).max(), as_of)
+                        let in_database = self.changed.iter().filter(|(key, _)| key.database == *database);
+                        (in_database.map(|(_, serial)| *serial).max(), as_of)
                     }
                 };
                 assert!(last.is_none_or(|last| last <= *as_of), "{guard:?} held, but changed at {last:?}");
             }
         }
+
+        // Record the keys that this step has changed, for the guards of later ones.
         let now: BTreeMap<&Key, &Entry> = self.state.keys().collect();
         let then: BTreeMap<&Key, &Entry> = before.keys.iter().map(|(key, entry)| (key, entry)).collect();
         for key in now.keys().chain(then.keys()) {
@@ -341,15 +364,15 @@ impl Run {
 
     /// Runs a transaction on copies of all keys. Skips a transaction that names a token which it creates itself: on a scratch
     /// copy that token differs.
-    fn on_a_scratch(&self, command: &Command) -> Option<(Scratch, Vec<Answer>)> {
+    fn run_on_scratch(&self, command: &Command) -> Option<(Scratch, Vec<Answer>)> {
         let Action::Transaction { actions, .. } = &command.action else { return None };
-        let guesses = |action: &Action| match action {
+        let names_future_token = |action: &Action| match action {
             Action::Renew { token: Some(token), .. } | Action::Release { token: Some(token), .. } => {
                 token.serial() > self.state.serial()
             }
             _ => false,
         };
-        if actions.iter().any(guesses) {
+        if actions.iter().any(names_future_token) {
             return None;
         }
         let mut scratch = Scratch::new(&self.state, self.state.now());
@@ -359,7 +382,12 @@ impl Run {
     }
 
     /// Checks that a transaction gives the same result as its actions on the copies, if log time has not advanced.
-    fn scratch(&self, command: &Command, outcome: &Outcome, (scratch, answers): &(Scratch, Vec<Answer>)) {
+    fn check_against_scratch(
+        &self,
+        command: &Command,
+        outcome: &Outcome,
+        (scratch, answers): &(Scratch, Vec<Answer>),
+    ) {
         let ran = matches!(outcome.answer, Answer::All(_)) && !outcome.repeated;
         if !ran || scratch.state().now() != self.state.now() {
             return;
@@ -387,7 +415,7 @@ impl Run {
         let image = self.state.image();
         self.state = State::from_image(image.clone(), self.state.digest()).expect("it is its own digest");
         assert_eq!(self.state.image(), image);
-        self.counts();
+        self.check_counts();
     }
 }
 
@@ -402,6 +430,7 @@ fn value_bytes(value: &Value) -> usize {
     }
 }
 
+/// Returns the size of a collection whose elements have these lengths.
 fn elements(lengths: impl Iterator<Item = usize>) -> usize {
     lengths.map(|length| ELEMENT_BYTES + length).sum()
 }
@@ -432,7 +461,7 @@ proptest! {
         (ttl_ms, ms, by) in any::<(u64, i64, i64)>(),
     ) {
         let mut state = State::default();
-        for (index, ((ns, own), mut action)) in times.into_iter().zip(actions).enumerate() {
+        for (index, ((ns, is_own_term), mut action)) in times.into_iter().zip(actions).enumerate() {
             match &mut action {
                 Action::Set { expiry, .. } | Action::Expire { expiry, .. } | Action::Touch { expiry, .. } => {
                     *expiry = match *expiry {
@@ -445,7 +474,7 @@ proptest! {
                 Action::Increment { by: add, .. } => *add = by,
                 _ => {}
             }
-            let stamp = Some(Stamp { term: u64::from(own), time: LogTime::from_ns(ns) });
+            let stamp = Some(Stamp { term: u64::from(is_own_term), time: LogTime::from_ns(ns) });
             let at = Position { index: index as u64, offset: 0, term: 1, stamp };
             state.apply(at, Command::harmless(action));
             prop_assert!(state.keys().all(|(_, entry)| entry.expires_at.is_none_or(|end| end > state.now())));

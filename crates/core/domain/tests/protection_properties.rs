@@ -1,5 +1,8 @@
 //! Properties of a protected position under any sequence of controls: whenever the cancel of its stop is sent, its bot may place the
 //! next one; a stop that is gone is a problem; and no entry passes a kill switch.
+//!
+//! A position is *protected* if its strategy has `protect_positions`. *Controls* are kill switches, modes,
+//! circuit breakers and blocks. An *entry* is an order that enlarges the position.
 
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Submit};
 use domain::orders::id::Tag;
@@ -37,6 +40,8 @@ enum Step {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
+    /// After each step, a lost stop is reported exactly if no stop rests at the exchange. The methods of
+    /// `Desk` assert the other two properties.
     #[test]
     fn controls_never_take_a_stop(steps in prop::collection::vec(step(), 1..30)) {
         let mut desk = Desk::with_stop();
@@ -63,6 +68,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
+/// Generates a command that sets or ends a control, for any scope that covers the strategy's orders.
 fn control() -> impl Strategy<Value = TradingAction> {
     let Intent { account, strategy, trader, symbol, .. } = intent();
     let subjects = select(vec![
@@ -114,6 +120,8 @@ struct Desk {
 }
 
 impl Desk {
+    /// Returns a protected position with a confirmed stop at 90, under a message rate that a few steps use
+    /// up.
     fn with_stop() -> Self {
         let message_rate = Some(MessageRate { count: 4, per_ms: 60_000 });
         let mut draft = draft(Limits { message_rate, ..Limits::default() });
@@ -147,6 +155,7 @@ impl Desk {
         desk
     }
 
+    /// Performs a step as the operator, the bot or the exchange would.
     fn take(&mut self, step: Step) {
         match step {
             Step::Control(action) => _ = self.log.apply(action),
@@ -176,12 +185,14 @@ impl Desk {
         }
     }
 
+    /// Cancels the stop as its bot and places the next. If the cancel is refused, the stop stays.
     fn move_stop(&mut self) {
         if self.stop.is_none() || self.cancel(self.bot()) {
             self.place_next_stop();
         }
     }
 
+    /// Repeats a pending cancel of the stop as the leader would, unless the state defers it.
     fn repeat_cancel(&mut self) {
         let state = &self.log.state;
         let stop = self.stop.and_then(|stop| state.orders().get(stop));
@@ -195,6 +206,7 @@ impl Desk {
         self.place_next_stop();
     }
 
+    /// Returns the authority of the present holder of the lease.
     fn bot(&self) -> Authority {
         Authority::Lease { lease: lease_name("desk"), token: self.log.token() }
     }
@@ -205,6 +217,7 @@ impl Desk {
         let cancel = Cancel { order: stop, sender: Sender::Cluster, by, wall_ms: None };
         let OrderAnswer::Refused { reasons } = self.request(OrderAction::Cancel(cancel)) else { return true };
 
+        // The refusal must be one that passes by itself, so that the bot can try again.
         assert!(reasons.iter().all(|reason| reason.is_temporary() || reason.retry_ms().is_some()));
         false
     }
@@ -243,6 +256,7 @@ impl Desk {
         Some(order)
     }
 
+    /// Reports a status of an order without fills, as the venue.
     fn report(&mut self, id: OrderId, status: VenueStatus) {
         let order = self.log.state.orders().get(id).expect("the order was authorised");
         let report =

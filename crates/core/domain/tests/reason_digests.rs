@@ -36,6 +36,7 @@ fn reasons() -> Vec<(String, Reason)> {
         reasons.push((format!("not permitted {field}"), Reason::NotPermitted(field)));
         reasons.push((format!("missing {field}"), Reason::Invalid(field, Fault::Missing)));
     }
+
     let faults = [
         ("not of this type", Fault::NotOfThisType),
         ("not positive", Fault::NotPositive),
@@ -57,18 +58,21 @@ fn reasons() -> Vec<(String, Reason)> {
     for (fault_name, fault) in faults {
         reasons.push((format!("{fault_name} quantity"), Reason::Invalid(Field::Quantity, fault)));
     }
+
     for scope in Scope::ALL {
         reasons.push((format!("killed {scope}"), Reason::Killed(scope)));
         reasons.extend(Mode::ALL.map(|mode| (format!("mode {scope} {mode}"), Reason::Mode(scope, mode))));
     }
     for scope in LimitScope::ALL {
-        for limit in Limit::ALL.into_iter().filter(|it| *it != Limit::DailyLoss) {
+        for limit in Limit::ALL.into_iter().filter(|limit| *limit != Limit::DailyLoss) {
             reasons.push((format!("{limit} {scope}"), Reason::Limit { limit, scope, allowed, found }));
         }
         let rate = Reason::MessageRate { scope, count: 50, per_ms: 10_000, retry_ms: 400 };
         reasons.push((format!("message rate {scope}"), rate));
         reasons.push((format!("duplicate {scope}"), Reason::Duplicate { scope, window_ms: 500, age_ms: 7 }));
     }
+
+    // The order is that of the file, so newer reasons come last.
     reasons.push(("key too old".into(), Reason::KeyTooOld { watermark_ms: 1_764_500_000_000 }));
     for scope in LimitScope::ALL {
         reasons.push((
@@ -82,6 +86,8 @@ fn reasons() -> Vec<(String, Reason)> {
     reasons
 }
 
+/// Returns an order that was denied for this reason. Its values are a part of the released digests, and must
+/// not change.
 fn refused(reason: Reason) -> Order {
     let intent = Intent {
         key: name("k1"),

@@ -128,41 +128,42 @@ fn tight() -> Limits {
     }
 }
 
+/// Submits an order, and returns the reasons against it; none if it is authorised.
 fn refusals(desk: &mut TestDesk, intent: &Intent) -> Vec<Reason> {
     desk.submit(intent, AccountMode::Gateway).err().unwrap_or_default()
 }
 
 /// Collects the reasons against a valid order after each of these changes.
-fn of_orders(met: &mut Vec<Reason>) {
+fn collect_for_invalid_orders(reasons_found: &mut Vec<Reason>) {
     let changes: [fn(&mut Intent); 16] = [
-        |it| it.quantity = Decimal::ZERO,
-        |it| it.price = None,
-        |it| it.stop_price = Some(Decimal::ONE),
-        |it| it.quantity = decimal("1.0005"),
-        |it| it.quantity = decimal("0.001"),
-        |it| it.quantity = decimal("1001"),
-        |it| it.key = name("9999999999999-1"),
-        |it| it.key = name("1000000000000-1"),
-        |it| it.reduce_only = true,
-        |it| it.account = name("nobody"),
-        |it| it.strategy = name("nobody"),
-        |it| it.symbol = name("DOGE"),
-        |it| it.token = token(6),
-        |it| it.lease = crate::desk::lease_name("other"),
-        |it| (it.order_type, it.price) = (OrderType::Market, None),
-        |it| it.time_in_force = None::<TimeInForce>,
+        |order| order.quantity = Decimal::ZERO,
+        |order| order.price = None,
+        |order| order.stop_price = Some(Decimal::ONE),
+        |order| order.quantity = decimal("1.0005"),
+        |order| order.quantity = decimal("0.001"),
+        |order| order.quantity = decimal("1001"),
+        |order| order.key = name("9999999999999-1"),
+        |order| order.key = name("1000000000000-1"),
+        |order| order.reduce_only = true,
+        |order| order.account = name("nobody"),
+        |order| order.strategy = name("nobody"),
+        |order| order.symbol = name("DOGE"),
+        |order| order.token = token(6),
+        |order| order.lease = crate::desk::lease_name("other"),
+        |order| (order.order_type, order.price) = (OrderType::Market, None),
+        |order| order.time_in_force = None::<TimeInForce>,
     ];
     for change in changes {
         let mut changed = intent();
         change(&mut changed);
         let refused = refusals(&mut TestDesk::standard(), &changed);
         assert!(!refused.is_empty(), "{changed:?}");
-        met.extend(refused);
+        reasons_found.extend(refused);
     }
 }
 
 /// Collects the reasons against a valid order after each of these changes of the desk.
-fn of_the_desk(met: &mut Vec<Reason>) {
+fn collect_for_desk_changes(reasons_found: &mut Vec<Reason>) {
     let changes: [fn(&mut TestDesk); 7] = [
         |desk| drop(desk.leases.remove("desk")),
         |desk| desk.term = 2,
@@ -174,11 +175,11 @@ fn of_the_desk(met: &mut Vec<Reason>) {
         },
         |desk| {
             let symbols = &mut desk.draft.venues[0].symbols;
-            symbols.values_mut().for_each(|it| it.order_types = [OrderType::Market].into());
+            symbols.values_mut().for_each(|symbol| symbol.order_types = [OrderType::Market].into());
         },
         |desk| {
             let symbols = &mut desk.draft.venues[0].symbols;
-            symbols.values_mut().for_each(|it| it.reference_price = None);
+            symbols.values_mut().for_each(|symbol| symbol.reference_price = None);
             desk.draft.accounts[0].limits.price_collar_bps = Some(1);
         },
     ];
@@ -190,11 +191,13 @@ fn of_the_desk(met: &mut Vec<Reason>) {
         desk.configure();
         let refused = refusals(&mut desk, &intent());
         assert_eq!(refused.len(), 1, "{refused:?}");
-        met.extend(refused);
+        reasons_found.extend(refused);
     }
 }
 
-fn of_switches(met: &mut Vec<Reason>) {
+/// Collects the reasons against a valid order under the kill switch and each mode of every scope, and under
+/// an open circuit breaker.
+fn collect_for_switches(reasons_found: &mut Vec<Reason>) {
     let subjects = [
         Subject::All,
         Subject::Venue(name("sim")),
@@ -207,21 +210,23 @@ fn of_switches(met: &mut Vec<Reason>) {
     for subject in subjects {
         assert!(desk.trading.configuration.has_subject(&subject));
         desk.trading.switches.engage(subject.clone(), note());
-        met.extend(refusals(&mut desk, &intent()));
+        reasons_found.extend(refusals(&mut desk, &intent()));
         for mode in Mode::ALL {
             desk.trading.switches = Switches::default();
             desk.trading.switches.set_mode(subject.clone(), mode, note());
             let refused = refusals(&mut desk, &intent());
             assert_eq!(refused.is_empty(), mode == Mode::Normal, "{subject}: {mode}");
-            met.extend(refused);
+            reasons_found.extend(refused);
         }
         desk.trading.switches = Switches::default();
     }
     desk.trading.switches.force_open(name("sim"), note());
-    met.extend(refusals(&mut desk, &intent()));
+    reasons_found.extend(refusals(&mut desk, &intent()));
 }
 
-fn of_limits(met: &mut Vec<Reason>) {
+/// Collects the reasons from tight limits, set in turn for the account, its symbol, the strategy and its
+/// symbol.
+fn collect_for_limits(reasons_found: &mut Vec<Reason>) {
     let places: [fn(&mut TestDesk) -> &mut Limits; 4] = [
         |desk| &mut desk.draft.accounts[0].limits,
         |desk| desk.draft.accounts[0].symbol_limits.entry(name("BTCUSDT")).or_default(),
@@ -233,46 +238,55 @@ fn of_limits(met: &mut Vec<Reason>) {
         *place(&mut desk) = tight();
         desk.configure();
         assert_eq!(refusals(&mut desk, &intent()), [], "each limit is exactly met");
+
+        // The first order has used up the limits, so the same order now exceeds those that add up.
         desk.count(&intent(), 1);
-        met.extend(refusals(&mut desk, &intent()));
+        reasons_found.extend(refusals(&mut desk, &intent()));
+
+        // This one also exceeds the limits on a single order.
         let large = Intent { quantity: decimal("2"), price: Some(decimal("101")), ..intent() };
-        met.extend(refusals(&mut desk, &large));
+        reasons_found.extend(refusals(&mut desk, &large));
+
+        // And now the loss of the day is above its limit.
         let loss = DayProfit { now: Total::from(decimal("2")).negated(), ..DayProfit::default() };
         for limit in LimitKey::all(&name("main"), Some(&name("mm")), &name("BTCUSDT")) {
             desk.trading.profits.today.insert(NotionalKey { limit, quote: name("USDT") }, loss);
         }
-        met.extend(refusals(&mut desk, &intent()));
+        reasons_found.extend(refusals(&mut desk, &intent()));
     }
 }
 
 #[test]
 fn every_reason_can_occur() {
-    let mut met = Vec::new();
-    of_orders(&mut met);
-    of_the_desk(&mut met);
-    of_switches(&mut met);
-    of_limits(&mut met);
+    let mut reasons_found = Vec::new();
+    collect_for_invalid_orders(&mut reasons_found);
+    collect_for_desk_changes(&mut reasons_found);
+    collect_for_switches(&mut reasons_found);
+    collect_for_limits(&mut reasons_found);
+
+    // A replacement in another symbol has a fault of its own.
     let mut desk = TestDesk::standard();
     let number = desk.submit(&intent(), AccountMode::Gateway).unwrap();
     let elsewhere = Intent { symbol: name("ETHUSDT"), side: Side::Sell, ..intent() };
-    met.extend(desk.replace(number, &elsewhere, AccountMode::Gateway).unwrap_err());
+    reasons_found.extend(desk.replace(number, &elsewhere, AccountMode::Gateway).unwrap_err());
 
-    let found: BTreeSet<String> = met.iter().map(kind).collect();
+    let found: BTreeSet<String> = reasons_found.iter().map(kind).collect();
     assert_eq!(found, kinds());
-    let codes: BTreeSet<&str> = met.iter().map(Reason::code).collect();
+    let codes: BTreeSet<&str> = reasons_found.iter().map(Reason::code).collect();
     assert_eq!(codes.len(), 13, "one for each way to go on: {codes:?}");
-    assert!(met.iter().all(|reason| !reason.to_string().is_empty()));
+    assert!(reasons_found.iter().all(|reason| !reason.to_string().is_empty()));
 }
 
+/// The reasons from switches are temporary. Those from invalid orders and from limits are not.
 #[test]
 fn only_temporary_reasons_pass_by_themselves() {
-    let mut met = Vec::new();
-    of_orders(&mut met);
-    of_limits(&mut met);
-    assert!(met.iter().all(|reason| !reason.is_temporary()));
-    met.clear();
-    of_switches(&mut met);
-    assert!(met.iter().all(Reason::is_temporary));
+    let mut reasons_found = Vec::new();
+    collect_for_invalid_orders(&mut reasons_found);
+    collect_for_limits(&mut reasons_found);
+    assert!(reasons_found.iter().all(|reason| !reason.is_temporary()));
+    reasons_found.clear();
+    collect_for_switches(&mut reasons_found);
+    assert!(reasons_found.iter().all(Reason::is_temporary));
 }
 
 #[test]

@@ -1,5 +1,8 @@
 //! Tests of the trading records: limits on their number, a digest that covers every field, and sums that do not depend on the
 //! order of reports.
+//!
+//! A *draft* is a configuration that is not validated yet. The *digest* is the hash by which nodes compare
+//! their states, and the *revision* that of the configuration alone.
 
 use std::collections::BTreeMap;
 
@@ -23,11 +26,13 @@ use proptest::prelude::*;
 
 use crate::desk::{account, decimal, instrument, lease_name, name, note, standard_draft, strategy};
 
+/// Returns a venue with the symbols `S0`, `S1`, and so on.
 fn venue(id: &str, symbols: usize) -> Venue {
     let symbols = (0..symbols).map(|n| (name(&format!("S{n}")), instrument())).collect();
     Venue { id: name(id), kind: name("sim"), symbols }
 }
 
+/// Returns empty limits for that many symbols of [`venue`].
 fn limits_of(symbols: usize) -> BTreeMap<domain::Symbol, Limits> {
     (0..symbols).map(|n| (name(&format!("S{n}")), Limits::default())).collect()
 }
@@ -78,6 +83,8 @@ fn every_record_count_is_limited() {
         (
             |n| {
                 let mut draft = Draft { venues: vec![venue("sim", INSTRUMENTS_MAX)], ..standard_draft() };
+                // Eight strategies share the `n` names. Each names one account, and symbols for the rest of
+                // its share.
                 let each = n.div_ceil(8);
                 draft.strategies = (0..8)
                     .map(|number| {
@@ -93,14 +100,18 @@ fn every_record_count_is_limited() {
             "accounts and symbols that strategies name",
         ),
     ];
+
     for (draft, most, what) in cases {
-        assert!(!draft(most).check().iter().any(|it| it.what.contains("the limit")), "{most} {what}");
+        assert!(
+            !draft(most).check().iter().any(|problem| problem.what.contains("the limit")),
+            "{most} {what}"
+        );
         let message = format!("{} {what} exceed the limit of {most}", most + 1);
-        assert!(draft(most + 1).check().iter().any(|it| it.what == message), "{message}");
+        assert!(draft(most + 1).check().iter().any(|problem| problem.what == message), "{message}");
         // Released builds hash these words when they apply the same draft.
         let in_digest = format!("{} {what}, and at most {most} may be", most + 1);
         let problems = Trading::default().configure(draft(most + 1)).unwrap_err();
-        assert!(problems.iter().any(|it| it.what == in_digest), "{in_digest}");
+        assert!(problems.iter().any(|problem| problem.what == in_digest), "{in_digest}");
     }
 }
 
@@ -116,6 +127,7 @@ fn surplus_problems_are_counted() {
 
 #[test]
 fn day_begins_at_the_configured_offset() {
+    // Midnight UTC of day 20,422 since 1970. The offsets are in minutes.
     let midnight_ms = 20_422 * 24 * 60 * 60 * 1000;
     let day = |offset, wall_ms| {
         let draft = Draft { day_offset_minutes: offset, ..Draft::default() };
@@ -157,73 +169,78 @@ fn full() -> Draft {
 #[test]
 fn every_field_changes_digest_and_diff() {
     let changes: [fn(&mut Draft); 36] = [
-        |it| it.day_offset_minutes = 1,
-        |it| it.venues[0].kind = name("other"),
-        |it| it.venues.push(venue("other", 1)),
-        |it| symbol(it).base = name("X"),
-        |it| symbol(it).quote = name("X"),
-        |it| symbol(it).tick = decimal("7"),
-        |it| symbol(it).step = decimal("7"),
-        |it| symbol(it).quantity_min = decimal("7"),
-        |it| symbol(it).quantity_max = decimal("7"),
-        |it| symbol(it).notional_min = decimal("7"),
-        |it| symbol(it).order_types = [OrderType::Limit].into(),
-        |it| symbol(it).reference_price = None,
-        |it| symbol(it).contract_size = decimal("7"),
-        |it| it.accounts[0].mode = AccountMode::Direct,
-        |it| it.accounts[0].lease = Some(lease_name("desk")),
-        |it| it.accounts[0].window_ms = 7,
-        |it| it.accounts[0].bot_reports = Weight::Evidence,
-        |it| it.accounts[0].reconciliation = false,
-        |it| it.accounts[0].symbol_limits = BTreeMap::new(),
-        |it| it.strategies[0].accounts = [name("alt")].into(),
-        |it| it.strategies[0].lease = lease_name("other"),
-        |it| it.strategies[0].symbols = [name("BTCUSDT")].into(),
-        |it| it.strategies[0].limits = Limits::default(),
-        |it| drop(it.strategies.pop()),
-        |it| it.accounts[0].limits.price_collar_bps = None,
-        |it| it.accounts[0].limits.quantity_max = None,
-        |it| it.accounts[0].limits.notional_max = None,
-        |it| it.accounts[0].limits.position_max = None,
-        |it| it.accounts[0].limits.open_orders_max = None,
-        |it| it.accounts[0].limits.message_rate = None,
-        |it| it.accounts[0].limits.message_rate = Some(MessageRate { count: 7, per_ms: 7 }),
-        |it| it.accounts[0].limits.message_rate = Some(MessageRate { count: 6, per_ms: 8 }),
-        |it| it.accounts[0].limits.daily_notional_max = None,
-        |it| it.accounts[0].limits.duplicate_window_ms = None,
-        |it| it.accounts[0].limits.daily_loss_max = Some(decimal("10")),
-        |it| it.strategies[0].cancel_after_lease_loss_ms = Some(5000),
+        |edited| edited.day_offset_minutes = 1,
+        |edited| edited.venues[0].kind = name("other"),
+        |edited| edited.venues.push(venue("other", 1)),
+        |edited| symbol(edited).base = name("X"),
+        |edited| symbol(edited).quote = name("X"),
+        |edited| symbol(edited).tick = decimal("7"),
+        |edited| symbol(edited).step = decimal("7"),
+        |edited| symbol(edited).quantity_min = decimal("7"),
+        |edited| symbol(edited).quantity_max = decimal("7"),
+        |edited| symbol(edited).notional_min = decimal("7"),
+        |edited| symbol(edited).order_types = [OrderType::Limit].into(),
+        |edited| symbol(edited).reference_price = None,
+        |edited| symbol(edited).contract_size = decimal("7"),
+        |edited| edited.accounts[0].mode = AccountMode::Direct,
+        |edited| edited.accounts[0].lease = Some(lease_name("desk")),
+        |edited| edited.accounts[0].window_ms = 7,
+        |edited| edited.accounts[0].bot_reports = Weight::Evidence,
+        |edited| edited.accounts[0].reconciliation = false,
+        |edited| edited.accounts[0].symbol_limits = BTreeMap::new(),
+        |edited| edited.strategies[0].accounts = [name("alt")].into(),
+        |edited| edited.strategies[0].lease = lease_name("other"),
+        |edited| edited.strategies[0].symbols = [name("BTCUSDT")].into(),
+        |edited| edited.strategies[0].limits = Limits::default(),
+        |edited| drop(edited.strategies.pop()),
+        |edited| edited.accounts[0].limits.price_collar_bps = None,
+        |edited| edited.accounts[0].limits.quantity_max = None,
+        |edited| edited.accounts[0].limits.notional_max = None,
+        |edited| edited.accounts[0].limits.position_max = None,
+        |edited| edited.accounts[0].limits.open_orders_max = None,
+        |edited| edited.accounts[0].limits.message_rate = None,
+        |edited| edited.accounts[0].limits.message_rate = Some(MessageRate { count: 7, per_ms: 7 }),
+        |edited| edited.accounts[0].limits.message_rate = Some(MessageRate { count: 6, per_ms: 8 }),
+        |edited| edited.accounts[0].limits.daily_notional_max = None,
+        |edited| edited.accounts[0].limits.duplicate_window_ms = None,
+        |edited| edited.accounts[0].limits.daily_loss_max = Some(decimal("10")),
+        |edited| edited.strategies[0].cancel_after_lease_loss_ms = Some(5000),
     ];
+
     let digest = |draft: Draft| {
         let mut trading = Trading::default();
         trading.configure(draft).unwrap();
         trading.digest()
     };
-    let own = digest(full());
+    let original = digest(full());
     let old = Configuration::try_from(full()).unwrap();
-    assert_eq!(digest(old.draft()), own, "what comes back from it is the same");
+    assert_eq!(digest(old.draft()), original, "what comes back from it is the same");
     assert_eq!(old.diff(&old), []);
+
     for (number, change) in changes.into_iter().enumerate() {
         let mut draft = full();
         change(&mut draft);
-        assert_ne!(digest(draft.clone()), own, "change {number}");
+        assert_ne!(digest(draft.clone()), original, "change {number}");
         let new = Configuration::try_from(draft).unwrap();
         let lines = old.diff(&new);
         assert!(!lines.is_empty(), "change {number}");
-        let back = new.diff(&old).into_iter().map(|it| (it.at, it.to, it.from)).collect::<Vec<_>>();
-        assert_eq!(lines.into_iter().map(|it| (it.at, it.from, it.to)).collect::<Vec<_>>(), back);
+
+        // The diff in the other direction has the same lines, with the old and the new value swapped.
+        let back = new.diff(&old).into_iter().map(|line| (line.at, line.to, line.from)).collect::<Vec<_>>();
+        assert_eq!(lines.into_iter().map(|line| (line.at, line.from, line.to)).collect::<Vec<_>>(), back);
     }
 }
 
+/// Trailing zeros change neither the diff nor the revision.
 #[test]
 fn equal_numbers_give_the_same_configuration() {
-    let of = |step, limit| {
+    let configuration_with = |step, limit| {
         let mut draft = full();
         symbol(&mut draft).step = decimal(step);
         draft.accounts[0].limits.quantity_max = Some(decimal(limit));
         Configuration::try_from(draft).unwrap()
     };
-    let (one, other) = (of("0.1", "5"), of("0.100", "5.0"));
+    let (one, other) = (configuration_with("0.1", "5"), configuration_with("0.100", "5.0"));
     assert_eq!((one.diff(&other), one.revision()), (vec![], other.revision()));
 }
 
@@ -240,6 +257,7 @@ fn symbol(draft: &mut Draft) -> &mut domain::trading::venue::Instrument {
     draft.venues[0].symbols.get_mut(&name::<domain::Symbol>("BTCUSDT")).expect("it is there")
 }
 
+/// Returns a fill whose side, quantity and price follow from `number`.
 fn execution(number: u64) -> Execution {
     Execution {
         key: PositionKey {
@@ -260,57 +278,62 @@ fn execution(number: u64) -> Execution {
     }
 }
 
+/// Records the price of [`execution`] `number` as a trade. Three trades share each timestamp.
 fn observe(counters: &mut Counters, configuration: &Configuration, number: u64) {
     let Execution { key: PositionKey { account, symbol, .. }, price, .. } = execution(number);
     let (venue_ms, trade) = ((number / 3).cast_signed(), name(&format!("t{number}")));
     counters.observe(configuration, (&account, &symbol), LastTrade { venue_ms, trade, price });
 }
 
+/// Each change is made on a copy of the same records. No two results may have the same digest.
 #[test]
 fn every_record_changes_the_digest() {
     let changes: [fn(&mut Trading); 11] = [
-        |it| {
-            it.switches.engage(Subject::All, note());
+        |records| {
+            records.switches.engage(Subject::All, note());
         },
-        |it| {
-            it.switches.engage(Subject::Symbol(name("BTCUSDT")), note());
+        |records| {
+            records.switches.engage(Subject::Symbol(name("BTCUSDT")), note());
         },
-        |it| {
-            it.switches.engage(Subject::Trader(name("BTCUSDT")), note());
+        |records| {
+            records.switches.engage(Subject::Trader(name("BTCUSDT")), note());
         },
-        |it| {
+        |records| {
             let later = domain::trading::SwitchNote { serial: Serial(2), ..note() };
-            it.switches.engage(Subject::All, later);
+            records.switches.engage(Subject::All, later);
         },
-        |it| {
-            it.switches.set_mode(Subject::All, Mode::ReduceOnly, note());
+        |records| {
+            records.switches.set_mode(Subject::All, Mode::ReduceOnly, note());
         },
-        |it| {
-            it.switches.set_mode(Subject::All, Mode::Halted, note());
+        |records| {
+            records.switches.set_mode(Subject::All, Mode::Halted, note());
         },
-        |it| {
-            it.switches.force_open(name("sim"), note());
+        |records| {
+            records.switches.force_open(name("sim"), note());
         },
-        |it| it.reconciled.record(name("main"), 1),
-        |it| it.counters.roll(Day(1)),
-        |it| it.counters.fill(&it.configuration, &execution(1)),
-        |it| observe(&mut it.counters, &it.configuration, 1),
+        |records| records.reconciled.record(name("main"), 1),
+        |records| records.counters.roll(Day(1)),
+        |records| records.counters.fill(&records.configuration, &execution(1)),
+        |records| observe(&mut records.counters, &records.configuration, 1),
     ];
-    let mut own = Trading::default();
-    own.configure(full()).unwrap();
-    let mut digests: Vec<Digest> = vec![own.digest()];
+    let mut original = Trading::default();
+    original.configure(full()).unwrap();
+    let mut digests: Vec<Digest> = vec![original.digest()];
     for change in changes {
-        let mut changed = own.clone();
+        let mut changed = original.clone();
         change(&mut changed);
         digests.push(changed.digest());
     }
+
+    // Messages at two times set the clocks of the message rates differently.
     let (account, strategy, symbol) = (name("main"), name("mm"), name("BTCUSDT"));
     for ms in [1, 2] {
-        let mut changed = own.clone();
-        let whose = (&account, &strategy, &symbol);
-        changed.counters.count_messages(&changed.configuration, whose, 1, LogTime::from_ms(ms));
+        let mut changed = original.clone();
+        let names = (&account, &strategy, &symbol);
+        changed.counters.count_messages(&changed.configuration, names, 1, LogTime::from_ms(ms));
         digests.push(changed.digest());
     }
+
     let number = digests.len();
     digests.sort_unstable();
     digests.dedup();
@@ -318,6 +341,7 @@ fn every_record_changes_the_digest() {
 }
 
 proptest! {
+    /// Fills and busts give the same counters in any order, and taking all fills back leaves none.
     #[test]
     fn counters_do_not_depend_on_report_order(
         numbers in prop::collection::btree_set(0_u64..60, 1..30).prop_map(Vec::from_iter).prop_shuffle(),
@@ -345,8 +369,8 @@ proptest! {
             in_order.bust(&execution(*bust.get(&numbers)));
         }
         prop_assert_eq!(&counters, &in_order);
-        let mut none = count(&numbers);
-        numbers.iter().for_each(|number| none.unfill(&configuration, &execution(*number)));
-        prop_assert!(none.positions.is_empty() && none.notionals.is_empty());
+        let mut undone = count(&numbers);
+        numbers.iter().for_each(|number| undone.unfill(&configuration, &execution(*number)));
+        prop_assert!(undone.positions.is_empty() && undone.notionals.is_empty());
     }
 }

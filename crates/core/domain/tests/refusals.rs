@@ -20,6 +20,7 @@ use crate::log::tenure;
 
 /// Returns one action of every kind. Each changes something in [`table_state`].
 fn actions() -> Vec<(&'static str, Action)> {
+    // The keys are those of `table_state`.
     let (k, n) = (Key::new(0, *b"k"), Key::new(0, *b"n"));
     let on_hash = |change| Action::Alter { key: Key::new(0, *b"h"), alteration: Alteration::Hash(change) };
     let on_list = |change| Action::Alter { key: Key::new(0, *b"l"), alteration: Alteration::List(change) };
@@ -139,9 +140,9 @@ fn score(number: f64) -> Score {
 }
 
 /// Fault with its name and a function that adds it to a command. The function returns `None` if the action cannot have it.
-type Spoil = (&'static str, fn(&mut Position, &mut Command) -> Option<()>);
+type Fault = (&'static str, fn(&mut Position, &mut Command) -> Option<()>);
 
-const SPOILS: [Spoil; 25] = [
+const FAULTS: [Fault; 25] = [
     ("stale stamp", |at, _| {
         at.stamp.as_mut()?.term = 1;
         Some(())
@@ -385,6 +386,8 @@ fn expiry_of(action: &mut Action) -> Option<&mut Expiry> {
     }
 }
 
+/// Returns a state with two voters and a key of each type, and the position at which the next command runs.
+/// `k` is a lease of `me`, `n` the integer 5, `h` a hash, `l` a list, `s` a set and `z` a sorted set.
 fn table_state() -> (State, Position) {
     let mut state = State::default();
     let stamp = Some(Stamp { term: 2, time: LogTime::from_ms(1000) });
@@ -429,6 +432,7 @@ fn without_serial(state: &State) -> Image {
     Image { serial: Serial(0), ..state.image() }
 }
 
+/// Without a fault the actions do change the state. Otherwise the next test would prove nothing.
 #[test]
 fn every_valid_action_changes_the_state() {
     for (name, action) in actions() {
@@ -436,8 +440,8 @@ fn every_valid_action_changes_the_state() {
         let before = without_serial(&state);
         let outcome = state.apply(at, Command::harmless(action));
         assert!(!matches!(outcome.answer, Answer::Refused(_)), "{name}: {outcome:?}");
-        let only_passes = ["tick", "publish"].contains(&name);
-        assert_eq!(without_serial(&state) == before, only_passes, "{name}: {outcome:?}");
+        let stores_nothing = ["tick", "publish"].contains(&name);
+        assert_eq!(without_serial(&state) == before, stores_nothing, "{name}: {outcome:?}");
     }
 }
 
@@ -446,12 +450,13 @@ fn every_valid_action_changes_the_state() {
 fn refused_commands_change_nothing() {
     let mut table = String::new();
     for (name, action) in actions() {
-        for (wrong, spoil) in SPOILS {
+        for (wrong, add_fault) in FAULTS {
             let (mut state, mut at) = table_state();
             let mut command = Command::harmless(action.clone());
-            if spoil(&mut at, &mut command).is_none() {
+            if add_fault(&mut at, &mut command).is_none() {
                 continue;
             }
+
             let before = without_serial(&state);
             let Outcome { answer, repeated, .. } = state.apply(at, command);
             assert!(!repeated);
@@ -462,6 +467,7 @@ fn refused_commands_change_nothing() {
             };
             assert_eq!(without_serial(&state), before, "{name}, {wrong}: {tells}");
             table.push_str(&format!("{name}, {wrong}: {tells}\n"));
+
             let always = [("stale stamp", "StaleStamp"), ("late", "Late")];
             assert!(
                 always.into_iter().all(|(known, refusal)| wrong != known || tells == refusal),
@@ -481,10 +487,13 @@ fn full_outcome_table_refuses_commands() {
         let id = RequestId::Node { incarnation: 1, sequence };
         Some(IdempotencyKey { id, valid_until: LogTime::from_ms(until_ms), fingerprint: None })
     };
+
+    // Fill the table. The first entry expires at 2 s, and all others at 9 s.
     for sequence in 0..OUTCOMES_MAX as u64 {
         let until_ms = if sequence == 0 { 2000 } else { 9000 };
         state.apply(at, Command { once: once(sequence, until_ms), action: Action::Tick });
     }
+
     let acquire = |sequence| {
         let (key, holder) = (Key::new(0, *b"free"), (*b"me").into());
         let action = Action::Acquire { key, holder, ttl_ms: 5000, take_over: false };
@@ -524,7 +533,7 @@ fn full_outcome_table_refuses_commands() {
 #[test]
 fn outcome_table_has_a_size_limit() {
     let mut state = State::default();
-    let place = |ms| {
+    let position_at = |ms| {
         let stamp = Some(Stamp { term: 2, time: LogTime::from_ms(ms) });
         Position { index: ms, offset: 0, term: 2, stamp }
     };
@@ -535,30 +544,38 @@ fn outcome_table_has_a_size_limit() {
         expiry: Expiry::Never,
         previous,
     };
-    state.apply(place(1), Command::harmless(set(SetCondition::Always, false)));
+    state.apply(position_at(1), Command::harmless(set(SetCondition::Always, false)));
+
+    // Each request writes nothing, and has the key's whole value in its answer. All expire at 9 ms.
     let ask_until = |sequence, ms| {
         let id = RequestId::Node { incarnation: 1, sequence };
         let once = IdempotencyKey { id, valid_until: LogTime::from_ms(ms), fingerprint: None };
         Command { once: Some(once), action: set(SetCondition::IfAbsent, true) }
     };
     let ask = |sequence| ask_until(sequence, 9);
-    let each = OUTCOME_BYTES + VALUE_BYTES_MAX;
-    let most = OUTCOMES_BYTES_MAX / each + 1;
-    for sequence in 0..most as u64 {
-        let outcome = state.apply(place(2), ask(sequence));
+
+    let entry_bytes = OUTCOME_BYTES + VALUE_BYTES_MAX;
+    let entries_max = OUTCOMES_BYTES_MAX / entry_bytes + 1;
+    for sequence in 0..entries_max as u64 {
+        let outcome = state.apply(position_at(2), ask(sequence));
         assert!(matches!(outcome.answer, Answer::Set { written: false, previous: Some(Some(_)) }));
     }
     // The last one was accepted because there was room for an answer without a value.
-    assert_eq!((state.outcome_count(), state.outcome_bytes()), (most, most * each));
+    assert_eq!((state.outcome_count(), state.outcome_bytes()), (entries_max, entries_max * entry_bytes));
     assert!(!state.has_room_for_outcomes(1));
-    assert_eq!(state.apply(place(2), ask(u64::MAX)).answer, Answer::Refused(Refusal::Overload));
-    assert!(state.apply(place(2), ask(0)).repeated, "known ids still get their answer");
+    assert_eq!(state.apply(position_at(2), ask(u64::MAX)).answer, Answer::Refused(Refusal::Overload));
+    assert!(state.apply(position_at(2), ask(0)).repeated, "known ids still get their answer");
 
-    let answer = state.apply(place(9), ask_until(u64::MAX, 10)).answer;
+    let answer = state.apply(position_at(9), ask_until(u64::MAX, 10)).answer;
     assert!(matches!(answer, Answer::Set { previous: Some(Some(_)), .. }), "{answer:?}");
-    assert_eq!((state.outcome_count(), state.outcome_bytes()), (1, each), "all other entries were removed");
+    assert_eq!(
+        (state.outcome_count(), state.outcome_bytes()),
+        (1, entry_bytes),
+        "all other entries were removed"
+    );
 }
 
+/// 1,025 actions are one more than a transaction could have before that level.
 #[test]
 fn long_transaction_needs_its_feature_level() {
     let mut state = State::default();
@@ -569,6 +586,7 @@ fn long_transaction_needs_its_feature_level() {
         matches!(state.apply(at, Command { once: None, action }).answer, Answer::All(_))
     };
     assert!(!is_done(&mut state));
+
     let audit = Audit {
         wall_ms: 0,
         actor: "ops".to_owned(),

@@ -1,4 +1,8 @@
 //! Outages as `apply` records them from timestamps, tenures and readings of the wall clock; and the last jobs.
+//!
+//! An *outage* is a period in which the log committed nothing; the tests write it as (start, end, cause), in
+//! wall milliseconds. A *tenure* is the record with which a new leader shows that it can act. A *job* is a
+//! backup or a drill.
 
 use domain::OutageCause::{Clock, Crash, Quorum, Recovery, Restart, Restore, Stall, Transfer};
 use domain::limits::{JOB_SUMMARY_BYTES_MAX, OUTAGES_MAX};
@@ -14,18 +18,21 @@ struct Log {
 }
 
 impl Log {
+    /// Returns a log without keys, whose leader ticks slowly: a pause of up to 1,800 ms is normal.
     fn idle() -> Self {
         let mut log = Self { state: State::default(), term: 1 };
         log.read_clock(0, ClockReading::default());
         log
     }
 
+    /// Returns a log with a lease, whose leader ticks fast: a pause of up to 1,000 ms is normal.
     fn with_lease() -> Self {
         let (mut log, key) = (Self::idle(), Key::new(0, *b"desk"));
         log.after(0, Action::Acquire { key, holder: (*b"a").into(), ttl_ms: 3_600_000, take_over: false });
         log
     }
 
+    /// Applies an action `ms` of log time after the last one.
     fn after(&mut self, ms: u64, action: Action) -> Answer {
         let stamp = Some(Stamp { term: self.term, time: self.state.now().plus_ms(ms) });
         self.state
@@ -37,7 +44,8 @@ impl Log {
         self.after(after_ms, Action::RecordClock(Box::new(reading)));
     }
 
-    /// Elects node 2 in the next term.
+    /// Elects node 2 in the next term. It can act at the wall time `wall_ms`, which is `active_ms` after the
+    /// old leader's last heartbeat.
     fn elect(&mut self, cause: Cause, active_ms: u64, wall_ms: i64) {
         self.term += 1;
         let tenure = Tenure { cause, active_ms, wall_ms, ..crate::log::tenure(self.term, NodeId(2)) };
@@ -52,11 +60,12 @@ impl Log {
             .expect("records")
             .outages
             .iter()
-            .map(|it| (it.start_ms, it.end_ms, it.cause))
+            .map(|outage| (outage.start_ms, outage.end_ms, outage.cause))
             .collect()
     }
 }
 
+/// Returns a reading of the leader's wall clock.
 fn at(wall_ms: i64) -> ClockReading {
     ClockReading { wall_ms, ..ClockReading::default() }
 }
@@ -80,6 +89,7 @@ fn nothing_is_recorded_before_a_reading() {
     assert!(log.state.image().reliability.is_empty());
 }
 
+/// A pause at the limit records nothing, not even a changed row. One millisecond more is an outage.
 #[test]
 fn gap_beyond_the_pause_is_outage() {
     for (mut log, pause_ms) in [(Log::with_lease(), 1_000), (Log::idle(), 1_800)] {
@@ -92,6 +102,7 @@ fn gap_beyond_the_pause_is_outage() {
     }
 }
 
+/// Two late ticks and the election after them are one outage. A late tick after normal ones begins another.
 #[test]
 fn lost_quorum_and_election_are_one() {
     let mut log = Log::with_lease();
@@ -105,6 +116,8 @@ fn lost_quorum_and_election_are_one() {
     assert_eq!(log.outages(), [(0, 10_700, Quorum), (11_100, 16_100, Quorum)]);
 }
 
+/// Right after a lost quorum the limit on a pause is shorter. A pause just above it extends the outage, and
+/// one at the limit does not.
 #[test]
 fn outage_lasts_until_ticks_keep_pace() {
     for (mut log, pause_ms) in [(Log::with_lease(), 300), (Log::idle(), 1_100)] {
@@ -115,6 +128,8 @@ fn outage_lasts_until_ticks_keep_pace() {
     }
 }
 
+/// The last entry is at 0. The outage begins with the last heartbeat (`wall_ms - active_ms`), unless an entry
+/// was overdue by then, or the new leader has heard no leader.
 #[test]
 fn failover_counts_from_last_heartbeat() {
     for (cause, active_ms, wall_ms, outage) in [
@@ -134,11 +149,13 @@ fn failover_counts_from_last_heartbeat() {
 #[test]
 fn restart_within_a_term_is_outage() {
     let mut log = Log::idle();
+    // `elect` raises the term, so the tenure is for term 1 again.
     log.term = 0;
     log.elect(Cause::Start, 0, 9_000);
     assert_eq!(log.outages(), [(0, 9_000, Restart)]);
 }
 
+/// A gap of 5 s is a stall if the leader's process did not run for more than half of it.
 #[test]
 fn paused_leader_names_a_stall() {
     for (paused_ms, cause) in [(4_900, Stall), (1_200, Quorum)] {
@@ -148,6 +165,7 @@ fn paused_leader_names_a_stall() {
     }
 }
 
+/// The wall clock jumps while log time stands still. 1,000 ms count as drift, and 1,001 ms as a step.
 #[test]
 fn skipped_wall_time_is_unknown() {
     let mut log = Log::idle();
@@ -157,6 +175,8 @@ fn skipped_wall_time_is_unknown() {
     assert_eq!(log.outages(), [(1_000, 2_001, Clock)]);
 }
 
+/// The clock jumps an hour ahead and back. The skipped hour disappears, and the outage in between moves back
+/// with the clock.
 #[test]
 fn step_back_undoes_a_step_forward() {
     let mut log = Log::idle();
@@ -166,6 +186,7 @@ fn step_back_undoes_a_step_forward() {
     assert_eq!((log.outages(), log.state.uptime().unwrap().since_ms), (vec![(0, 5_000, Quorum)], 0));
 }
 
+/// The new leader's clock is a minute ahead or behind. The failover still counts as 700 ms.
 #[test]
 fn skew_between_leaders_is_no_downtime() {
     for (ahead_ms, expected) in [
@@ -179,6 +200,7 @@ fn skew_between_leaders_is_no_downtime() {
     }
 }
 
+/// A new epoch names the cause of the outage. The reading before the tenure is ignored.
 #[test]
 fn restore_is_unknown_and_recovery_down() {
     for (share, cause) in [(EpochShare::ALL, Restore), (EpochShare { number: 1, of: 3 }, Recovery)] {
@@ -191,6 +213,7 @@ fn restore_is_unknown_and_recovery_down() {
     }
 }
 
+/// With one outage too many the first is dropped, and the records begin at its end, at 100 ms.
 #[test]
 fn dropped_outage_moves_start_of_records() {
     let mut log = Log::idle();
@@ -202,6 +225,8 @@ fn dropped_outage_moves_start_of_records() {
     assert_eq!((log.outages().len(), log.state.uptime().unwrap().since_ms), (OUTAGES_MAX, 100));
 }
 
+/// Three drills are reported: one that passed at 1 ms, one that failed at 2 ms, and one whose summary is too
+/// long, which leaves no record.
 #[test]
 fn failed_job_keeps_last_success() {
     let (mut log, kind) = (Log::idle(), JobKind::RestoreDrill);

@@ -1,4 +1,7 @@
 //! The records of outages and jobs for the digest tests: an example, and a change of each field.
+//!
+//! `digest.rs` applies each of [`CHANGES`] to an image of the state, and asserts that all digests differ. The
+//! numbers are arbitrary.
 
 use std::sync::Arc;
 
@@ -13,6 +16,7 @@ use domain::{
 
 use crate::digest::Change;
 
+/// Returns records with one outage, a pending change of leader, and one failed backup.
 pub(crate) fn example() -> Reliability {
     let job = Job { kind: JobKind::Backup, passed: false, duration_ms: 1, summary: "s".into(), wall_ms: 2 };
     let uptime = Uptime {
@@ -78,6 +82,8 @@ pub(crate) const CHANGES: &[Change] = &[
 
 const GAP: Gap = Gap { cause: GapCause::Failed, start_ms: 0, watchdog_ms: 0, end_ms: None };
 
+/// Returns the records of the times in which the strategy `mm` had no bot, and creates them if there are
+/// none.
 fn gaps(image: &mut Image) -> &mut StrategyGaps {
     let records = Arc::make_mut(&mut image.reliability).bot_gaps.0.entry("mm".parse().expect("a name"));
     records.or_insert(StrategyGaps { since_ms: 0, bot: None, gaps: [].into() })
@@ -87,6 +93,7 @@ fn set_bot(image: &mut Image, token: u64, ttl_ms: u64, phase: Phase) {
     gaps(image).bot = Some(PresentBot { token: Token::from_u64(token).expect("a token"), ttl_ms, phase });
 }
 
+/// Returns the stops of trading of the account `main`, and creates the record if there is none.
 fn stops(image: &mut Image) -> &mut AccountStops {
     Arc::make_mut(&mut image.reliability).stops.0.entry("main".parse().expect("a name")).or_default()
 }
@@ -95,6 +102,7 @@ fn stop_key(symbol: Option<&str>, cause: StopCause) -> StopKey {
     StopKey { symbol: symbol.map(|symbol| symbol.parse().expect("a name")), cause }
 }
 
+/// Adds a past stop of the whole account.
 fn end_stop(image: &mut Image, start_ms: i64, end_ms: i64) {
     stops(image).ended.push_back(Stop { key: stop_key(None, StopCause::Key), start_ms, end_ms });
 }
@@ -107,6 +115,7 @@ fn interruption(image: &mut Image) -> &mut Interruption {
     uptime(image).interruption.as_mut().expect("the example has it")
 }
 
+/// Changes the example's job. `Jobs` has no mutable access, so it is built anew.
 fn change_job(image: &mut Image, change: fn(&mut LastJob)) {
     let mut jobs: Vec<LastJob> = image.reliability.jobs.iter().cloned().collect();
     jobs.iter_mut().for_each(change);

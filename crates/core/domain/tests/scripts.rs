@@ -142,6 +142,8 @@ impl Runner for Script {
         Ok(output)
     }
 
+    /// Checks after each command that no key is past its expiry, and that the state's snapshot has its
+    /// digest.
     fn end_command(&mut self, _: &goldenscript::Command, _: &goldenscript::Context) -> Result<String> {
         let now = self.state.now();
         assert!(
@@ -157,6 +159,7 @@ impl Runner for Script {
 }
 
 impl Script {
+    /// Runs `entry`: opens the entry of the log in which the following commands are applied.
     fn entry(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String> {
         let index = args.take_key("index").map(number).transpose()?.unwrap_or(self.at.index + 1);
         let term = args.take_key("term").map(number).transpose()?.unwrap_or(self.at.term);
@@ -182,6 +185,7 @@ impl Script {
         })
     }
 
+    /// Parses a command of the log, and applies it or queues it for a transaction. Returns its output.
     fn apply(&mut self, command: &goldenscript::Command, args: &mut ArgumentConsumer<'_>) -> Result<String> {
         if self.at.index == 0 {
             return Err("no entry is open".into());
@@ -193,13 +197,17 @@ impl Script {
         if let Some(wall_ms) = wall_ms {
             action.resolve_wall_clock(wall_ms);
         }
+
         if let Some(queue) = &mut self.queue {
             queue.push(action);
             return Ok("queued".to_owned());
         }
+
+        // The digest of a checkpoint is that of the state just before it.
         if matches!(action, Action::Checkpoint) {
             self.own_digest = self.state.digest();
         }
+
         let mut output = String::new();
         for left in (0..times).rev() {
             let outcome = self.apply_one(Command { once, action: action.clone() }, &mut output)?;
@@ -213,29 +221,32 @@ impl Script {
     /// Applies a command and prints the keys that expired before it. Checks that each expiry took a serial.
     fn apply_one(&mut self, command: Command, output: &mut String) -> Result<Outcome> {
         let serial_before = self.state.serial().0;
-        let mut ending: Vec<(LogTime, Key)> = match self.state.next_end() {
+        let mut expiries: Vec<(LogTime, Key)> = match self.state.next_end() {
             Some(_) => {
                 self.state.keys().filter_map(|(key, entry)| Some((entry.expires_at?, key.clone()))).collect()
             }
             None => Vec::new(),
         };
+
         let outcome = self.state.apply(self.at, command);
         self.at.offset += 1;
-        ending.retain(|(end, _)| *end <= self.state.now());
-        ending.sort();
-        for (end, key) in &ending {
+        expiries.retain(|(end, _)| *end <= self.state.now());
+        expiries.sort();
+        for (end, key) in &expiries {
             writeln!(output, "{} expired, due at {}", name(key), seconds(*end))?;
         }
+
         let serial = self.state.serial().0;
         assert_eq!(
             serial,
-            serial_before + ending.len() as u64 + outcome.serials(),
+            serial_before + expiries.len() as u64 + outcome.serials(),
             "one serial for each expired key, for the command, and for each action of a transaction"
         );
         assert!(outcome.repeated || outcome.made.serial.0 + outcome.serials() == serial + 1);
         Ok(outcome)
     }
 
+    /// Parses the idempotency key of a command from `id=`, `valid=` and `request=`; `None` without `id=`.
     fn once(&self, args: &mut ArgumentConsumer<'_>) -> Result<Option<IdempotencyKey>> {
         let valid_until = args.take_key("valid").map(time).transpose()?;
         let valid_until = valid_until.unwrap_or_else(|| self.state.now().plus_ms(VALID_MS));
@@ -252,6 +263,7 @@ impl Script {
         Ok(Some(IdempotencyKey { id, valid_until, fingerprint }))
     }
 
+    /// Runs `listen`: chooses the events that the state records for subscribers.
     fn listen(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String> {
         let mut interest = Interest::default();
         while let Some(word) = args.next_pos() {
@@ -270,6 +282,7 @@ impl Script {
         Ok("listening".to_owned())
     }
 
+    /// Runs `heard`: prints the events since the last call.
     fn heard(&mut self) -> Result<String> {
         let mut output = String::new();
         for event in self.state.take_events() {
@@ -284,20 +297,23 @@ impl Script {
         Ok(if output.is_empty() { "nothing".to_owned() } else { output })
     }
 
+    /// Runs `fill`: sets this many keys, in commands that stay within the limit of keys for one.
     fn fill(&mut self, keys: u64) -> String {
         let numbers: Vec<u64> = (0..keys).collect();
-        for some in numbers.chunks(1000) {
+        for chunk in numbers.chunks(1000) {
             let pairs =
-                some.iter().map(|n| (Key::new(0, format!("fill{n}").into_bytes()), text("v"))).collect();
+                chunk.iter().map(|n| (Key::new(0, format!("fill{n}").into_bytes()), text("v"))).collect();
             let action = Action::SetMany { pairs, if_none_exist: false };
             self.state.apply(self.at, Command::harmless(action));
         }
         format!("{} keys", self.state.key_count())
     }
 
+    /// Replaces the state by that of its image, after a change of the image.
     fn rebuild(&mut self, change: impl FnOnce(&mut Image)) -> String {
         let mut image = self.state.image();
         change(&mut image);
+        // A changed image has another digest, which the error contains.
         self.state = match State::from_image(image.clone(), self.state.digest()) {
             Ok(state) => state,
             Err(wrong) => State::from_image(image, wrong.computed).expect("this is its digest"),
@@ -308,6 +324,7 @@ impl Script {
 
 // Parsing of commands.
 impl Script {
+    /// Parses a command of the table at the top of this file. Passes those on users to `access.rs`.
     fn action(&mut self, command: &str, args: &mut ArgumentConsumer<'_>) -> Result<Action> {
         Ok(match command {
             "tick" => Action::Tick,
@@ -492,6 +509,7 @@ impl Script {
     }
 }
 
+/// Parses `px=`, `later=` or `pxat=`; `None` if the command has none of them.
 fn expiry(args: &mut ArgumentConsumer<'_>) -> Result<Option<Expiry>> {
     Ok(if let Some(ms) = args.take_key("px") {
         Some(Expiry::InMs(milliseconds(ms)?))
@@ -504,6 +522,7 @@ fn expiry(args: &mut ArgumentConsumer<'_>) -> Result<Option<Expiry>> {
     })
 }
 
+/// Parses the arguments of `hset`, `hdel` or `hincr`, after the key.
 fn hash_change(command: &str, args: &mut ArgumentConsumer<'_>) -> Result<HashChange> {
     Ok(match command {
         "hset" => HashChange::Set {
@@ -518,6 +537,8 @@ fn hash_change(command: &str, args: &mut ArgumentConsumer<'_>) -> Result<HashCha
     })
 }
 
+/// Parses the arguments of a command on a list, after the key. As in Redis, the first letter of a push or a
+/// pop names the side.
 fn list_change(command: &str, args: &mut ArgumentConsumer<'_>) -> Result<ListChange> {
     let side = if command.starts_with('l') { Side::Left } else { Side::Right };
     Ok(match command {
@@ -543,6 +564,7 @@ fn list_change(command: &str, args: &mut ArgumentConsumer<'_>) -> Result<ListCha
     })
 }
 
+/// Parses the arguments of a command on a sorted set, after the key.
 fn sorted_set_change(command: &str, args: &mut ArgumentConsumer<'_>) -> Result<SortedSetChange> {
     let mut condition = ScoreCondition::Always;
     if let Some(wanted) = args.take_key("if") {
@@ -580,10 +602,12 @@ fn score_bound(bound: &str) -> Result<ScoreBound> {
     Ok(ScoreBound { score: score(number)?, excluded })
 }
 
+/// Parses all remaining positional arguments as values.
 fn texts(args: &mut ArgumentConsumer<'_>) -> Vec<Arc<[u8]>> {
     std::iter::from_fn(|| args.next_pos()).map(text).collect()
 }
 
+/// Splits a guard `WHAT@SERIAL` into its key or database, and the serial at which that was read.
 fn as_of(guard: &str) -> Result<(&str, Serial)> {
     let (what, as_of) = guard.rsplit_once('@').ok_or("a guard is WHAT@SERIAL")?;
     Ok((what, Serial(number(as_of)?)))
@@ -594,14 +618,17 @@ fn token(args: &mut ArgumentConsumer<'_>) -> Result<Option<Token>> {
     token.map(|token| Token::from_u64(token).ok_or_else(|| "no token can be so great".into())).transpose()
 }
 
+/// Returns the audit record of a command, from its optional arguments `by=`, `subject=`, `reason=` and
+/// `action=`.
 pub(crate) fn audit(action: &str, args: &mut ArgumentConsumer<'_>) -> Box<Audit> {
-    let mut take = |name, or: &str| {
-        String::from_utf8(text(args.take_key(name).unwrap_or(or)).to_vec()).expect("scripts are UTF-8")
+    let mut take = |name, default: &str| {
+        String::from_utf8(text(args.take_key(name).unwrap_or(default)).to_vec()).expect("scripts are UTF-8")
     };
     let (actor, subject, reason) = (take("by", "ops"), take("subject", ""), take("reason", "test"));
     Box::new(Audit { wall_ms: 0, actor, action: take("action", action), subject, reason })
 }
 
+/// Parses the record of a new leader. Its times are arbitrary.
 fn tenure(args: &mut ArgumentConsumer<'_>) -> Result<Tenure> {
     let cause = args.take_key("cause").unwrap_or("crash");
     let cause = Cause::ALL.into_iter().find(|known| format!("{known:?}").eq_ignore_ascii_case(cause));
@@ -630,6 +657,7 @@ fn word(args: &mut ArgumentConsumer<'_>, word: &str) -> Result<bool> {
 
 // Printing of the state.
 impl Script {
+    /// Returns the output of `show WHAT`, or without `what` the list of keys.
     fn show(&self, what: Option<&str>) -> Result<String> {
         let state = &self.state;
         let mut output = String::new();
@@ -719,6 +747,7 @@ impl Script {
         Ok(output)
     }
 
+    /// Runs `written`: takes the history files that were sealed since the last call, and prints them.
     fn written(&mut self) -> Result<String> {
         let mut output = String::new();
         for (file, records) in self.state.take_unwritten_history() {

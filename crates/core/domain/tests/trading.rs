@@ -91,16 +91,18 @@ impl Runner for Script {
         let output = self.act(&command.name, &mut args)?;
         args.reject_next()?;
         Ok(match output {
-            Ok(said) if said.is_empty() => String::new(),
+            Ok(text) if text.is_empty() => String::new(),
             Ok(lines) if lines.starts_with('\n') => format!("{command} →{lines}\n"),
-            Ok(said) => format!("{command} → {said}\n"),
+            Ok(text) => format!("{command} → {text}\n"),
             Err(reasons) => refused(command, &reasons),
         })
     }
 }
 
+/// Output of a command that has passed, or the reasons of the pre-trade check against it.
 type Outcome = std::result::Result<String, Vec<Reason>>;
 
+/// Formats a refusal, with one line for each reason.
 fn refused(command: &goldenscript::Command, reasons: &[Reason]) -> String {
     let mut output = format!("{command} → refused\n");
     for reason in reasons {
@@ -111,6 +113,7 @@ fn refused(command: &goldenscript::Command, reasons: &[Reason]) -> String {
 }
 
 impl Script {
+    /// Runs a command. The outer error is a mistake in the script, and the inner one a refusal by the desk.
     fn act(&mut self, command: &str, args: &mut ArgumentConsumer<'_>) -> Result<Outcome> {
         Ok(match command {
             "buy" | "sell" | "replace" => return self.order(command, args),
@@ -130,12 +133,13 @@ impl Script {
                 Ok(String::new())
             }
             _ => {
-                self.happens(command, args)?;
+                self.change_surroundings(command, args)?;
                 Ok(String::new())
             }
         })
     }
 
+    /// Runs `buy`, `sell` or `replace`.
     fn order(&mut self, command: &str, args: &mut ArgumentConsumer<'_>) -> Result<Outcome> {
         let replaced = match command {
             "replace" => Some(number(args.next_pos().ok_or("which order?")?)?),
@@ -149,18 +153,23 @@ impl Script {
             Some(replaced) => self.0.replace(replaced, &intent, mode),
             None => self.0.submit(&intent, mode),
         };
+
+        // The log counts a recorded refusal towards the message rate. A replacement is two messages.
         if outcome.is_err() && is_recorded {
             self.0.count(&intent, if replaced.is_some() { 2 } else { 1 });
         }
         Ok(outcome.map(|number| format!("order {number}")))
     }
 
+    /// Parses an order from its quantity on. It is a market order unless it has a price or a `type=`; other
+    /// fields default to those of the test desk's order.
     pub(crate) fn intent(&self, side: &str, args: &mut ArgumentConsumer<'_>) -> Result<Intent> {
         let mut order = intent();
         order.side = if side == "buy" { Side::Buy } else { Side::Sell };
         order.quantity = args.next_pos().ok_or("how many?")?.parse()?;
         order.symbol = name(args.next_pos().ok_or("of what?")?);
         (order.price, order.order_type, order.time_in_force) = (None, OrderType::Market, None);
+
         while let Some(word) = args.next_pos() {
             match word {
                 "at" => {
@@ -175,26 +184,29 @@ impl Script {
                 _ => return Err(format!("unknown argument: {word}").into()),
             }
         }
+
         if let Some(word) = args.take_key("type") {
             order.order_type = order_type(word)?;
             order.time_in_force = order.time_in_force.filter(|_| order.order_type.has_time_in_force());
         }
         if let Some(word) = args.take_key("tif") {
-            order.time_in_force = TimeInForce::ALL.into_iter().find(|it| it.as_str() == word);
+            order.time_in_force = TimeInForce::ALL.into_iter().find(|known| known.as_str() == word);
         }
+
         order.stop_price = args.take_key("stop").map(str::parse).transpose()?;
         order.options.trailing_delta_bps = args.take_key("trail").map(str::parse).transpose()?;
         order.options.quote_quantity = args.take_key("amount").map(str::parse).transpose()?;
         order.options.venue_strategy_id = args.take_key("label").map(str::parse).transpose()?;
-        args.take_key("account").into_iter().for_each(|it| order.account = name(it));
-        args.take_key("strategy").into_iter().for_each(|it| order.strategy = name(it));
-        args.take_key("trader").into_iter().for_each(|it| order.trader = name(it));
-        args.take_key("key").into_iter().for_each(|it| order.key = name(it));
-        args.take_key("lease").into_iter().for_each(|it| order.lease = lease_name(it));
+        args.take_key("account").into_iter().for_each(|text| order.account = name(text));
+        args.take_key("strategy").into_iter().for_each(|text| order.strategy = name(text));
+        args.take_key("trader").into_iter().for_each(|text| order.trader = name(text));
+        args.take_key("key").into_iter().for_each(|text| order.key = name(text));
+        args.take_key("lease").into_iter().for_each(|text| order.lease = lease_name(text));
         order.token = args.take_key("token").map(number).transpose()?.map_or(order.token, token);
         Ok(order)
     }
 
+    /// Runs `kill`, `release` or `mode`, and returns whether that changed the switch.
     fn switch(&mut self, command: &str, args: &mut ArgumentConsumer<'_>) -> Result<String> {
         let subject = subject(args)?;
         let switches = &mut self.0.trading.switches;
@@ -221,7 +233,9 @@ impl Script {
         Ok(format!("{switched:?}").to_lowercase())
     }
 
-    fn happens(&mut self, command: &str, args: &mut ArgumentConsumer<'_>) -> Result<()> {
+    /// Runs a command without output, which changes a clock or a lease, or reports what has happened to an
+    /// order.
+    fn change_surroundings(&mut self, command: &str, args: &mut ArgumentConsumer<'_>) -> Result<()> {
         let word = args.next_pos().ok_or("what?")?;
         let desk = &mut self.0;
         match command {
@@ -255,6 +269,8 @@ impl Script {
         Ok(())
     }
 
+    /// Runs `limit`: replaces the limits of an account or a strategy, or of one of its symbols, and applies
+    /// the draft.
     pub(crate) fn limit(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String> {
         let owner = args.next_pos().ok_or("whose limits?")?;
         let id = args.next_pos().ok_or("whose limits?")?;
@@ -262,13 +278,19 @@ impl Script {
         let set = limits(args)?;
         let (all, by_symbol) = match owner {
             "account" => {
-                let account =
-                    self.0.draft.accounts.iter_mut().find(|it| it.id.as_str() == id).ok_or("which?")?;
+                let account = self
+                    .0
+                    .draft
+                    .accounts
+                    .iter_mut()
+                    .find(|candidate| candidate.id.as_str() == id)
+                    .ok_or("which?")?;
                 (&mut account.limits, &mut account.symbol_limits)
             }
             _ => {
                 let strategies = &mut self.0.draft.strategies;
-                let strategy = strategies.iter_mut().find(|it| it.id.as_str() == id).ok_or("which?")?;
+                let strategy =
+                    strategies.iter_mut().find(|candidate| candidate.id.as_str() == id).ok_or("which?")?;
                 (&mut strategy.limits, &mut strategy.symbol_limits)
             }
         };
@@ -279,6 +301,8 @@ impl Script {
         Ok(self.configure())
     }
 
+    /// Runs a command that changes the draft of the configuration. `twice` adds a duplicate of the first
+    /// venue, account and strategy, which makes it invalid.
     pub(crate) fn draft(&mut self, command: &str, args: &mut ArgumentConsumer<'_>) -> Result<()> {
         let draft = &mut self.0.draft;
         if command == "twice" {
@@ -291,10 +315,13 @@ impl Script {
         match command {
             "offset" => draft.day_offset_minutes = word.parse()?,
             "drop" => {
-                draft.venues.retain(|it| it.id.as_str() != word);
-                draft.venues.iter_mut().for_each(|venue| venue.symbols.retain(|it, _| it.as_str() != word));
-                draft.accounts.retain(|it| it.id.as_str() != word);
-                draft.strategies.retain(|it| it.id.as_str() != word);
+                draft.venues.retain(|named| named.id.as_str() != word);
+                draft
+                    .venues
+                    .iter_mut()
+                    .for_each(|venue| venue.symbols.retain(|named, _| named.as_str() != word));
+                draft.accounts.retain(|named| named.id.as_str() != word);
+                draft.strategies.retain(|named| named.id.as_str() != word);
             }
             "venue" => draft.venues.push(Venue { id: name(word), kind: name("sim"), symbols: [].into() }),
             "kind" => draft.venues[0].kind = name(word),
@@ -305,81 +332,92 @@ impl Script {
         Ok(())
     }
 
+    /// Adds a symbol to a venue of the draft, or changes the given fields of one that exists.
     fn symbol(&mut self, venue: &str, args: &mut ArgumentConsumer<'_>) -> Result<()> {
         let venue =
-            self.0.draft.venues.iter_mut().find(|it| it.id.as_str() == venue).ok_or("no such venue")?;
-        let it = venue.symbols.entry(name(args.next_pos().ok_or("which?")?)).or_insert_with(instrument);
+            self.0.draft.venues.iter_mut().find(|known| known.id.as_str() == venue).ok_or("no such venue")?;
+        let symbol_record =
+            venue.symbols.entry(name(args.next_pos().ok_or("which?")?)).or_insert_with(instrument);
         for (key, field) in [
-            ("tick", &mut it.tick),
-            ("step", &mut it.step),
-            ("quantity_min", &mut it.quantity_min),
-            ("quantity_max", &mut it.quantity_max),
-            ("notional_min", &mut it.notional_min),
-            ("contract_size", &mut it.contract_size),
+            ("tick", &mut symbol_record.tick),
+            ("step", &mut symbol_record.step),
+            ("quantity_min", &mut symbol_record.quantity_min),
+            ("quantity_max", &mut symbol_record.quantity_max),
+            ("notional_min", &mut symbol_record.notional_min),
+            ("contract_size", &mut symbol_record.contract_size),
         ] {
             args.take_key(key).into_iter().for_each(|text| *field = decimal(text));
         }
         if let Some(text) = args.take_key("reference_price") {
-            it.reference_price = text.parse().ok();
+            symbol_record.reference_price = text.parse().ok();
         }
-        args.take_key("base").into_iter().for_each(|text| it.base = name(text));
-        args.take_key("quote").into_iter().for_each(|text| it.quote = name(text));
+        args.take_key("base").into_iter().for_each(|text| symbol_record.base = name(text));
+        args.take_key("quote").into_iter().for_each(|text| symbol_record.quote = name(text));
         if let Some(types) = args.take_key("types") {
-            it.order_types = types.split('/').filter_map(|word| order_type(word).ok()).collect();
+            symbol_record.order_types = types.split('/').filter_map(|word| order_type(word).ok()).collect();
         }
         Ok(())
     }
 
+    /// Adds an account to the draft, or changes the given fields of one that exists.
     fn account(&mut self, id: &str, args: &mut ArgumentConsumer<'_>) -> Result<()> {
         let accounts = &mut self.0.draft.accounts;
-        let at = accounts.iter().position(|it| it.id.as_str() == id).unwrap_or(accounts.len());
+        let at = accounts.iter().position(|known| known.id.as_str() == id).unwrap_or(accounts.len());
         if at == accounts.len() {
             accounts.push(account(id, "sim"));
         }
-        let it = &mut accounts[at];
-        args.take_key("venue").into_iter().for_each(|venue| it.venue = name(venue));
+
+        let edited = &mut accounts[at];
+        args.take_key("venue").into_iter().for_each(|venue| edited.venue = name(venue));
         if let Some(mode) = args.take_key("mode") {
-            it.mode = AccountMode::ALL.into_iter().find(|it| it.as_str() == mode).ok_or("no mode")?;
-            it.reconciliation = it.mode.reconciliation_default();
+            edited.mode =
+                AccountMode::ALL.into_iter().find(|known| known.as_str() == mode).ok_or("no mode")?;
+            edited.reconciliation = edited.mode.reconciliation_default();
         }
         if let Some(reports) = args.take_key("bot_reports") {
-            it.bot_reports = Weight::ALL.into_iter().find(|it| it.as_str() == reports).ok_or("no word")?;
+            edited.bot_reports =
+                Weight::ALL.into_iter().find(|known| known.as_str() == reports).ok_or("no word")?;
         }
         if let Some(word) = args.take_key("on_difference") {
-            it.on_difference =
-                OnDifference::ALL.into_iter().find(|it| it.as_str() == word).ok_or("no word")?;
+            edited.on_difference =
+                OnDifference::ALL.into_iter().find(|known| known.as_str() == word).ok_or("no word")?;
         }
-        it.watch = args.take_key("watch").map(str::parse).transpose()?.unwrap_or(it.watch);
-        it.lease = args.take_key("lease").map(lease_name).or(it.lease.take());
-        it.window_ms = args.take_key("window_ms").map(number).transpose()?.unwrap_or(it.window_ms);
-        desk_futures::configure(it, args)
+        edited.watch = args.take_key("watch").map(str::parse).transpose()?.unwrap_or(edited.watch);
+        edited.lease = args.take_key("lease").map(lease_name).or(edited.lease.take());
+        edited.window_ms = args.take_key("window_ms").map(number).transpose()?.unwrap_or(edited.window_ms);
+        desk_futures::configure(edited, args)
     }
 
+    /// Adds a strategy to the draft, or changes one that exists. Its accounts, symbols and lease stay unless
+    /// they are given; its other settings go back to their defaults.
     fn strategy(&mut self, id: &str, args: &mut ArgumentConsumer<'_>) -> Result<()> {
         let strategies = &mut self.0.draft.strategies;
-        let at = strategies.iter().position(|it| it.id.as_str() == id).unwrap_or(strategies.len());
+        let at = strategies.iter().position(|known| known.id.as_str() == id).unwrap_or(strategies.len());
         if at == strategies.len() {
             strategies.push(strategy(id, "main", "desk"));
         }
-        let it = &mut strategies[at];
+
+        let edited = &mut strategies[at];
         let list = |text: &str| text.split('/').map(str::to_owned).collect::<Vec<_>>();
         if let Some(accounts) = args.take_key("accounts") {
-            it.accounts = list(accounts).iter().filter(|id| *id != "none").map(|id| name(id)).collect();
+            edited.accounts = list(accounts).iter().filter(|id| *id != "none").map(|id| name(id)).collect();
         }
         if let Some(symbols) = args.take_key("symbols") {
-            it.symbols = list(symbols).iter().map(|id| name(id)).collect();
+            edited.symbols = list(symbols).iter().map(|id| name(id)).collect();
         }
-        args.take_key("lease").into_iter().for_each(|lease| it.lease = lease_name(lease));
-        it.cancel_after_lease_loss_ms =
+        args.take_key("lease").into_iter().for_each(|lease| edited.lease = lease_name(lease));
+        edited.cancel_after_lease_loss_ms =
             args.take_key("cancel_after_lease_loss_ms").map(number).transpose()?;
-        it.keep_stops = args.take_key("keep_stops").map(str::parse).transpose()?.unwrap_or_default();
-        it.protect_positions =
+        edited.keep_stops = args.take_key("keep_stops").map(str::parse).transpose()?.unwrap_or_default();
+        edited.protect_positions =
             args.take_key("protect_positions").map(str::parse).transpose()?.unwrap_or_default();
-        it.standbys_min = args.take_key("standbys_min").map(str::parse).transpose()?.unwrap_or_default();
-        it.stop_required = args.take_key("stop_required").map(str::parse).transpose()?.unwrap_or_default();
+        edited.standbys_min = args.take_key("standbys_min").map(str::parse).transpose()?.unwrap_or_default();
+        edited.stop_required =
+            args.take_key("stop_required").map(str::parse).transpose()?.unwrap_or_default();
         Ok(())
     }
 
+    /// Applies the draft, and returns its changes or its problems, one a line.
     fn configure(&mut self) -> String {
         let lines: Vec<String> = match self.0.trading.configure(self.0.draft.clone()) {
             Ok(changes) => changes.iter().map(ToString::to_string).collect(),
@@ -389,6 +427,7 @@ impl Script {
         lines.iter().fold(String::new(), |all, line| format!("{all}\n    {line}"))
     }
 
+    /// Formats the counters: the day, the positions, the traded notionals and the last trades.
     pub(crate) fn show(&self) -> Result<String> {
         let counters = &self.0.trading.counters;
         let mut output = format!("day {}", counters.day.0);
@@ -413,7 +452,7 @@ impl Script {
 }
 
 pub(crate) fn order_type(word: &str) -> Result<OrderType> {
-    OrderType::ALL.into_iter().find(|it| it.as_str() == word).ok_or_else(|| "no such type".into())
+    OrderType::ALL.into_iter().find(|known| known.as_str() == word).ok_or_else(|| "no such type".into())
 }
 
 pub(crate) fn account_mode(args: &mut ArgumentConsumer<'_>) -> Result<AccountMode> {
@@ -421,6 +460,7 @@ pub(crate) fn account_mode(args: &mut ArgumentConsumer<'_>) -> Result<AccountMod
     AccountMode::ALL.into_iter().find(|mode| mode.as_str() == word).ok_or_else(|| "no such mode".into())
 }
 
+/// Parses the scope of a switch: `all`, or a kind and a name, as in `account main`.
 pub(crate) fn subject(args: &mut ArgumentConsumer<'_>) -> Result<Subject> {
     let scope = args.next_pos().ok_or("of what?")?;
     let mut id = || args.next_pos().ok_or("of which one?");
@@ -435,6 +475,7 @@ pub(crate) fn subject(args: &mut ArgumentConsumer<'_>) -> Result<Subject> {
     })
 }
 
+/// Parses the arguments `LIMIT=VALUE`. A limit that is not given is not set.
 fn limits(args: &mut ArgumentConsumer<'_>) -> Result<Limits> {
     let mut decimal = |name| args.take_key(name).map(str::parse).transpose();
     let mut limits = Limits {

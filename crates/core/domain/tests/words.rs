@@ -30,6 +30,8 @@ fn nanoseconds(text: &str) -> Result<i128> {
         .into_iter()
         .find_map(|(name, ns)| Some((text.strip_suffix(name)?, ns)))
         .expect("the last unit fits everything");
+
+    // Compute in integers, so that no digit is rounded: 1.5 is 15 / 10.
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     let scale = 10_i128.pow(u32::try_from(fraction.len())?);
     let value: i128 = format!("{whole}{fraction}").parse().map_err(|_| format!("{text} is not a time"))?;
@@ -46,6 +48,7 @@ pub(crate) fn text(text: &str) -> Arc<[u8]> {
     }
 }
 
+/// Parses `NAME` or `DATABASE/NAME`.
 pub(crate) fn parse_key(key: &str) -> Key {
     match key.split_once('/') {
         Some((database, name)) if database.parse::<u8>().is_ok() => {
@@ -55,12 +58,14 @@ pub(crate) fn parse_key(key: &str) -> Key {
     }
 }
 
+/// Formats an outcome for the golden file: the answer, and the position at which the command first ran.
 pub(crate) fn in_words(action: &Action, Outcome { made, repeated, answer }: &Outcome) -> String {
     let repeated = if *repeated { ", repeated" } else { "" };
     let answer = answer_in_words(action, answer);
     format!("{answer} (serial {}, entry {}, term {}{repeated})", made.serial, made.index, made.term)
 }
 
+/// Formats an answer. The action supplies the nouns and verbs that the answer lacks.
 fn answer_in_words(action: &Action, answer: &Answer) -> String {
     match answer {
         Answer::Done => "done".to_owned(),
@@ -133,6 +138,7 @@ fn reason(refusal: Refusal) -> &'static str {
     }
 }
 
+/// Formats a lease with its holder, token and remaining time.
 fn held(lease: &Lease) -> String {
     let Lease { holder, token, ttl_ms, remaining_ms } = lease;
     let holder = words(holder);
@@ -143,10 +149,12 @@ fn held(lease: &Lease) -> String {
     }
 }
 
+/// Formats a sealed history file.
 pub(crate) fn sealed(SealedHistory { number, first, last, records, chain }: &SealedHistory) -> String {
     format!("file {number}: {records} records, serials {first} to {last}, chain {chain:032x}")
 }
 
+/// Formats a record of the history.
 pub(crate) fn act(HistoryRecord { serial, term, time, event: what }: &HistoryRecord) -> String {
     let at = seconds(*time);
     let what = match what {
@@ -160,6 +168,7 @@ pub(crate) fn act(HistoryRecord { serial, term, time, event: what }: &HistoryRec
     format!("serial {serial}, term {term}, at {at}: {what}")
 }
 
+/// Formats a key as scripts write it, without database 0.
 pub(crate) fn name(key: &Key) -> String {
     match key.database {
         0 => words(&key.name),
@@ -167,6 +176,7 @@ pub(crate) fn name(key: &Key) -> String {
     }
 }
 
+/// Formats the value of a key: lists and sorted sets in brackets, hashes and sets in braces.
 pub(crate) fn value(value: &Value) -> String {
     match value {
         Value::String(value) => words(value),
@@ -174,7 +184,7 @@ pub(crate) fn value(value: &Value) -> String {
             let fields = hash.iter().map(|(field, value)| format!("{}: {}", words(field), words(value)));
             format!("{{{}}}", fields.collect::<Vec<_>>().join(", "))
         }
-        Value::List(of) => list(of.elements()),
+        Value::List(items) => list(items.elements()),
         Value::Set(set) => {
             let members: Vec<String> = set.iter().map(|(member, ())| words(member)).collect();
             format!("{{{}}}", members.join(", "))
@@ -183,6 +193,7 @@ pub(crate) fn value(value: &Value) -> String {
     }
 }
 
+/// Formats the members of a sorted set with their scores.
 fn ranked(members: &[Scored]) -> String {
     let members: Vec<String> =
         members.iter().map(|(score, member)| format!("{} at {}", words(member), score.get())).collect();
@@ -194,6 +205,7 @@ fn list(elements: &[Arc<[u8]>]) -> String {
     format!("[{}]", elements.join(", "))
 }
 
+/// Formats bytes. A long value is shortened to its first byte and its length, as in `x@300`.
 pub(crate) fn words(value: &[u8]) -> String {
     match value {
         [] => "nothing".to_owned(),
@@ -202,6 +214,7 @@ pub(crate) fn words(value: &[u8]) -> String {
     }
 }
 
+/// Formats a log time in seconds: with three decimal places, or nine if it needs more.
 pub(crate) fn seconds(time: LogTime) -> String {
     let (whole, ns) = (time.as_ns() / 1_000_000_000, time.as_ns() % 1_000_000_000);
     match ns % 1_000_000 {
